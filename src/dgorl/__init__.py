@@ -142,8 +142,9 @@ _REST = "measurements"
 def open(path: str | Path, *, map: str | Path | None = None, msgs: str | Path | None = None) -> Log:
     """Read a log folder, an MRCLAM folder, a PyFG file, a ROS bag or a robot's journal.
 
-    ``map`` is a YAML file that assigns a bag's topics and fields; without it they are detected. ``msgs`` is a folder of
-    .msg files for types that a bag does not define. Raises LogError with the file and line.
+    ``map`` is a YAML file that says which topics and fields of a bag hold which measurements. Without it, they are
+    detected automatically. ``msgs`` is a folder of .msg files for types that a bag does not define. Raises LogError
+    with the file and line.
     """
     from dgorl.logs.formats import open_log
 

@@ -54,9 +54,9 @@ class Motion:
     predicted_speed_sigma: float = 0.2
     """Standard deviation of a robot's speed when its motion is predicted without recent data, in m/s."""
     predicted_turn_rate_sigma: float = 0.5
-    """Standard deviation of the turn rate in the same prediction, in rad/s."""
+    """Standard deviation of a robot's turn rate when its motion is predicted without recent data, in rad/s."""
     stated_covariance: bool = True
-    """Whether to use the covariance that odometry states. If false, the noise rates above apply."""
+    """Whether to use the covariance that comes with the odometry. If false, the noise rates of this section apply."""
     learned_noise: bool = True
     """Whether to estimate each robot's odometry noise online."""
     gyro_per_second: float = 0.0005
@@ -66,13 +66,13 @@ class Motion:
 
     @property
     def noise_is_set(self) -> bool:
-        """Whether any noise rate differs from its default. A rate that was supplied with its default is not counted."""
+        """Whether the value of any odometry or gyro noise rate differs from its default."""
         return any(value != getattr(Motion(), name) for name, value in vars(self).items() if "_per_" in name)
 
 
 @dataclass(frozen=True)
 class Radio:
-    """RSSI, with the path-loss model RSSI(d) = A − 10 η log10(d) + noise."""
+    """Settings for RSSI measurements, which follow the path-loss model RSSI(d) = A − 10 η log10(d) + noise."""
 
     rssi_at_1m_dbm: float = -40.0
     """Reference power A: the expected RSSI at one meter, in dBm."""
@@ -81,56 +81,56 @@ class Radio:
     sigma_db: float = 2.0
     """Standard deviation of the RSSI noise in dB. If neither it nor reciprocity is supplied, 5.8 dB is assumed."""
     reciprocity: float | None = None
-    """Correlation of a link's two directions (0 to 1), for independent values. Null estimates correlated shadowing."""
+    """Noise correlation of a link's two directions (0 to 1). Null estimates it, along with correlated shadowing."""
     kernel: Kernel = "none"
-    """Robust kernel. The kernels ending in _negative down-weight only values that are too weak."""
+    """Robust kernel. The kernels ending in _negative down-weight only RSSI values that are too weak."""
     width: float = 2.0
-    """Kernel width in standard deviations."""
+    """Width of the robust kernel, in standard deviations."""
     thinning: float = 0.0
-    """Use one value per direction in this many seconds. Zero uses all."""
+    """Use one RSSI value per direction of a link in this many seconds. Zero uses all values."""
 
 
 @dataclass(frozen=True)
 class Ranging:
-    """Ranges, corrected as scale · reported + offset."""
+    """Settings for range measurements, which are corrected as scale · reported + offset."""
 
     scale: float = 1.0
-    """Factor on the reported range."""
+    """Factor by which each reported range is multiplied."""
     offset: float = 0.0
     """Offset that is added after scaling, in meters."""
     sigma: float | None = None
-    """Standard deviation at zero distance, in meters. Null uses each measurement's own, or else 0.15 m."""
+    """Standard deviation of a range at zero distance, in meters. Null uses each measurement's own, or else 0.15 m."""
     sigma_per_metre: float = 0.0
     """Growth of the standard deviation with distance, in m/m. It is used only together with sigma."""
     kernel: Kernel = "cauchy"
     """Robust kernel. The kernels ending in _negative down-weight only ranges that are too long."""
     width: float = 2.0
-    """Kernel width in standard deviations."""
+    """Width of the robust kernel, in standard deviations."""
     thinning: float = 0.0
-    """Use one range per pair in this many seconds. Zero uses all."""
+    """Use one range per pair of robots in this many seconds. Zero uses all ranges."""
     link_model: bool = True
-    """Whether to track the state of each link, and to leave out NLOS bursts and stale repeated values."""
+    """Whether to detect and leave out non-line-of-sight (NLOS) ranges, and old values that a driver repeats."""
 
 
 @dataclass(frozen=True)
 class Bearings:
-    """Bearings, corrected as reported + offset."""
+    """Settings for bearing measurements, which are corrected as reported + offset."""
 
     offset: float = 0.0
     """Offset that is added to the reported bearing, in radians."""
     sigma: float | None = None
-    """Standard deviation in radians. Null uses each measurement's own, or else 0.05 rad."""
+    """Standard deviation of a bearing in radians. Null uses each measurement's own, or else 0.05 rad."""
     kernel: Kernel = "cauchy"
-    """Robust kernel."""
+    """Robust kernel, which down-weights outliers."""
     width: float = 2.0
-    """Kernel width in standard deviations."""
+    """Width of the robust kernel, in standard deviations."""
     thinning: float = 0.0
-    """Use one bearing per direction in this many seconds. Zero uses all."""
+    """Use one bearing per observer and target in this many seconds. Zero uses all bearings."""
 
 
 @dataclass(frozen=True)
 class Priors:
-    """Prior standard deviations for online calibration. Those of related parameters scale in proportion."""
+    """Prior standard deviations of the sensor errors that online calibration estimates."""
 
     range_bias: float = 0.25
     """Prior standard deviation of the bias that all ranges share, in meters."""
@@ -141,23 +141,23 @@ class Priors:
     range_scale: float = 0.03
     """Prior standard deviation of the relative scale error of ranges."""
     yaw_rate_bias: float = 0.01
-    """Prior standard deviation of the odometry's turn rate bias, in rad/s. It also scales the curvature's."""
+    """Prior standard deviation of the odometry's turn rate bias, in rad/s. The curvature prior scales with it."""
     lag: float = 0.2
-    """Prior standard deviation of the delay of actual motion, in seconds. It also scales the lever arms'."""
+    """Prior standard deviation of the delay of actual motion, in seconds. The lever arm priors scale with it."""
     path_loss_db: float = 6.0
-    """Width of the priors of the path-loss model and RSSI offsets. At 6, the reference power has 11 dB."""
+    """Scale of the path-loss and RSSI offset priors, in dB. At 6, the RSSI at 1 m has a standard deviation of 11 dB."""
     bearing_offset: float = 0.1
     """Prior standard deviation of the offset of bearings, in radians."""
 
 
 @dataclass(frozen=True)
 class StatusLimits:
-    """The limits within which a peer counts as located."""
+    """The limits on uncertainty and data age within which a peer counts as located."""
 
     accuracy: float = 1.0
     """Largest position standard deviation of a located peer, in meters."""
     accuracy_per_metre: float = 0.15
-    """The same limit as a share of the distance. The larger of the two limits applies."""
+    """The limit on the position standard deviation as a fraction of the peer's distance. The larger limit applies."""
     heading: float = 20.0
     """Largest heading standard deviation of a tracked peer, in degrees."""
     age: float = 10.0
@@ -191,11 +191,12 @@ class Maneuvers:
     clearance: float = 0.6
     """Distance that a maneuver keeps between the centers of two robots, in meters."""
     warning: float = 0.25
-    """A formation is asked to weave once its uncertainty exceeds this share of the status limits."""
+    """A formation is asked to weave from side to side once its uncertainty exceeds this fraction of the status limits.
+    """
     weave: float = 0.5
-    """Largest distance by which a weave takes a robot out of its slot, in meters."""
+    """Largest distance by which weaving takes a robot away from its position in the formation, in meters."""
     leader: str | None = None
-    """The robot that a formation follows, which never weaves. Null selects the first name in alphabetical order."""
+    """The team's robot that a formation follows, and that never weaves. Null selects the first name alphabetically."""
 
 
 @dataclass(frozen=True)
@@ -221,7 +222,7 @@ class Configuration:
     clock: Clock = "shared"
     """With shared, all timestamps use one clock. With estimated, the robots' clock offsets are estimated."""
     calibration: bool | Literal["priors"] = True
-    """Whether to estimate sensor errors and noise online. With priors, they only widen the covariance."""
+    """Whether to estimate sensor errors and noise online. The value `priors` only adds their prior uncertainty."""
     priors: Priors = field(default_factory=Priors)
     motion: Motion = field(default_factory=Motion)
     radio: Radio = field(default_factory=Radio)
@@ -247,7 +248,8 @@ class Configuration:
         object.__setattr__(self, "supplied", frozenset({*supplied, *_names(as_mappings), *_changed(self)}))
         sensors = [section for section in vars(self).values() if hasattr(section, "thinning")]
         checks = {
-            "window must be a multiple of 5 s, at least 5": self.window == "all" or self.window % 5 == 0 < self.window,
+            "window must be a positive multiple of 5 s, or `all`": self.window == "all"
+            or self.window % 5 == 0 < self.window,
             "history must be at least 10 s": self.history >= 10,
             "period must be at least 0.001 s": self.period >= 1e-3,
             "seed must be at least 0": self.seed >= 0,
@@ -274,7 +276,9 @@ class Configuration:
             "status limits must be positive": min(self.status.accuracy, self.status.heading, self.status.age) > 0,
             "status.accuracy_per_metre must be at least 0": self.status.accuracy_per_metre >= 0,
             "priors must be positive": min(vars(self.priors).values()) > 0,
-            "beacons must be named by letters, digits, `_`, `-` and dots": all(map(NAME.fullmatch, self.beacons)),
+            "a beacon's name may contain only letters, digits, `_`, `-` and dots": all(
+                map(NAME.fullmatch, self.beacons)
+            ),
             "maneuvers.speed must be positive": self.maneuvers.speed > 0,
             "maneuvers.turn_rate must be positive": self.maneuvers.turn_rate > 0,
             "maneuvers.clearance must be at least 0": self.maneuvers.clearance >= 0,
@@ -296,7 +300,10 @@ class Configuration:
 
 
 def merge(base: Configuration, changes: Mapping[str, Any], source: str) -> Configuration:
-    """Return ``base`` with the nested ``changes``. Raises ConfigurationError, naming ``source``, for wrong ones."""
+    """Return a copy of ``base`` with the settings in the nested mapping ``changes`` applied.
+
+    Raises ConfigurationError for an invalid setting. The message starts with ``source``, such as the name of a file.
+    """
     # In YAML, a section whose settings are all commented out is null.
     changes = {
         k: v for k, v in changes.items() if v is not None or not dataclasses.is_dataclass(getattr(base, str(k), 0))
@@ -311,13 +318,16 @@ def merge(base: Configuration, changes: Mapping[str, Any], source: str) -> Confi
 
 
 def supplied_names(configuration: Configuration) -> frozenset[str]:
-    """Return the dotted names of the settings that were supplied, such as ``radio.sigma_db``."""
+    """Return the dotted names, such as ``radio.sigma_db``, of the settings that a file, a flag or the caller chose."""
     names: frozenset[str] = vars(configuration)["supplied"]
     return names
 
 
 def supplied_settings(configuration: Configuration) -> dict[str, Any]:
-    """Return the supplied settings as plain nested data. Merging them into the defaults restores the configuration."""
+    """Return the settings that a file, a flag or the caller chose, as plain nested data.
+
+    Merging them into the defaults restores the configuration.
+    """
     everything, settings = as_dict(configuration), dict[str, Any]()
     for name in sorted(supplied_names(configuration)):
         section, _, key = name.partition(".")
@@ -338,7 +348,10 @@ def _names(settings: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _changed(settings: Any, prefix: str = "") -> Iterator[str]:
-    """Yield the settings that a constructor changed, because a dataclass does not record its arguments."""
+    """Yield the dotted names of the settings that differ from their defaults.
+
+    A dataclass does not record which arguments its constructor received, so this is the only way to find them.
+    """
     for setting in dataclasses.fields(settings):
         value = getattr(settings, setting.name)
         if dataclasses.is_dataclass(value):

@@ -9,7 +9,7 @@ from numbers import Real
 from pathlib import Path
 from typing import Any
 
-from dgorl.text import printable
+from dgorl.text import nearest, printable, quoted
 
 
 def pip_install(*packages: str) -> str:
@@ -27,6 +27,19 @@ def expect_apart(robots: Iterable[str], beacons: Iterable[str], where: str = "")
     """Raise ConfigurationError if a robot and a beacon have the same name. The message starts with ``where``."""
     for name in sorted({*robots} & {*beacons}):
         raise ConfigurationError(f"{where}`{name}` is both a robot and a beacon: give the beacon another name")
+
+
+def expect_leader(leader: str | None, robots: Iterable[str], where: str = "") -> None:
+    """Raise ConfigurationError if the setting ``maneuvers.leader`` names none of the team's ``robots``.
+
+    The message starts with ``where``. None is always accepted, because it selects a leader automatically.
+    """
+    team = sorted(robots)
+    if leader is not None and leader not in team:
+        raise ConfigurationError(
+            f"{where}`maneuvers.leader` is {quoted(leader)}, but the team's robots are {', '.join(team)}"
+            + (nearest(leader, team) or "; name one of them, or remove the setting")
+        )
 
 
 class DgorlError(Exception):

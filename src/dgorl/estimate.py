@@ -1,4 +1,4 @@
-"""The result of an update: each peer's relative pose, with its covariance and status."""
+"""The result of an update: the pose of each peer relative to the estimating robot (the ego), with its uncertainty."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from dgorl.se2 import Array
 
 
 class Status(StrEnum):
-    """How well a peer is known. A peer is located if its status is ``POSITION`` or ``TRACKED``."""
+    """How well the pose of a peer is known. A peer counts as located if its status is ``POSITION`` or ``TRACKED``."""
 
     ISOLATED = "isolated"
     AMBIGUOUS = "ambiguous"
@@ -26,7 +26,10 @@ class Status(StrEnum):
 
 
 class ReasonCode(StrEnum):
-    """Why a peer is not tracked. These values are stable, whereas the text of ``reason`` may change."""
+    """Why a peer does not have the status ``tracked``.
+
+    These codes are stable, whereas the text of ``reason`` may change.
+    """
 
     NONE = "none"
     NO_DATA = "no_data"
@@ -82,7 +85,7 @@ def _equal(one: object, other: object) -> bool:
 
 @dataclass(frozen=True)
 class PeerHypothesis:
-    """One possible pose (3,) of an ambiguous peer, with its probability and covariances as in PeerEstimate."""
+    """One possible pose (x, y, theta) of an ambiguous peer, with its probability and covariances as in PeerEstimate."""
 
     probability: float
     pose: Array
@@ -93,16 +96,16 @@ class PeerHypothesis:
 
 @dataclass(frozen=True)
 class PeerEstimate:
-    """One peer in the ego's frame (x forward, y left) at the time of the estimate.
+    """The estimate of one peer in the body frame (x forward, y left) of the estimating robot, called the ego.
 
     ``pose`` is (x, y, theta) in meters and radians, or None if there is no guess. ``covariance`` (3, 3) describes it in
     the ego's frame, including the second-order effect of an uncertain bearing. ``tangent_covariance`` (3, 3) is the
     first-order covariance of ξ in pose · Exp(ξ), for use in other estimators.
 
-    ``probability`` is that of the best hypothesis, and ``hypotheses`` lists all of an ambiguous peer, the most probable
-    first. ``age`` is the time since the peer's last odometry, in seconds. ``reason`` says why it is not tracked, and
-    ``resolve_by`` what would help. ``z`` is its height above the ego and ``z_sigma`` the standard deviation of that, or
-    None if neither robot reports a height.
+    ``probability`` is that of the best hypothesis, and ``hypotheses`` lists all hypotheses of an ambiguous peer, the
+    most probable first. ``age`` is the time since the peer's last odometry, in seconds. ``reason`` says why it is not
+    tracked, and ``resolve_by`` says what would help. ``z`` is its height above the ego and ``z_sigma`` is its standard
+    deviation, in meters. Both are None if neither robot reports a height.
     """
 
     pose: Array | None
@@ -119,15 +122,18 @@ class PeerEstimate:
     velocity: Array | None = None
     """The time derivative (vx, vy, omega) of ``pose`` in m/s and rad/s, or None without a pose."""
     reason_code: ReasonCode = ReasonCode.NONE
-    """The stable code for ``reason``."""
+    """The machine-readable form of ``reason``, which stays the same between releases."""
     jumps: int = 0
-    """A counter that rises at the checkpoint at which a relocalization or a new hypothesis makes the pose jump."""
+    """Counts the discontinuities of ``pose``.
+
+    It rises when a relocalization or a new best hypothesis moves the peer.
+    """
     __eq__ = same
 
 
 NO_DATA = "no data has been received from this robot yet"
 UNHEARD = PeerEstimate(None, None, Status.ISOLATED, 0.0, inf, NO_DATA, reason_code=ReasonCode.NO_DATA)
-"""The entry of a team member from which no data has been received."""
+"""The estimate that is reported for a team member from which no data has been received."""
 
 
 @dataclass(frozen=True)
@@ -148,10 +154,11 @@ class Edge:
 
 @dataclass(frozen=True)
 class OptimizedGraph:
-    """The paper's optimized graph G_o: the poses (3,) in the ego's frame, the edges and the adjacency matrix.
+    """The optimized measurement graph (G_o in the paper), with each robot's pose in the estimating robot's frame.
 
-    An edge is the newest measurement of its kind between two robots. ``readings`` are all measurements of the last 5 s
-    that were used. ``adjacency`` (n, n) counts the measurements between the robots, which are sorted by name.
+    ``edges`` holds the newest measurement of each kind between each pair of robots. ``readings`` holds all measurements
+    of the last 5 s that were used. ``adjacency`` (n, n) counts the measurements between the robots, which are sorted by
+    name.
     """
 
     poses: Mapping[str, Array]
@@ -167,8 +174,8 @@ class OptimizedGraph:
 class FormationEdge:
     """Two robots that measured each other: an edge of the relative position measurement graph (RPMG).
 
-    ``weight`` is their median range in meters, or 1 if none is known. ``kept`` says whether one of them moves, so that
-    Algorithm 1 keeps the edge.
+    ``weight`` is their median range in meters, or 1 if none is known. ``kept`` says whether one of them moves, which is
+    the condition under which the paper's Algorithm 1 keeps the edge.
     """
 
     a: str
@@ -179,10 +186,10 @@ class FormationEdge:
 
 @dataclass(frozen=True)
 class TeamFormation:
-    """The result of graph formation, the paper's first stage, at the checkpoint time ``stamp``.
+    """The measurement graph of the team and its observability at the time ``stamp`` (the paper's graph formation).
 
-    ``components`` is the number of connected components of the kept edges. The team is observable if ``rank``, the rank
-    of the spectral matrix of Algorithm 2, equals ``needed_rank``.
+    ``components`` is the number of connected components that the edges with ``kept`` set form. The team is observable
+    if ``rank``, the rank of the spectral matrix of the paper's Algorithm 2, equals ``needed_rank``.
     """
 
     stamp: float
@@ -194,7 +201,7 @@ class TeamFormation:
 
     @property
     def observable(self) -> bool:
-        """Whether Algorithm 2 finds the team observable."""
+        """Whether the team's relative poses are observable according to the rank test of the paper's Algorithm 2."""
         return self.rank == self.needed_rank
 
 
@@ -215,14 +222,14 @@ class LearnedParameter:
 
 @dataclass(frozen=True)
 class TeamCalibration:
-    """The sensor errors that remain after the configured corrections, at the checkpoint ``stamp``.
+    """The online estimate, at the time ``stamp``, of the sensor errors that remain after the configured corrections.
 
     Scales are true divided by reported: ``range_scale``, ``speed_scale``, ``turn_scale`` while driving,
     ``spot_turn_scale`` on the spot, and ``gyro_scale``. Biases are reported minus true: ``range_bias`` (m),
     ``curvature`` (rad/m), ``yaw_rate_bias`` and ``gyro_bias`` (rad/s), ``bearing_offset`` (rad) and ``rssi_offset``
-    (dB). ``turn_asymmetry`` is the share by which left turns are larger. ``lag`` (s) is the delay of the actual motion.
-    ``lever_arm`` and ``lever_arm_left`` (m) are the sensors' offset. ``rssi_at_1m`` (dBm) and ``path_loss_exponent``
-    are absolute values.
+    (dB). ``turn_asymmetry`` is the fraction by which left turns are larger than right turns. ``lag`` (s) is the delay
+    of the actual motion. ``lever_arm`` and ``lever_arm_left`` (m) are the sensors' forward and leftward offsets from
+    the robot's center. ``rssi_at_1m`` (dBm) and ``path_loss_exponent`` are absolute values.
 
     ``noise`` holds, for each source, the true standard deviation divided by the assumed one. ``covariance`` (p, p) is
     that of the parameters, and is None in a live robot's report.
@@ -237,9 +244,10 @@ class TeamCalibration:
 
 @dataclass(frozen=True)
 class ClockState:
-    """An estimated clock: team time = own time + ``offset``, in seconds.
+    """The estimated offset of a robot's clock: team time = robot time + ``offset``, in seconds.
 
-    ``drift`` is the offset's rate of change, and ``sigma`` is its standard deviation.
+    ``drift`` is the offset's rate of change, and ``sigma`` is the offset's standard deviation. ``epoch`` identifies the
+    clock, because a robot that restarts without its state has a new one.
     """
 
     epoch: int
@@ -279,7 +287,10 @@ class Estimate(Mapping[str, PeerEstimate]):
     twist: tuple[float, float, float] = (0.0, 0.0, 0.0)
     """The robot's own velocity (vx, vy, omega) in its own frame, in m/s and rad/s."""
     maneuvers: Mapping[str, Maneuver] = field(default_factory=dict)
-    """How robots should move now, by name, which may include this robot. It is empty if nothing is needed."""
+    """The motion that would help localization now, by robot name, including this robot.
+
+    It is empty if none is needed.
+    """
     __eq__ = same
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -316,7 +327,7 @@ class Estimate(Mapping[str, PeerEstimate]):
         return self._graph()
 
     def of_team(self, robots: Iterable[str]) -> Estimate:
-        """Return the estimate with an entry for each of these robots. Unknown ones are isolated."""
+        """Return an estimate that lists all of ``robots`` as peers. Robots without data get the status ``isolated``."""
         unheard = {name: UNHEARD for name in sorted(robots) if name != self.robot and name not in self.peers}
         return replace(self, peers={**self.peers, **unheard}) if unheard else self
 
@@ -330,23 +341,23 @@ class Estimate(Mapping[str, PeerEstimate]):
 
 
 def remaining_maneuvers(maneuvers: Mapping[str, Maneuver], elapsed: float) -> dict[str, Maneuver]:
-    """Return what is left of maneuvers after ``elapsed`` seconds. Those that have expired are left out."""
+    """Return the maneuvers with their durations shortened by ``elapsed`` seconds, without the expired ones."""
     return {name: Maneuver(v, omega, left - elapsed) for name, (v, omega, left) in maneuvers.items() if left > elapsed}
 
 
 def _same(graph: OptimizedGraph) -> OptimizedGraph:
-    """Return the graph of an unpickled estimate."""
+    """Return the argument. Unlike a lambda, this function can be pickled as the graph getter of an estimate."""
     return graph
 
 
 def _plain(value: Any) -> Any:
-    """Convert a value for :meth:`Estimate.to_dict`."""
+    """Convert a value to data that JSON can hold, for :meth:`Estimate.to_dict`."""
     if isinstance(value, np.ndarray):
         return (value[np.triu_indices(3)] if value.ndim == 2 else value).tolist()
     if is_dataclass(value):
         told = {f.name: _plain(getattr(value, f.name)) for f in fields(value)}
         if isinstance(value, TeamCalibration):
-            del told["covariance"]  # its size is unbounded
+            del told["covariance"]  # The matrix grows quadratically with the team, so it is too large for a JSON line.
         return {name: item for name, item in told.items() if item is not None or name not in ("z", "z_sigma")}
     if isinstance(value, Maneuver):
         return value._asdict()

@@ -54,23 +54,23 @@ class LinkModel(IntEnum):
 
 
 class Sensor(Protocol):
-    """The settings that every kind has."""
+    """The settings that the configuration sections for RSSI, ranges and bearings have in common."""
 
     @property
     def kernel(self) -> Kernel:
-        """The robust kernel."""
+        """The name of the robust kernel that down-weights this sensor's outliers."""
 
     @property
     def width(self) -> float:
-        """The kernel's width in standard deviations."""
+        """The width of the robust kernel, in standard deviations."""
 
     @property
     def thinning(self) -> float:
-        """One measurement per link is used in this many seconds. Zero uses all."""
+        """The interval in seconds in which only one measurement per link is used. Zero uses all measurements."""
 
 
 class Values(NamedTuple):
-    """The fields of a scalar measurement under names that are common to all kinds."""
+    """The fields of an RSSI, range or bearing measurement, under names that are the same for all three."""
 
     first: str
     second: str
@@ -84,31 +84,31 @@ class Values(NamedTuple):
 
 @dataclass(frozen=True)
 class Kind:
-    """The description of one kind of measurement.
+    """Describes one kind of measurement between two robots, such as ranges, for readers, writers and the estimator.
 
     ``calibrated`` returns a measurement's value and standard deviation after the configured corrections.
     """
 
     name: str
-    """Its name in JSON lines, log columns and ``--measurements``."""
+    """The name of this kind of measurement in JSON lines, log columns and ``--measurements``."""
     measurement: type[Scalar]
     plural: str
-    """The name of its rows in a bundle, and of its file in a log."""
+    """The key under which a bundle lists these measurements, and the stem of their file in a log folder."""
     section: str
-    """Its section of the configuration."""
+    """The name of the configuration section that holds this sensor's settings."""
     calibrated: Callable[[Any, Configuration], tuple[float, float]]
     author: Literal[0, 1] = 0
-    """Which of its two robots took the measurement."""
+    """Whether the robot in the measurement's first field (0) or second field (1) took the measurement."""
     directed: bool = True
-    """Whether the two directions of a link are thinned separately."""
+    """Whether ``thinning`` treats measurements from a to b and from b to a as separate series."""
     peer: str = "peer"
-    """The key of the other robot in a JSON line."""
+    """The key under which a JSON line names the robot that was measured."""
     link_model: Callable[[Configuration], LinkModel] = lambda _: LinkModel.INDEPENDENT
-    """Selects the model of successive errors on one link."""
+    """A function that selects, from the configuration, how successive errors on one link are modeled."""
 
     @property
     def file(self) -> str:
-        """The name of its file in a log folder."""
+        """The name of the CSV file that holds these measurements in a log folder."""
         return f"{self.plural}.csv"
 
     @cached_property
@@ -135,19 +135,23 @@ class Kind:
         return self.measurement(*robots, *values)
 
     def sensor(self, configuration: Configuration) -> Sensor:
-        """Return its section of a configuration."""
+        """Return the section of the configuration that holds this sensor's settings."""
         section: Sensor = getattr(configuration, self.section)
         return section
 
 
 def _rssi(m: Rssi, configuration: Configuration) -> tuple[float, float]:
-    """Both directions share their shadowing with correlation ρ, so each has the variance σ_dB² (1 + ρ)."""
+    """Return an RSSI value in dBm and its standard deviation in dB.
+
+    The two directions of a link have noise with correlation ρ but are used as if independent. The variance of each is
+    therefore raised to σ_dB² (1 + ρ).
+    """
     radio = configuration.radio
     return m.dbm, radio.sigma_db * sqrt(1.0 + (radio.reciprocity or 0.0))
 
 
 def _rssi_links(configuration: Configuration) -> LinkModel:
-    """A user who states the reciprocity has measured the radio, and declares successive values independent."""
+    """Select the error model of RSSI. Setting ``radio.reciprocity`` declares successive values to be independent."""
     return LinkModel.SHADOWING if configuration.radio.reciprocity is None else LinkModel.INDEPENDENT
 
 
@@ -174,7 +178,7 @@ KINDS = (
     Kind("range", Range, "ranges", "ranging", _range, directed=False, link_model=_range_links),
     Kind("bearing", Bearing, "bearings", "bearings", _bearing),
 )
-"""All kinds. Append new ones at the end, because bundles store their rows in this order."""
+"""All kinds of scalar measurements. Append new ones at the end, because bundles store measurements in this order."""
 
 BY_NAME: Mapping[str, Kind] = MappingProxyType({kind.name: kind for kind in KINDS})
 
@@ -183,17 +187,17 @@ _CLASSES = frozenset(get_args(Measurement))
 
 
 def base_class(made: type) -> type:
-    """Return the measurement class that a class is, or derives from."""
+    """Return the built-in measurement class, such as Range, that ``made`` is or derives from."""
     return made if made in _CLASSES else next(each for each in made.__mro__ if each in _CLASSES)
 
 
 def kind_of(reading: Scalar) -> Kind:
-    """Return the kind of a scalar measurement."""
+    """Return the :class:`Kind` that describes an RSSI, range or bearing measurement."""
     return BY_CLASS[base_class(type(reading))]
 
 
 def values_of(reading: Scalar) -> Values:
-    """Return the fields of a scalar measurement."""
+    """Return the robots, timestamp and value of an RSSI, range or bearing measurement under common field names."""
     return Values(*kind_of(reading).values(reading))
 
 
@@ -223,7 +227,7 @@ def relative_position(
         raise MeasurementError("covariance must be positive definite")
     distance = hypot(x, y)
     if distance < SMALLEST_SIGMA:
-        raise MeasurementError("a relative position must not be the observer's own")
+        raise MeasurementError("a relative position must not be (0, 0), because its bearing would be undefined")
     c, s = x / distance, y / distance
     along = c * c * xx + 2 * c * s * xy + s * s * yy
     across = s * s * xx - 2 * c * s * xy + c * c * yy

@@ -55,7 +55,7 @@ def _whole(value: object) -> bool:
 
 def _pair(a: str, b: str) -> None:
     if not (isinstance(a, str) and isinstance(b, str) and a and b):
-        raise MeasurementError(f"robots have names, as 'r1'; got {a!r} and {b!r}")
+        raise MeasurementError(f"robot names must be non-empty strings such as 'r1', got {a!r} and {b!r}")
     _require(a != b, f"a robot cannot measure itself: {a}")
 
 
@@ -79,8 +79,8 @@ def _interval(robot: str, start: float, end: float, epoch: int) -> None:
         raise MeasurementError(f"odometry must end after it starts, got {start} to {end}")
     if end - start > LONGEST:
         raise MeasurementError(
-            f"odometry over {end - start:.0f} s at once; give it in steps of at most {LONGEST:.0f} s"
-            f"{unit_asked((end - start) / LONGEST)}"
+            f"one odometry measurement spans {end - start:.0f} s; give it in steps of at most {LONGEST:.0f} "
+            f"s{unit_asked((end - start) / LONGEST)}"
         )
     _named(robot)
 
@@ -101,7 +101,7 @@ def check_covariance(values: Covariance) -> None:
 class Odometry:
     """The forward speed ``v`` in m/s and turn rate ``omega`` in rad/s of ``robot`` from ``start`` to ``end``.
 
-    The values are uncorrected; the configuration applies scale and lag. Raise ``epoch`` when the robot was moved or
+    The values are uncorrected; the configuration applies scale and lag. Increase ``epoch`` when the robot was moved or
     lost its state, so that its earlier pose is discarded. ``gyro_aided`` says that the turn rate comes from a gyro.
     """
 
@@ -118,7 +118,7 @@ class Odometry:
         usual = start.__class__ is end.__class__ is v.__class__ is omega.__class__ is float
         if (
             not usual or not abs(start) + abs(end) + abs(v) + abs(omega) <= LARGEST
-        ):  # fast path: a log has millions of these
+        ):  # This is a fast path, because a log has millions of odometry measurements.
             _finite(start=start, end=end, v=v, omega=omega)
         _interval(self.robot, self.start, self.end, self.epoch)
 
@@ -268,14 +268,15 @@ class RelativePose:
 
 
 ClockKey = tuple[str, int]
-"""The name of a clock: a robot and its epoch. A robot that restarts without its state has a new clock."""
+"""Identifies a clock by a robot's name and epoch number. A robot that restarts without its state has a new clock."""
 
 
 @dataclass(frozen=True, slots=True)
 class ClockReading:
-    """A message from ``peer`` to ``robot``, with its ``sent`` and ``received`` times on their own clocks.
+    """The timing of a message from ``peer`` to ``robot``, which is used to estimate the offset between their clocks.
 
-    The epochs are those of the two clocks. It serves only to estimate clock offsets.
+    ``sent`` is in seconds on the peer's clock, and ``received`` on the robot's. ``peer_epoch`` and ``epoch`` identify
+    the two clocks, because a robot that restarts without its state has a new one.
     """
 
     robot: str
@@ -294,7 +295,7 @@ class ClockReading:
 
 
 Scalar = Rssi | Range | Bearing
-"""One number that a robot measured of another. :mod:`dgorl.kinds` describes each kind."""
+"""A measurement of a single number between two robots. :mod:`dgorl.kinds` describes each kind."""
 
 Movement = Odometry | Displacement
 Measurement = Movement | Scalar | Height | RelativePose | YawRate
@@ -322,7 +323,7 @@ class Start:
 
     def __post_init__(self) -> None:
         whole = isinstance(self.pose, tuple) and len(self.pose) == 3
-        _require(whole, f"a start's pose must be a tuple (x, y, theta) in m and rad, got {brief(repr(self.pose))}")
+        _require(whole, f"an initial pose must be a tuple (x, y, theta) in m and rad, got {brief(repr(self.pose))}")
         _finite(stamp=self.stamp, **dict(zip(("x", "y", "theta"), self.pose, strict=True)))
 
 

@@ -37,7 +37,7 @@ STAGING_PREFIX = ".dgorl-unfinished-"
 CHOOSE_ANOTHER = "choose another path with --out"
 
 FindEarlier = Callable[[Path], Iterable[Path]]
-"""Given a folder, lists the files in it that were written by a release that kept no manifest."""
+"""A function that lists the files in a folder that were written by a release that kept no manifest."""
 _Manifest = dict[str, dict[str, list[str]]]
 """Maps the name of an output to its files, and each file's relative path to the checksums that it may have."""
 
@@ -206,7 +206,9 @@ def reporting_write_errors(folder: Path) -> Iterator[None]:
 def _publish(
     staging: Path, folder: Path, name: str, earlier: FindEarlier | None, retain: Collection[str], remedy: str
 ) -> None:
-    """Replace the earlier files of an output with the staged files, or change nothing if that fails."""
+    """Move the staged files into ``folder`` in place of those last written under ``name``, or change nothing on
+    failure.
+    """
     source = staging / "new"
     paths = [path for path in sorted(source.rglob("*")) if path.is_file() and path != source / MANIFEST]
     new = {path.relative_to(source).as_posix(): _checksum(path) for path in paths}
@@ -229,7 +231,7 @@ def _publish(
     with _signals_deferred():
         try:
             _move_all(moves)
-            with suppress(OSError):  # The interim manifest is valid, too.
+            with suppress(OSError):  # If this fails, the interim manifest stays, which is also valid.
                 (staging / "final").replace(folder / MANIFEST)
         finally:
             for file in (*removed, *new):

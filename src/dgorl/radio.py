@@ -14,13 +14,14 @@ MINIMUM_DISTANCE = 0.1
 """Distances are clamped to this many meters, because the model has no meaning in the near field."""
 
 DECADES = 10.0
-"""Distances from RSSI are limited to between 10⁻¹⁰ and 10¹⁰ m."""
+"""The largest magnitude of the decimal exponent of a distance from RSSI, which thus lies between 10⁻¹⁰ and 10¹⁰ m."""
 
 
 def antennas_of(configuration: Configuration, robot: str) -> Mapping[str, Place]:
     """Return the positions of a robot's antennas in its own frame, sorted by name.
 
-    The first entry, with an empty name, serves measurements that name no antenna. It is the mean of all.
+    The first entry, with an empty name, is used for measurements that name no antenna. It is the mean of all antenna
+    positions.
     """
     known = configuration.antennas.get(robot, configuration.antennas.get("default", (0.0, 0.0, 0.0)))
     if not isinstance(known, Mapping):
@@ -41,13 +42,13 @@ def range_to_rssi(distance: ArrayLike, radio: Radio) -> Array:
 def rssi_to_range(rssi_dbm: ArrayLike, radio: Radio) -> Array:
     """Return the most likely distance in meters for an RSSI: d = 10^((A − RSSI) / (10 η)).
 
-    Its mean is too long by the factor exp(s² / 2), where s is :func:`relative_sigma`.
+    With noisy RSSI, the result is on average too long by the factor exp(s² / 2), where s is :func:`relative_sigma`.
     """
     return distances(rssi_dbm, radio.rssi_at_1m_dbm, radio.path_loss_exponent)
 
 
 def distances(rssi_dbm: ArrayLike, rssi_at_1m_dbm: float, exponent: float) -> Array:
-    """Return :func:`rssi_to_range` for an explicit reference power and exponent."""
+    """Return the distances in meters for RSSI values in dBm, given the RSSI at 1 m and the path-loss exponent."""
     decades = (rssi_at_1m_dbm - np.asarray(rssi_dbm, dtype=float)) / (10.0 * exponent)
     return np.asarray(10.0 ** np.clip(decades, -DECADES, DECADES))
 

@@ -12,7 +12,7 @@ from typing import Any, Literal, NoReturn, cast
 
 from dgorl import size_limits
 from dgorl.configuration import Configuration
-from dgorl.errors import DgorlError, expect, expect_apart
+from dgorl.errors import DgorlError, expect, expect_apart, expect_leader
 from dgorl.estimate import Estimate
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.output.team_now import TeamNow
@@ -35,9 +35,9 @@ from dgorl.measurements import (
 )
 
 PAUSE_S = 60.0
-"""A longer time without any measurement is a pause, which a replay skips."""
+"""A replay treats a gap of more than this many seconds without any measurement as a pause, and skips it."""
 AFTER_ODOMETRY_S = 60.0
-"""A replay ends at most this long after the last odometry, because no robot can be located without odometry."""
+"""A replay ends at most this many seconds after the last odometry, because no robot can be located without odometry."""
 
 
 @dataclass(frozen=True)
@@ -51,11 +51,14 @@ class Tick:
     estimates: Mapping[str, Estimate]
     cpu_s: Mapping[str, float]
     exchanges: tuple[Exchange, ...] = ()
-    """The message exchange of each connected component, if the optimization is distributed."""
+    """The messages that each group of connected robots exchanged in this update, if the optimization is distributed."""
 
 
 class Replay:
-    """An iterable of updates (:class:`Tick`) with a length. It can be iterated only once."""
+    """Replays a log through the estimator, and yields one :class:`Tick` per update.
+
+    ``len()`` gives the number of updates. A replay can be iterated only once.
+    """
 
     def __init__(
         self, log: Log, configuration: Configuration, initial: str, egos: Sequence[str], estimator: str
@@ -66,7 +69,7 @@ class Replay:
         self.egos: tuple[str, ...] = tuple(egos)
         """The robots whose estimates are returned."""
         self.robots: Sequence[str] = ()
-        """The robots that have an entry in every estimate, even before any of their data has arrived."""
+        """The robots that every estimate lists as peers, even before any of their data has arrived."""
         self.pauses: tuple[tuple[float, float], ...] = ()
         """The skipped pauses, each as the times of the last measurement before it and the first one after it."""
         if log.live is not None:
@@ -125,13 +128,16 @@ class Replay:
             yield Tick(now, estimates, cpu_s, exchanges)
 
     def _make(self, configuration: Configuration, around: str | None, beside: TeamEstimator | None) -> TeamEstimator:
-        """Create an estimator for the neighborhood of ``around`` that shares the measurement store of ``beside``."""
+        """Create an estimator for the whole team, or only for the neighborhood of the robot ``around``.
+
+        If ``beside`` is given, the new estimator shares that estimator's measurement store.
+        """
         return estimators.make(
             self._estimator, self._log, configuration, initial=self._initial, around=around, beside=beside
         )
 
     def _restart(self, step: LiveStep, egos: Sequence[str], beside: TeamEstimator | None) -> TeamEstimator:
-        """Create a new estimator for a step of a journal at which the agent was started."""
+        """Create a fresh estimator where the journal shows that the live agent was started or restarted."""
         assert step.started is not None
         self._clock, configuration = step.started, run_configuration(self._log, step, self._configuration)
         around = egos[0] if len(egos) == 1 else None
@@ -172,9 +178,10 @@ def _check_size(log: Log, configuration: Configuration) -> None:
 
 
 def _schedule(log: Log, configuration: Configuration) -> tuple[list[range], list[tuple[float, float]]]:
-    """Return the updates of a replay as ranges of multiples of the period, and the pauses that they leave out.
+    """Return the update times of a replay, and the pauses (start, end) in seconds that the replay skips.
 
-    Each pause keeps one update after the peers have timed out, so that the results show them as isolated.
+    The update times are given as ranges of integers, each of which is multiplied by the period. Each pause keeps one
+    update after the peers have timed out, so that the results show them as isolated.
     """
     # Gyro samples and heights only refine other measurements, so they cause no updates of their own.
     stamps = sorted(known_at(m) for m in log.measurements if not isinstance(m, YawRate | Height))
@@ -234,6 +241,8 @@ def replay(
         if ego not in log.robots:
             raise DgorlError(f"{log.path}: no robot named `{ego}`; the log has {', '.join(log.robots)}")
     expect_apart(log.robots, configuration.beacons, f"{log.path}: ")
+    if log.live is None:  # A journal lists only the robots whose data arrived, not the whole team.
+        expect_leader(configuration.maneuvers.leader, log.robots, f"{log.path}: ")
     if log.live and configuration.clock == "estimated" and estimator != "dgorl":
         raise DgorlError(
             f"{log.path}: this journal was recorded with `clock: estimated`, which baselines cannot replay"

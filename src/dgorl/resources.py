@@ -51,7 +51,9 @@ class Stopwatch:
         _RUNNING.reset(self._token)
 
     def laps(self, ticks: Iterable[T], into: list[list[float]]) -> Iterator[T]:
-        """Yield the updates, and append the cumulative seconds of every stage to ``into`` after each one."""
+        """Yield the items of ``ticks``, and record in ``into`` the CPU seconds that each stage has used up to each
+        item.
+        """
         for tick in ticks:
             into.append([self.seconds[name] for name in STAGES])
             yield tick
@@ -107,7 +109,8 @@ def limit_heap_growth() -> None:
     """Make glibc return freed memory promptly. Call this once, after all imports.
 
     By default, glibc raises its thresholds whenever a large array is freed, up to 32 MB. Memory freed between
-    long-lived small objects is then never returned, and an agent grows by a third. Other allocators are left alone.
+    long-lived small objects is then never returned, and an agent's memory use grows by a third. Other allocators are
+    left alone.
     """
     try:
         mallopt = ctypes.CDLL(None).mallopt

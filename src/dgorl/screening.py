@@ -1,6 +1,6 @@
 """Recognizes values that a sensor reports when it has no measurement, in files, bags and live input alike.
 
-:func:`invalid_value` judges one raw number. :func:`screen` judges a whole recording, and :class:`StreamScreen` judges
+:func:`invalid_value` checks one raw number. :func:`screen` checks a whole recording, and :class:`StreamScreen` checks
 measurements as they arrive. :class:`PoseScreen` recognizes lost tracking in odometry that is given as poses. All of
 them count what they reject by reason, so that the caller can report it. Ordinary outliers pass: the estimator's robust
 kernels deal with those.
@@ -23,7 +23,7 @@ RSSI_SENTINELS_DBM = frozenset({0.0, -1.0, 127.0, -127.0, -128.0, 255.0})
 """RSSI values that radio drivers use for "not available"."""
 
 RANGE_SENTINELS = (65.535, 655.35, 6553.5, 65535.0, 999.9, 999.99, 9999.0, 9999.9, 9999.99, 99999.0)
-"""The largest 16-bit number in common units, and rows of nines."""
+"""Range values that drivers use for "no measurement": the largest 16-bit number in common units, and all nines."""
 
 LOST_TRACKING_VARIANCE = 9999.0
 """RTAB-Map publishes this position variance while it has lost tracking."""
@@ -32,47 +32,55 @@ LOST_TRACKING_VARIANCE = 9999.0
 @dataclass(frozen=True)
 class _Thresholds:
     largest_range: float = 2e6
-    """Larger values are saturated 32-bit numbers, whether the unit is meters or millimeters."""
+    """The largest plausible range. Larger values are saturated 32-bit numbers, whether in meters or millimeters."""
     largest_rssi_db: float = 200.0
-    """No receiver reports a level of a larger magnitude."""
+    """The largest plausible magnitude of an RSSI value, in dB."""
     least_changes: int = 20
     """A sensor's resolution and noise are judged only after its value has changed this often."""
     least_repeat_probability: float = 0.02
-    """Even a sensor with a fine resolution may repeat a value by chance."""
+    """The lowest assumed probability that a value repeats by chance, even for a sensor with a fine resolution."""
     recorded_run_probability: float = 1e-7
-    """A run of equal values in a recording is stale if it is less likely than this."""
+    """Consecutive equal values in a recording count as stale if their probability by chance is below this."""
     live_run_probability: float = 1e-3
-    """The same for live input, where waiting for more evidence would let stale values through."""
+    """Consecutive equal values in live input count as stale below this probability.
+
+    Waiting longer would let them pass.
+    """
     live_run_duration_s: float = 0.15
-    """Shorter live runs pass, because fast sensors repeat values more often than chance would explain."""
+    """Live values that repeat for less time are accepted, because fast sensors repeat more often than by chance."""
     recorded_travel_m: float = 0.3
-    """The robots must also travel this far during the run, because stationary robots may repeat values."""
+    """Repeated values count as stale only if the robots traveled this far meanwhile, because stationary ones may
+    repeat.
+    """
     stationary_travel_m: float = 0.02
     """A robot that has traveled less than this counts as stationary."""
     noisy_reversals: float = 0.1
-    """A sensor whose changes reverse direction less often is free of noise, so its repeats may be exact."""
+    """A sensor counts as noise-free, and may repeat values, if a smaller fraction of its changes reverse direction."""
     noise_dominated_reversals: float = 0.5
-    """Pure noise reverses direction in two of three changes. Such a sensor varies even on stationary robots."""
+    """A sensor is expected to vary even on stationary robots if this fraction of its changes reverse direction.
+
+    Pure noise reverses direction in two of three changes.
+    """
     saturation_count: int = 4
-    """A limit value must occur this many times as often as any of the values next to it."""
+    """The most extreme value counts as saturated if it occurs this many times as often as any of the next values."""
     least_distinct_values: int = 8
     """Saturation is judged only for a sensor that reports this many different values."""
     rssi_floor_dbm: float = -99.0
     """Drivers report a value at or below this level when they receive nothing."""
     rssi_floor_margin_db: float = 20.0
-    """Such a value is recognized, even if it occurs only once, when all others are this much stronger."""
+    """A value at the RSSI floor is rejected, even if it occurs only once, when all others are this much stronger."""
     origin_radius: float = 0.1
     """A pose this close to the origin, in meters and radians, may be a restart of the odometry."""
     jump_speed: float = 5.0
     """A step to the origin that is faster than this, in m/s or rad/s, is a restart and not motion."""
     bridged_loss_s: float = 0.5
-    """After a longer loss of tracking, the new poses may be in another frame."""
+    """A loss of tracking up to this long is bridged. After a longer one, the new poses may be in another frame."""
 
 
 _THRESHOLDS = _Thresholds()
 
 _Link = tuple[str, str, str, str | None, str | None]
-"""The kind, the two robots and their antennas."""
+"""Identifies a series of measurements: their kind (range or rssi), the two robots and the two antennas."""
 
 _NAMES = {"range": "range", "rssi": "RSSI"}
 
@@ -122,7 +130,10 @@ def _distance_of(step: Movement) -> float:
 
 
 class _Variation:
-    """Statistics of the changes of one kind of sensor. Repeats do not enter, so stale values cannot distort them."""
+    """Statistics of how a sensor's value changes between samples, which show how likely it is to repeat by chance.
+
+    Repeated values are not counted, so stale values cannot distort the statistics.
+    """
 
     def __init__(self) -> None:
         self._changes = self._reversals = self._smallest_changes = 0
@@ -149,7 +160,7 @@ class _Variation:
 
 @dataclass
 class _Run:
-    """The latest run of equal values on a link."""
+    """The latest sequence of consecutive equal values between two robots."""
 
     value: float
     start: float
@@ -160,13 +171,16 @@ class _Run:
 
 
 class StreamScreen:
-    """Screens measurements as they arrive. ``skipped`` counts the rejected ones by reason.
+    """Rejects invalid and stale ranges and RSSI values as they arrive. ``skipped`` counts them by reason.
 
-    Give it the odometry too, which always passes. Odometry shows whether a repeated value can be right.
+    Pass the odometry to it too. Odometry is always accepted, and shows whether the robots moved while a value repeated.
     """
 
     MOST_LINKS = 10_000
-    """Bounds the memory that input with ever new names can take."""
+    """The largest number of links that are remembered.
+
+    It bounds memory use if the input keeps introducing new names.
+    """
 
     def __init__(self, skipped: Counter[str] | None = None) -> None:
         self.skipped: Counter[str] = Counter() if skipped is None else skipped
@@ -232,14 +246,15 @@ class _Odometers:
 
 
 _Sample = tuple[float, int, float]
-"""The timestamp, the index in the recording, and the value."""
+"""One measurement of a link: its timestamp, its index in the recording, and its value."""
 
 
 def screen(measurements: Sequence[Measurement], skipped: Counter[str]) -> list[Measurement]:
     """Return the measurements of a recording without invalid, saturated and stale ranges and RSSI values.
 
     The measurements may come in any order, which is kept. Include the odometry, which shows whether a repeated value
-    can be right. Of a run of stale values only the first is kept. ``skipped`` counts the rest by reason.
+    can be right. Of a sequence of stale values, only the first is kept. The rejected measurements are counted by reason
+    in ``skipped``.
     """
     reasons: dict[int, str] = {}
     kinds: dict[str, dict[_Link, list[_Sample]]] = defaultdict(lambda: defaultdict(list))
@@ -265,7 +280,7 @@ def screen(measurements: Sequence[Measurement], skipped: Counter[str]) -> list[M
 
 
 def _positive_rssi(kind: str, links: dict[_Link, list[_Sample]], _: _Odometers) -> Iterator[tuple[int, str]]:
-    """Yield positive RSSI values, unless most are positive: some radios report on a scale of their own."""
+    """Yield (index, reason) for each positive RSSI value, unless most are positive: some radios use their own scale."""
     if kind == "rssi":
         positive = [index for samples in links.values() for _, index, value in samples if value > 0]
         if 2 * len(positive) <= sum(map(len, links.values())):
@@ -284,7 +299,11 @@ def _variation_of(links: dict[_Link, list[_Sample]]) -> _Variation:
 
 
 def _saturated(kind: str, links: dict[_Link, list[_Sample]], odometers: _Odometers) -> Iterator[tuple[int, str]]:
-    """Yield the longest range or the weakest RSSI if moving robots report exactly that value again and again."""
+    """Yield (index, reason) for each value at the sensor's saturation limit.
+
+    The longest range or the weakest RSSI counts as that limit if moving robots report exactly that value again and
+    again.
+    """
     sign = 1 if kind == "range" else -1
     counts = Counter(sign * value for samples in links.values() for _, _, value in samples)
     if len(counts) < _THRESHOLDS.least_distinct_values:
@@ -310,7 +329,7 @@ def _saturated(kind: str, links: dict[_Link, list[_Sample]], odometers: _Odomete
 
 
 def _stale(kind: str, links: dict[_Link, list[_Sample]], odometers: _Odometers) -> Iterator[tuple[int, str]]:
-    """Yield the repeats in runs of equal values that are too long for chance, while the robots moved."""
+    """Yield (index, reason) for each value that repeats more often than chance explains while the robots moved."""
     probability = _variation_of(links).repeat_probability
     for link, samples in links.items():
         for _, equal in groupby(samples, key=lambda sample: sample[2]):
@@ -331,7 +350,7 @@ class PoseVerdict(Enum):
     RESTARTS = "restarts"
     """The pose is valid, but the step to it is not motion. Leave a gap in the odometry."""
     INVALID = "invalid"
-    """Leave the pose out."""
+    """The pose is not valid, for example because tracking was lost. Leave it out."""
 
 
 class PoseScreen:
@@ -343,7 +362,7 @@ class PoseScreen:
         self._is_lost = self._has_tracked = False
 
     def judge(self, stamp: float, pose: Sequence[float] | None, variance: float = 0.0) -> PoseVerdict:
-        """Judge the pose (x, y, yaw) in meters and radians at ``stamp`` seconds.
+        """Classify the next odometry pose (x, y, yaw), in meters and radians at ``stamp`` seconds.
 
         Pass None for a pose without a valid quaternion. ``variance`` is the variance of x, if the sensor reports one.
         The first valid pose gives ``RESTARTS``.

@@ -34,17 +34,17 @@ def _poses(x: Array, y: Array, theta: Array) -> Array:
 
 
 def compose(T_a_b: ArrayLike, T_b_c: ArrayLike) -> Array:
-    """Return T_a_c = T_a_b · T_b_c."""
+    """Compose two poses: return T_a_c = T_a_b · T_b_c."""
     return _core.compose(T_a_b, T_b_c)
 
 
 def inverse(T_a_b: ArrayLike) -> Array:
-    """Return T_b_a."""
+    """Invert a pose: return T_b_a, the pose of frame a in frame b."""
     return _core.inverse(T_a_b)
 
 
 def between(T_w_a: ArrayLike, T_w_b: ArrayLike) -> Array:
-    """Return T_a_b = T_w_a⁻¹ · T_w_b."""
+    """Return the pose of frame b in frame a, given both in a common frame w: T_a_b = T_w_a⁻¹ · T_w_b."""
     return _core.between(T_w_a, T_w_b)
 
 
@@ -96,7 +96,10 @@ def exp(xi: ArrayLike) -> Array:
 
 
 def arc(twist: tuple[float, float, float], seconds: float) -> tuple[float, float, float]:
-    """Return :func:`exp` of one twist held for ``seconds``, with an unwrapped angle. It is 20 times faster."""
+    """Return the displacement (x, y, theta) after holding one twist (vx, vy, omega) for ``seconds``.
+
+    The angle is not wrapped. For a single twist, this is 20 times faster than :func:`exp`.
+    """
     vx, vy, omega = twist
     half = omega * seconds / 2
     chord = seconds * (sin(half) / half) if half else seconds

@@ -34,36 +34,36 @@ class Limit:
 
 
 ROBOTS = Limit(500, "robots")
-"""Robots in a log or a simulation. Every robot estimates every other one, so costs grow quadratically."""
+"""The limit on robots in a log or a simulation. Every robot estimates every other one, so costs grow quadratically."""
 BEACONS = Limit(2_000, "beacons")
-"""Beacons in a log, a configuration or a simulation."""
+"""The limit on beacons in a log, a configuration or a simulation."""
 LOG_DURATION_S = Limit(7 * 86_400, "seconds of recorded activity")
-"""The duration of a log, not counting the pauses that a replay skips."""
+"""The limit on the duration of a log, not counting the pauses that a replay skips."""
 REPLAY_UPDATES = Limit(2_000_000, "updates")
-"""Updates in one replay: the log duration divided by the period."""
+"""The limit on updates in one replay, whose number is the log duration divided by the period."""
 RESULT_PAIRS = Limit(25_000, "result tables (ego robots x peers)")
-"""Pairs of robots in one result folder. Each pair has up to four files."""
+"""The limit on pairs of robots in one result folder. Each pair has up to four files."""
 RESULT_ROWS = Limit(20_000_000, "result rows (updates x ego robots x peers)")
-"""Relative poses that a command keeps in memory in order to write and score them."""
+"""The limit on the relative poses that a command keeps in memory in order to write and score them."""
 CANDIDATES = Limit(1_000, "candidate poses")
-"""The setting ``candidates``, which sizes the search during initialization."""
+"""The limit on the setting ``candidates``, which sizes the search during initialization."""
 FLEET_ROBOTS = Limit(100, "agent processes")
-"""Robots in ``dgorl fleet``, which starts one process for each."""
+"""The limit on robots in ``dgorl fleet``, which starts one process for each."""
 
 SIMULATION_STEPS = Limit(1_000_000, "simulation steps")
 SIMULATION_MEASUREMENTS = Limit(20_000_000, "simulated measurements")
-"""The upper bound on a scenario's measurements: steps x (robots + links x sensors x antenna pairs)."""
+"""The limit on a scenario's measurements, estimated as steps x (robots + links x sensors x antenna pairs)."""
 TERRAIN_CELLS = Limit(16_000_000, "terrain grid cells")
-"""Cells of an elevation map, whether simulated or read from a file."""
+"""The limit on the cells of an elevation map, whether simulated or read from a file."""
 
 LINE_BYTES = Limit(1_048_576, "bytes in one line")
-"""The length of one line in a text file or a JSON stream."""
+"""The limit on the length of one line in a text file or a JSON stream."""
 NESTING_DEPTH = Limit(64, "levels of nesting")
-"""The depth of nested lists and mappings in JSON or YAML."""
+"""The limit on the depth of nested lists and mappings in JSON or YAML."""
 YAML_BYTES = Limit(4 * 1_048_576, "bytes of YAML")
-"""The size of a configuration, team or map file."""
+"""The limit on the size of a configuration, team or map file."""
 YAML_VALUES = Limit(1_000_000, "YAML values (with aliases expanded)")
-"""Values in a YAML file. A few lines of nested aliases can expand to billions of values."""
+"""The limit on values in a YAML file. A few lines of nested aliases can expand to billions of values."""
 
 _STRING_OR_BRACKET = re.compile(rb'"(?:[^"\\]|\\.)*+"?|[\[\]{}]', re.DOTALL)
 

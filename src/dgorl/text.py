@@ -60,7 +60,7 @@ def brief(text: object) -> str:
 
 
 def quoted(text: object) -> str:
-    """Return the result of :func:`brief` in backticks."""
+    """Return a piece of input in backticks for use in a message, escaped and shortened as by :func:`brief`."""
     return f"`{brief(text)}`"
 
 
@@ -189,17 +189,20 @@ def _keyword(text: object) -> str:
 
 
 UNITS = ((1e3, "ms"), (1e6, "µs"), (1e9, "ns"))
-"""The units that are often mistaken for seconds, each with its number of ticks per second."""
+"""The time units that are often mistaken for seconds, each as (units per second, symbol)."""
 
 
 def unit_asked(excess: float) -> str:
-    """Return a hint at the unit of timestamps whose differences are ``excess`` times too large for seconds."""
+    """Return the end of an error message that asks whether timestamps are in ms, µs or ns instead of seconds.
+
+    ``excess`` is the factor by which the differences between the timestamps are too large.
+    """
     factor, unit = next(((f, u) for f, u in UNITS if abs(excess) < f), UNITS[-1])
     return f"; are the timestamps in {unit}? Then divide them by {factor:.0e}"
 
 
 def unit_of_stamp(stamp: float) -> str:
-    """Return a hint at the unit of a timestamp that is too large to be in seconds."""
+    """Return the end of an error message that suggests the unit of a timestamp that is too large to be in seconds."""
     likely = [(f, u) for f, u in UNITS if 0.5e9 < abs(stamp) / f < 4e9] or UNITS[1:]
     units, factors = " or ".join(u for _, u in likely), " or ".join(f"{f:.0e}" for f, _ in likely)
     return f"; are the timestamps in {units}? Then divide them by {factors}"
@@ -210,7 +213,7 @@ def read_only(values: Mapping[Any, Any]) -> MappingProxyType[Any, Any]:
     return MappingProxyType(values)
 
 
-copyreg.pickle(MappingProxyType, lambda view: (read_only, (dict(view),)))  # Lets settings be copied and pickled.
+copyreg.pickle(MappingProxyType, lambda view: (read_only, (dict(view),)))  # This lets settings be copied and pickled.
 
 
 def as_dict(value: Any) -> Any:

@@ -15,29 +15,31 @@ KEYFRAMES_PER_SECOND = 2
 """Keyframes lie at multiples of 0.5 s."""
 
 HELD = 1.0
-"""A longer gap in the odometry ends a trajectory segment."""
+"""A gap in the odometry of more than this many seconds ends a trajectory segment."""
 
 CHECKPOINT_INTERVAL = 5.0
-"""The time between two checkpoints."""
+"""The seconds between two checkpoints, at which the estimator optimizes its sliding window and stores the result."""
 
 DELAY = 1.0
-"""A checkpoint is first used this long after its time, when most of its data has arrived."""
+"""A checkpoint is first used this many seconds after its timestamp, when most of its data has arrived."""
 
 LATE = 10.0
-"""Data that is later than this waits for the next checkpoint, so that a slow link causes few recomputations."""
+"""Data that is more than this many seconds late waits for the next checkpoint, so a slow link causes few
+recomputations.
+"""
 
 AT_ONCE = 6
-"""After a checkpoint without late data, this many recomputations happen at once, as when a partition heals."""
+"""The number of times that late data is processed immediately after a period without any, as when a network heals."""
 
 RETAINED = 10.0
-"""Measurements, bundles and journals are kept this much longer than any computation needs them."""
+"""Measurements, bundles and journal entries are kept this many seconds longer than any computation needs them."""
 
 UNBOUNDED = 30.0
-"""With ``window: all``, a journal keeps as much as for a window of this length."""
+"""With ``window: all``, a journal keeps as much data as for a sliding window of this many seconds."""
 
 
 def checkpoint_due(now: float) -> float:
-    """Return the time of the checkpoint on which an update at ``now`` builds."""
+    """Return the time of the checkpoint (a stored optimization result) on which an update at ``now`` is based."""
     return floor((now - DELAY) / CHECKPOINT_INTERVAL) * CHECKPOINT_INTERVAL
 
 
@@ -57,11 +59,15 @@ def checkpoints_from(now: float, history: float) -> float:
 
 
 def measurements_from(now: float, history: float, looked_back: float) -> float:
-    """Return the time before which no measurement is needed, if checkpoints look ``looked_back`` into the past."""
+    """Return the time before which measurements can be dropped.
+
+    ``history`` is how late data may arrive, and ``looked_back`` is how far before its own time a checkpoint uses
+    measurements. Both are in seconds.
+    """
     return now - history - looked_back - RETAINED - 2 * CHECKPOINT_INTERVAL
 
 
 def journal_length(configuration: Configuration) -> float:
-    """Return how long a journal keeps its entries, which is enough to restore the estimate after a restart."""
+    """Return how many seconds a journal keeps its entries, which is enough to restore the estimate after a restart."""
     window = UNBOUNDED if configuration.window == "all" else float(configuration.window)
     return configuration.history + window + RETAINED

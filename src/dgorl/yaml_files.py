@@ -87,10 +87,10 @@ def plain_yaml(text: str) -> tuple[Any, yaml.Node | None]:
 
 
 def with_text_names(root: yaml.Node | None, lists: Collection[str] = ()) -> Any:
-    """Return the value of a node from :func:`plain_yaml`, with all keys as they are written.
+    """Convert a YAML node from :func:`plain_yaml` to Python data, keeping all mapping keys as strings.
 
-    YAML would turn a name such as ``01`` or ``no`` into a number or a boolean. The items of the top-level ``lists``
-    are kept as text, too.
+    YAML would turn a name such as ``01`` or ``no`` into a number or a boolean. The items of the top-level lists whose
+    keys are in ``lists`` are kept as text, too.
     """
 
     def keep_as_text(node: yaml.Node) -> None:

@@ -73,7 +73,7 @@ def test_doctor_uses_a_map_and_calibrate_refuses_one_without_a_bag(
     assert any(finding["area"] == "log" for finding in json.loads(done.stdout)["findings"])
     (tmp_path / "map.yaml").write_text(MAP.replace("/a/odom", "/a/odo"))
     assert "the bag has no topic /a/odo" in dgorl("doctor", bag, "--map", tmp_path / "map.yaml").stdout
-    assert "no ROS bag" in error_line(dgorl("calibrate", small, "--map", tmp_path / "map.yaml"))
+    assert "not a ROS bag" in error_line(dgorl("calibrate", small, "--map", tmp_path / "map.yaml"))
 
 
 @pytest.mark.parametrize(

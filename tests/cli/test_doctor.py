@@ -35,7 +35,7 @@ def test_this_installation_passes_the_checks(dgorl: Dgorl) -> None:
     done = dgorl("doctor")
     assert done.returncode == 0, done.stdout + done.stderr
     assert "the compiled core works" in done.stdout
-    assert "All is well" in done.stdout.splitlines()[-1]
+    assert done.stdout.splitlines()[-1].startswith(("No problem was found.", "No problem was found; notes"))
 
 
 def test_a_valid_log_passes_and_is_summarized(dgorl: Dgorl, log: Path) -> None:
@@ -57,7 +57,7 @@ def test_a_robot_without_links_is_a_problem(dgorl: Dgorl, log: Path, tmp_path: P
     done = dgorl("doctor", odd)
     assert done.returncode == 1
     assert "✗ log     no measurement links r3 to the rest" in done.stdout
-    assert done.stderr.startswith("dgorl: 1 problem found; the first, log: no measurement links r3")
+    assert done.stderr.startswith("dgorl: 1 problem found, starting with log: no measurement links r3")
     assert done.stderr.count("\n") == 1
 
 
@@ -79,7 +79,7 @@ def test_a_warning_is_reported_without_failing(dgorl: Dgorl, log: Path, tmp_path
     done = dgorl("doctor", odd)
     assert done.returncode == 0
     assert "! log     r2: the odometry has 1 gap of more than 1 s" in done.stdout
-    assert "All is well" not in done.stdout
+    assert "No problem was found." not in done.stdout
     assert "see the 1 warning marked with !" in done.stdout.splitlines()[-1]
     assert json.loads(dgorl("doctor", odd, "--json").stdout)["well"] is False
 
@@ -92,7 +92,7 @@ def test_a_robot_without_odometry_is_a_problem(dgorl: Dgorl, log: Path, tmp_path
     done = dgorl("doctor", odd)
     assert done.returncode == 1
     assert "✗ log     r3: there is no odometry" in done.stdout
-    assert "All is well" not in done.stdout
+    assert "No problem was found." not in done.stdout
 
 
 def test_unreadable_inputs_are_reported(dgorl: Dgorl, tmp_path: Path) -> None:

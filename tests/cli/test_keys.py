@@ -55,4 +55,4 @@ def test_no_key_is_overwritten(dgorl: Dgorl, tmp_path: Path) -> None:
 def test_show_refuses_the_key_of_another_robot(dgorl: Dgorl, tmp_path: Path) -> None:
     assert dgorl("keys", "--robot", "r1", cwd=tmp_path).returncode == 0
     line = error_line(dgorl("keys", "--robot", "r2", "--out", "r1.key", "--show", cwd=tmp_path))
-    assert "r1.key: the key of r1, not of r2" in line
+    assert "r1.key: this is the key of r1, not of r2" in line

@@ -251,7 +251,7 @@ def test_empty_log(dgorl: Dgorl, tmp_path: Path) -> None:
     [
         (["--candidates", "0"], "candidates must be at least 1"),
         (["--ego", "r9"], "r9"),
-        (["--window", "7"], "command line: window must be a multiple of 5 s"),
+        (["--window", "7"], "command line: window must be a positive multiple of 5 s"),
         (["--window", "long"], "window must be seconds or all"),
         (["--history", "1"], "history must be at least 10 s"),
         (["--truth", "nowhere.csv"], "nowhere.csv"),

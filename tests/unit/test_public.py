@@ -74,7 +74,7 @@ def test_a_log_is_opened_and_localized(log: dgorl.Log, ticks: list[dgorl.Tick], 
     for one, other in zip(again, ticks, strict=True):
         assert one.estimates["r2"].to_dict() == other.estimates["r2"].to_dict()
     assert log.settings({"window": 15}).window == 15.0
-    with pytest.raises(LogError, match="no ROS bag"):
+    with pytest.raises(LogError, match="not a ROS bag"):
         dgorl.open(tmp_path / "log", map="map.yaml")
     with pytest.raises(ConfigurationError, match="unknown setting `windw`; did you mean `window`"):
         dgorl.localize(log, {"windw": 15})
@@ -93,6 +93,22 @@ def test_a_name_cannot_be_both_a_robot_and_a_beacon(log: dgorl.Log, tmp_path: Pa
     ):
         with pytest.raises(ConfigurationError, match="`r2` is both a robot and a beacon: give the beacon another name"):
             refused()
+
+
+def test_a_maneuver_leader_that_is_not_in_the_team_is_refused(log: dgorl.Log, tmp_path: Path) -> None:
+    misspelled = Configuration(maneuvers=dgorl.Maneuvers(leader="r11"))
+    (tmp_path / "settings.yaml").write_text("maneuvers: {leader: r11}\n", "utf-8")
+    starts = {"r1": (0.0, 0.0, 0.0), "r2": (3.0, 0.0, 0.0)}
+    message = r"`maneuvers.leader` is `r11`, but the team's robots are r1, r2.*; did you mean `r1`\?"
+    for refused in (
+        lambda: dgorl.localize(log, misspelled),
+        lambda: dgorl.localize(log, {"maneuvers": {"leader": "r11"}}),
+        lambda: dgorl.localize(log, tmp_path / "settings.yaml"),
+        lambda: dgorl.ClosedLoop(starts, misspelled),
+    ):
+        with pytest.raises(ConfigurationError, match=message):
+            refused()
+    assert log.settings({"maneuvers": {"leader": "r2"}}).maneuvers.leader == "r2"
 
 
 def test_robot_names_and_times_of_the_wrong_type_are_refused() -> None:
@@ -196,7 +212,7 @@ def test_objects_with_arrays_are_compared_by_value(log: dgorl.Log, ticks: list[d
 def test_robot_names_in_measurements_must_be_strings() -> None:
     with pytest.raises(dgorl.MeasurementError, match="not a robot's name: 2"):
         Odometry(2, 0.0, 0.1, 0.5, 0.0)  # type: ignore[arg-type]
-    with pytest.raises(dgorl.MeasurementError, match=r"robots have names, as 'r1'; got 'r1' and 5"):
+    with pytest.raises(dgorl.MeasurementError, match=r"must be non-empty strings such as 'r1', got 'r1' and 5"):
         Range("r1", 5, 0.1, 4.0, 0.1)  # type: ignore[arg-type]
 
 

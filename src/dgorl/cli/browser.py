@@ -44,7 +44,7 @@ def browse(watcher: Watcher, robot: str | None, host: str, port: int) -> None:
 
 
 def team_snapshot(watcher: Watcher) -> dict[str, Any]:
-    """Return the data for one refresh of the page, taken from each robot's latest telemetry."""
+    """Return the data for one refresh of the live view, taken from each robot's latest telemetry."""
     state, views = watcher.state(), {}
     for name, seen in watcher.watch.robots.items():
         if seen.bulletin is not None:

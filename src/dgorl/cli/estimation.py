@@ -25,7 +25,7 @@ else:
 
 @dataclass(frozen=True, kw_only=True)
 class EstimationOptions:
-    """The shared options. Those that mirror a setting default to None, so that an omitted flag declares nothing."""
+    """The options that ``run`` and ``fleet`` share. Those for settings default to None, which overrides nothing."""
 
     initial: Literal["known", "unknown"] = "unknown"
     """Whether the initial poses are known. With `known`, the log's initial poses are used as priors with standard
@@ -35,13 +35,13 @@ class EstimationOptions:
     window: Window = None
     """Length of the sliding window, a multiple of 5 s. (default: 30)"""
     history: Seconds = None
-    """Reject measurements that arrive with a longer delay than this. (default: 180)"""
+    """Reject measurements that arrive more than this many seconds late. (default: 180)"""
     neighbourhood: Annotated[str | None, arg(metavar="N|all", help_behavior_hint="")] = None
     """In a large team, let each robot estimate only N robots, including itself. (default: all)"""
     candidates: Annotated[int | None, arg(metavar="K", help_behavior_hint="")] = None
     """Number of candidate poses kept for each robot during initialization. (default: 5)"""
     period: Seconds = None
-    """Time between updates. (default: 0.5)"""
+    """Time between updates, in seconds. (default: 0.5)"""
     distribution: Annotated[
         Literal["gossip", "gbp", "consensus"] | None, arg(metavar="{gossip,gbp,consensus}", help_behavior_hint="")
     ] = None

@@ -19,7 +19,7 @@ ROWS = 30
 
 
 def show(fits: Sequence[Fit], console: Console) -> None:
-    """Print all fits."""
+    """Print the fitted settings of the whole team, followed by the fits of individual robots and pairs."""
     for fit in fits:
         if not fit.of:
             _show_settings(fit, console)

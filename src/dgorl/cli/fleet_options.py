@@ -55,7 +55,7 @@ class Options(EstimationOptions):
     partition: Names = ()
     """Split the network: with A,B|C,D:FROM-TO, messages stay within each group between the times FROM and TO."""
     topology: Topology = "full"
-    """Which robots have a direct link. Robots are arranged in the order of the log."""
+    """Which robots have a direct network link. Their positions in the topology follow their order in the log."""
     kill: Names = ()
     """Kill an agent: NAME@T kills the process of robot NAME at time T."""
     join: Names = ()

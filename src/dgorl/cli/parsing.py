@@ -19,7 +19,7 @@ from dgorl.text import nearest, printable
 T = TypeVar("T")
 
 _NO_HINT = ""
-"""Replaces the hint "(default: None)". The docstring of an option says what happens if it is omitted."""
+"""Suppresses tyro's hint "(default: None)". Instead, an option's docstring says what happens if it is omitted."""
 Seconds = Annotated[float | None, arg(metavar="SECONDS", help_behavior_hint=_NO_HINT)]
 Folder = Annotated[Path | None, arg(metavar="DIR", help_behavior_hint=_NO_HINT)]
 File = Annotated[Path | None, arg(metavar="FILE", help_behavior_hint=_NO_HINT)]

@@ -1,4 +1,4 @@
-"""Reads a log for a command, with a progress bar for bags, and prints what the reader assumed."""
+"""Reads a log for a command, with a progress bar for bags, and prints the assumptions that were made while reading."""
 
 from __future__ import annotations
 
@@ -30,7 +30,10 @@ def read(
 
 
 def bag_options(path: Path, bag_map: Path | None, msgs: Path | None) -> BagOptions:
-    """Return options that read a bag with a progress bar. Raises LogError if they are given for another format."""
+    """Return the options for reading a bag with a progress bar.
+
+    Raises LogError if ``bag_map`` or ``msgs`` is given for a log that is not a bag.
+    """
     errors = terminal(stderr=True)
     options = formats.options_for(path, bag_map, msgs)
     return replace(options, watch=lambda messages, count: watched(messages, count, errors))

@@ -47,7 +47,7 @@ class Session:
     with_report: bool = True
     """Whether to write the figures and report.html."""
     paths: tuple[Path, ...] = ()
-    """The paths that the log was read from, if there are several."""
+    """The paths that the log was read from, if it was combined from several bags."""
 
     def configuration(self) -> Configuration:
         """Return the defaults, overridden by the log's settings, then the YAML file, then the command line."""

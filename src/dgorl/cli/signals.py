@@ -17,7 +17,10 @@ class Terminated(KeyboardInterrupt):
 
 
 def exit_code_after(error: KeyboardInterrupt) -> int:
-    """Return the exit code after Ctrl-C. After another signal, die of that signal, as its sender expects."""
+    """Return the exit code after Ctrl-C.
+
+    After SIGTERM or SIGHUP, end the process by that signal, as its sender expects.
+    """
     if not isinstance(error, Terminated):
         return report_interrupt()
     with suppress(OSError):  # The reader may have closed the pipe.
@@ -34,7 +37,7 @@ def report_interrupt() -> int:
 
 
 REPEAT_S = 1.0
-"""The time after which an interrupt is raised again if it has not ended the command."""
+"""The seconds after which KeyboardInterrupt is raised again if it has not ended the command."""
 
 
 @contextmanager

@@ -16,7 +16,7 @@ from dgorl.evaluation.sensors import far_off, unlike_assumed
 
 LOCATED = ("position", "tracked")
 MAX_ROWS = 12
-"""The table of peers that are not located has at most this many rows."""
+"""The largest number of rows in the table that lists the peers that are not located."""
 WIDE_TERMINAL = 80
 """A terminal with at least this many columns gets wider cell padding."""
 COLUMNS = ("position\nRMSE [m]", "heading\nRMSE [°]", "located\n[%]", "in 95 %\nellipse [%]", "update\n[ms]")
@@ -69,7 +69,7 @@ def _describe_distribution(statistics: Mapping[str, Any]) -> str:
     rounds, sent = statistics["rounds"]["median"], statistics["bytes_per_robot"]["median"] / 1000
     assumed = statistics.get("assumptions", {})
     broken = [
-        f"{number} did not hold in {entry['broken']} of {statistics['optimisations']} ({entry['how']})"
+        f"assumption {number} did not hold in {entry['broken']} of {statistics['optimisations']} ({entry['how']})"
         for number, entry in assumed.items()
         if entry["broken"]
     ]

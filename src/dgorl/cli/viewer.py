@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 SIZE_INCHES = 7.0, 6.5
 NON_INTERACTIVE_BACKENDS = ("agg", "cairo", "pdf", "pgf", "ps", "svg", "template")
 _UNRECORDED_PNG_HEADER = b"IHDR" + struct.pack(">II", 1050, 975)
-"""Identifies, by its size in pixels, an image of this viewer from a release that kept no manifest."""
+"""Bytes of the PNG header (its size in pixels) that identify this viewer's images from releases without a manifest."""
 
 
 def view(watcher: Watcher, robot: str | None, every: float, out: Path | None, *, once: bool, patience: float) -> None:

@@ -84,13 +84,13 @@ def remarks(state: Mapping[str, Any]) -> list[str]:
     for name, robot in state["robots"].items():
         what = []
         if robot["same_team_file"] is False:
-            what.append("has another team.yaml")
+            what.append("uses a different team.yaml")
         if robot["says"] is None and robot["heard_s_ago"] is None:
-            what.append("on the network, nothing heard yet" if robot["present"] else "not on the network")
+            what.append("is on the network, but has sent nothing yet" if robot["present"] else "is not on the network")
         elif not robot["present"]:
-            what.append(f"left the network, heard {robot['heard_s_ago']:.0f} s ago")
+            what.append(f"left the network; its last message came {robot['heard_s_ago']:.0f} s ago")
         elif not _is_reporting(robot):
-            what.append(f"silent, heard {robot['heard_s_ago']:.0f} s ago")
+            what.append(f"is silent; its last message came {robot['heard_s_ago']:.0f} s ago")
         rejected = ", ".join(f"{count} × {reason}" for reason, count in robot["rejected_here"].items())
         if rejected:
             what.append(f"messages rejected: {rejected}")
@@ -104,9 +104,9 @@ def remarks(state: Mapping[str, Any]) -> list[str]:
         if what:
             lines.append(f"{name}: {'; '.join(what)}")
     if state["strangers"]:
-        lines.append(f"not in the team file, on the network: {', '.join(state['strangers'])}")
+        lines.append(f"these robots are on the network but not in the team file: {', '.join(state['strangers'])}")
     if state["nameless"]:
-        lines.append(f"on the network under names that no robot can have: {state['nameless']}")
+        lines.append(f"network participants whose names are not valid robot names: {state['nameless']}")
     return lines
 
 
@@ -122,8 +122,8 @@ def heard(robots: Mapping[str, Any]) -> str:
     """Return a sentence that says how many robots are reporting."""
     there = sum(robot["present"] and _is_reporting(robot) for robot in robots.values())
     if not there:
-        return "nobody is heard; `dgorl doctor --team FILE` looks for the reason"
-    return f"{there} of {len(robots)} robots are heard"
+        return "no robot is reporting; run `dgorl doctor --team FILE` to find the reason"
+    return f"{there} of {len(robots)} robots are reporting"
 
 
 def _is_reporting(robot: Mapping[str, Any]) -> bool:
@@ -132,12 +132,12 @@ def _is_reporting(robot: Mapping[str, Any]) -> bool:
 
 
 def _rows(name: str, robot: Mapping[str, Any]) -> Iterator[tuple[str, list[RenderableType], str]]:
-    """Yield a robot's rows as (name, cells, style). Only the first row carries the name."""
+    """Yield one table row per peer of a robot, as (robot name, cells, style). Only the first row carries the name."""
     says = robot["says"]
     silent = says["s_ago"] >= STALE_S
     head: list[RenderableType] = [clock_words(robot["clock"]), number(says["sent_bytes_per_s"], 0)]
     if not says["peers"]:
-        yield name, [*head, "nobody"], GRAY if silent else ""
+        yield name, [*head, "none"], GRAY if silent else ""
     for peer, seen in says["peers"].items():
         x, y, theta = seen["pose"] or (None, None, None)
         stale = silent or (seen["age_s"] or 0.0) >= STALE_S

@@ -15,13 +15,16 @@ from dgorl.live.transport.network import make_transport
 TELEMETRY_WAIT_S = 1.2
 """Every running agent sends telemetry within this many seconds."""
 TWIN_WAIT_S = 3.0
-"""Two agents with the same name reveal themselves within this many seconds."""
+"""If two agents run under the same name, their messages show it within this many seconds."""
 POLL_INTERVAL_S = 0.05
 """The interval at which the network is polled, in seconds."""
 
 
 class Watcher:
-    """Joins a team's network without sending, and collects its telemetry. Raises NetworkError or ConfigurationError."""
+    """Joins a team's network as a passive listener, and collects the status reports (telemetry) of its robots.
+
+    The constructor raises NetworkError or ConfigurationError.
+    """
 
     def __init__(self, team: TeamFile, name: str) -> None:
         self.team, self.watch = team, Observer(team.roster)
@@ -40,7 +43,7 @@ class Watcher:
         self.network.close()
 
     def state(self) -> dict[str, Any]:
-        """Return a snapshot of the team."""
+        """Return the latest telemetry and network status of every robot, as plain data."""
         return snapshot(self.team, self.watch, self.network.present(), self.now(), self.network.nameless)
 
     def listen(self, seconds: float) -> Iterator[None]:
@@ -52,7 +55,7 @@ class Watcher:
             yield
 
     def _has_epoch_change(self) -> bool:
-        """Return whether a robot changed its epoch, which may mean a restart or two machines with one name."""
+        """Return whether a robot's epoch number changed, which means either a restart or two machines with one name."""
         return any(seen.returns and not seen.twins for seen in self.watch.robots.values())
 
     def meet(self, seconds: float) -> None:
@@ -71,5 +74,5 @@ class Watcher:
             ):
                 return
         if not any(seen.bulletin is not None for seen in self.watch.robots.values()):
-            advice = f"`dgorl doctor --team {self.team.path}` looks for the reason"
-            raise DgorlError(f"team {self.team.team}: nobody was heard for {seconds:g} s; {advice}")
+            advice = f"run `dgorl doctor --team {self.team.path}` to find the reason"
+            raise DgorlError(f"team {self.team.team}: no robot reported within {seconds:g} s; {advice}")

@@ -24,11 +24,11 @@ _LABELS: Mapping[type, str] = {
 }
 
 MOST_LISTED = 8
-"""The text lists at most this many reasons and this many files."""
+"""The printed summary lists at most this many reasons for skipping data, and this many unread files."""
 
 
 class ReadReport:
-    """Collects what a reader leaves out, assumes or does not read, for the fields of the same names in ``Log``."""
+    """Collects what a reader skips, assumes or does not read, for ``skipped``, ``notes`` and ``unread`` of a Log."""
 
     def __init__(self) -> None:
         self.unread: dict[str, str] = {}
@@ -41,11 +41,11 @@ class ReadReport:
         self._left_out[reason, path] = min(first, line), total + count
 
     def note(self, sentence: str) -> None:
-        """Record an assumption, unless it has been recorded before."""
+        """Record an assumption that the reader made, as a sentence for the user. Duplicates are ignored."""
         self._notes[sentence] = None
 
     def include(self, other: ReadReport) -> None:
-        """Add everything that another report holds."""
+        """Add the skipped rows, notes and unread files of another report to this one."""
         self.unread |= other.unread
         self._notes |= other._notes
         for (reason, path), (line, count) in other._left_out.items():
@@ -89,7 +89,10 @@ class Account:
         return ", ".join(f"{count:,} {label}" for label, count in self.used.items()) or "no measurements"
 
     def lines(self) -> list[str]:
-        """Return the account as a few lines of plain text. The lines may contain the user's text, unescaped."""
+        """Return the summary as a few lines of plain text.
+
+        They may contain text from the input, which is not escaped.
+        """
         robots = f"{len(self.robots)} robot{'' if len(self.robots) == 1 else 's'}"
         left_out = [f"Left out {count:,}: {reason}." for reason, count in Counter(self.left_out).most_common()]
         unread = [f"Not read: {name} ({reason})." for name, reason in self.unread.items()]

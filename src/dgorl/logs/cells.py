@@ -36,7 +36,7 @@ DateKind = Literal["zoned", "local", "time of day"]
 
 
 class CellError(ValueError):
-    """A cell that cannot be parsed. The message continues the sentence "`column` ..."; it may be empty."""
+    """A table cell cannot be parsed. The message, which may be empty, is appended to the name of the column."""
 
 
 def is_missing(cell: str) -> bool:
@@ -58,7 +58,10 @@ class NumberFormat:
 
     @staticmethod
     def detect(cells: Iterable[str], separator: str) -> NumberFormat:
-        """Find the format from a sample of cells. A number such as ``1,234`` does not count as evidence."""
+        """Detect the decimal mark from a sample of cells.
+
+        An ambiguous number such as ``1,234`` does not count as evidence.
+        """
         votes, ambiguous, is_grouped = Counter[str](), set[str](), False
         for text in map(_plain, cells):
             if _AMBIGUOUS.fullmatch(text):
@@ -100,9 +103,9 @@ class NumberFormat:
 
 
 def parse_date(cell: str) -> tuple[float, DateKind]:
-    """Return a date in Unix seconds, or a time of day in seconds since midnight, and its kind. Raises CellError.
+    """Return a date in Unix seconds, or a time of day in seconds since midnight, and which of the two it is.
 
-    A date without a time zone is read as UTC and has the kind ``local``.
+    A date without a time zone is read as UTC and is marked as ``local``. Raises CellError.
     """
     text = re.sub(r" ?(UTC|GMT|z)$", "Z", unicodedata.normalize("NFKC", cell).strip())
     if found := _TIME_OF_DAY.fullmatch(text):

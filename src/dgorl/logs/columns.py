@@ -31,7 +31,7 @@ TURN_RATE = _units((1.0, "rads radps rads1 radsec rad"), (pi / 180, "degs degps 
 POWER = _units((1.0, "dbm db"))
 
 _NO_UNIT = frozenset({"", "1", "utc", "unix", "epoch", "iso", "iso8601", "ros", "float", "int"})
-"""Remarks in a header's brackets that leave the unit open."""
+"""Words in the brackets of a column header, as in ``time (UTC)``, that do not specify a unit."""
 
 _BRACKETS = re.compile(r"[\[(]([^\[\]()]*)[\])]\s*$")
 
@@ -44,7 +44,7 @@ def normalized(text: str) -> str:
 
 @dataclass(frozen=True, eq=False)
 class Column:
-    """A column that a reader wants.
+    """A column that a reader looks for in the header of a CSV file.
 
     ``aliases`` lists other names in the order of preference, separated by spaces. An alias that starts with ``*``
     matches the end of a longer name, as in ``/odom/pose/position/x``. One that ends with ``*`` matches the beginning.
@@ -57,7 +57,7 @@ class Column:
 
     @cached_property
     def _spellings(self) -> dict[str, tuple[int, str]]:
-        """The rank and the unit of every exact spelling."""
+        """Maps each accepted spelling of the column's name to its rank (lower is preferred) and its unit."""
         spellings: dict[str, tuple[int, str]] = {}
         aliases = enumerate((self.name, *self.aliases.split()))
         stems = [(rank, normalized(alias)) for rank, alias in aliases if "*" not in alias]
@@ -68,7 +68,7 @@ class Column:
 
     @cached_property
     def _patterns(self) -> list[tuple[int, bool, str]]:
-        """The rank of each alias with a wildcard, whether it matches the end of a name, and its text."""
+        """For each wildcard alias: its rank (lower is preferred), whether it matches a name's end, and its text."""
         aliases = enumerate(self.aliases.split(), start=1)
         return [(rank, alias.startswith("*"), normalized(alias)) for rank, alias in aliases if "*" in alias]
 
@@ -84,7 +84,7 @@ class Column:
 
 @dataclass(frozen=True, eq=False)
 class Layout:
-    """One set of columns that a file may have.
+    """One set of columns that a CSV file may have.
 
     ``short_header`` is the documented header line. ``trailing`` are optional columns that a row may omit as a group,
     or may add although the file has only the short header.
@@ -124,13 +124,16 @@ def split_unit(name: str) -> tuple[str, str]:
 
 
 def unit_of(text: str) -> str:
-    """Return the normalized unit that a text names, or an empty string if the text leaves the unit open."""
+    """Return the normalized unit that a text names, or an empty string if it names no unit."""
     unit = normalized(text)
     return "" if unit in _NO_UNIT else unit
 
 
 def match_header(layout: Layout, names: Sequence[tuple[str, str]]) -> dict[Column, Match]:
-    """Return the columns of a layout that a header has. ``names`` holds the result of :func:`split_unit` for each."""
+    """Return where a header has each column of a layout.
+
+    ``names`` holds the normalized name and unit of each header cell.
+    """
     matches: dict[Column, Match] = {}
     taken: set[int] = set()
     for column in layout.columns:
@@ -147,6 +150,6 @@ def match_header(layout: Layout, names: Sequence[tuple[str, str]]) -> dict[Colum
 
 
 def is_complete(layout: Layout, matches: Mapping[Column, Match]) -> bool:
-    """Return whether the matched columns are enough for a layout."""
+    """Return whether a header has all required columns of a layout, and enough of its optional ones."""
     has_required = all(column in matches for column in layout.required)
     return has_required and len(matches) >= len(layout.required) + layout.least_optional

@@ -20,7 +20,7 @@ class Series:
     name: str
     type: str
     use: str = ""
-    """What DGORL uses the series for."""
+    """What DGORL uses these messages or measurements for, such as "odometry of r1"."""
     count: int = 0
     first: float = inf
     last: float = -inf
@@ -42,7 +42,7 @@ class Series:
 
 
 def contents(log: Log) -> list[Series]:
-    """Return a series for each robot's own sensors, and for each kind of measurement between two robots."""
+    """Return the count, rate and longest gap of each robot's own sensors and of each kind of measurement per pair."""
     found: dict[tuple[str, str], Series] = {}
     for measurement in log.measurements:
         if isinstance(measurement, Odometry | Displacement):

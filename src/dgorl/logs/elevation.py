@@ -16,12 +16,15 @@ from dgorl.measurements import LARGEST, SMALLEST_SIGMA
 from dgorl.se2 import Array
 
 EVEN = 1e-6
-"""Grid lines count as evenly spaced if they deviate by less than this share of their spacing."""
+"""Grid lines count as evenly spaced if they deviate by less than this fraction of their spacing."""
 
 
 @dataclass(frozen=True, slots=True)
 class Altitude:
-    """The terrain height under a robot and its standard deviation, in meters and with the map's zero level."""
+    """An altimeter measurement: the terrain height under a robot and its standard deviation, in meters.
+
+    The height has the same zero level as the elevation map.
+    """
 
     robot: str
     stamp: float
@@ -53,11 +56,11 @@ class Terrain:
         for name, line in (("x", self.x), ("y", self.y)):
             steps = np.diff(line) if line.ndim == 1 else np.empty(0)
             if len(steps) < 1 or not np.isfinite(line).all() or not steps[0] > 0:
-                raise MeasurementError(f"{name} must hold at least two rising numbers")
+                raise MeasurementError(f"{name} must hold at least two increasing numbers")
             if np.abs(steps - steps.mean()).max() > EVEN * steps.mean():
                 raise MeasurementError(f"{name} must be evenly spaced")
         if self.height.shape != (len(self.y), len(self.x)):
-            wanted = f"({len(self.y)}, {len(self.x)}), as y and x are long"
+            wanted = f"(len(y), len(x)) = ({len(self.y)}, {len(self.x)})"
             raise MeasurementError(f"height must have the shape {wanted}, got {self.height.shape}")
         if not np.isfinite(self.height).all():
             raise MeasurementError("height must be finite everywhere")

@@ -37,7 +37,7 @@ def read_folder(path: Path) -> Log:
 
 
 class _FolderReader:
-    """Holds what the tables of one folder share: the team, the unit of time and the report."""
+    """Reads one log folder, and holds what its tables share: the team, the time unit and the report of skipped rows."""
 
     def __init__(self, path: Path) -> None:
         self._path, self._report = path, ReadReport()
@@ -119,7 +119,7 @@ class _FolderReader:
             for step in steps:
                 if self._team.carried_within(robot, step.start, step.end):
                     line = self._team.lines[f"epochs.{robot}"]
-                    self._report.leave_out("odometry while the robot was carried", self._team_path, line)
+                    self._report.leave_out("odometry while the robot was kidnapped", self._team_path, line)
                 else:
                     yield replace(step, epoch=self._team.epoch(robot, step.start))
 
@@ -143,7 +143,7 @@ class _FolderReader:
     def _tables(
         self, role: str, wanted: Sequence[Layout], names: Sequence[str], kind: Kind | None = None
     ) -> Iterator[Table]:
-        """Yield the tables of one role, such as ``ranges`` or ``imu``, with timestamps in seconds.
+        """Yield the tables with one kind of content (``role``, such as ``ranges``), with timestamps in seconds.
 
         The text in the columns ``names`` is resolved to the names of the log's robots and beacons.
         """
@@ -155,7 +155,7 @@ class _FolderReader:
             except HeaderError as error:
                 if role != "imu" and not file.rank and not file.qualifier and file.path.suffix.lower() == ".csv":
                     raise
-                # The name was only a guess, or the log is usable without this file.
+                # The file's content was only guessed from its name, or the log is usable without this file.
                 self._report.unread[str(file.path.relative_to(self._path))] = error.what
                 files.remove(file)
                 continue
@@ -194,9 +194,10 @@ class _FolderReader:
             )
 
     def _robot_in(self, qualifier: str) -> str | None:
-        """Return the known robot or beacon that a file's qualifier names, such as ``r1`` in ``odometry_r1.csv``.
+        """Return the known robot or beacon that a file name mentions, such as ``r1`` in ``odometry_r1.csv``.
 
-        The name may be the whole qualifier, its beginning or its end. Returns None if there is no such name.
+        ``qualifier`` is the file name without the table's name. The robot's name may be all of it, its beginning or its
+        end. Returns None if there is no such name.
         """
         cuts = [found.start() for found in re.finditer(r"[-_. ]", qualifier)]
         parts = (qualifier, *(qualifier[:cut] for cut in reversed(cuts)), *(qualifier[cut + 1 :] for cut in cuts))
@@ -213,7 +214,7 @@ class _FolderReader:
         return table.complete([*times, *names], self._report).without_duplicates(self._report)
 
     def _found_robots(self, with_odometry: Mapping[str, float]) -> tuple[str, ...]:
-        """Return the robots of a log that does not list them, in natural order."""
+        """Return the robots found in the tables, in natural order (r2 before r10), if team.yaml does not list them."""
         robots = sorted(self._roster.robots, key=lambda name: re.sub(r"\d+", lambda n: n[0].zfill(20), name))
         if others := [robot for robot in robots if robot not in with_odometry]:
             self._report.note(
@@ -232,7 +233,10 @@ class _FolderReader:
             check_within(self._team_path, line, f"`{key}.{robot}`", stamp, span)
 
     def _starts(self, first: Mapping[str, float]) -> dict[str, Start]:
-        """Return the initial poses of team.yaml. A pose without a timestamp holds when the robot's odometry begins."""
+        """Return the initial poses of team.yaml.
+
+        A pose without a timestamp applies when the robot's odometry begins.
+        """
         starts = {}
         for robot, pose in (self._team.start or {}).items():
             stamp = self._team.start_stamp.get(robot, first.get(robot))

@@ -1,4 +1,4 @@
-"""Finds out from their names what the files in a log folder hold."""
+"""Determines from the names of the files in a log folder which tables they hold."""
 
 from __future__ import annotations
 
@@ -47,10 +47,10 @@ _UNKNOWN_NAME = "its name is not that of a table, such as odometry.csv, ranges.c
 
 
 class TableFile(NamedTuple):
-    """A table of a log folder.
+    """A file in a log folder that holds a table.
 
-    ``qualifier`` is the rest of the file's name, or the name of its subfolder, and usually names a robot. ``rank`` is 0
-    for the documented name of the table and higher for other names.
+    ``qualifier`` is the file's name without the table's name, or the name of its subfolder, and usually names a robot.
+    ``rank`` is 0 for the documented name of the table and higher for other names.
     """
 
     path: Path
@@ -66,7 +66,7 @@ def has_odometry_tables(folder: Path) -> bool:
 
 
 def find_files(folder: Path, report: ReadReport) -> dict[str, list[TableFile]]:
-    """Return the files to read for each role, which is ``team``, ``terrain`` or the documented name of a table.
+    """Return the files to read, by content: ``team``, ``terrain`` or the name of a table such as ``ranges``.
 
     Data files that are not chosen are listed in the report. Raises LogError if the folder cannot be listed.
     """

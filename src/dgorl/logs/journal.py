@@ -1,4 +1,4 @@
-"""Reads an agent's journal as a log, so that a replay shows what the robot knew at each update."""
+"""Reads the journal that a live agent recorded as a log, so that a replay shows what the robot knew at each update."""
 
 from __future__ import annotations
 
@@ -22,7 +22,9 @@ class RunStart(LiveStep):
 
 
 def read_journal(path: Path) -> Log:
-    """Return all runs of a journal as one log. The log's own settings and initial poses are those of the last run.
+    """Read an agent's journal as one log, even if the agent was restarted.
+
+    The log's own settings and initial poses are those of the agent's last run.
 
     Raises LogError if the journal cannot be read or holds no update.
     """
@@ -44,7 +46,7 @@ def read_journal(path: Path) -> Log:
 
 
 def run_configuration(log: Log, step: LiveStep, configuration: Configuration) -> Configuration:
-    """Return the configuration for replaying the run of a journal that begins with ``step``.
+    """Return the configuration with which to replay a journal from ``step`` on, where the agent was (re)started.
 
     ``configuration`` is the one chosen for the whole replay. Where it differs from the log's own settings, the user has
     overridden them, and the override applies to every run. Raises ConfigurationError for invalid stored settings.
@@ -56,7 +58,7 @@ def run_configuration(log: Log, step: LiveStep, configuration: Configuration) ->
 
 
 def _steps(robot: str, story: RecordedRun) -> list[LiveStep]:
-    """Return the updates of one run. The first also carries the known initial poses."""
+    """Return the updates between one start of an agent and its end. The first also carries the known initial poses."""
     run = story.run
     has_own_clocks = run.settings.get("clock") == "estimated"
     first, *rest = (LiveStep(t.now, tuple(_part(bundle, has_own_clocks) for bundle in t.bundles)) for t in story.ticks)

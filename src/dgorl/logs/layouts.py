@@ -17,7 +17,7 @@ T = Column(
     TIME,
 )
 NANOSECONDS = Column("nanosec", "*stamp.nanosec *stamp.nsec *stamp.nsecs nsec nsecs nanosecs nanoseconds nanos")
-"""The second half of a ROS timestamp, beside a column of whole seconds."""
+"""The nanoseconds of a ROS timestamp whose whole seconds are in another column."""
 START = Column("start", "t_start start_time time_start start_stamp t0 begin t_begin", "time", TIME)
 END = Column("end", "t_end end_time time_end end_stamp t1 stop t_stop", "time", TIME)
 
@@ -126,7 +126,7 @@ _BETWEEN_ROBOTS = {
 
 
 def between_robots(kind: Kind) -> Layout:
-    """Return the layout of a kind of measurement between two robots. The measuring robot's column is optional."""
+    """Return the columns of a table of ranges, RSSI or bearings. The measuring robot's column is optional."""
     if kind.name in _BETWEEN_ROBOTS:
         return _BETWEEN_ROBOTS[kind.name]
     optional = (NANOSECONDS, FROM, Column("sigma", ""))
@@ -134,7 +134,10 @@ def between_robots(kind: Kind) -> Layout:
 
 
 def wide_layout(value: Column, names: Sequence[str]) -> Layout:
-    """Return the layout with one column for each ordered pair of names. The column of a pair is called ``"a b"``."""
+    """Return the columns of a table that has one value column per ordered pair of robots, such as ``r1_r2``.
+
+    Internally, the column of the pair a and b is called ``"a b"``.
+    """
     prefixes = ("", value.name, *value.aliases.split()[:2], "d")
     pairs = tuple(
         Column(

@@ -11,7 +11,7 @@ from types import MappingProxyType
 from typing import Any
 
 from dgorl.configuration import Configuration, merge
-from dgorl.errors import LogError, expect_apart
+from dgorl.errors import LogError, expect_apart, expect_leader
 from dgorl.estimate import same
 from dgorl.kinds import BY_NAME, KINDS, kind_of, robots_of, values_of
 from dgorl.logs.elevation import Altitude, Terrain
@@ -36,10 +36,10 @@ from dgorl.text import nearest
 
 @dataclass(frozen=True)
 class Part:
-    """Measurements that a live robot received together.
+    """A batch of measurements that a live robot received together.
 
     ``clock`` identifies the clock of their timestamps, and is None if all robots share one clock. ``readings`` are the
-    clock readings that arrived with them.
+    message timings that arrived with them, from which clock offsets are estimated.
     """
 
     measurements: tuple[Measurement, ...]
@@ -51,8 +51,8 @@ class Part:
 class LiveStep:
     """One update of a live robot, at the time ``now`` on its own clock, in seconds.
 
-    ``admitted`` holds what the robot accepted since its previous update. ``started`` is the robot's clock if its agent
-    started at this update and has no earlier measurements, and None otherwise.
+    ``admitted`` holds the batches of measurements that the robot accepted since its previous update. ``started`` is the
+    robot's clock if its agent started at this update and has no earlier measurements, and None otherwise.
     """
 
     now: float
@@ -116,6 +116,8 @@ class Log:
         elif over:
             found, source = merge(found, over, "settings"), "settings"
         expect_apart(self.robots, found.beacons, f"{source}: ")
+        if self.live is None:  # A journal lists only the robots whose data arrived, not the whole team.
+            expect_leader(found.maneuvers.leader, self.robots, f"{source}: ")
         return found
 
     @property
@@ -147,7 +149,7 @@ def kinds_in(log: Log) -> list[str]:
 
 
 def measured_in(log: Log) -> list[str]:
-    """Return the result of :func:`kinds_in`, followed by ``pose`` if the log has relative poses."""
+    """Return which of ``rssi``, ``range``, ``bearing`` and ``pose`` (relative poses) a log contains."""
     return kinds_in(log) + (["pose"] if any(isinstance(m, RelativePose) for m in log.measurements) else [])
 
 
@@ -158,7 +160,7 @@ def select(log: Log, kinds: Collection[str]) -> Log:
     """
     for kind in kinds:
         if kind not in BY_NAME:
-            raise LogError(log.path, None, f"no measurements are called `{kind}`{nearest(kind, BY_NAME)}")
+            raise LogError(log.path, None, f"`{kind}` is not a kind of measurement{nearest(kind, BY_NAME)}")
     present = kinds_in(log)
     for kind in kinds:
         if kind not in present:

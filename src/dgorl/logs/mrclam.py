@@ -25,10 +25,10 @@ from dgorl.screening import invalid_value
 from dgorl.se2 import Array
 
 UNUSED_LANDMARK = "landmark"
-"""The reason in ``Log.skipped`` for sightings of landmarks, which are read only on request."""
+"""The key in ``Log.skipped`` that counts observations of landmarks, which are read only on request."""
 
 _CLOCK_STEP_S = 1.0
-"""If consecutive rows lie farther back in time than this, the clock was set."""
+"""If timestamps go back by more than this many seconds in consecutive rows, the clock was set back."""
 
 _ODOMETRY: Columns = ("t", "v", "omega")
 _MEASUREMENT: Columns = ("t", "barcode", "range", "bearing")
@@ -36,7 +36,7 @@ _GROUNDTRUTH: Columns = ("t", "x", "y", "theta")
 _LANDMARK: Columns = ("subject", "x", "y", "sigma_x", "sigma_y")
 
 _LANDMARK_SETTINGS = {"ranging": {"thinning": 0.5}, "bearings": {"thinning": 0.5}}
-"""A camera's errors stay correlated while it looks at a landmark, so using every sighting would be overconfident."""
+"""Settings for landmarks. Camera errors stay correlated during an observation, so using all would be overconfident."""
 
 
 def read_mrclam(path: Path, landmarks: bool = False) -> Log:
@@ -79,7 +79,7 @@ def _landmark_positions(path: Path, beacons: Mapping[int, str]) -> dict[str, tup
 
 
 def _barcodes(path: Path) -> Mapping[int, int]:
-    """Return the subject number of each barcode."""
+    """Read Barcodes.dat, and return the number of the robot or landmark ("subject") that carries each barcode."""
     subjects: dict[int, int] = {}
     for row in dat_rows(path, ("subject", "barcode")):
         barcode = row.whole(1)

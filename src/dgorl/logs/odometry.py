@@ -19,11 +19,11 @@ from dgorl.measurements import LONGEST, Covariance, Displacement, Movement, Odom
 from dgorl.screening import PoseScreen, PoseVerdict
 
 _OVERLAP_S, _OVERLAP_SHARE = 1.5e-3, 0.1
-"""Timestamps in whole milliseconds make intervals overlap by up to this time and this share of an interval."""
+"""The overlap of odometry intervals that rounding to milliseconds can cause, in seconds and as a fraction."""
 _CLOCK_STEP_S = 1.0
 """A backward step of the timestamps that is longer than this may come from a clock that was set."""
 _MOST_CLOCK_STEPS = 10
-"""A file with more backward steps is simply unsorted."""
+"""A file whose timestamps step backward more often than this counts as unsorted, not as having a reset clock."""
 _FAST_POSES_S, _THINNED_POSES_S = 1 / 150, 0.05
 """If poses typically follow each other within 1/150 s, only one pose per 0.05 s is kept, as in bags."""
 _TRUE = frozenset({"1", "1.0", "true", "yes"})
@@ -121,7 +121,7 @@ def _from_held_twists(robot: str, table: Table) -> Iterator[Odometry]:
 
 
 def _with_intervals(table: Table) -> Table:
-    """Return increments with the interval that each one covers, which is the time since the robot's previous row."""
+    """Return a table of odometry increments with ``start`` and ``end`` columns. Each starts at the previous row."""
     ends = table.numbers["t"]
     usual = min(float(np.median(np.diff(ends))), LONGEST) if len(ends) > 1 else 0.1
     previous = np.append(-np.inf, ends[:-1])
@@ -142,7 +142,7 @@ def _from_intervals(robot: str, table: Table) -> Iterator[Movement]:
                 )
                 raise row.error(f"{what}; correct the timestamps or remove one of the rows")
             if end > last_end > start + rounding(last_end):
-                start = last_end  # Only the timestamp is corrected; the motion stays whole.
+                start = last_end  # Only the timestamp is corrected, and the motion is kept in full.
         last_end = end
         if "v" in table:
             yield row.make(Odometry, robot, start, end, *motion)
@@ -181,7 +181,7 @@ def _from_poses(robot: str, table: Table, report: ReadReport) -> Iterator[Displa
 
 
 def _row_of(step: Movement, table: Table) -> int:
-    """Return the index of the row from which a step comes."""
+    """Return the index of the table row from which an odometry step was made."""
     if "start" in table or "v" in table:
         starts = table.numbers["start" if "start" in table else "t"]
         return int(np.searchsorted(starts, step.start, side="right")) - 1

@@ -1,4 +1,4 @@
-"""Takes planar poses from a table with headings or quaternions, and checks their conventions."""
+"""Extracts planar poses from a table with headings or quaternions, and checks their units and axes."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from dgorl.measurements import LARGEST
 from dgorl.se2 import Array
 
 _LEAST_STEPS = 20
-"""Conventions are judged only from at least this many steps."""
+"""The units and axes of a trajectory are checked only if it has at least this many steps."""
 _ALIGNED, _MISALIGNED = 0.95, 0.8
-"""Thresholds on the fraction of travel along the heading. A wheeled robot with correct headings exceeds the first."""
+"""Headings fit a path if the fraction of travel along them is above the first value, and not if below the second."""
 
 
 def planar_poses(table: Table) -> Array:

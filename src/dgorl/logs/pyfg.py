@@ -47,7 +47,7 @@ _RECORDS_3D = ("VERTEX_SE3", "VERTEX_XYZ", "EDGE_SE3")
 _SAME_INSTANT_S = 0.5
 """An edge between two robots is a relative pose only if its vertices are at most this far apart in time."""
 _SURVEYED_SIGMA_M = 0.3
-"""A landmark prior gives a known position only if its standard deviation is at most this."""
+"""A landmark prior gives a known position only if its standard deviation is at most this many meters."""
 
 
 @dataclass(frozen=True)
@@ -178,7 +178,7 @@ def _member(row: Row, index: int, members: Mapping[str, str]) -> str:
 
 
 def _assign_odometry(edges: Sequence[Row], chains: Mapping[str, _Chain], members: Mapping[str, str]) -> list[Row]:
-    """Add the odometry edges to their chains, and return all other edges."""
+    """Add the edges between consecutive vertices of a robot to its chain as odometry, and return all other edges."""
     previous = {b: a for chain in chains.values() for a, b in pairwise(chain.vertices)}
     others = []
     for row in edges:
@@ -208,7 +208,11 @@ def _odometry(robot: str, chain: _Chain, report: ReadReport) -> Iterator[Displac
 
 
 def _vertex_times(chain: _Chain) -> dict[str, float]:
-    """Return the time of each vertex: that of the edge that ends there, unless edges carry their start times."""
+    """Return the time of each vertex in seconds.
+
+    This is the timestamp of the odometry edge that ends at the vertex. If the edges turn out to carry their start
+    times, the vertices' own timestamps are used.
+    """
     times = {symbol: vertex.stamp for symbol, vertex in chain.vertices.items()}
     previous = {b: a for a, b in pairwise(times)}
     edge_times = {symbol: row.number(1) for symbol, row in chain.edges.items()}
@@ -292,7 +296,7 @@ def _pose_priors(rows: Sequence[Row], chains: Mapping[str, _Chain], report: Read
 
 
 def _landmark_priors(rows: Sequence[Row], beacons: Mapping[str, str], report: ReadReport) -> dict[str, list[float]]:
-    """Return the positions of the beacons that have a tight prior."""
+    """Return the positions [x, y] of the beacons whose prior is precise enough to count as a known position."""
     positions = {}
     for row in rows:
         name = _member(row, 2, beacons)

@@ -28,11 +28,11 @@ from dgorl.text import brief, quoted
 _DEFAULT_POSE_SIGMA = 0.1
 """The standard deviation, in meters and radians, of a relative pose that has no covariance."""
 _BEST_SIGMA = 2e-3
-"""No range or bearing sensor has a smaller standard deviation, in meters or radians."""
+"""The smallest plausible standard deviation of a range or bearing sensor, in meters or radians."""
 
 
 def long_form(table: Table, kind: Kind) -> Table:
-    """Turn a table with one column for each pair into one with a row for each measurement. Empty cells give no row."""
+    """Turn a table with one column per pair of robots into one with a row per measurement. Empty cells give no row."""
     pairs = [name for name in table.numbers if name != "t"]
     values = np.column_stack([table.numbers[pair] for pair in pairs])
     rows, columns = np.nonzero(~np.isnan(values))
@@ -85,7 +85,7 @@ def relative_poses(table: Table, report: ReadReport) -> Iterator[Measurement]:
 
 
 def heights(table: Table, report: ReadReport) -> Iterator[Height]:
-    """Yield the heights of a table."""
+    """Yield the rows of a table as measurements of the robots' heights above the ground."""
     table = table.complete(["z"], report)
     rows = zip(*map(table.values, ("robot", "t", "z")), _sigmas(table, "z", report), strict=True)
     return (table.row(index).make(Height, *values) for index, values in enumerate(rows))

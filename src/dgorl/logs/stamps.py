@@ -28,13 +28,13 @@ The exception is a whole recording session, which has both odometry and other me
 FEW = 20
 """The unit of time cannot be judged from this many timestamps or fewer."""
 PAUSE = 60.0
-"""A log pauses if it has no rows for this many seconds."""
+"""A log counts as paused if it has no rows for this many seconds."""
 
 _LONGEST_PAUSE_S = 366 * 86_400.0
 _TRUTH_MARGIN_S = 60.0
-"""Ground truth may lie this far before or after the odometry, for example if it gives only the initial poses."""
+"""Ground truth may lie this many seconds before or after the odometry, as when it gives only the initial poses."""
 _SPARSE_TWISTS_S = 8.0
-"""Twists that are usually farther apart than this have timestamps in another unit."""
+"""If twists are usually more than this many seconds apart, their timestamps must be in another unit."""
 _ADVICE = "put all files on one clock, in seconds"
 
 
@@ -128,14 +128,14 @@ def odometry_span(measurements: Iterable[Measurement]) -> Span:
 
 
 def active_spans(stamps: Array) -> list[Span]:
-    """Return the periods that remain of a log when its pauses are taken out. The timestamps may come in any order."""
+    """Return the start and end of each period between a log's pauses, given its timestamps in any order."""
     ordered = np.sort(stamps)
     parts = np.split(ordered, np.flatnonzero(np.diff(ordered) > PAUSE) + 1)
     return [(float(part[0]), float(part[-1])) for part in parts if len(part)]
 
 
 def typical_spacing(stamps: Array) -> float:
-    """Return the median time between distinct timestamps, or 0 if there are too few to judge."""
+    """Return the median time between distinct timestamps, or 0 if there are too few timestamps."""
     differences = np.diff(np.unique(stamps))
     return float(np.median(differences)) if len(differences) >= FEW else 0.0
 
@@ -150,7 +150,7 @@ def _other_clock(files: list[_File], stamps: Array, belongs: NDArray[np.bool_]) 
 
 
 def _unit_hint(stamp: float, span: Span) -> str:
-    """Return a hint at the unit in which a timestamp would fall into the span, or an empty string."""
+    """Return a hint that names the time unit in which ``stamp`` would fall within ``span``, or an empty string."""
     if 0.5e9 < abs(stamp) < 4e9:  # This is Unix time in seconds.
         return ""
     margin = 0.5 * (span[1] - span[0]) + _TRUTH_MARGIN_S

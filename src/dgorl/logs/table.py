@@ -28,14 +28,14 @@ from dgorl.se2 import Array
 from dgorl.text import brief, quoted
 
 SEPARATORS = (",", ";", "\t", "|", " ")
-"""A space stands for any run of spaces and tabs."""
+"""The field separators that are recognized. A space stands for any sequence of spaces and tabs."""
 
 _HEAD_LINES = 500
-"""The header must be among the first lines, which also show the number format."""
+"""The number of lines at the start of a file in which the header is searched for and the number format is detected."""
 _CHUNK_ROWS = 10_000
-"""Rows are converted in chunks, because numbers need much less memory than their text."""
+"""Rows are converted to numbers in chunks of this size, because numbers need much less memory than their text."""
 _LEAST_ROWS_TO_COMPARE = 10
-"""A last line is compared with the rows before it only if there are this many."""
+"""A file's last line is checked for truncation against the rows before it only if there are this many."""
 
 _COMMENT = re.compile(r"[\s\ufeff]*(#|%|//|```)")
 _HEADER_MARK = re.compile(r"^[ \ufeff]*(#+|%|//) *")
@@ -50,7 +50,7 @@ class HeaderError(LogError):
 
 @dataclass(frozen=True)
 class Table:
-    """The rows of a file by column. ``lines`` holds the line number of each row.
+    """The content of a CSV file, stored by column. ``lines`` holds the line number of each row.
 
     ``numbers`` are in SI units, with NaN for a missing value. Time columns are the exception: they are as written, and
     ``units`` gives the size of the unit of each column for which the file declares one. ``texts`` holds arrays of
@@ -234,7 +234,7 @@ def _header_error(path: Path, head: Sequence[str], layouts: Sequence[Layout], cl
 
 
 class _Reader:
-    """Reads the lines below a header."""
+    """Reads the lines below the header of a CSV file into a :class:`Table`."""
 
     def __init__(self, path: Path, header: _Header, head: Sequence[str], report: ReadReport) -> None:
         self._path, self._report, self._first_header = path, report, header
@@ -287,7 +287,7 @@ class _Reader:
                 yield " ".join(line.split()) if self._separator == " " else line
 
     def _use(self, header: _Header) -> None:
-        """Read the following rows with this header."""
+        """Make ``header`` the header with which the following rows are read."""
         self._convert_rows()
         self._header, self._width = header, len(header.names)
         self._positions = {column: match.position for column, match in header.matches.items()}
@@ -355,7 +355,7 @@ class _Reader:
         return all(not self._header.names[at] or at in omitted for at in range(len(fields), self._width))
 
     def _read_unusual(self, fields: list[str], line: int) -> None:
-        """Handle a line that is not obviously a row of data."""
+        """Handle a line that is not obviously data: a blank line, comment, header, row of units or irregular row."""
         if not "".join(fields).strip(" \t\ufeff,;") or tuple(fields) in self._titles:
             return
         if not (self._key < len(fields) and _count_numbers([fields[self._key]])) and self._read_header(line):
@@ -370,7 +370,7 @@ class _Reader:
         self._append(self._fitted(fields, line), line)
 
     def _read_header(self, line: int) -> bool:
-        """Return whether the current line repeats the header. Its columns may come in another order."""
+        """Return whether the current line repeats the header. If its columns are in another order, adopt that order."""
         layout, separator = self._header.layout, self._first_header.separator
         names = _header_names(self._last_line, separator)
         matches = match_header(layout, [split_unit(name) for name in names])

@@ -32,7 +32,8 @@ class TeamYaml:
     """The content of a team.yaml. Times are in seconds.
 
     ``robots`` is empty if the file does not list them, and ``start`` is None if it gives no initial poses. ``epochs``
-    holds the times at which each robot was carried to another position. ``lines`` holds the line of each dotted key.
+    holds the times at which each robot was kidnapped (moved without odometry). ``lines`` holds the line of each dotted
+    key.
     """
 
     robots: tuple[str, ...]
@@ -95,7 +96,7 @@ def team_text(team: TeamYaml) -> str:
 
 
 class _Reader:
-    """Checks the values of one team.yaml, and knows the line of each key."""
+    """Validates one team.yaml, and reports each error with the line of its key."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -181,7 +182,10 @@ class _Reader:
     def _times(self, robot: str, value: object) -> tuple[float, ...]:
         key = f"epochs.{robot}"
         if not isinstance(value, list):
-            what = f"{quoted(key)} must list the times at which the robot was carried, such as [12.5]"
+            what = (
+                f"{quoted(key)} must list the times at which the robot was kidnapped (moved without odometry), such "
+                "as [12.5]"
+            )
             raise self._error(key, f"{what}, got {brief(repr(value))}")
         return tuple(sorted(self._number(key, stamp) for stamp in value))
 

@@ -205,7 +205,7 @@ def located(reason: str, path: Path, line: int, count: int) -> str:
 
 
 HOLD = 1.1
-"""A twist holds until the robot's next row if that row follows within this many seconds."""
+"""A twist (speed and turn rate) applies until the robot's next row if that row follows within this many seconds."""
 REPORT = 0.1
 """A twist that lasts longer than this many seconds is split into steps of at most this length.
 

@@ -14,14 +14,14 @@ from dgorl.measurements import LONGEST
 from dgorl.se2 import Array
 
 _NAMES = {1: "seconds", 1_000: "milliseconds", 1_000_000: "microseconds", 1_000_000_000: "nanoseconds"}
-"""The units, by their number of ticks per second."""
+"""The names of the time units, by the number of units per second."""
 
 _UNIX_TIME_S = (3e8, 4.2e9)
-"""Unix time from 1979 to 2103."""
+"""The range of plausible Unix times in seconds, from 1979 to 2103."""
 _SHORTEST_SPACING_S = 1e-4
 """No real odometry has a shorter average time between rows, in seconds."""
 _SLOWEST_TWISTS_S = 2.0
-"""Twists that are this far apart cannot describe a drive, so their timestamps are in a smaller unit."""
+"""Twists that are this many seconds apart cannot describe a drive, so their timestamps must be in a smaller unit."""
 _SLOWEST_SPEED = 0.01
 """Poses that imply a lower speed in m/s, and that are far apart in time, have timestamps in a smaller unit."""
 _GOOD_OVERLAP = 0.3
@@ -33,7 +33,10 @@ _DAY_S = 86_400.0
 
 
 class Timebase:
-    """Converts the tables of one log to seconds. Convert the odometry first, because the other files follow it."""
+    """Converts the timestamps of a log's tables to seconds.
+
+    Convert the odometry first, because the units of the other tables are inferred by comparison with it.
+    """
 
     def __init__(self, report: ReadReport, span: Span | None = None) -> None:
         self._report = report
@@ -55,7 +58,10 @@ class Timebase:
         return table
 
     def convert(self, table: Table) -> Table:
-        """Return any other table in seconds. An undeclared unit is the one that makes it overlap the odometry."""
+        """Return a table other than odometry in seconds.
+
+        An undeclared unit is the one that makes it overlap the odometry.
+        """
         table = _prepared(table)
         if not len(table):
             return table
@@ -130,7 +136,7 @@ def _prepared(table: Table) -> Table:
 
 
 def _unix_unit(stamps: Array) -> int | None:
-    """Return the unit in which the timestamps are a plausible Unix time, if there is one."""
+    """Return the number of units per second at which the timestamps are a plausible Unix time, or None."""
     middle = float(np.median(stamps))
     return next((ticks for ticks in _NAMES if _UNIX_TIME_S[0] < middle / ticks < _UNIX_TIME_S[1]), None)
 

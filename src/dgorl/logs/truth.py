@@ -66,7 +66,7 @@ def truth_of(tables: Sequence[Table], span: Span | None, report: ReadReport) -> 
 
 
 def rising(rows: Sequence[Sequence[float]] | Array) -> Array:
-    """Return rows that are sorted by time as an array. Of rows with the same timestamp, only the last is kept."""
+    """Return time-sorted rows as an array with strictly increasing timestamps. Of equal ones, the last row is kept."""
     values = np.array(rows, dtype=float)
     return np.asarray(values[np.append(values[1:, 0] > values[:-1, 0], True)])
 
@@ -93,9 +93,10 @@ def first_odometry(measurements: Iterable[Measurement], beacons: Iterable[str] =
 
 
 def starts_from(truth: Mapping[str, Array], first: Mapping[str, float]) -> dict[str, Start]:
-    """Return each robot's initial pose: its last true pose at or before ``first``, or else its first true pose.
+    """Return each robot's initial pose from its ground truth.
 
-    No other row of the ground truth has any influence on the result.
+    This is the last true pose at or before the robot's time in ``first``, or else its first true pose. No other row of
+    the ground truth has any influence on the result.
     """
     starts = {}
     for robot, rows in truth.items():

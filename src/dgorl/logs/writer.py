@@ -129,7 +129,10 @@ def _odometry(steps: Sequence[Movement]) -> _Table:
 
 
 def _between_robots(kind: Kind, measurements: Sequence[Scalar]) -> _Table:
-    """Return the table of one kind. It has columns for exchange numbers and antennas only if they are used."""
+    """Return the CSV table of ranges, RSSI or bearings.
+
+    Columns for exchange numbers and antennas appear only if used.
+    """
     rows = list(map(values_of, measurements))
     optional = ["sigma"] if "sigma" in kind.fields else []
     if any(row.exchange is not None for row in rows):

@@ -12,7 +12,7 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.configuration import Configuration, OdometryType
-from dgorl.errors import ConfigurationError
+from dgorl.errors import ConfigurationError, expect_leader
 from dgorl.estimate import Estimate, same
 from dgorl.localizer import Localizer, Team
 from dgorl.measurements import Range
@@ -84,6 +84,7 @@ class ClosedLoop:
         for what, holds in checks.items():
             if not holds:
                 raise ConfigurationError(what)
+        expect_leader(self.configuration.maneuvers.leader, self.starts)
 
     def run(self, controller: Controller, seconds: float = inf) -> Iterator[LoopStep]:
         """Yield every step up to the time ``seconds``. The same loop and controller always give the same steps.

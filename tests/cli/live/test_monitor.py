@@ -63,8 +63,8 @@ def test_once_prints_a_table(dgorl: Dgorl, team: LiveTeam) -> None:
 
     text = until(dgorl, ("--team", team.file, "--once"), lambda text: tracked(text) and "3 of 3 robots" in text)
     assert tracked(text), text
-    assert "Team lab: 3 of 3 robots are heard" in text
-    assert "r3: has another team.yaml" in text
+    assert "Team lab: 3 of 3 robots are reporting" in text
+    assert "r3: uses a different team.yaml" in text
 
 
 def test_one_robot_as_json(dgorl: Dgorl, team: LiveTeam) -> None:
@@ -174,13 +174,13 @@ def test_invalid_names_on_the_network_are_counted_but_not_printed(dgorl: Dgorl, 
     assert all(c.isprintable() or c == "\n" for c in output)
     assert not any(word in output for word in ("owned", "nobody to see", "1mz"))
     assert "3 on the network under a name that no robot can have" in doctor.stdout
-    assert "under names that no robot can have: 3" in seen.stdout
+    assert "whose names are not valid robot names: 3" in seen.stdout
 
 
 def test_a_silent_team_is_an_error(dgorl: Dgorl, tmp_path: Path) -> None:
     with live_team(tmp_path) as team:
         done = dgorl("monitor", "--team", team.file, "--once", "--seconds", "0.5")
-        assert "nobody was heard for 0.5 s; `dgorl doctor --team" in error_line(done)
+        assert "no robot reported within 0.5 s; run `dgorl doctor --team" in error_line(done)
 
 
 @pytest.mark.parametrize(

@@ -40,7 +40,7 @@ def example_snapshot(x: float = 3.0, title: str = "lab") -> dict[str, Any]:
     )
     r1 = RobotView({"r2": peer_at(x, 0.0), "r3": stuck, "r4": peer_at(-2.0, 1.0, age=9.0)}, losses={"r2": 0.1})
     r2 = RobotView({"r1": peer_at(-x, 0.0)}, age=6.0)
-    return snapshot(title, TEAM, {"r1": r1, "r2": r2}, "2 of 4 robots are heard", ["r4: silent <b>"])
+    return snapshot(title, TEAM, {"r1": r1, "r2": r2}, "2 of 4 robots are reporting", ["r4: silent <b>"])
 
 
 @pytest.mark.parametrize(("size", "scheme"), [(DESKTOP, "dark"), (PHONE, "light")], ids=["desk", "phone"])
@@ -115,7 +115,7 @@ def test_a_live_team(browser: Browser, tmp_path: Path) -> None:
             with opened(browser, url, offline=False) as tab:
                 tab.locator("#peers li", has_text="tracked").wait_for()
                 assert tab.locator(".ego").first.inner_text() == "r2"
-                assert tab.locator("#summary").inner_text() == "2 of 3 robots are heard"
+                assert tab.locator("#summary").inner_text() == "2 of 3 robots are reporting"
             process.send_signal(signal.SIGINT)
             _, errors = process.communicate(timeout=60)
             assert (process.returncode, errors) == (130, "interrupted\n")

@@ -139,7 +139,7 @@ def test_noise_free_odometry_does_not_make_the_problem_singular():
     ("make", "message"),
     [
         (lambda: Odometry("r1", 1.7e18, 1.7e18 + 1e9, 0.5, 0.0), "start must be within"),
-        (lambda: Odometry("r1", 0.0, 3600.0, 0.5, 0.0), "odometry over 3600 s at once"),
+        (lambda: Odometry("r1", 0.0, 3600.0, 0.5, 0.0), "one odometry measurement spans 3600 s"),
         (lambda: Range("r1", "r2", 0.0, 1.0, 1e-9), "sigma must be at least"),
         (lambda: RelativePose(WORLD, "r1", 0, 0, 0, 0, (1e-30, 0, 0, 1, 0, 1), prior=True), "variances must be"),
         (lambda: RelativePose("r1", WORLD, 0, 0, 0, 0, PRIOR), "the world has no pose"),

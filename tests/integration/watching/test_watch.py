@@ -81,8 +81,8 @@ def test_rows_of_a_dead_robot_turn_gray_within_five_seconds(lab: type, gone: boo
     team.run(4.9)
     assert gray_rows(team) == {("r1", "r2"), ("r2", "r1"), ("r2", "r3"), ("r3", "r2")}
     plain = shown(team, "").lower()
-    assert "2 of 3 robots are heard" in plain
-    assert ("r2: left the network, heard" if gone else "r2: silent, heard") in plain
+    assert "2 of 3 robots are reporting" in plain
+    assert ("r2: left the network; its last message" if gone else "r2: is silent; its last message") in plain
     dead.close()
 
 

@@ -92,7 +92,7 @@ def test_odometry_that_spans_an_epoch_boundary_is_left_out(tmp_path: Path) -> No
     team = "robots: [r1, r2]\nepochs: {r1: [1.5]}\n"
     log = formats.read(folder(tmp_path, **{"team.yaml": team, "odometry.csv": rows}))
     assert [m for m in log.measurements if isinstance(m, Odometry)] == [Odometry("r1", 0.0, 1.0, 1.0, 0.0)]
-    assert log.skipped == {"odometry while the robot was carried (team.yaml:2)": 1}
+    assert log.skipped == {"odometry while the robot was kidnapped (team.yaml:2)": 1}
 
 
 def test_initial_poses_in_team_yaml_override_ground_truth(tmp_path: Path) -> None:
@@ -140,7 +140,7 @@ def test_select_keeps_odometry_and_the_named_kinds(tmp_path: Path) -> None:
     assert {type(m) for m in select(log, set()).measurements} == {Odometry}
     with pytest.raises(LogError, match="has no bearing measurements; it has range, rssi"):
         select(log, {"range", "bearing"})
-    with pytest.raises(LogError, match="no measurements are called `ranges`; did you mean `range`"):
+    with pytest.raises(LogError, match="`ranges` is not a kind of measurement; did you mean `range`"):
         select(log, {"ranges"})
 
 

@@ -36,7 +36,7 @@ from dgorl.size_limits import Limit
 from dgorl.text import json_line
 
 USUAL, QUICK = (5, 10), (2, 3)
-"""The number of graphs and repeats in a normal run and in a quick run."""
+"""The default (graphs per case, repeats per graph) of a normal run and of a run with ``--quick``."""
 GRAPHS, REPEATS = Limit(1_000, "graphs"), Limit(10_000, "repeats")
 SOLVERS = {"native": "dgorl", "native, told": " fixed"}
 SOLVER_LEGEND = (
@@ -64,14 +64,16 @@ class Options:
     """The options of ``dgorl bench``."""
 
     only: Annotated[tuple[Annotated[Case, arg()], ...], arg(metavar="CASE...", help_behavior_hint="")] = ()
-    """The cases to run; the default is all. Graphs of robots x keyframes: 5x10, 5x60, 5x100, 20x20, 20x60,
-    50x20-dense, 50x20-clusters, 50x20-sparse. Updates of one robot: tick-5-rssi, tick-5-range, tick-20-range,
+    """The cases to run; the default is all.
+
+    These time the solver on a graph of robots x keyframes: 5x10, 5x60, 5x100, 20x20, 20x60, 50x20-dense,
+    50x20-clusters, 50x20-sparse. These time one robot's updates: tick-5-rssi, tick-5-range, tick-20-range,
     tick-20-sparse.
     """
     peers: tuple[Annotated[Literal["g2o", "gtsam", "none"], arg()], ...] = ("g2o", "gtsam")
     """The libraries that DGORL is compared with."""
     graphs: Annotated[int | None, arg(metavar="INT", help_behavior_hint="(default: 5)")] = None
-    """Number of graphs or teams per case."""
+    """Number of random graphs or simulated teams per case."""
     repeats: Annotated[int | None, arg(metavar="INT", help_behavior_hint="(default: 10)")] = None
     """Number of runs per graph. Update cases run at most twice. With 0, only instructions are counted."""
     sensor: Sensor = "range"
@@ -133,7 +135,7 @@ def _fail_on_regression(changes: Sequence[Change], errors: Console) -> None:
 
 
 def _effort(options: Options) -> Effort:
-    """Return the size of the run. Raises ConfigurationError if the options are invalid."""
+    """Return how many graphs and repeats to run, and with which solvers. Raises ConfigurationError."""
     if "none" in options.peers and len(set(options.peers)) > 1:
         raise ConfigurationError("command line: --peers none cannot be combined with other peers")
     usual = QUICK if options.quick else USUAL
@@ -172,7 +174,7 @@ def _measure(cases: Sequence[Case], effort: Effort, errors: Console) -> dict[Cas
 
 
 def _count_instructions(cases: Sequence[Case], effort: Effort) -> tuple[Outcome, dict[str, str]]:
-    """Count the instructions of the cases. If that is impossible, also return the reason."""
+    """Count the CPU instructions of the cases with valgrind. Return the counts, and the reason if that failed."""
     try:
         ((_, outcome),) = on_processes(measure_instructions, [(tuple(cases), effort)], workers=1)
     except MissingExtraError as error:

@@ -28,7 +28,7 @@ from dgorl.text import json_line
 EARLIER_HEADER = "# Fitted by `dgorl calibrate`"
 """The start of a settings file that was written by a release without output manifests."""
 FIGURE_DELAY_S = 60.0
-"""Such a release wrote its figure within this time after the settings file."""
+"""A release without output manifests wrote its figure within this many seconds after the settings file."""
 
 
 @dataclass(frozen=True)
@@ -68,7 +68,9 @@ def main(options: Options) -> None:
 
 
 def write(fits: Sequence[Fit], text: str, path: Path, errors: Console) -> list[tuple[str, Path]]:
-    """Write the settings file and, if there is anything to plot, a figure beside it. Return what was written.
+    """Write the settings file and, if there is anything to plot, a figure beside it.
+
+    Return a label and a path for each file.
 
     Without matplotlib there is no figure, and a hint is printed on ``errors``.
     """
@@ -106,6 +108,6 @@ def _earlier_output(path: Path) -> list[Path]:
 
 
 def _plain(fit: Fit) -> dict[str, object]:
-    """Return a fit as plain data for JSON."""
+    """Return one calibration result as plain data for JSON."""
     values = {name: asdict(value) for name, value in fit.values.items()}
     return {"section": fit.section, "of": fit.of, "rows": fit.rows, "values": values, "notes": fit.notes}

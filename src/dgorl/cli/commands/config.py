@@ -53,7 +53,8 @@ def template_lines(settings: Any, indent: str = "") -> Iterator[str]:
             yield ""
         if dataclasses.is_dataclass(value):
             yield from _description_lines((inspect.getdoc(value) or "").partition("\n\n")[0], indent)
-            yield f"{indent}{field.name}:"  # An empty section supplies nothing.
+            # A section without settings overrides nothing, so it need not be commented out.
+            yield f"{indent}{field.name}:"
             yield from template_lines(value, f"{indent}  ")
         else:
             yield from _description_lines(descriptions.get(field.name, ""), indent)

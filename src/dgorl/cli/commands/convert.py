@@ -38,7 +38,7 @@ class Options:
     to: Annotated[str | None, one_of(tuple(TARGETS)), arg(help_behavior_hint="")] = None
     """The format, if the suffix does not give it: dgorl, pyfg, g2o, mcap or tum (a folder of trajectories)."""
     drop: Names = ()
-    """Leave out a kind of measurement, a robot, `estimates`, or another part that the format cannot hold."""
+    """Leave out a kind of measurement, a robot, `estimates`, or other data that the target format cannot hold."""
     estimates: Folder = None
     """Results of `dgorl run` to include in an MCAP file. By default, they are computed with the log's settings."""
     map: File = None

@@ -80,19 +80,19 @@ def main(options: Options) -> None:
         if console.is_terminal and not options.json:  # The findings are on the screen already.
             raise DgorlError(f"{what} found: see above")
         first = next(finding for finding in findings if finding.level == Level.PROBLEM)
-        raise DgorlError(f"{what} found; the first, {first.area}: {first.what}; {first.advice}")
+        raise DgorlError(f"{what} found, starting with {first.area}: {first.what}; {first.advice}")
     if not options.json:
         console.print(_verdict(counts))
 
 
 def _verdict(counts: Counter[Level]) -> str:
-    """Return the last line of the output if there is no problem."""
+    """Return the summary sentence that ends the output when no finding is a problem."""
     notes = f"; notes: {counts[Level.NOTE]}" if counts[Level.NOTE] else ""
     if counts[Level.WARNING]:
         return (
             f"No problem was found, but see the {_count(counts[Level.WARNING], 'warning')} marked with ! above{notes}."
         )
-    return f"All is well{notes}."
+    return f"No problem was found{notes}."
 
 
 def _count(count: int, what: str) -> str:
@@ -134,7 +134,7 @@ def _network(path: Path, options: Options) -> Iterator[Finding]:
                 pass
             present, nameless, now = watcher.network.present(), watcher.network.nameless, watcher.now()
     except DgorlError as error:
-        yield problem("network", str(error), "this machine cannot receive the team until that is fixed")
+        yield problem("network", str(error), "this machine cannot receive the team's messages until that is fixed")
         return
     if Interfaces(team.transport).look(addresses(team.transport.group)) is Advice.WAIT:
         what = "this machine has no network: no interface has an address"

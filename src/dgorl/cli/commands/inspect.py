@@ -43,7 +43,7 @@ class Options:
     log: LogArgument
     """A ROS bag, or a log in any other format that `dgorl run` reads."""
     write: File = None
-    """Write the detected map of a bag to this new file, which you can correct and give to `dgorl run --map`."""
+    """Write the detected topic map of a bag to this new file, which you can correct and give to `dgorl run --map`."""
     msgs: Folder = None
     """A folder of .msg files for message types that a bag does not define."""
     json: bool = False
@@ -54,7 +54,7 @@ class Options:
 
 @dataclass(frozen=True)
 class _Contents:
-    """What a log contains. ``guess`` is the detected map of a bag, and None for other formats."""
+    """What a log contains. ``guess`` is the automatically detected topic map of a bag, and None for other formats."""
 
     series: list[Series]
     notes: tuple[str, ...]
@@ -63,7 +63,7 @@ class _Contents:
 
 
 def main(options: Options) -> None:
-    """List the contents of a log, and write a bag's map if requested. Raises DgorlError."""
+    """List the contents of a log, and write a bag's topic map if requested. Raises DgorlError."""
     if options.write is not None:
         check_new(options.write, remedy=NEW_FILE)
     paths = (options.log, *options.more_logs)
@@ -94,7 +94,7 @@ def main(options: Options) -> None:
 
 
 def _bag(options: Options) -> _Contents:
-    """Count the messages of each topic without decoding them, and detect the map."""
+    """Count the messages of each topic of a bag, and detect which topics hold which measurements."""
     with open_bag(options.log, options.msgs, options.more_logs) as bag:
         guessed = guess(bag)
         taken = uses(guessed.map, bag.topics)
@@ -108,7 +108,7 @@ def _bag(options: Options) -> _Contents:
 
 
 def _commented(guessed: Guess, path: Path) -> str:
-    """Return the map as YAML, preceded by comments on the questions that detection could not settle."""
+    """Return a detected topic map as YAML, preceded by comments on the questions that detection could not settle."""
     lines = [
         f"guessed from {path.name}; docs/reference/ros-bags.md lists all keys",
         *(f"OPEN: {what}" for what in guessed.open),

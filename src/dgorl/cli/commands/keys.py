@@ -41,11 +41,11 @@ def main(options: Options) -> None:
     path = options.out or Path(f"{options.robot}.key")
     key = load_key(path) if options.show else make_key(path, options.robot)
     if key.robot not in (None, options.robot):
-        raise DgorlError(f"{path}: the key of {key.robot}, not of {options.robot}")
+        raise DgorlError(f"{path}: this is the key of {key.robot}, not of {options.robot}; check --robot and --out")
     plain = plain_yaml(options.robot)[0] == options.robot  # YAML would not read 7 or `on` as text.
     line = f"{options.robot if plain else repr(options.robot)}: {{key: {key.public}}}"
     if options.json:
         print(json_line({"robot": options.robot, "file": str(path), "public": key.public, "team_yaml": line}))
     else:
-        print(printable(f"{path}: the private key; keep it only on {options.robot}"))
-        print(f"Below `robots:` in team.yaml:\n  {line}")
+        print(printable(f"{path}: this is the private key; keep it only on {options.robot}"))
+        print(f"Add this line below `robots:` in team.yaml:\n  {line}")

@@ -1,4 +1,4 @@
-"""Repeat the paper's experiment with baselines and the Cramér–Rao bound, and evaluate each of its claims.
+"""Repeat the DGORL paper's experiment with baselines and the Cramér–Rao bound, and evaluate each of its claims.
 
 Examples:
   dgorl paper -o out/paper
@@ -183,7 +183,7 @@ def _run(trials: Sequence[Trial], cache: FinishedTrials, options: Options, error
 
 
 def _setting(options: Options) -> dict[str, Any]:
-    """Return the description of the experiment that accompanies the claims."""
+    """Return the experiment's options, command line and machine, which are recorded in claims.json."""
     command = f"dgorl paper --out {options.out} --trials {options.trials}"
     command += f" --seed {options.seed}" if options.seed else ""
     command += f" --steps {options.steps}" if options.steps != Options.steps else ""

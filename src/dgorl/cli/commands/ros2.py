@@ -56,7 +56,7 @@ def main(arguments: Sequence[str]) -> None:
 def _parser() -> argparse.ArgumentParser:
     parser = robot_parser("ros2", __doc__)
     add = parser.add_argument
-    add("--map", required=True, type=Path, metavar="FILE", help="The map that assigns topics to sensors.")
+    add("--map", required=True, type=Path, metavar="FILE", help="The YAML file that assigns topics to sensors.")
     add("--msgs", type=Path, metavar="DIR", help="A folder with the .msg files of custom types, if ROS is not used.")
     add("--domain", type=int, metavar="ID", help="The ROS domain (default: $ROS_DOMAIN_ID, or 0).")
     add("--namespace", default="/", metavar="NAME", help="The namespace of the node and of relative topic names.")
@@ -64,8 +64,18 @@ def _parser() -> argparse.ArgumentParser:
     add(
         "--tf-topic", default="/tf", metavar="TOPIC", help="The TF topic (default: /tf). Use `tf` for a namespaced one."
     )
-    add("--base-frame", default="{robot}/base_link", metavar="FRAME", help="The body frame ({robot}/base_link).")
-    add("--odom-frame", default="{robot}/odom", metavar="FRAME", help="The odometry frame ({robot}/odom).")
+    add(
+        "--base-frame",
+        default="{robot}/base_link",
+        metavar="FRAME",
+        help=("The name of a robot's body frame (default: {robot}/base_link)."),
+    )
+    add(
+        "--odom-frame",
+        default="{robot}/odom",
+        metavar="FRAME",
+        help=("The name of a robot's odometry frame (default: {robot}/odom)."),
+    )
     add("--use-sim-time", action="store_true", help="Take the time from /clock.")
     add("--local", metavar="ENDPOINT", help="Use the agent of `dgorl agent --local ENDPOINT` instead of starting one.")
     add(
@@ -148,7 +158,7 @@ def _bridge_settings(options: argparse.Namespace) -> BridgeSettings:
 
 
 def _run_agent(options: argparse.Namespace, settings: BridgeSettings, node: Node, *, subscribe_early: bool) -> None:
-    """Run the agent in this process."""
+    """Run the agent in this process, with its inputs and outputs connected to the ROS 2 node."""
     from dgorl.live.agent.process import Setup, run
     from dgorl.live.ros2.bridge import Bridge
     from dgorl.protocol.journal.file import default_journal

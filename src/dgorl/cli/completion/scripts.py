@@ -17,9 +17,9 @@ from tyro.conf import FlagCreatePairsOff, Positional
 
 SHELLS = ("bash", "zsh", "fish")
 SIGNATURE = "written by `dgorl --install-completion`"
-"""Marks a script as ours, so that it may be replaced."""
+"""Marks a completion script as written by DGORL, so that it may be replaced."""
 
-# tyro does not complete positional paths, and its zsh script cannot be sourced. These endings add both.
+# tyro does not complete positional paths, and its zsh script cannot be sourced. These appended lines fix both.
 ENDINGS = {
     "bash": """
 _dgorl() {

@@ -1,7 +1,8 @@
 """Axis conventions of 3D poses, and the projection of such poses to the plane of REP 103.
 
 A convention is written as the directions of the body's x, y and z axes: ``flu`` is forward, left, up. The body's axes
-settle the fixed frame too, because the robot's upward direction is the vertical of the fixed frame.
+also determine the orientation of the fixed frame, because the robot's upward direction is the vertical of the fixed
+frame.
 """
 
 from __future__ import annotations
@@ -44,31 +45,34 @@ class Body(NamedTuple):
 
     @property
     def code(self) -> str:
-        """The nearest three-letter convention, such as ``frd``."""
+        """The nearest three-letter name of the x, y and z directions, such as ``frd`` for forward, right, down."""
         axes = np.array([self.forward, np.cross(self.up, self.forward), self.up]).T
         return "".join(max(_LETTERS, key=lambda letter: float(axis @ _LETTERS[letter])) for axis in axes)
 
 
 def is_axes_code(code: str) -> bool:
-    """Return whether three letters name right-handed axes."""
+    """Return whether a code such as ``flu`` (forward, left, up) names a right-handed set of x, y and z axes."""
     return len(code) == 3 and set(code) <= _LETTERS.keys() and np.linalg.det([_LETTERS[c] for c in code]) > 0.5
 
 
 def body_of(code: str) -> Body:
-    """Return the body directions of a three-letter convention."""
+    """Return the robot's forward and upward directions for an axes code such as ``frd`` (forward, right, down)."""
     axes = np.array([_LETTERS[letter] for letter in code])
     return Body(axes[:, 0], axes[:, 2])
 
 
 def named_convention(frame: str) -> str | None:
-    """Return the convention that a frame's name declares by the suffixes of REP 103, or None."""
+    """Return the axes code (``frd`` or ``rdf``) that a frame name such as ``odom_ned`` implies, or None."""
     words = set(re.split(r"[\W_]+", frame.lower()))
     return "frd" if words & {"ned", "frd", "aircraft"} else "rdf" if "optical" in words else None
 
 
 @dataclass(frozen=True)
 class Projection:
-    """Projects 3D poses to the plane spanned by ``first`` and ``second``. The yaw is that of the body's ``forward``."""
+    """Projects 3D poses onto the ground plane, whose x and y axes are the unit vectors ``first`` and ``second``.
+
+    The yaw is the direction of ``forward``, which is the robot's forward axis in the frame whose pose is reported.
+    """
 
     forward: Sequence[float]
     first: Sequence[float]
@@ -76,7 +80,7 @@ class Projection:
 
     @classmethod
     def of(cls, forward: Array, vertical: Array) -> Projection:
-        """Return the projection along the fixed frame's upward direction ``vertical``."""
+        """Return the projection onto the plane normal to ``vertical``, the upward direction in the fixed frame."""
         first = _X if np.argmax(np.abs(vertical)) == 2 else _Z
         first = _unit(first - (first @ vertical) * vertical)
         return cls(forward.tolist(), first.tolist(), np.cross(vertical, first).tolist())
@@ -100,7 +104,7 @@ REP_103 = Projection(DIRECTIONS["x"], DIRECTIONS["x"], DIRECTIONS["y"])
 
 
 def infer_body(positions: Array, rotations: Array, frame: str, child_frame: str) -> Body:
-    """Return the body's axes, from the frame names and from valid poses in time order.
+    """Infer the robot's forward and upward axes from the frame names and from its valid poses in time order.
 
     Raises AmbiguousAxesError if the robot does not move in the xy plane and nothing shows which way is up.
     """
@@ -125,7 +129,7 @@ def infer_body(positions: Array, rotations: Array, frame: str, child_frame: str)
 
 
 def projection_for(body: Body, rotations: Array) -> Projection:
-    """Return the projection for a body's axes, given its rotation matrices (N, 3, 3) in time order.
+    """Return the projection onto the ground plane, given the robot's axes and its rotations (N, 3, 3) in time order.
 
     Visual and lidar odometry often use the sensor's first pose as the fixed frame, which is tilted if the sensor is.
     The axis that the robot turns about then gives the true vertical.

@@ -26,7 +26,10 @@ if TYPE_CHECKING:
 __all__ = ["Bag", "Sample", "Source", "Topic", "is_bag", "open_bag"]
 
 FIRST_SAMPLES, SPREAD_SAMPLES, SPREAD_TF_SAMPLES = 50, 400, 4000
-"""A topic is sampled by its first messages and by about this many more. TF gets more, because many nodes share it."""
+"""A topic's sample consists of its first messages and of about this many more, spread over the recording.
+
+TF gets a larger sample, because many nodes share that topic.
+"""
 
 
 @dataclass(frozen=True)
@@ -43,15 +46,15 @@ class Source(Protocol):
 
     @property
     def path(self) -> Path:
-        """The name of the source in error messages."""
+        """The path or name by which error messages refer to the bag or the ROS 2 system."""
 
     @property
     def topics(self) -> Mapping[str, Topic]:
-        """The topics by name."""
+        """The available topics, by topic name."""
 
     @property
     def definitions(self) -> Definitions:
-        """The fields of the message types."""
+        """The field definitions of each message type, by type name."""
 
 
 class Sample(NamedTuple):
@@ -63,10 +66,10 @@ class Sample(NamedTuple):
 
 
 class Bag:
-    """The merged topics of the files of a bag.
+    """An open bag, which presents the topics of all its files as one set.
 
-    ``unread`` names the files and parts of files that cannot be read, with the reason. ``notes`` say how the files
-    were combined, and ``questions`` say why they may not belong together.
+    ``unread`` names the files and parts of files that cannot be read, with the reason. ``notes`` say how the files were
+    combined, and ``questions`` say why the files may not belong together.
     """
 
     def __init__(self, path: Path, files: Sequence[StorageFile], msgs: Path | None, unread: dict[str, str]) -> None:
@@ -90,7 +93,10 @@ class Bag:
         self.topics: Mapping[str, Topic] = topics
 
     def records(self, topics: Collection[str]) -> Iterator[Record]:
-        """Yield the serialized messages of these topics by recording time. Raises LogError for a damaged file."""
+        """Yield (channel, recording time in ns, serialized message) for these topics, in the order of recording.
+
+        Raises LogError for a damaged file.
+        """
         channels = {channel for topic in topics for channel in self._channels.get(topic, ())}
         first_seen: dict[tuple[str, int], Recording] = {}
 
@@ -106,7 +112,7 @@ class Bag:
         return merge(*map(of, self._merged.recordings), key=lambda record: record[1])
 
     def messages(self, topics: Collection[str]) -> Iterator[tuple[str, int, bytes]]:
-        """Yield the same as :meth:`records`, with the topic's name in place of the channel."""
+        """Yield (topic, recording time in ns, serialized message) for these topics, in the order of recording."""
         return ((channel.topic, time, data) for channel, time, data in self.records(topics))
 
     def decode(self, channel: Channel, data: bytes) -> Any:
@@ -142,7 +148,10 @@ class Bag:
         return (SPREAD_TF_SAMPLES if topic.type in TF else SPREAD_SAMPLES) / max(topic.count, 1)
 
     def _load_types(self, files: Sequence[StorageFile], msgs: Path | None) -> Definitions:
-        """Give each channel the types of its own file, because robots may run different ROS releases."""
+        """Load the message types of each file separately, because robots may run different ROS releases.
+
+        Returns the definitions that are valid for all files.
+        """
         stores: dict[frozenset[tuple[str, str]], Typestore] = {}
         definitions: dict[str, Any] = {}
         for file in files:

@@ -1,8 +1,9 @@
 """Puts the timestamps of all streams of a bag on one clock.
 
-A message has a header timestamp from its sender and a recording time from the recorder. Header timestamps are free of
-network delay, so they are kept wherever they agree with one another. The smallest delays of a stream show the offset of
-its clock. A stream with a constant offset is shifted, and recording times are the last resort.
+A stream is the messages of one sensor. A message has a header timestamp from its sender and a recording time from the
+recorder. Header timestamps are free of network delay, so they are kept wherever they agree with one another. The
+smallest delays of a stream show the offset of its clock. A stream with a constant offset is shifted, and recording
+times are the last resort.
 """
 
 from __future__ import annotations
@@ -19,21 +20,23 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class _Limits:
-    """All values are in seconds unless stated otherwise."""
+    """Thresholds for comparing the clocks of a bag's topics. All values are in seconds unless stated otherwise."""
 
     steady: float = 0.25
-    """A clock runs steadily if its smallest delay varies less than this across the recording."""
+    """A clock counts as steady if the smallest delay from header to recording varies less than this over the bag."""
     smallest_offset: float = 0.15
-    """A smaller difference between two streams is always taken as latency."""
+    """If the delays of two sensors differ by less than this, the difference is attributed to latency."""
     largest_latency: float = 1.5
-    """A larger difference is always taken as a clock offset."""
+    """If the delays of two sensors differ by more than this, the difference is attributed to a clock offset."""
     latency_per_jitter: float = 20.0
-    """Between these limits, a difference is latency if it is less than this multiple of the jitter. Networks and
-    processing pipelines jitter, and clock offsets do not."""
+    """A difference in delay between those two limits is latency if it is less than this multiple of the jitter.
+
+    Networks and processing pipelines jitter, and clock offsets do not.
+    """
     step: float = 1.0
-    """A clock that jumps this far between two messages was set."""
+    """If header timestamps jump this far between two messages, the sender's clock is assumed to have been set."""
     stray: float = 60.0
-    """A single timestamp that is this far from the rest of its stream is wrong."""
+    """A single timestamp that is this far from the sensor's other timestamps is treated as invalid."""
 
 
 _LIMITS = _Limits()
@@ -43,7 +46,7 @@ Pairs = Sequence[tuple[int, int]]
 
 
 class StreamTimes(NamedTuple):
-    """A sample of the stamped messages of one stream. ``robot`` is its sender, if that is known."""
+    """The header and recording times of a sample of one sensor's messages. ``robot`` is the sender, if it is known."""
 
     pairs: Pairs
     robot: str | None
@@ -52,7 +55,7 @@ class StreamTimes(NamedTuple):
 
 @dataclass(frozen=True)
 class _Delay:
-    """How a stream's header timestamps relate to the recording times, in seconds."""
+    """Statistics of the delay from one sensor's header timestamps to its recording times, in seconds."""
 
     lowest: float
     jitter: float
@@ -86,9 +89,10 @@ class Clocks:
 
 
 def align_clocks(streams: Mapping[str, StreamTimes], all_pairs: Callable[[str], Pairs], *, trust: bool) -> Clocks:
-    """Decide how to stamp each stream. With ``trust``, all header timestamps are kept as they are.
+    """Decide for each sensor's stream whether to keep its header timestamps, shift them, or use recording times.
 
-    ``all_pairs`` returns the times of every message of a stream, which simulated time requires.
+    With ``trust``, all header timestamps are kept as they are. ``all_pairs`` returns the header and recording times of
+    every message of a stream, which are needed if the bag uses simulated time.
     """
     clocks = Clocks(checks_strays=not trust)
     stuck = [] if trust else [name for name, stream in streams.items() if _is_stuck(stream)]
@@ -185,9 +189,9 @@ def _agrees(delay: _Delay, base: _Delay) -> bool:
 
 
 def _interpolation(pairs: Pairs) -> Callable[[int], int]:
-    """Return the function from recording time to header time, continued at the mean rate beyond both ends."""
+    """Return a function that interpolates header time from recording time, and extrapolates at the mean rate."""
     header_origin, origin = pairs[0]
-    # The newest timestamp so far is the best clock reading, because any one stream may be held up.
+    # The newest timestamp so far is the best estimate of the clock, because any one stream may be delayed.
     headers = np.maximum.accumulate(np.array([header - header_origin for header, _ in pairs], dtype=float))
     recorded = np.array([time - origin for _, time in pairs], dtype=float)
     rate = headers[-1] / max(recorded[-1], 1.0)

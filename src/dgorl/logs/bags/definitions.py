@@ -19,7 +19,7 @@ _PX4_ODOMETRY_FIELDS = (
     "uint8 velocity_frame", "float32[3] velocity", "float32[3] angular_velocity", "float32[3] position_variance",
     "float32[3] orientation_variance", "float32[3] velocity_variance", "uint8 reset_counter", "int8 quality",
 )  # fmt: skip
-"""The layout of PX4 1.14 and later, which are commonly recorded with ROS 2 Humble."""
+"""The fields of VehicleOdometry in PX4 1.14 and later. ROS 2 Humble bags, which are common, store no definitions."""
 _SEPARATOR = "=" * 80 + "\n"
 
 

@@ -1,7 +1,7 @@
 """Finds the jumps and frozen poses in recorded odometry, which must not be read as motion.
 
-:class:`dgorl.screening.PoseScreen` recognizes the signs of lost tracking that can be judged as each pose arrives. A
-whole recording also reveals jumps to arbitrary poses, poses that froze before a jump, and interleaved publishers.
+:class:`dgorl.screening.PoseScreen` recognizes the signs of lost tracking that can be seen as each pose arrives. A whole
+recording also reveals jumps to arbitrary poses, poses that froze before a jump, and interleaved publishers.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ class _Limits:
     smallest_jump: tuple[float, float] = (0.25, 0.5)
     """A jump exceeds the plausible step by at least this much, in meters and radians."""
     least_rate: tuple[float, float] = (0.5, 1.0)
-    """Any robot may reach this speed in m/s and this turn rate in rad/s."""
+    """The speed in m/s and the turn rate in rad/s that are plausible for any robot, however slowly it usually moves."""
     rate_factor: float = 5.0
     """A step is plausible up to this multiple of the robot's usual fastest rate."""
     moving_speed: float = 0.1
@@ -31,11 +31,11 @@ class _Limits:
     A robot that really stops slows down first.
     """
     silence_s: float = 0.5
-    """A pose near the origin after a silence of this length is a restart."""
+    """A pose near the origin after this many seconds without messages counts as a restart of the odometry."""
     origin_radius: float = 0.1
     """The distance from the origin, in meters and radians, at which a restarted trajectory begins."""
     zigzag_m: float = 0.02
-    """Two publishers whose poses differ by less than this do no harm."""
+    """Alternation between the poses of two publishers is ignored if they differ by less than this many meters."""
     most_publishers: int = 8
     """The most interleaved publishers that are detected: a pose is compared with up to this many later poses."""
 
@@ -48,8 +48,9 @@ def mark_gaps(
 ) -> tuple[NDArray[np.int64], Array]:
     """Remove invalid poses, and insert a NaN pose before each step that is not motion.
 
-    ``stamps`` (N,) increase, in nanoseconds. ``poses`` (N, 3) are planar, with NaN where the message had no valid pose.
-    ``resets`` (N,) changes where the source reports a discontinuity. ``skipped`` counts what is left out.
+    Returns the new timestamps and poses. ``stamps`` (N,) are increasing, in nanoseconds. ``poses`` (N, 3) are planar,
+    with NaN where the message had no valid pose. ``resets`` (N,) changes where the source reports a discontinuity.
+    ``skipped`` counts what is left out.
     """
     screen = PoseScreen(skipped)
     times = (stamps - stamps[0]) * 1e-9
@@ -82,7 +83,8 @@ def is_interleaved(positions: Array) -> bool:
     if len(steps) > 4 * _LIMITS.most_publishers and (usual := np.median(lengths)) > _LIMITS.zigzag_m:
         count = len(positions) - _LIMITS.most_publishers
         later = [positions[k : k + count] - positions[:count] for k in range(2, _LIMITS.most_publishers + 1)]
-        if np.median(np.linalg.norm(later, axis=2).min(axis=0)) < 0.15 * usual:  # It soon returns to the same place.
+        # The pose soon returns to where it was.
+        if np.median(np.linalg.norm(later, axis=2).min(axis=0)) < 0.15 * usual:
             return True
     is_long = lengths > max(_LIMITS.zigzag_m, 2 * float(np.quantile(lengths, 0.25))) if len(steps) else lengths > 0
     for selected in (is_long, lengths > _LIMITS.zigzag_m):  # The publishers may have different or equal rates.
@@ -100,7 +102,7 @@ def _step_sizes(poses: Array) -> Array:
 
 
 def _jumps(times: Array, poses: Array, sizes: Array) -> NDArray[np.bool_]:
-    """Return which steps are far too large for this robot, or lead to the origin after a silence."""
+    """Return a mask of the steps that are far too large for this robot, or that lead to the origin after a pause."""
     durations = np.diff(times)
     period = float(np.median(durations))
     durations = np.maximum(durations, period)[:, None]  # Messages that were held up are recorded in a burst.
@@ -112,7 +114,7 @@ def _jumps(times: Array, poses: Array, sizes: Array) -> NDArray[np.bool_]:
 
 
 def _frozen_before_jump(times: Array, sizes: Array, is_jump: NDArray[np.bool_]) -> NDArray[np.bool_]:
-    """Return which steps belong to a run of identical poses that begins in motion and ends in a jump."""
+    """Return a mask of the steps in which the pose is frozen: it stops changing at speed, and later jumps."""
     is_frozen = np.zeros(len(sizes), dtype=bool)
     changing = np.flatnonzero(sizes.any(axis=1))
     for before, jump in zip(changing[:-1].tolist(), changing[1:].tolist(), strict=True):

@@ -25,7 +25,7 @@ class FieldError(ValueError):
 
 
 class Field(NamedTuple):
-    """A resolved field path. ``get`` returns its value in a message, which is a list if ``listed`` is true."""
+    """An accessor for one field of a ROS message. ``get`` returns the field's value, which is a list if ``listed``."""
 
     get: Callable[[Any], Any]
     type: str

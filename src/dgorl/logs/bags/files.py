@@ -71,7 +71,7 @@ def open_files(paths: Sequence[Path], stack: ExitStack, unread: dict[str, str]) 
 
 @contextmanager
 def reporting_damage(path: Path) -> Iterator[None]:
-    """Turn any error that parsing a damaged file causes into a LogError."""
+    """Turn any error that occurs while a damaged bag file is parsed into a LogError."""
     try:
         yield
     except (DgorlError, MemoryError):

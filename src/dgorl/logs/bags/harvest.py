@@ -1,7 +1,7 @@
-"""Converts ROS messages one at a time, as a topic map directs.
+"""Converts ROS messages to measurements one at a time, as a topic map directs.
 
-They come from a bag or a live ROS 2 system. The ROS 2 node uses this whole module. The bag reader uses it only for
-measurements and explicit twists. It reads poses with ``trajectory``, which can look at the whole recording.
+The messages come from a bag or a live ROS 2 system. The ROS 2 node uses this whole module. The bag reader uses it only
+for measurements and explicit twists. It reads poses with ``trajectory``, which can look at the whole recording.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ from dgorl.screening import PoseScreen, PoseVerdict
 from dgorl.text import nearest
 
 Take = Callable[[Any, int], None]
-"""Consumes a message and its timestamp in nanoseconds."""
+"""A callback that receives a ROS message and its timestamp in nanoseconds."""
 
 
 @dataclass
 class Harvest:
-    """What the messages have yielded so far: odometry poses and twists by robot, and finished measurements."""
+    """Collects the data that was extracted from ROS messages: odometry poses and twists by robot, and measurements."""
 
     odometry: dict[str, Poses] = field(default_factory=dict)
     twists: dict[str, list[Twist]] = field(default_factory=dict)
@@ -71,7 +71,7 @@ def takers(bag: Source, bag_map: BagMap, harvest: Harvest) -> dict[str, list[Tak
 
 
 def measurement_takers(bag: Source, bag_map: BagMap, harvest: Harvest) -> dict[str, list[Take]]:
-    """Do the same as :func:`takers` for the measurements alone."""
+    """Return, for each topic, the callbacks that add its measurements, but no odometry, to ``harvest``."""
     found: dict[str, list[Take]] = {}
     for rule in bag_map.readings:
         for topic in rule.topics(bag.topics) or [rule.topic]:
@@ -116,7 +116,7 @@ def twist_taker(bag: Source, source: PoseSource, into: list[Twist], skipped: Cou
 
 
 class _PoseTaker:
-    """Converts poses to REP 103 as they arrive, and stores NaN poses while there is no valid step."""
+    """A callback that converts incoming odometry poses to the plane of REP 103, and stores NaN poses during gaps."""
 
     def __init__(
         self, bag: Source, source: PoseSource, into: Poses, skipped: Counter[str], *, uses_headers: bool

@@ -16,9 +16,9 @@ from dgorl.measurements import Displacement, Movement, YawRate
 from dgorl.se2 import Array
 
 LARGEST_RATE = 1e4
-"""Larger values are not measurements, in either rad/s or deg/s."""
+"""The largest plausible angular velocity. Larger values are invalid in both rad/s and deg/s."""
 GRAVITY_SAMPLES = 200
-"""The upward direction is the mean acceleration of this many first messages."""
+"""The number of initial IMU messages whose mean acceleration gives the upward direction."""
 AVERAGED_S = 0.02
 """Recorded samples are averaged over this time, which keeps a long recording of a fast IMU small."""
 COMPARED_S = 1.0
@@ -31,7 +31,7 @@ class GyroReader:
     """Reads one robot's yaw rate from IMU messages.
 
     ``skipped`` counts the messages without a valid angular velocity. The IMU's orientation on the robot is taken from
-    the topic map, TF, the frame's name or gravity, in this order of preference. ``mounting`` names the one that was
+    the topic map, TF, the frame's name or gravity, in this order of preference. ``mounting`` names the source that was
     used, and is None while the IMU's z axis is merely assumed to point up.
     """
 
@@ -94,7 +94,7 @@ def turn_ratio(samples: Sequence[YawRate], odometry: Sequence[Movement]) -> floa
     """Return the ratio of the gyro's turn angle to the odometry's.
 
     Both inputs must be in time order. The result is 0 if the two are unrelated, and None if the odometry turned too
-    little to judge.
+    little for a comparison.
     """
     if len(samples) < 2 or not odometry:
         return None

@@ -162,7 +162,7 @@ class _Reader:
         return x, y, z
 
     def _texts(self, key: str, data: Mapping[str, Any]) -> dict[str, Any]:
-        """Validate the text values of a source, which must include its topic."""
+        """Validate an odometry, ground truth or IMU entry. It must have a ``topic``, and all values must be text."""
         if "topic" not in data:
             raise self._error(key, "needs a `topic`")
         return {name: self._text(f"{key}.{name}", text) for name, text in data.items()}

@@ -22,11 +22,11 @@ Antenna = Vector
 Stamps = Literal["header", "log"]
 
 SECTIONS: Mapping[str, Kind] = MappingProxyType({kind.plural: kind for kind in KINDS})
-"""The sections for measurements between robots. They are named like the files of a log folder."""
+"""The sections of a topic map that hold measurements between robots. They are named like the files of a log folder."""
 POSES = "poses"
-"""The section for relative poses."""
+"""The name of the topic map's section for relative poses."""
 HEIGHTS = "heights"
-"""The section for a robot's height above the ground."""
+"""The name of the topic map's section for a robot's height above the ground."""
 UNITS: Mapping[str, Mapping[str, float]] = MappingProxyType(
     {
         "ranges": {"m": 1.0, "cm": 0.01, "mm": 0.001},
@@ -34,7 +34,7 @@ UNITS: Mapping[str, Mapping[str, float]] = MappingProxyType(
         "bearings": {"rad": 1.0, "deg": 0.017453292519943295},
     }
 )
-"""The units that each section accepts, with their values in meters or radians."""
+"""The units that each section of a topic map accepts, with their sizes in meters or radians."""
 
 
 @dataclass(frozen=True)
@@ -88,7 +88,7 @@ class Robot:
 
     @property
     def antennas(self) -> Mapping[str, Antenna]:
-        """The tags whose antenna position is known."""
+        """The antenna position in meters of each radio ID for which the topic map gives one."""
         return {tag: place for tag, place in self.tags.items() if place is not None}
 
 
@@ -117,7 +117,10 @@ class Reading:
 
     @property
     def pattern(self) -> re.Pattern[str]:
-        """The pattern of the topic names. The groups ``of`` and ``to`` capture the IDs in them."""
+        """A regular expression for the rule's topic names.
+
+        The groups ``of`` and ``to`` capture the radio IDs in them.
+        """
         text = re.escape(self.topic).replace(r"\{from\}", "(?P<of>[^/]+)").replace(r"\{to\}", "(?P<to>[^/]+)")
         return re.compile(text)
 
@@ -128,7 +131,7 @@ class Reading:
 
 @dataclass(frozen=True)
 class BagMap:
-    """A complete topic map.
+    """A topic map, which says which topics and fields of a bag hold each robot's odometry and measurements.
 
     ``stamps`` selects header timestamps or recording times. If it is None, the module ``clocks`` decides for each
     topic. ``path`` and ``lines`` locate the keys for error messages. For an inferred topic map, ``path`` is the bag.

@@ -23,7 +23,7 @@ from dgorl.logs.bags.storage.base import Channel, StorageFile
 SESSION_GAP_S = 60.0
 """Recordings that are further apart than this belong to different experiments, or to clocks that were not set."""
 SHARED_FRACTION = 0.75
-"""Two recordings of a topic are the same stream if this fraction of the smaller one also occurs in the other."""
+"""Two recordings of a topic are duplicates if this fraction of the smaller one's messages also occurs in the other."""
 _DATE = re.compile(r"[-_]?\d{4}[-_]\d\d[-_]\d\d[-_T]\d\d[-_]\d\d[-_]\d\d")
 _PART_NUMBER = re.compile(r"_(\d+)$")
 
@@ -37,17 +37,17 @@ class Recording:
 
     @property
     def start(self) -> int:
-        """The first recording time in nanoseconds."""
+        """The time at which the first message was recorded, in nanoseconds."""
         return min(file.start for file in self.files)
 
     @property
     def end(self) -> int:
-        """The last recording time in nanoseconds."""
+        """The time at which the last message was recorded, in nanoseconds."""
         return max(file.end for file in self.files)
 
     @property
     def channels(self) -> list[Channel]:
-        """The channels that have messages."""
+        """The channels (topics per file) that contain at least one message."""
         return [channel for file in self.files for channel in file.channels.values() if channel.count]
 
 
@@ -65,7 +65,10 @@ class Merged:
 
 
 def merge_files(files: Sequence[StorageFile], unread: dict[str, str]) -> Merged:
-    """Group files into recordings and rename the channels that need a namespace. Missing parts go into ``unread``."""
+    """Group bag files by recorder, and add a robot namespace to topics whose names conflict between recorders.
+
+    Files that are missing from a split recording are added to ``unread`` with the reason.
+    """
     merged = Merged(_recordings([file for file in files if file.end >= file.start], unread))
     recordings = merged.recordings
     if len(recordings) < 2:
@@ -108,7 +111,10 @@ def merge_files(files: Sequence[StorageFile], unread: dict[str, str]) -> Merged:
 
 
 def _recordings(files: Sequence[StorageFile], unread: dict[str, str]) -> list[Recording]:
-    """Group files by name. Files such as ``robot_1.bag`` and ``robot_2.bag`` are not parts if they overlap in time."""
+    """Group the files of split recordings by their names.
+
+    Files such as ``robot_1.bag`` and ``robot_2.bag`` count as separate recordings if they overlap in time.
+    """
     groups: dict[Path, list[StorageFile]] = defaultdict(list)
     for file in sorted(files, key=lambda file: file.start):
         folder, stem = file.name.absolute().parent, SUFFIX.sub("", file.name.name)
@@ -134,7 +140,7 @@ def _part_number(file: StorageFile) -> int | None:
 
 
 def _is_other_session(a: Recording, b: Recording) -> bool:
-    """Return whether a pause between two numbered files is too long, allowing for parts that are missing."""
+    """Return whether the pause between two numbered files is too long for one recording, allowing for missing files."""
     missing = max((_part_number(b.files[0]) or 0) - (_part_number(a.files[0]) or 0) - 1, 0)
     return b.start - a.end > SESSION_GAP_S * 1e9 + missing * (a.end - a.start)
 
@@ -156,7 +162,7 @@ def _are_consecutive(a: Recording, b: Recording) -> bool:
 
 
 def _compare(a: Recording, b: Recording) -> dict[str, bool]:
-    """Return, for each topic of both recordings, whether it is the same stream in both."""
+    """Return, for each topic that occurs in both recordings, whether both recorded the same messages."""
     topics = set.intersection(*({c.topic for c in one.channels if c.type not in BULK_TYPES} for one in (a, b)))
     start, end = max(a.start, b.start), min(a.end, b.end)
     first, second = (_hashes(recording, topics) for recording in (a, b))

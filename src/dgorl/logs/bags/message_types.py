@@ -28,7 +28,7 @@ BULK_TYPES = frozenset(
         "visualization_msgs/msg/MarkerArray",
     }
 )
-"""Large messages that are not even compared between bags. Like all unused types, they are never decoded."""
+"""The types of large messages, such as images, which are never decoded or compared between bags."""
 
 
 def is_px4_odometry(kind: str, topic: str) -> bool:

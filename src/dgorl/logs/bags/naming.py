@@ -12,7 +12,7 @@ UNNAMED = "robot"
 _COMPONENT = re.compile(
     r"odom(etry)?|fmu|mavros|wheels?|camera|zed\w*|t265|rtabmap|imu|ekf|base|.*_controller|diff_cont", re.IGNORECASE
 )
-"""Namespaces that name a part of a robot."""
+"""Matches namespaces that name a component of a robot, such as ``camera``, rather than the robot itself."""
 _FRAME_WORD = re.compile(
     r"base|link|footprint|frame|body|chassis|odom|odometry|combined|filtered|world|map|imu|camera|color|pose|init|"
     r"optical|ned|frd",
@@ -39,7 +39,7 @@ def robots_of_topics(topics: Collection[str]) -> dict[str, str]:
     for topic, p in parts.items():
         if len(p) > level + 1:
             names[topic] = UNNAMED if _COMPONENT.fullmatch(p[level]) else robot_name(p[level])
-        else:  # The robot may be a part of the last name, as in /odom_ugv1 or /ugv1_odom.
+        else:  # The robot's name may be part of the topic's last segment, as in /odom_ugv1 or /ugv1_odom.
             rest = re.sub(r"^odom(etry)?_?|_?odom(etry)?$", "", p[-1])
             is_named = rest != p[-1] and re.search(r"\d", rest)
             names[topic] = robot_name(UNNAMED + rest if rest.isdigit() else rest) if is_named else UNNAMED
@@ -64,6 +64,9 @@ def robot_in_topic(topic: str, robots: Collection[str]) -> str | None:
 
 
 def robots_by_number(robots: Collection[str]) -> Mapping[str, str]:
-    """Map the last number in each robot's name to the robot. The result is empty unless the numbers are unique."""
+    """Map the last number in each robot's name to that robot, as "2" to "ugv2".
+
+    It is empty unless the numbers differ.
+    """
     numbers = {str(int(found[-1])): robot for robot in robots if (found := re.findall(r"\d+", robot))}
     return numbers if len(numbers) == len(robots) else {}

@@ -28,7 +28,7 @@ DIGITS = 6
 
 @dataclass
 class Poses:
-    """Timestamps in nanoseconds, and x, y and yaw of each pose in one flat array. A NaN pose marks a gap."""
+    """A series of planar poses: timestamps in nanoseconds, and x, y and yaw in one flat array. NaN marks a gap."""
 
     stamps: array[int] = field(default_factory=lambda: array("q"))
     values: array[float] = field(default_factory=lambda: array("d"))
@@ -62,7 +62,7 @@ def displacements(robot: str, poses: Poses, skipped: Counter[str], *, even: bool
 def steps_between(
     robot: str, stamps: NDArray[np.int64], values: Array, skipped: Counter[str], *, even: bool
 ) -> Iterator[Displacement]:
-    """Do the same as :func:`displacements` for increasing timestamps (N,) and poses (N, 3)."""
+    """Yield the odometry steps between poses (N, 3) at increasing timestamps (N,), as :func:`displacements` does."""
     if len(stamps) < 2:
         return
     summed = even or is_fast(stamps)
@@ -73,7 +73,7 @@ def steps_between(
 
 
 def is_fast(stamps: NDArray[np.int64]) -> bool:
-    """Return whether two or more timestamps in nanoseconds have a rate above ``FAST``."""
+    """Return whether timestamps in nanoseconds (at least two) are so frequent that the odometry must be downsampled."""
     return 1e9 / float(np.median(np.diff(stamps))) > FAST
 
 
@@ -96,7 +96,7 @@ def steps(
 
 
 def spaced(stamps: NDArray[np.int64]) -> Sequence[int]:
-    """Return the indices that thin out the timestamps until they are at least ``SHORTEST`` apart."""
+    """Return the indices of a subset of the timestamps (in nanoseconds) that are at least ``SHORTEST`` apart."""
     kept, last = [0], int(stamps[0])
     for k, stamp in enumerate(stamps.tolist()):
         if stamp - last >= SHORTEST:

@@ -31,7 +31,7 @@ Watch = Callable[[Iterable[Any], int], Iterable[Any]]
 """Wraps an iterable of messages, given their total count, so that a caller can show progress."""
 _MAY_BE_A_RADIO = re.compile(r"uwb|ranging|rssi|linktrack|dwm\d|pozyx", re.IGNORECASE)
 LISTED_TOPICS = 12
-"""The note on unused topics names at most this many."""
+"""The largest number of unused topics that the note to the user lists by name."""
 
 
 @dataclass(frozen=True)
@@ -112,7 +112,7 @@ def _all_of(takers: Sequence[Take]) -> Take:
 
 
 def _clocks(bag: Bag, bag_map: BagMap, streams: Sequence[Stream], account: Account) -> Clocks:
-    """Decide which timestamps each stream uses."""
+    """Decide for each sensor whether to use header timestamps, shifted header timestamps or recording times."""
     if bag_map.stamps == "log":
         return Clocks()
     by_name = {stream.name: stream for stream in streams}
@@ -133,7 +133,7 @@ def _clocks(bag: Bag, bag_map: BagMap, streams: Sequence[Stream], account: Accou
 
 
 def _feed(bag: Bag, streams: Sequence[Stream], clocks: Clocks, account: Account, watch: Watch) -> None:
-    """Decode each message of the streams' topics once, and pass it to the streams that select it."""
+    """Decode each relevant message of the bag once, and pass it with its timestamp to the streams that select it."""
     by_topic: dict[str, list[Stream]] = defaultdict(list)
     for stream in streams:
         by_topic[stream.topic].append(stream)
@@ -146,7 +146,9 @@ def _feed(bag: Bag, streams: Sequence[Stream], clocks: Clocks, account: Account,
         if not is_used:
             account.skipped[f"message from another frame or publisher on {channel.topic}"] += 1
     if clocks.strays:
-        account.notes.append(f"Recording times replace {clocks.strays} header timestamps that are empty or far off.")
+        account.notes.append(
+            f"Recording times replace {clocks.strays} header timestamps that are empty or implausible."
+        )
 
 
 def _shifted(m: Measurement, offset: float) -> Measurement:

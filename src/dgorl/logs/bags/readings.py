@@ -16,7 +16,7 @@ from dgorl.text import brief, nearest
 
 Rows = Callable[[Any], Iterator[tuple[Any, ...]]]
 Take = Callable[[Any, float], Iterator[Scalar | Height]]
-"""Converts a message and its timestamp in seconds to measurements."""
+"""A function that converts a ROS message and its timestamp in seconds to measurements."""
 
 ANCHOR = "anchor"
 _ANCHOR_ROLES = ("1", ANCHOR)
@@ -38,7 +38,7 @@ def is_anchor(role: object) -> bool:
 
 
 class Names:
-    """Resolves the IDs on one topic to robots, and counts the measurements whose IDs belong to no robot."""
+    """Finds the robots that own the radio IDs on one topic, and counts the measurements with unknown IDs."""
 
     def __init__(self, bag: BagMap, skipped: Counter[str], topic: str) -> None:
         self._robots = {plain_id(name): name for name in bag.robots}
@@ -49,13 +49,13 @@ class Names:
         self._skipped, self._topic = skipped, topic
 
     def robot(self, tag: object) -> str | None:
-        """Return the robot that an ID belongs to, or None."""
+        """Return the robot that a radio ID belongs to, or None."""
         if tag not in self._known:
             self._known[tag] = self._robots.get(plain_id(tag))
         return self._known[tag]
 
     def antenna(self, tag: object) -> str | None:
-        """Return the name of an ID's antenna if its robot has several, and None otherwise."""
+        """Return the antenna name for a radio ID if its robot has several antennas, and None otherwise."""
         return self._antennas.get(plain_id(tag)) if self._antennas else None
 
     def pair(self, of: object, to: object) -> tuple[str, str] | None:
@@ -94,7 +94,7 @@ def taker(definitions: Definitions, kind: str, topic: str, rule: Reading, bag: B
 
 
 def ends_of(definitions: Definitions, kind: str, topic: str, rule: Reading, bag: BagMap) -> list[Field | str]:
-    """Return the sources of the `from` and `to` IDs: a field, or a fixed ID from the topic's name or the topic map."""
+    """Return where the IDs of the measuring and the measured radio come from: a message field, or a fixed ID."""
     match = rule.pattern.fullmatch(topic)
     named = match.groupdict() if match else {}
     names = Names(bag, Counter(), topic)
@@ -135,7 +135,10 @@ def with_role(ids: Field | str, role: Field | str) -> Field:
 
 
 def rows(columns: Sequence[Field | Any]) -> Rows:
-    """Return a function that yields a message's values: one row, or one row per item if a column is a list."""
+    """Return a function that yields tuples of these columns' values from a message.
+
+    A column is a message field or a constant. There is one tuple per item if a field is a list, and otherwise just one.
+    """
     getters = [column.get if isinstance(column, Field) else None for column in columns]
     listed = [isinstance(column, Field) and column.listed for column in columns]
 

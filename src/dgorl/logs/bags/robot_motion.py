@@ -31,10 +31,11 @@ PLAUSIBLE_TURN_RATIO = (0.2, 5.0)
 
 
 class Stream(NamedTuple):
-    """The part of a topic that comes from one sensor, and therefore from one clock.
+    """The messages of a topic that come from one sensor, and therefore from one clock.
 
-    ``select`` takes a message and its publisher, and yields a header timestamp (0 if there is none) and an item for
-    each part that belongs to the stream. ``take`` consumes an item and its final timestamp. Both are in nanoseconds.
+    ``select`` takes a message and its publisher. For each item in the message that comes from this sensor, it yields
+    the header timestamp (0 if there is none) and the item. ``take`` receives an item and its final timestamp.
+    Timestamps are in nanoseconds.
     """
 
     name: str
@@ -47,7 +48,7 @@ class Stream(NamedTuple):
 
 @dataclass
 class Account:
-    """The parts of a log that tell the user what was left out and what was assumed."""
+    """Collects what the bag reader skipped, did not read and assumed, for the fields of the same names in ``Log``."""
 
     skipped: Counter[str] = field(default_factory=Counter)
     unread: dict[str, str] = field(default_factory=dict)
@@ -55,7 +56,7 @@ class Account:
 
 
 def whole_messages(bag: Bag, topic: str, publisher: str | None = None) -> Callable[[Any, str], list[tuple[int, Any]]]:
-    """Return a ``Stream.select`` that passes every message of a topic, or those of one publisher."""
+    """Return a function for ``Stream.select`` that selects every message of a topic, or those of one publisher."""
     stamp = header_stamp(bag, topic) or (lambda _: 0)
     return lambda message, sender: [(stamp(message), message)] if not sender or publisher in (None, sender) else []
 
@@ -80,7 +81,10 @@ class RobotMotion:
             self.streams.append(self._imu_stream(robot.imu))
 
     def odometry(self, *, even: bool) -> list[Movement]:
-        """Return the odometry in time order; ``even`` is as in ``poses.displacements``. Raises LogError."""
+        """Return the robot's odometry in time order.
+
+        With ``even``, it is downsampled to at most 20 Hz. Raises LogError.
+        """
         if (source := self._robot.odometry) is None:
             return []
         trajectory = self._trajectories.get("odometry")
@@ -100,7 +104,10 @@ class RobotMotion:
         return steps
 
     def truth(self) -> Array | None:
-        """Return the ground truth (T, 4), or None. Unusable ground truth is reported, and does not stop the run."""
+        """Return the ground truth as rows of t, x, y and yaw (T, 4), or None if it is missing or unusable.
+
+        Unusable ground truth is reported to the user, and does not stop the run.
+        """
         if (source := self._robot.truth) is None:
             return None
         try:

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from dgorl.logs.bags.bag import Source
 
 Stamp = Callable[[Any], int]
-"""Returns the timestamp of a message in nanoseconds, which is 0 if the sender left it empty."""
+"""A function that returns the timestamp of a message in nanoseconds, which is 0 if the sender left it empty."""
 
 
 def header_stamp(bag: Source, topic: str) -> Stamp | None:

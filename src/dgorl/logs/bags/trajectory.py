@@ -22,7 +22,7 @@ _POSITION, _QUATERNION, _LINEAR, _ANGULAR = slice(0, 3), slice(3, 7), slice(7, 1
 _VARIANCE, _RESETS, _COLUMNS = 13, 14, 15
 _NO_POSE, _NO_TWIST = (nan,) * 7, (0.0,) * 6
 TWIST_HOLD_S = 1.0
-"""A twist holds until the next one for at most this long. A longer silence is a gap."""
+"""A twist is applied until the next one arrives, for at most this many seconds. A longer interval is a gap."""
 
 
 class TrajectoryError(ValueError):
@@ -30,7 +30,10 @@ class TrajectoryError(ValueError):
 
 
 class Trajectory:
-    """Collects the samples of one odometry or ground truth stream. ``notes`` say how they were interpreted."""
+    """Collects the 3D poses and twists of one odometry or ground truth source, and converts them to the plane.
+
+    ``notes`` tell the user how the data was interpreted.
+    """
 
     def __init__(self, source: PoseSource, tree: TransformTree) -> None:
         self.notes: list[str] = []
@@ -49,7 +52,7 @@ class Trajectory:
             self._frames = sample.frame, sample.child_frame
 
     def odometry(self, robot: str, skipped: Counter[str], *, even: bool) -> list[Displacement]:
-        """Return the robot's steps; ``even`` is as in :func:`poses.displacements`. Raises TrajectoryError."""
+        """Return the odometry steps, downsampled to at most 20 Hz if ``even`` is set. Raises TrajectoryError."""
         if self._has_several_publishers():
             raise TrajectoryError(
                 f"the poses on {self._source.topic} alternate between trajectories, so it has several publishers. "
@@ -74,7 +77,7 @@ class Trajectory:
         return list(poses.steps_between(robot, stamps, planar, skipped, even=even))
 
     def truth(self, skipped: Counter[str]) -> Array:
-        """Return rows of t, x, y and yaw (T, 4). Raises TrajectoryError."""
+        """Return the poses as ground truth, in rows of t, x, y and yaw (T, 4). Raises TrajectoryError."""
         stamps, rows = self._sorted()
         is_valid = ~np.isnan(rows[:, 0])
         if not is_valid.all():
@@ -88,7 +91,7 @@ class Trajectory:
         return is_interleaved(positions[~np.isnan(positions[:, 0])])
 
     def _sorted(self) -> tuple[NDArray[np.int64], Array]:
-        """Return the samples by time, and release their storage."""
+        """Return the timestamps and the stored samples in time order, and free the buffers that held them."""
         stamps, rows, self._stamps, self._rows = self._stamps, self._rows, array("q"), array("d")
         return poses.sort_by_time(np.array(stamps, dtype=np.int64), np.frombuffer(rows).reshape(-1, _COLUMNS))
 

@@ -1,1 +1,1 @@
-"""Writes logs in other formats. ``targets`` lists the formats, and ``parts`` names what a format may not hold."""
+"""Writes logs in other formats. ``targets`` lists the formats, and ``parts`` handles data that a format cannot hold."""

@@ -44,7 +44,7 @@ class Chain:
 
 
 def chains(log: Log) -> dict[str, Chain]:
-    """Return the chain of each robot that has odometry. Steps without a covariance get that of the motion model."""
+    """Return each robot's odometry as a chain of poses. Steps without a covariance get that of the motion model."""
     configuration = log.settings()
     rows: dict[str, list[Odometry | Displacement]] = {}
     for measurement in log.measurements:
@@ -93,7 +93,7 @@ def at_end(upper: Sequence[float], dtheta: float) -> Array:
 
 
 def at_start(covariance: Array, dtheta: float) -> tuple[float, float, float, float, float, float]:
-    """The inverse of :func:`at_end`."""
+    """Convert a step's covariance from a matrix (3, 3) in its end frame to an upper triangle in its start frame."""
     turn = np.eye(3)
     turn[:2, :2] = se2.rotation(dtheta)
     q = (turn @ covariance @ turn.T).tolist()

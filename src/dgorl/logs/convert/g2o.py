@@ -26,12 +26,12 @@ UPPER = np.triu_indices(3)
 VERTEX: Columns = ("type", "id", "x", "y", "theta")
 EDGE: Columns = ("type", "from", "to", "dx", "dy", "dtheta", "xx", "xy", "xt", "yy", "yt", "tt")
 POSE: Columns = ("#", "type", "id", "t", "robot")
-"""The timestamp and robot of a vertex."""
+"""The columns of a ``# POSE`` comment, which gives the timestamp and the robot of a vertex."""
 START: Columns = ("#", "type", "robot", "t", "x", "y", "theta")
 SEEN: Columns = ("#", "type", "from", "to", "t")
-"""The timestamp of a relative pose between two vertices."""
+"""The columns of a ``# SEEN`` comment, which gives the timestamp of a relative pose between two vertices."""
 GYRO_AIDED: Columns = ("#", "type", "id")
-"""Marks the odometry edge that ends at a vertex as gyro-aided."""
+"""The columns of a ``# GYRO_AIDED`` comment, which marks the odometry edge that ends at a vertex as gyro-aided."""
 COLUMNS: Mapping[str, Columns] = {
     "VERTEX_SE2": VERTEX,
     "EDGE_SE2": EDGE,
@@ -43,7 +43,7 @@ COLUMNS: Mapping[str, Columns] = {
 
 
 def lacks(log: Log) -> dict[str, str]:
-    """Return the robots that cannot be written because they have no poses."""
+    """Return the robots that a g2o file cannot hold because they have no odometry, each with that reason."""
     driven = first_odometry(log.measurements)
     return {robot: "a robot without odometry" for robot in log.robots if robot not in driven}
 

@@ -27,17 +27,20 @@ from dgorl.measurements import ClockReading, known_at
 from dgorl.text import as_dict
 
 FORMAT_VERSION = 2
-"""Version 2 added gyro samples, ``gyro_aided`` and per-run settings, and stores only the supplied settings."""
+"""The version of DGORL's MCAP format.
+
+Version 2 added gyro samples, ``gyro_aided`` and per-run settings, and stores only the supplied settings.
+"""
 ABOUT = EXPORT_TOPIC
 TICKS = "/dgorl/ticks"
 LAST = 2**31
-"""ROS stores the seconds of a timestamp in a signed 32-bit integer."""
+"""The end of ROS time in seconds, because ROS stores the seconds of a timestamp in a signed 32-bit integer."""
 
 Watch = Callable[[Iterable[TimedMessage]], Iterable[TimedMessage]]
 
 
 class About(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The JSON text on ``ABOUT``, which holds everything in a log that is not a measurement.
+    """The JSON message on the topic ``/dgorl/log``, which holds everything in a log that is not a measurement.
 
     ``live`` is the robot whose journal was converted. ``run_settings`` holds the settings of each of its runs, by the
     number of the run's first update.
@@ -52,7 +55,10 @@ class About(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def write_mcap(log: Log, path: Path, estimates: Iterable[Sighting] = (), watch: Watch = iter) -> None:
-    """Write the file. Raises LogError for values that ROS cannot hold, MissingExtraError and OSError."""
+    """Write a log and its estimates to an MCAP file.
+
+    Raises LogError for values that ROS cannot hold, MissingExtraError without ``rosbags``, and OSError.
+    """
     try:
         from rosbags.rosbag2 import CompressionFormat, CompressionMode, StoragePlugin, Writer
     except ImportError as error:
@@ -84,7 +90,7 @@ def _check_times(log: Log) -> None:
 
 
 def _messages(log: Log, make: MessageFactory, estimates: Iterable[Sighting]) -> Iterator[TimedMessage]:
-    """Yield all messages in time order."""
+    """Yield all ROS messages of the MCAP file in time order, beginning with the description of the log."""
     merged = merge(_measurements(log, make), *views(log, make, estimates), key=lambda message: message.at)
     first = next(merged, None)
     starts = {robot: (start.stamp, start.pose) for robot, start in log.starts.items()}
@@ -100,7 +106,7 @@ def _messages(log: Log, make: MessageFactory, estimates: Iterable[Sighting]) -> 
 
 
 def _measurements(log: Log, make: MessageFactory) -> Iterator[TimedMessage]:
-    """Yield the measurements in the order of their arrival. In a journal, each update follows its measurements."""
+    """Yield a log's measurements as ROS messages in arrival order. For a journal, also yield a message per update."""
     encode = _Encoder(make, log.path)
     if log.live is None:
         for measurement in log.measurements:
@@ -129,7 +135,7 @@ def _whole(numbers: list[int]) -> Any:
 
 
 class _Encoder:
-    """Converts measurements to messages."""
+    """Converts DGORL's measurements to ROS messages of the package ``dgorl_msgs``."""
 
     def __init__(self, make: MessageFactory, path: Path) -> None:
         self._make, self._path = make, path

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 PACKAGE = "dgorl_msgs/msg"
 PLAIN: Mapping[type, str] = {float: "float64", int: "uint64", str: "string", bool: "bool"}
 CLASSES: tuple[type, ...] = (*get_args(Measurement), ClockReading)
-"""The classes that are written. Adding a class or a field changes the format: raise ``mcap.FORMAT_VERSION``."""
+"""The measurement classes that an MCAP file stores. After adding a class or field, increase ``mcap.FORMAT_VERSION``."""
 
 TICK = f"{PACKAGE}/Tick"
 TICK_DEFINITION = """\
@@ -83,7 +83,7 @@ class MessageFactory:
 
 
 class Message(NamedTuple):
-    """The message type of a class, with the function that encodes and the one that decodes each field."""
+    """The ROS message type for a measurement class, with the functions that encode and decode each field."""
 
     name: str
     definition: str

@@ -1,4 +1,4 @@
-"""Prepares odometry for formats that cannot store it as it is."""
+"""Adapts a log's odometry and gyro samples for output formats that cannot store them unchanged."""
 
 from __future__ import annotations
 

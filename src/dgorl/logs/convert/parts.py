@@ -1,4 +1,7 @@
-"""Names the parts of a log, so that a format can list what it holds and ``--drop`` can remove the rest."""
+"""Names the kinds of data in a log, so that a format can list what it holds and ``--drop`` can remove the rest.
+
+Each kind of measurement is such a part, and so are ground truth, initial poses, settings and others.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +23,14 @@ from dgorl.text import as_dict, nearest, quoted
 ODOMETRY, YAW_RATE = "odometry", "yaw-rate"
 ANTENNAS = ("from_antenna", "to_antenna")
 UNHELD = ("names", "silences", "places", "estimates")
-"""Names that ``--drop`` accepts although they are not parts that can be removed from a log."""
+"""Names that ``--drop`` accepts to allow a loss of information in the conversion. They remove nothing from the log."""
 
 
 class Part(NamedTuple):
-    """A part of a log other than its measurements. ``count`` fills the placeholder in ``description``."""
+    """A kind of data in a log other than measurements, such as ground truth, that ``--drop`` can remove.
+
+    ``count`` says how much of it a log has, and fills the placeholder in ``description``. ``without`` removes it.
+    """
 
     description: str
     count: Callable[[Log], int]
@@ -32,7 +38,7 @@ class Part(NamedTuple):
 
 
 def parts(log: Log) -> dict[str, str]:
-    """Return the name and a description of each part that a log contains."""
+    """Return the ``--drop`` name and a description of each kind of data that a log contains, such as ``truth``."""
     counts = Counter(map(type, log.measurements))
     by_name: Counter[str] = Counter()
     for kind, count in counts.items():
@@ -45,7 +51,7 @@ def parts(log: Log) -> dict[str, str]:
 
 
 def without(log: Log, names: Iterable[str]) -> Log:
-    """Return the log without the named parts, robots and beacons. Raises LogError for an unknown name."""
+    """Return the log without the named kinds of data, robots and beacons. Raises LogError for an unknown name."""
     for name in names:
         if name in PARTS:
             log = PARTS[name].without(log)
@@ -63,7 +69,7 @@ def without(log: Log, names: Iterable[str]) -> Log:
 
 
 def name_of(kind: type[Measurement]) -> str:
-    """Return the name of a measurement class: ``odometry``, its kind, or the class name in lowercase with hyphens."""
+    """Return the name by which ``--drop`` refers to a measurement class, such as ``odometry`` or ``relative-pose``."""
     if issubclass(kind, Odometry | Displacement):
         return ODOMETRY
     own = next((reading.name for reading in KINDS if reading.measurement is kind), None)
@@ -71,7 +77,7 @@ def name_of(kind: type[Measurement]) -> str:
 
 
 MEASURED = frozenset(map(name_of, get_args(Measurement)))
-"""The names of all measurement classes."""
+"""The names by which ``--drop`` refers to the measurement classes."""
 
 
 def _is_other(name: str, measurement: Measurement) -> bool:
@@ -235,4 +241,4 @@ PARTS: Mapping[str, Part] = {
         _without_live,
     ),
 }
-"""The parts by the name that ``--drop`` takes."""
+"""The kinds of data in a log other than measurements, by the name that ``--drop`` takes."""

@@ -105,7 +105,7 @@ class _Vertices:
             self.stamps, self.poses = chain.stamps, chain.reckoned(start.pose if start else (0.0, 0.0, 0.0))
 
     def symbol(self, name: str, stamp: float) -> str:
-        """Return the name of the first vertex that is nearest to a timestamp."""
+        """Return the name of the robot's vertex that is nearest in time to ``stamp``, such as ``A12``."""
         after = int(np.clip(np.searchsorted(self.stamps, stamp), 1, len(self.stamps) - 1))
         nearest = self.stamps[after - (stamp - self.stamps[after - 1] <= self.stamps[after] - stamp)]
         return f"{name}{np.searchsorted(self.stamps, nearest)}"
@@ -135,7 +135,7 @@ def _sampled(stamps: Array, truth: Array) -> tuple[Array, Array]:
 
 
 def _prior(symbol: str, start: Start) -> str:
-    """Return the line for an initial pose that does not follow from the ground truth."""
+    """Return the ``VERTEX_SE2:PRIOR`` line for an initial pose that does not follow from the ground truth."""
     xx, yy, tt = (sigma**2 for sigma in START_SIGMA)
     return _line("VERTEX_SE2:PRIOR", start.stamp, symbol, *start.pose, xx, 0.0, 0.0, yy, 0.0, tt)
 

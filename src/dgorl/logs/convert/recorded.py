@@ -28,7 +28,7 @@ _FIELDS_ADDED_IN = {"gyro_aided": 2}
 
 
 class _Versioned(msgspec.Struct):
-    """The only part of ``About`` that every version, including future ones, is sure to share."""
+    """The version field of the log description in an MCAP file, which can be read whatever the version is."""
 
     version: int = 1
 
@@ -39,7 +39,7 @@ def is_recorded(bag: Bag) -> bool:
 
 
 def taken_for(bag: Bag) -> dict[str, str]:
-    """Return a description of what each topic is used for."""
+    """Return a description of what each topic is used for, for a bag that ``dgorl convert`` wrote."""
     names = {message_of(kind).name: name_of(kind) for kind in CLASSES}
     words = {ABOUT: "robots, initial poses, settings", TICKS: "updates of a live robot"}
     found = {topic.name: names[topic.type] for topic in bag.topics.values() if topic.type in names}
@@ -48,7 +48,7 @@ def taken_for(bag: Bag) -> dict[str, str]:
 
 
 def read_recorded(bag: Bag, watch: Watch) -> Log:
-    """Restore the log from a bag. Raises LogError if its content is invalid or its format is too new."""
+    """Restore a log from the MCAP file that ``dgorl convert`` wrote. Raises LogError if it is invalid or too new."""
     about = _about(bag)
     takes: dict[str, Callable[[Any], None]] = {}
     parts: dict[int, list[Any]] = defaultdict(list)
@@ -99,7 +99,11 @@ def _about(bag: Bag) -> About:
 def _measured(
     bag: Bag, kind: type, members: Collection[str], parts: Mapping[int, list[Any]], version: int
 ) -> Callable[[Any], None]:
-    """Return the consumer of one message class. It raises LogError for invalid values and unknown robots."""
+    """Return a callback that decodes the ROS messages of one measurement class and adds them to ``parts``.
+
+    ``parts`` groups the measurements that arrived together. The callback raises LogError for invalid values and unknown
+    robots.
+    """
     decode = [(name, value) for name, value in message_of(kind).decode if _FIELDS_ADDED_IN.get(name, 1) <= version]
 
     def take(message: Any) -> None:
@@ -127,7 +131,10 @@ def _poses(rows: list[list[float]]) -> Callable[[Any], None]:
 def _steps(
     bag: Bag, robot: str, run_settings: Mapping[int, Any], ticks: list[Any], parts: Mapping[int, list[Any]]
 ) -> tuple[LiveStep, ...]:
-    """Restore what ``robot`` accepted at each update. Raises LogError for an inconsistent update."""
+    """Restore which measurements the live ``robot`` accepted at each update.
+
+    Raises LogError if they are inconsistent.
+    """
     steps, first = list[LiveStep](), 0
     for tick in sorted(ticks, key=lambda tick: int(tick.number)):
         admitted = []

@@ -19,9 +19,9 @@ REMEDY = "name a new file or folder"
 
 
 class Target(NamedTuple):
-    """An output format.
+    """An output format of ``dgorl convert``.
 
-    ``suffix`` is empty for a folder, and ``holds`` names the parts of a log that the format stores. ``lacks`` returns
+    ``suffix`` is empty for a folder, and ``holds`` names the kinds of data that the format stores. ``lacks`` returns
     further reasons why a particular log cannot be written, each under the name to pass to ``--drop``. ``prepare`` makes
     the changes that need no ``--drop``, and adds notes on them to the log.
     """
@@ -49,9 +49,9 @@ TARGETS: Mapping[str, Target] = {
     "mcap": Target(".mcap", EVERYTHING - {"terrain"}, write_mcap),
     "tum": Target(".tum", frozenset([ODOMETRY, "truth", "starts"]), tum.write_tum, tum.lacks),
 }
-"""The formats by the name that ``--to`` takes."""
+"""The output formats, by the name that ``--to`` takes."""
 TUMS = Target("", TARGETS["tum"].holds, tum.write_tums, tum.gaps)
-"""A folder of TUM trajectories."""
+"""The output format that is a folder with one TUM file per trajectory."""
 
 
 def target_of(path: Path, to: str | None = None) -> Target:
@@ -68,9 +68,9 @@ def target_of(path: Path, to: str | None = None) -> Target:
 
 
 def held(log: Log, target: Target, drop: Collection[str] = ()) -> Log:
-    """Return the log as the format will store it, without the parts named in ``drop``. Notes describe any changes.
+    """Return the log as the output format ``target`` will store it, without the data named in ``drop``.
 
-    Raises LogError, which names every other part that the format cannot hold.
+    The log's notes describe any changes. Raises LogError, which lists all other data that the format cannot hold.
     """
     if ODOMETRY in drop and target not in (TARGETS["tum"], TUMS):
         raise LogError(log.path, None, "only TUM trajectories can be written without odometry")

@@ -22,7 +22,7 @@ from dgorl.se2 import Array
 COLUMNS: Columns = ("t", "x", "y", "z", "qx", "qy", "qz", "qw")
 TRUTH = ".truth"
 GYRO_AIDED = "# gyro_aided\n"
-"""The first line of a trajectory whose turns mostly come from a gyro."""
+"""The comment that begins a TUM file if the trajectory's turns mostly come from a gyro."""
 
 
 def gaps(log: Log) -> dict[str, str]:
@@ -41,7 +41,7 @@ def lacks(log: Log) -> dict[str, str]:
 
 
 def write_tum(log: Log, path: Path) -> None:
-    """Write a log that has a single trajectory. Raises OSError."""
+    """Write a log that has a single trajectory as one TUM file. Raises OSError."""
     (lines,) = _trajectories(log).values()
     path.write_text(lines, encoding="utf-8", newline="\n")
 
@@ -54,7 +54,7 @@ def write_tums(log: Log, path: Path) -> None:
 
 
 def _trajectories(log: Log) -> dict[str, str]:
-    """Return the text of each file, by its name without the suffix."""
+    """Return the text of each TUM file of a log, by the file's name without its suffix."""
     found = {}
     for robot, chain in chains(log).items():
         start = log.starts.get(robot)
@@ -112,7 +112,7 @@ def _read(path: Path) -> Array:
 
 
 def _odometry(robot: str, rows: Array, *, gyro_aided: bool) -> list[Measurement]:
-    """Return the step between each two poses. A step that lasts longer than ``LONGEST`` is a gap."""
+    """Return the odometry steps between consecutive poses. A step that lasts longer than ``LONGEST`` is left out."""
     steps = se2.between(rows[:-1, 1:], rows[1:, 1:]).tolist()
     stamps = rows[:, 0].tolist()
     return [

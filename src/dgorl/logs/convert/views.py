@@ -45,7 +45,10 @@ class Sighting:
 
 
 def views(log: Log, make: MessageFactory, estimates: Iterable[Sighting]) -> list[Iterator[TimedMessage]]:
-    """Return streams of messages, each in time order. Trajectories are drawn at 20 Hz."""
+    """Return the ROS messages that viewers draw: odometry, ground truth and estimates.
+
+    Each returned iterator is in time order. Trajectories are downsampled to 20 Hz.
+    """
     found = []
     for robot, chain in chains(log).items():
         start = log.starts.get(robot)
@@ -86,7 +89,10 @@ def _odometry(
 
 
 def _truth(make: MessageFactory, robot: str, rows: Array) -> Iterator[TimedMessage]:
-    """Yield every ground truth pose, because the log is restored from these messages."""
+    """Yield a robot's ground truth as pose messages and TF.
+
+    No pose is omitted, because the log is restored from them.
+    """
     times = np.array([nanoseconds(stamp) for stamp in rows[:, 0].tolist()])
     drawn = set(spaced(times))
     for k, (at, pose) in enumerate(zip(times.tolist(), rows[:, 1:].tolist(), strict=True)):

@@ -1,4 +1,4 @@
-"""Infers the topic map of a bag from its topic names, its message types and a sample of its messages."""
+"""Infers which topics of a bag hold which measurements, from topic names, message types and a sample of messages."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from dgorl.logs.bags.mapping import BagMap
 
 @dataclass(frozen=True)
 class Guess:
-    """An inferred topic map.
+    """A topic map (which topics of a bag hold which measurements) that was inferred automatically.
 
     ``open`` lists the ambiguities that only the user can settle. ``passed_over`` gives the reason why a topic that
     looks usable is not in the topic map.
@@ -25,7 +25,7 @@ class Guess:
 
 
 def guess(bag: Bag) -> Guess:
-    """Infer the topic map of a bag. Only topics of types that DGORL can use are decoded."""
+    """Infer which topics of a bag hold which measurements. Only topics of types that DGORL can use are decoded."""
     defined = [topic for topic in bag.topics.values() if topic.count and topic.type in bag.definitions]
     shapes = {topic.name: shape for topic in defined if (shape := shape_of(bag.definitions, topic.type))}
     motion = [topic for topic in defined if topic.type in MOTION_TYPES]

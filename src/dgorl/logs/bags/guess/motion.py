@@ -39,7 +39,7 @@ CAMERA_OR_LIDAR = re.compile(r"cam|zed|oak|t265|realsense|lidar|livox|ouster|gim
 
 
 class _Stream(NamedTuple):
-    """The messages of a topic that have the same frames and publisher."""
+    """Identifies the messages of a topic that have the same frames and the same publisher."""
 
     frame: str
     child_frame: str
@@ -64,7 +64,7 @@ def guess_robots(
 
     truths = [name for name in named({types.ODOMETRY, *types.POSES}) if TRUTH.search(name)]
     poses = [name for name in named(types.POSES) if name not in truths and not COMMAND.search(name)]
-    poses = [name for name in poses if "/dgorl/" not in name]  # These are our own estimates of peers.
+    poses = [name for name in poses if "/dgorl/" not in name]  # These topics hold DGORL's own estimates of peers.
     px4 = [t for t in topics if types.is_px4_odometry(t.type, t.name) and not TRUTH.search(t.name)]
     twists = [name for name in named(types.TWISTS) if not TRUTH.search(name) and not COMMAND.search(name)]
     odometry: _Sources = {}
@@ -125,7 +125,7 @@ def _ask_if_ambiguous(robot: str, sources: Sequence[PoseSource], questions: list
 
 
 def _streams(bag: Bag, topic: str) -> dict[_Stream, list[int]]:
-    """Return the recording times of the sampled messages of each stream, the busiest stream first."""
+    """Return the recording times of a topic's sampled messages by frames and publisher, the largest group first."""
     read, times = pose_reader(bag.definitions, bag.topics[topic].type), defaultdict(list)
     for message, time, publisher in bag.sample([topic])[topic]:
         for sample in read(message):
@@ -134,7 +134,7 @@ def _streams(bag: Bag, topic: str) -> dict[_Stream, list[int]]:
 
 
 def _by_robot(bag: Bag, topics: Collection[str]) -> _Sources:
-    """Assign topics to robots by their namespaces, and the streams of a shared topic by their frames or publishers."""
+    """Assign pose topics to robots by namespace. A topic that several robots share is split by frame or publisher."""
     found: _Sources = defaultdict(list)
     for topic, robot in robots_of_topics(topics).items():
         streams = _streams(bag, topic)
@@ -161,7 +161,7 @@ def _by_robot(bag: Bag, topics: Collection[str]) -> _Sources:
 
 
 def _in_tf(bag: Bag, topics: Collection[str]) -> _Sources:
-    """Find the transforms from an odometry frame to a robot."""
+    """Return, by robot, the TF transforms from an odometry frame to that robot's body, as sources of odometry."""
     found: _Sources = defaultdict(list)
     for topic, namespace in robots_of_topics(topics).items():
         links = dict.fromkeys(stream[:2] for stream, times in _streams(bag, topic).items() if len(times) > 1)
@@ -189,7 +189,7 @@ def _imu(bag: Bag, topics: Collection[str], robot: str, robots: Mapping[str, obj
 
 
 def _is_about(topic: str, robot: str, robots: Collection[str]) -> bool:
-    """Return whether a topic names a robot, or contains just one number which is that robot's."""
+    """Return whether a topic belongs to ``robot``: it contains the robot's name, or its only number is the robot's."""
     parts = topic.split("/")
     if any(other in parts for other in robots):
         return robot in parts

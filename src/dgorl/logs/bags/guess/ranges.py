@@ -29,9 +29,10 @@ LONGEST_OBSTACLE_RANGE_M = 8.0
 def guess_ranges(
     bag: Bag, shapes: Mapping[str, Reading], robots: Sequence[str], questions: list[str], passed_over: dict[str, str]
 ) -> tuple[list[Reading], Mapping[str, tuple[str, ...]]]:
-    """Return the rules for ranges and the IDs of each robot, and add to ``questions`` and ``passed_over``.
+    """Infer which topics hold ranges between robots. Return the rules that read them, and each robot's radio IDs.
 
-    ``shapes`` holds the rule for the message type of each topic that may contain ranges.
+    ``shapes`` holds a rule for each topic whose message type may contain ranges. Ambiguities that the user must settle
+    are added to ``questions``, and unused topics are added to ``passed_over`` with the reason.
     """
     rules: dict[str, Reading] = {}
     for topic, shape in shapes.items():
@@ -45,7 +46,7 @@ def guess_ranges(
             rule = replace(rule, of=sender)
         if rule.of is None and "{from}" not in rule.topic:
             if bag.topics[topic].type != RANGE or RADIO.search(topic):
-                passed_over[topic] = "nothing shows which two robots its ranges connect; give `from` and `to` in a map"
+                passed_over[topic] = "it is unclear which two robots its ranges connect; give `from` and `to` in a map"
         else:
             rules[topic] = rule
     rules = _with_anchor_roles(bag, _without_sensor_arrays(rules, robots))

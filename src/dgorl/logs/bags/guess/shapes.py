@@ -31,7 +31,7 @@ SHAPES = (
     # mrs_msgs RangeWithCovarianceArrayStamped: the topic's namespace names the measuring robot
     Reading("ranges", "", "ranges[].range.range", None, "ranges[].id", variance="ranges[].variance"),
 )
-"""The rule for each driver, without a topic."""
+"""The rule that reads the range messages of each known UWB driver. The topic is filled in later."""
 
 
 def shape_of(definitions: Definitions, kind: str) -> Reading | None:

@@ -14,7 +14,7 @@ from dgorl.logs.bags.readings import ANCHOR, plain_id, rows, with_role
 
 
 class Tags(NamedTuple):
-    """The IDs of each robot, the IDs that belong to no robot, and the robots that no measurement names."""
+    """The radio IDs of each robot, the IDs that belong to no robot, and the robots that no measurement names."""
 
     robots: Mapping[str, tuple[str, ...]]
     strangers: tuple[str, ...]
@@ -43,7 +43,7 @@ def assign_tags(bag: Bag, rules: Mapping[str, Reading], robots: Sequence[str]) -
 
 
 def id_pairs(bag: Bag, topic: str, rule: Reading) -> set[tuple[str, str]]:
-    """Return the pairs of `from` and `to` IDs that occur in a topic's name or in a sample of its messages."""
+    """Return the pairs (measuring radio ID, measured radio ID) in a topic's name or in a sample of its messages."""
     kind, match = bag.topics[topic].type, rule.pattern.fullmatch(topic)
     named = match.groupdict() if match else {}
 

@@ -1,4 +1,4 @@
-"""The interface that all container formats share."""
+"""The interface that the readers of ROS 1, MCAP and SQLite bag files share."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class StorageFile(ABC):
 
     @abstractmethod
     def records(self, channels: Collection[Channel]) -> Iterator[Record]:
-        """Yield the messages of these channels in the order of recording."""
+        """Yield (channel, recording time in ns, serialized message) for these channels, in the order of recording."""
 
     def _cover(self, first: int, last: int) -> None:
         self.start, self.end = min(self.start, first), max(self.end, last)
@@ -77,7 +77,7 @@ class ChunkedFile(StorageFile):
             self._complete_index(file)
 
     def records(self, channels: Collection[Channel]) -> Iterator[Record]:
-        """Yield the messages of these channels in the order of recording."""
+        """Yield (channel, recording time in ns, serialized message) for these channels, in the order of recording."""
         wanted = {key: channel for key, channel in self.channels.items() if channel in channels}
         with self.path.open("rb") as file:
             for chunk in self._chunks:

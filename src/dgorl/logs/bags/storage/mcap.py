@@ -14,14 +14,14 @@ MAGIC = b"\x89MCAP0\r\n"
 _FOOTER, _SCHEMA, _CHANNEL, _MESSAGE, _CHUNK, _MESSAGE_INDEX = range(2, 8)
 _RECORD = Struct("<BQ")
 _MESSAGE_HEADER = Struct("<HIQQ")
-"""Channel ID, sequence number, recording time and publication time."""
+"""The header of an MCAP message record: channel ID, sequence number, recording time and publication time."""
 _CHUNK_HEADER = Struct("<QQQI")
-"""First and last recording time, uncompressed size and checksum."""
+"""The header of an MCAP chunk record: first and last recording time, uncompressed size and checksum."""
 _INDEX_HEADER = Struct("<HI")
-"""Channel ID and the size of the entries."""
+"""The header of an MCAP message index record: channel ID and the total size of the entries in bytes."""
 _INDEX_ENTRY_BYTES = 16
 _BLOCK_BYTES = 1 << 20
-"""Messages that stand outside chunks are read in blocks of about this size."""
+"""Messages that are stored outside chunks are read in blocks of about this many bytes."""
 
 
 class McapFile(ChunkedFile):

@@ -37,7 +37,7 @@ class SqliteFile(StorageFile):
             self._count_messages(database)
 
     def records(self, channels: Collection[Channel]) -> Iterator[Record]:
-        """Yield the messages of these channels in the order of recording."""
+        """Yield (channel, recording time in ns, serialized message) for these channels, in the order of recording."""
         keys = [key for key, channel in self.channels.items() if channel in channels and channel.count]
         if not keys:
             return
