@@ -72,7 +72,10 @@ class Team:
         """Updates before this time in seconds defer the measurements that would change their checkpoint."""
         self._around = around
         self._near: tuple[frozenset[str], MeasurementStore] | None = None
-        """The cached measurements of one neighborhood, until more are accepted."""
+        """The robots of the last requested neighborhood and their measurements.
+
+        It is cleared when more are accepted.
+        """
         self._cache = CheckpointCache(self.history, self._around)
         self._last_checkpoint = -np.inf
         self._latest: tuple[float, TeamNow] | None = None
@@ -89,10 +92,10 @@ class Team:
         self._arrivals.add(measurement)
 
     def add_reading(self, reading: ClockReading) -> None:
-        """Ignore a clock reading, which a team with a shared clock does not need."""
+        """Ignore a comparison of two robots' clocks. Only a team that estimates clock offsets needs it."""
 
     def add_birth(self, clock: ClockKey, stamp: float) -> None:
-        """Ignore the start time of a clock, which a team with a shared clock does not need."""
+        """Ignore the time at which a robot's clock started. Only a team that estimates clock offsets needs it."""
 
     def team_now(self, robot: str, epoch: int, local_now: float) -> float | None:
         """Return the team time at which a robot's clock shows ``local_now``. With a shared clock, they are equal."""
@@ -134,7 +137,10 @@ class Team:
             self._updates_of(self._cache.checkpoint(g))
 
     def takes_late(self, now: float) -> bool:
-        """Return whether ``update(now)`` would accept data over 10 s late, or keep it for the next checkpoint."""
+        """Return whether ``update(now)`` would accept measurements that are more than 10 s late.
+
+        If not, they wait until the next checkpoint is due, which limits how often old checkpoints are recomputed.
+        """
         return self.history.takes_late(checkpoint_due(now) > self._last_checkpoint)
 
     def update(self, now: float) -> TeamNow:
@@ -170,7 +176,7 @@ class Team:
         return View(self._among(state.members), state, robot, now).estimate()
 
     def _among(self, members: frozenset[str] | None) -> MeasurementStore:
-        """Return the measurements of these robots, or of all robots for None."""
+        """Return the measurement store restricted to the named robots, or the whole store if ``members`` is None."""
         if members is None:
             return self.history
         if self._near is None or self._near[0] != members:
@@ -200,7 +206,10 @@ class Team:
         return checkpoint_settled(now, self.configuration.history)
 
     def receive(self, now: float) -> None:
-        """Accept the measurements up to ``now``, as ``update`` does first. This allows timing that step alone."""
+        """Accept the measurements up to ``now`` seconds into the store without estimating anything.
+
+        ``update`` begins with this step. Calling it separately lets a benchmark time it.
+        """
         self._collect(now)
         self._receive(now, checkpoint_due(now))
 

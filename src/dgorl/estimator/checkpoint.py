@@ -67,9 +67,10 @@ class Checkpoint:
         return self._sensors[0]
 
     def sensors_for_fault_tests(self, configuration: Configuration) -> Sensors:
-        """Return :meth:`sensors` with the range noise capped at its stated level or its short-term scatter.
+        """Return the calibration and noise levels with which robots are tested for faults.
 
-        A faulty robot inflates the estimated noise level, which would hide its fault.
+        They equal :meth:`sensors`, except that the range noise is capped at its stated level or at the scatter of
+        successive ranges. A faulty robot inflates the estimated noise level, which would hide its fault.
         """
         sensors = self.sensors(configuration)
         ranges = {source: level for source, level in self.noise.items() if source[0] == "range"}

@@ -57,7 +57,7 @@ class CheckpointCache:
         return checkpoint
 
     def towards(self, g: float) -> Checkpoint:
-        """Compute at most one new checkpoint on the way to ``g`` seconds, and return the newest one up to that time."""
+        """Compute at most one missing checkpoint, and return the newest available one at or before ``g`` seconds."""
         known = [stamp for stamp in self._checkpoints if stamp <= g]
         if known:
             checkpoint = self._checkpoints[max(known)]

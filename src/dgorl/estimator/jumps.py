@@ -35,7 +35,10 @@ def count_jumps(
 
 
 def _continued(old: Component, new: Component, limits: StatusLimits) -> list[Pair]:
-    """Return the pairs of robots whose relative pose at the end of ``old`` is the same in ``new``, within limits."""
+    """Return the pairs of robots whose relative pose has not jumped between two successive estimates of a team.
+
+    Both estimates are compared at the newest keyframe of ``old``. A change beyond the status ``limits`` is a jump.
+    """
     names, then, now = [], [], []
     for key in sorted(old.segments, key=lambda key: key.robot):
         past, present = old.sequences[key], new.sequences.get(key)

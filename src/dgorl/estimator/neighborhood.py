@@ -68,7 +68,11 @@ def find_first_outdated(checkpoints: Sequence[Checkpoint], store: MeasurementSto
 
 
 def _choose_members(checkpoint: Checkpoint, store: MeasurementStore, ego: str, now: float) -> frozenset[str] | None:
-    """Return the robots that ``ego`` estimates at ``now`` seconds after a checkpoint, or None for the whole team."""
+    """Return the names of the robots and beacons that ``ego`` should estimate at ``now`` seconds.
+
+    ``checkpoint`` is the preceding checkpoint, which supplies the previous choice. Returns None if the whole team is
+    estimated.
+    """
     limit, window = store.configuration.neighbourhood, store.configuration.window
     if limit == "all" or not store.exceeds_neighborhood:
         return None
@@ -81,7 +85,7 @@ def _choose_members(checkpoint: Checkpoint, store: MeasurementStore, ego: str, n
 
 
 def restrict_checkpoint(checkpoint: Checkpoint, members: frozenset[str]) -> Checkpoint:
-    """Return a checkpoint restricted to these robots and beacons."""
+    """Return a checkpoint in which all robots and beacons except those named in ``members`` are marginalized."""
     components = (_restrict_component(component, members) for component in checkpoint.components)
     return replace(
         checkpoint,

@@ -28,7 +28,10 @@ from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 
 class Tracked(NamedTuple):
-    """The team after its merged components were optimized. A robot that is not merged is a component of its own."""
+    """The result of optimizing and testing the groups of jointly estimated robots (components) at one checkpoint.
+
+    A robot that belongs to no such group is a component of its own.
+    """
 
     components: list[Component]
     hypothesis_sets: list[HypothesisSet]
@@ -53,7 +56,7 @@ def optimize_merged(previous: Checkpoint, store: MeasurementStore) -> Tracked:
 
 
 class _Tracker:
-    """Advances the components to the next checkpoint one at a time, and collects the results."""
+    """Optimizes and tests each group of jointly estimated robots for the next checkpoint, and collects the results."""
 
     def __init__(self, previous: Checkpoint, store: MeasurementStore) -> None:
         segments = {segment.key: segment for segment in store.segments}
@@ -73,7 +76,10 @@ class _Tracker:
                     self._remove([suspect])
 
     def add(self, component: Component) -> None:
-        """Process one component that odometry has propagated to the checkpoint."""
+        """Optimize and test one group of jointly estimated robots, whose poses odometry has extended to the checkpoint.
+
+        If its factor graph leaves a pose undetermined, the group is split into single robots.
+        """
         try:
             resolved = self._resolve_flips(component)
             if resolved is not None and len(resolved.sequences) > 1:
@@ -108,7 +114,11 @@ class _Tracker:
         return kept
 
     def _optimize_and_test(self, component: Component) -> None:
-        """Optimize a component. A suspect stays in it for one checkpoint, and is removed if it is suspected again."""
+        """Optimize a group of jointly estimated robots, test it for faults, and estimate its sensor noise.
+
+        A robot that is suspected of a fault stays in the group, and is removed if the next checkpoint suspects it
+        again.
+        """
         step, store, before = self.step, self.step.store, self.health.suspects
         done = optimize_and_marginalize(store, component, step.low, step.g, step.boundary)
         detected = (
@@ -128,7 +138,10 @@ class _Tracker:
             self.without[suspects[0].key] = rest
 
     def _remove(self, suspects: Sequence[Suspect]) -> float:
-        """Mark the suspects of one fault for relocalization from its time on, and return that time in seconds."""
+        """Mark suspected robots for relocalization, and return the time in seconds at which their fault began.
+
+        Only their measurements after that time are used to relocalize them.
+        """
         since, keys = suspects[0].from_keyframe / KEYFRAMES_PER_SECOND, [suspect.key for suspect in suspects]
         self.removed.update(keys)
         self.valid_from.update({key: since for key in keys if key in self.step.segments})

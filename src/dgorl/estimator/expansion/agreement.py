@@ -14,9 +14,10 @@ from dgorl.se2 import Array
 
 
 def select_distinct(poses: Array, covariance: Array, order: Indices, limit: int) -> list[int]:
-    """Return at most ``limit`` indices from ``order``, best first, skipping duplicates of optima already chosen.
+    """Return the indices of at most ``limit`` optima that differ significantly from each other, best first.
 
-    ``poses`` has the shape (B, m, 3), and ``covariance`` (B, 3m, 3m) refers to right perturbations.
+    ``order`` lists the candidates' indices, best first. ``poses`` (B, m, 3) holds m poses for each of B optima, and
+    ``covariance`` (B, 3m, 3m) refers to their right perturbations.
     """
     taken = np.zeros(len(order), bool)
     keep: list[int] = []
@@ -45,7 +46,10 @@ def pair_relative(poses: Array, covariance: Array, a: int, b: int) -> tuple[Arra
 
 
 def agreement(optima: Optima, probability: Array, a: int, b: int) -> float:
-    """Return the total probability of the hypotheses that agree with the best one on the relative pose of a and b."""
+    """Return the total probability of the optima in which segments a and b have the same relative pose as in the best.
+
+    ``probability`` (B,) holds the probability of each optimum.
+    """
     T_best, covariance = pair_relative(optima.relative[0], optima.covariance[0], a, b)
     difference = se2.between(T_best, se2.between(optima.relative[:, a], optima.relative[:, b]))
     square = np.einsum("bi,ij,bj->b", difference, np.linalg.inv(covariance), difference)
@@ -81,13 +85,13 @@ def _position_sigma_ratio(optima: Optima, x: int, y: int) -> float:
 def select_rigid_pairs(
     optima: Optima, body: Indices, world: int | None, pairs: Sequence[tuple[int, int]]
 ) -> list[tuple[int, int]]:
-    """Return the well-determined pairs of segments whose bodies can be merged without leaving a free rotation.
+    """Return those ``pairs`` of trajectory segments that can be merged without leaving a rotation unobserved.
 
-    A body is a component that the search moves rigidly. Ranges to a stationary robot do not show from which direction
-    they were taken. Every robot that measures the stationary one therefore knows where that robot is, but not where the
-    other observers are. The unknown angle spans a circle, which a quadratic marginalization prior cannot represent, so
-    the prior would grow more overconfident at every checkpoint. ``body`` (n,) is the body index of each segment, and
-    ``world`` is the body with a known world pose, if any.
+    ``body`` (n,) gives each segment's group of already merged robots, and ``world`` is the group with a known world
+    pose, if any. Ranges to a stationary robot do not show from which direction they were taken. Every robot that
+    measures it therefore knows where that robot is, but not where the other observers are. The unknown angle spans a
+    circle, which a quadratic marginalization prior cannot represent, so the prior would grow more overconfident at
+    every checkpoint.
     """
     groups = {int(k): {int(k)} for k in body}
     segments = {k: [t for t, own in enumerate(body) if own == k] for k in groups}

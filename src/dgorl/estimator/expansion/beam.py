@@ -59,11 +59,11 @@ def expand(
     *,
     part: bool = False,
 ) -> HypothesisSet:
-    """Compute the hypothesis set of these components at the checkpoint.
+    """Search for the relative poses of several groups of merged robots, and return the plausible arrangements.
 
-    ``before`` is the set at the previous checkpoint, if there was one. ``since`` is the timestamp in seconds of the
-    first measurement that links the components. ``sweeps`` limits the search rounds around the best hypothesis.
-    ``part`` marks a part of a large set, which gets less computing time. Raises Undetermined if the graph leaves a pose
+    ``before`` is the result at the previous checkpoint, if there was one. ``since`` is the timestamp in seconds of the
+    first measurement between the groups. ``sweeps`` limits the search rounds around the best hypothesis. ``part`` marks
+    a subset of a large team, which gets less computing time. Raises Undetermined if the graph leaves a pose
     undetermined.
     """
     store, g, base = step.store, step.g, _choose_first_keyframe(step, before, since)
@@ -124,7 +124,11 @@ def _choose_first_keyframe(step: Step, before: HypothesisSet | None, since: floa
 def _search_near_best(
     step: Step, graph: HypothesisGraph, coarse: CoarseGraph, optima: Optima, starts: Array, *, sweeps: int
 ) -> Optima:
-    """Search from these initial guesses and from guesses near the best optimum, repeating while it improves."""
+    """Return ``optima`` extended by the optima that are reached from ``starts`` (B, N, 3) and from variations of the
+    best.
+
+    The variations are repeated for at most ``sweeps`` rounds, as long as the best optimum improves.
+    """
     for _ in range(sweeps):
         best = optima.mass[0]
         optima = _search(graph, coarse, optima, np.concatenate([starts, near_best(step, graph, optima)]))
@@ -135,7 +139,10 @@ def _search_near_best(
 
 
 def _search(graph: HypothesisGraph, coarse: CoarseGraph, optima: Optima | None, starts: Array) -> Optima:
-    """Optimize all initial guesses on the coarse graph and the best few on the full graph, and update the optima."""
+    """Optimize the initial guesses ``starts`` (B, N, 3), and return the distinct results together with ``optima``.
+
+    All guesses are optimized on the cheap ``coarse`` graph, and only the best few on the full one.
+    """
     tried = coarse.optimize(starts)
     found = coarse.improve(distinct(tried, SEARCH.refined_guesses, np.inf))
     if optima is None:
@@ -197,7 +204,7 @@ def build_hypothesis_set(
 def _find_agreed_pairs(
     step: Step, graph: HypothesisGraph, optima: Optima, groups: Connectivity
 ) -> list[tuple[SegmentKey, SegmentKey]]:
-    """Return the pairs of segments in different bodies whose relative pose is agreed on and well determined."""
+    """Return the pairs of unmerged trajectory segments whose relative pose is accurate and equal in all likely optima."""
     probability, keys, body = probabilities(optima.mass), graph.keys, graph.body[graph.newest]
     may_be_flipped = _make_beacon_flip_test(step, graph, optima, probability)
     # Compare each pair in the frame of a robot that moves, because its heading is known.
@@ -222,10 +229,11 @@ def _find_agreed_pairs(
 def _make_beacon_flip_test(
     step: Step, graph: HypothesisGraph, optima: Optima, probability: Array
 ) -> Callable[[int, int], bool]:
-    """Return a test of whether one of two bodies is a beacon that the other has only passed in a straight line.
+    """Return a function that tests whether a beacon may lie on either side of a robot's straight path.
 
-    The test applies only while many hypotheses are plausible. A robot that measures just one beacon may be anywhere
-    around it. The search finds only some of these poses, and they may all lie on the same side of the path by chance.
+    Its two arguments are indices into ``graph.bodies``. The test applies only while many hypotheses are plausible. A
+    robot that measures just one beacon may be anywhere around it. The search finds only some of these poses, and they
+    may all lie on the same side of the path by chance.
     """
     beacons = {b for b, segments in enumerate(graph.bodies) if len(segments) == 1 and segments[0].beacon}
     if (
@@ -252,7 +260,7 @@ def _shorten_hypothesis(step: Step, graph: HypothesisGraph, component: Component
 
 
 def _mass(step: Step, groups: Sequence[Group], recent: Component) -> float:
-    """Return the log probability mass of the recent part of a hypothesis at its current poses."""
+    """Return the unnormalized log probability of a hypothesis whose older poses have been marginalized into a prior."""
     unit = with_links(step, recent)
     graph = hypothesis_graph_of(step.store, unit, groups, step.g)
     poses = graph.start(unit)[None]

@@ -50,10 +50,11 @@ from dgorl.times import KEYFRAMES_PER_SECOND
 
 @dataclass(frozen=True)
 class _Set:
-    """Components that are expanded together.
+    """Groups of merged robots (components) that measure each other, and whose relative poses are searched together.
 
-    ``linked`` holds their indices, and ``components`` holds the components or excerpts of them. ``first`` is the
-    timestamp in seconds of the first linking measurement, and ``before`` is their previous hypothesis set.
+    ``linked`` holds their indices, and ``components`` holds the groups, or some robots of each in a large team.
+    ``first`` is the timestamp in seconds of the first measurement between them, and ``before`` holds the previous
+    checkpoint's hypotheses about them.
     """
 
     linked: Sequence[int]
@@ -63,7 +64,7 @@ class _Set:
     needed: int = SEARCH.confirmations
     """The number of consecutive checkpoints that must agree on a relative pose before it is accepted.
 
-    A part of a large set needs more, because it lacks some measurements.
+    It is higher if only some robots of a large team are searched, because their other measurements are missing.
     """
 
 
@@ -131,11 +132,11 @@ def expand_linked(
 def _find_sets(
     step: Step, previous: Sequence[HypothesisSet], components: Sequence[Component], members: Mapping[SegmentKey, int]
 ) -> Iterator[_Set]:
-    """Yield the sets of two or more components that measurements link.
+    """Yield each set of two or more components (groups of merged robots) that measurements connect.
 
-    Large sets are yielded in parts. A measurement counts only if the graph has poses for both of its ends. All
-    measurements from before a robot's odometry restarted (an earlier epoch) may be older than these poses. That epoch
-    is then left out, because it would make the whole set undetermined.
+    Sets that are too large to search at once are split. A measurement counts only if the graph has poses for both of
+    its ends. All measurements from before a robot's odometry restarted may be older than these poses. The trajectory
+    before the restart is then left out, because it would make the whole set undetermined.
     """
     reach = _find_usable_times(step.valid_from, previous, components)
     horizon = step.store.horizon(step.g)

@@ -36,9 +36,10 @@ from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 def resolve_flips(
     step: Step, component: Component, since: float, tolerance: float = SEARCH.hypothesis_tolerance
 ) -> tuple[Component, HypothesisSet | None]:
-    """Try the flipped solutions since ``since`` seconds, and return the best component and a hypothesis set or None.
+    """Test whether a group of merged robots fits better with two robots swapped sideways, or with another heading.
 
-    The hypothesis set is returned while several optima are plausible. The component then omits the robots that may have
+    Close passes and odometry gaps since ``since`` seconds are examined. Returns the best solution, and a hypothesis set
+    if several solutions are plausible or else None. In the former case, the solution omits the robots that may have
     started moving in more than one direction. ``tolerance`` is the step tolerance in meters and radians. Raises
     Undetermined if a pose is undetermined.
     """

@@ -19,10 +19,10 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class Hypothesis:
-    """One optimum of a hypothesis set's graph at a checkpoint, with its log probability ``mass``.
+    """One possible arrangement of robots that are not merged yet: a local optimum of their factor graph.
 
-    ``component`` holds all trajectory segments since the set's first keyframe. ``recent`` holds only their last
-    seconds, with everything older marginalized into a prior. Updates between checkpoints extend ``recent``.
+    ``mass`` is its unnormalized log probability. ``component`` holds the whole trajectories. ``recent`` holds only
+    their last seconds, with everything older marginalized into a prior, and updates between checkpoints extend it.
     ``recent_mass`` is the log mass of ``recent`` at the checkpoint, so that an update can reweight the hypothesis by
     the change in that mass.
     """
@@ -84,7 +84,9 @@ class HypothesisSet:
 
     @property
     def faulty(self) -> frozenset[SegmentKey]:
-        """The segments that are confirmed not to fit, provided that at least two other segments do fit."""
+        """The trajectory segments that have repeatedly failed to fit the best hypothesis, while at least two others
+        fit.
+        """
         fit = self.segments - self.misfits.unfit.keys()
         return frozenset(
             key

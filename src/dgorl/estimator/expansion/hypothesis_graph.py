@@ -55,10 +55,11 @@ class Optima:
 
 @dataclass(frozen=True)
 class HypothesisGraph:
-    """The window of a hypothesis set, with the weak prior that makes the probabilities of its optima comparable.
+    """The factor graph of robots that are not merged yet.
 
-    A body is a component that the search moves rigidly. ``bodies`` lists the trajectory segments of each body, and
-    ``body`` (N,) gives the index of the body of each pose.
+    Each of its local optima is one hypothesis. A body is a group of merged robots, or a single robot, which the search
+    moves rigidly. ``bodies`` lists the trajectory segments of each body, and ``body`` (N,) gives the index of the body
+    of each pose. A weak prior Π between the bodies makes the probabilities of the optima comparable.
     """
 
     window: Window
@@ -117,9 +118,10 @@ class HypothesisGraph:
         return drift(self.window.problem, [(first, count) for first, _, count in self.window.layout.values()])
 
     def sightings(self, body: Indices, poses: Array, noise: Drift) -> list[Sightings]:
-        """Return the thinned measurements between bodies.
+        """Return the measurements between rigidly moved groups of robots (bodies), averaged in time bins.
 
-        ``body`` (N,) gives the body index of each pose, or −1 for none. ``poses`` (N, 3) are in their bodies' frames.
+        ``body`` (N,) gives the body index of each pose, or −1 to ignore it. ``poses`` (N, 3) are in their bodies'
+        frames, and ``noise`` is their odometry uncertainty.
         """
         return sightings(self.window.problem, self.window.stamps, body, poses, noise)
 

@@ -27,7 +27,11 @@ from dgorl.times import HELD, KEYFRAMES_PER_SECOND
 
 
 def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Group]) -> HypothesisSet | None:
-    """Return the best hypothesis of a stationary set, fitted to the newest distances, or None if a search is needed."""
+    """Update the hypotheses ``before`` without a search if no robot has moved, or return None if a search is needed.
+
+    Only the best hypothesis is kept, and it is fitted to the newest distances. ``groups`` lists the trajectory segments
+    of each group of merged robots.
+    """
     if before.motion is not ReasonCode.NO_MOTION or before.agreed or tuple(groups) != before.groups:
         return None
     keys = [key for group in groups for key in group]

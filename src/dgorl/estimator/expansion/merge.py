@@ -32,11 +32,11 @@ class Agreement:
 
 
 def merge_accepted(step: Step, agreements: Sequence[Agreement], components: Sequence[Component]) -> Component:
-    """Merge components at the poses of the best hypotheses, then optimize the result and marginalize its past.
+    """Merge groups of robots at the poses of their best hypotheses, then optimize the result and marginalize its past.
 
-    A component that a hypothesis covers completely takes its trajectories from it, with all measurements since the
-    start of that set. A large component, of which a hypothesis covers only some segments, is moved rigidly. Raises
-    Undetermined if the accepted pairs do not connect all components, or if the measurements contradict the result.
+    A group that a hypothesis covers completely takes its trajectories from that hypothesis. A large group, of which a
+    hypothesis covers only some robots, is moved rigidly. Raises Undetermined if the accepted pairs do not connect all
+    groups, or if the measurements contradict the result.
     """
     parts, waiting, priors = list[Component](), list(components), list[Prior]()
     for agreement in agreements:
@@ -74,7 +74,10 @@ def _alignments(agreement: Agreement, part_of: Mapping[SegmentKey, Component]) -
 
 
 def _frame_in(best: Component, part: Component, key: SegmentKey) -> se2.Array:
-    """Return the transform T_best_part (3,) under which a segment's newest pose is the same in both components."""
+    """Return the transform T_best_part (3,) from the frame of ``part`` to that of the hypothesis ``best``.
+
+    Both contain the trajectory segment ``key``, and the transform aligns its newest common pose.
+    """
     ours, theirs = part.sequences[key], best.sequences[key]
     keyframe = min(ours.last, theirs.last)
     if keyframe < max(ours.first, theirs.first):

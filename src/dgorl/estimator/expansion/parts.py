@@ -1,9 +1,9 @@
-"""Splitting of a large set into parts, whose segments are expanded together.
+"""Splits a team that is too large for one search into smaller subsets, called parts, that are searched separately.
 
-The cost of the search grows with the cube of the number of segments. A set of more than 24 segments is therefore
-expanded in parts of at most ``GRAPH.max_part_segments``, grouped by the number of measurements between them. A merged
-component is represented by its segments with the most measurements to the others. Merged parts become components, which
-later checkpoints merge in turn.
+The cost of the search grows with the cube of the number of trajectory segments. More than 24 connected segments are
+therefore split into parts of at most ``GRAPH.max_part_segments``, grouped by the number of measurements between them. A
+group of merged robots (a component) is represented by its segments with the most measurements to the others. Merged
+parts become components, which later checkpoints merge in turn.
 """
 
 from __future__ import annotations
@@ -22,12 +22,15 @@ MeasurementCounts = Mapping[tuple[SegmentKey, SegmentKey], int]
 """The number of measurements between segments of different components, for each pair in canonical order."""
 
 Part = dict[int, set[SegmentKey]]
-"""The segments of a part, by component index."""
+"""A subset of a large team that is searched on its own: its trajectory segments, by the index of their component."""
 
 
 @dataclass
 class Parts:
-    """Builds the parts of one large set. ``components`` holds all components, and ``linked`` the indices of the set."""
+    """Splits a large team into subsets (parts) that are small enough to search for their relative poses.
+
+    ``components`` holds all groups of merged robots, and ``linked`` the indices of those to split.
+    """
 
     components: Sequence[Component]
     linked: Collection[int]
@@ -41,7 +44,7 @@ class Parts:
             self._readings[pair] = self._readings.get(pair, 0) + count
         self._taken: set[int] = set()
         self._part_of = {k: {k} for k in self.linked}
-        """For each component, the components that the parts so far connect it to."""
+        """For each component's index, the indices of the components that the subsets chosen so far connect it to."""
 
     def choose(
         self,
@@ -49,11 +52,12 @@ class Parts:
         checkpoint: int,
         still_linked: Callable[[HypothesisSet, set[SegmentKey]], set[SegmentKey]],
     ) -> Iterator[tuple[Part, HypothesisSet | None]]:
-        """Yield every part with its previous hypothesis set, or with None if it is new.
+        """Yield each subset of the team to search, with its hypotheses from the previous checkpoint, or None if it is
+        new.
 
-        The parts of the previous checkpoint come first. New parts follow, starting with those that have the most
+        The subsets of the previous checkpoint come first. New ones follow, starting with those that have the most
         measurements. ``checkpoint`` is the index of the checkpoint. ``still_linked`` returns those segments of a
-        hypothesis set that measurements still link.
+        hypothesis set that measurements still connect.
         """
         begun: list[tuple[Part, HypothesisSet | None]] = []
         for hypothesis_set in previous:
@@ -85,7 +89,7 @@ class Parts:
         return part
 
     def _grow(self, part: Part) -> None:
-        """Add the components that have the most measurements with the part, as long as there is room."""
+        """Enlarge a subset of the team, up to its size limit, by the robots that have the most measurements with it."""
         while True:
             room = GRAPH.max_part_segments - sum(len(keys) for keys in part.values())
             segments = {key for keys in part.values() for key in keys}
@@ -114,14 +118,18 @@ class Parts:
         return len(self.components[k].segments)
 
     def _take(self, part: Part) -> None:
-        """Record a part, so that no unmerged segment is in two parts and no other part connects the same components."""
+        """Record a chosen subset of the team, so that no other one contains its single robots or connects the same
+        groups.
+        """
         self._taken |= {k for k in part if self._size(k) == 1}
         whole = set().union(*(self._part_of[k] for k in part))
         for k in whole:
             self._part_of[k] = whole
 
     def _excerpt(self, k: int, others: Collection[int]) -> set[SegmentKey]:
-        """Return the segments of a component that have the most measurements with the components ``others``."""
+        """Return the trajectory segments of component ``k`` that have the most measurements with the components
+        ``others``.
+        """
         counts = dict.fromkeys(self.components[k].segments, 0)
         for (a, b), count in self.counts.items():
             for mine, other in ((a, b), (b, a)):

@@ -83,7 +83,7 @@ def hypotheses_now(store: MeasurementStore, hypothesis_set: HypothesisSet, now: 
 
 
 def _propagate_to_now(step: Step, hypothesis_set: HypothesisSet, hypothesis: Hypothesis) -> tuple[float, TeamState]:
-    """Return the log probability mass of a hypothesis at the current time, and the state of the team under it."""
+    """Extend one hypothesis to the time ``step.g``, and return its log probability mass and the team's poses under it."""
     unit = recent = extend(hypothesis.recent, step.segments, step.g)
     if not unit.segments:
         raise Undetermined("the hypothesis has no trajectory segment left")

@@ -85,7 +85,9 @@ def motion_of(step: Step, graph: HypothesisGraph, poses: Array) -> ReasonCode:
 
 
 def needs_path_loss(step: Step, graph: HypothesisGraph) -> bool:
-    """Return whether only RSSI links the bodies, and its path-loss model is neither supplied nor estimated yet."""
+    """Return whether the unmerged robots measure only RSSI, whose path-loss model is neither supplied nor estimated
+    yet.
+    """
     store = step.store
     return not store.is_path_loss_known and "path_loss" not in supplied_groups(store.given) and _has_only_rssi(graph)
 
@@ -116,7 +118,7 @@ def _wander(delta: Array, noise: Array) -> float:
 
 
 def _has_only_rssi(graph: HypothesisGraph) -> bool:
-    """Return whether RSSI is the only kind of measurement between the bodies of a hypothesis set."""
+    """Return whether RSSI is the only kind of measurement between robots that are not merged with each other."""
     problem, body = graph.window.problem, graph.body
     links = [(s.kind, s.i, s.j) for s in problem.scalars]
     if problem.relative_poses is not None:

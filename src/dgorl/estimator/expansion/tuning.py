@@ -10,36 +10,43 @@ class SearchTuning:
     """Values that are the same for every team. Settings that users choose are in ``Configuration``."""
 
     time_bins: int = 24
-    """The measurements of one pair and kind are thinned to about this many, evenly spaced in time."""
+    """For the search, the measurements of one kind between two robots are averaged into about this many time bins."""
     min_bin_width_s: float = 1.0
-    """The shortest time interval over which measurements are thinned."""
+    """The shortest time bin, in seconds, in which the search averages measurements."""
     odometry_variance_factor: float = 5.0
-    """The odometry variance is multiplied by this factor, because neighboring measurements share that noise."""
+    """The search multiplies the odometry variance by this factor, because neighboring measurements share that noise."""
 
     annulus_count: int = 8
-    """Particles must lie in the intersection of this many annuli around measured ranges."""
+    """A sampled pose of a robot (a particle) must lie inside this many rings around the robots that measured its range.
+    """
     annulus_sigmas: float = 3.0
-    """The half width c of an annulus. For a range d with the relative σ s, its radii are d·exp(∓cs)."""
+    """The half width c, in standard deviations, of the ring in which a measured range places a robot.
+
+    For a range d with the relative σ s, its radii are d·exp(∓cs).
+    """
     grid_relative_width: float = 0.15
-    """The relative width that is added to an annulus to allow for the spacing of the particle grid."""
+    """The ring in which a range places a robot is widened by this relative σ, to allow for the spacing of the samples.
+    """
     max_log_radius_ratio: float = 10.0
-    """The upper limit on the logarithm of the ratio between an annulus's outer radius and its measured range."""
+    """The largest log ratio between a measured range and the outer radius of the ring in which it places a robot."""
     min_measured_distance_m: float = 0.05
     """Shorter measured distances are raised to this value, because the search divides by them."""
     max_compared_measurements: int = 12
-    """The maximum number of measurements of one pair and kind that enter the compatibility score."""
+    """At most this many measurements of each kind are used to score how well two robots' candidate poses fit together.
+    """
 
     max_expansions: int = 5000
-    """The maximum number of partial graphs that A* expands, which bounds the time and memory of a search."""
+    """The A* search over combinations of candidate poses expands at most this many nodes, to bound time and memory."""
     fallback_beam_width: int = 100
-    """The number of partial graphs of each length that the beam search expands once A* has reached that limit."""
+    """The width of the beam search that continues the A* search after ``max_expansions`` nodes."""
 
     max_candidate_graphs: int = 20
-    """The number of candidate graphs that are taken from the A* search."""
+    """The number of best combinations of the robots' candidate poses that are taken from the A* search."""
     reseed_candidates: int = 3
-    """The number of candidate poses that are kept when the search for one body's pose is repeated."""
+    """The number of candidate poses that are kept when one robot is searched for again, given the poses of the others.
+    """
     coarse_guesses: int = 20
-    """The number of candidate graphs that are optimized on the coarse graph with a convex kernel."""
+    """The number of initial guesses that are optimized on the coarse graph (one pose per 5 s) with a convex kernel."""
     refined_guesses: int = 7
     """The number of optima of the coarse graph that are refined there with the configured kernels."""
     full_guesses: int = 3
@@ -48,25 +55,32 @@ class SearchTuning:
     """The number of samples that are drawn around the best hypothesis."""
 
     max_bodies_for_triples: int = 12
-    """With at most this many bodies, groups of three linked bodies are also reflected together."""
+    """Mirror images of three neighboring robots or merged groups are tried only if there are at most this many in all.
+    """
     max_reflections: int = 16
-    """The number of reflected groups of bodies that are tried at a time. Those with the smallest range errors win."""
+    """The number of initial guesses with a mirrored subset of the team.
+
+    Those with the smallest range errors are used.
+    """
     tried_headings: int = 4
-    """The number of headings that are tried for a reflected body."""
+    """The number of evenly spaced headings that are tried for a robot that is mirrored or whose heading is unknown."""
     max_reflection_error_m: float = 3.0
-    """The range errors of a reflection are clipped to this value, because its headings are only approximate."""
+    """When mirrored initial guesses are ranked, range errors are clipped to this many meters.
+
+    Their headings are only approximate.
+    """
 
     max_search_rounds: int = 4
     """The maximum number of search rounds around the best hypothesis. Each round starts from the previous best."""
 
     coarse_keyframes: int = 10
-    """The number of keyframes from one coarse pose to the next."""
+    """The number of keyframes between two poses of the coarse graph, on which initial guesses are optimized cheaply."""
     coarse_tolerance: float = 1e-2
     """The step tolerance on the coarse graph, in meters and radians. Its optima are only initial guesses."""
     coarse_iterations: int = 20
     """The maximum number of linear solves for one optimum of the coarse graph."""
     large_component_iterations: int = 100
-    """The maximum number of linear solves for the single initial guess of a large component."""
+    """The iteration limit when a large group of merged robots is optimized on its coarse graph."""
 
     hypothesis_tolerance: float = 1e-4
     """The optimization of a hypothesis at a checkpoint ends when its step is below this size, in meters and radians."""
@@ -74,7 +88,7 @@ class SearchTuning:
     """The maximum number of linear solves for one optimum of the full graph."""
 
     max_hypotheses: int = 8
-    """The maximum number of hypotheses in a set."""
+    """The largest number of alternative arrangements that are kept for robots that are not merged yet."""
     pruning_margin: float = 14.0
     """A hypothesis is dropped if its log probability mass is this far below the best."""
     coarse_pruning_margin: float = 30.0
@@ -108,16 +122,16 @@ class SearchTuning:
     """Two components may still rotate freely if a position σ is larger than this fraction of the distance."""
 
     max_excerpt_segments: int = 6
-    """The maximum number of segments that represent a merged component in a part."""
+    """When a large team is searched in subsets, at most this many robots represent a group that is already merged."""
     part_confirmations: int = 4
-    """The checkpoints needed to accept a relative pose in a part of a large set, which lacks some measurements."""
+    """The value of ``confirmations`` when a subset of a large team is searched, which lacks some measurements."""
     part_lifetime_checkpoints: int = 6
-    """A part of a large set that is still unmerged after this many checkpoints is formed again from other robots."""
+    """If a subset of a large team is still unmerged after this many checkpoints, its robots are regrouped."""
 
     idle_window_s: float = 10.0
     """While no robot moves, the hypothesis keeps only the measurements of this many most recent seconds."""
     idle_motion: float = 0.01
-    """Motion below this size, in meters and radians, does not change an idle hypothesis."""
+    """A robot that moves less than this, in meters and radians, counts as not having moved, so no search is started."""
 
     straightness_factor: float = 2.0
     """A path counts as straight if it deviates from a line by at most this many times the effect of odometry noise."""
@@ -145,7 +159,7 @@ class SearchTuning:
     """A robot that is stationary for this many keyframes at the start of a window may never have moved."""
 
     initial_rest_distance_m: float = 0.1
-    """A robot is at rest during ``initial_rest_keyframes`` if it travels less than this distance."""
+    """A robot counts as stationary if it travels less than this many meters within ``initial_rest_keyframes``."""
 
     gap_heading_sigma_rad: float = 0.2
     """A step with a larger heading σ may contain an odometry gap, in which the robot could have turned."""

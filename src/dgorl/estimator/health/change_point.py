@@ -21,7 +21,7 @@ from dgorl.se2 import Array
 from dgorl.times import KEYFRAMES_PER_SECOND
 
 CHANGE_POINT_COUNT = int(HEALTH.change_point_lookback_s * KEYFRAMES_PER_SECOND)
-"""The number of candidate change points for each robot."""
+"""The number of keyframes that are tested, for each robot, as the moment at which its measurements became wrong."""
 
 
 class ChangePoint(NamedTuple):
@@ -66,7 +66,11 @@ def measurement_change_points(residuals: Residuals, now: float) -> Iterator[Chan
 
 
 def _sum_from_each_keyframe(key: SegmentKey, surprise: Array, keyframe: Indices) -> Iterator[ChangePoint]:
-    """Yield the sum of the surprises (M,), without the worst third, from every keyframe that has a measurement."""
+    """Yield a candidate change point for every keyframe at which one robot has a measurement.
+
+    ``surprise`` (M,) holds −2 log p of its measurements, and ``keyframe`` (M,) their keyframes. Each statistic sums the
+    values from its keyframe on, without the largest third, which may be NLOS.
+    """
     starts, rising = np.array(sorted(set(keyframe.tolist()))), np.argsort(surprise)
     after = keyframe[rising] >= starts[:, None]
     rank = after.cumsum(axis=1)

@@ -37,9 +37,10 @@ class Suspect:
         return self.checkpoints >= HEALTH.removal_checkpoints
 
     def after(self, before: Suspect | None) -> Suspect:
-        """Return this suspect with its checkpoint count continued from ``before``, the previous checkpoint's suspect.
+        """Return this suspect with its count of consecutive checkpoints raised, if ``before`` is the same suspicion.
 
-        The count is not continued if the two blame different odometry steps.
+        ``before`` is this robot's suspicion at the previous checkpoint, or None. Suspicions of different odometry steps
+        are not the same.
         """
         if before is None:
             return self
@@ -51,10 +52,11 @@ class Suspect:
 
 
 def find_suspects(residuals: Residuals, g: float, before: Mapping[SegmentKey, Suspect]) -> list[Suspect]:
-    """Return the robots that have a change point at the checkpoint time ``g`` in seconds, the worst first.
+    """Return the robots whose measurements or odometry stopped fitting shortly before ``g`` seconds, worst first.
 
-    ``residuals`` must be those of the window's optimum, and ``before`` holds the suspects of the previous checkpoint. A
-    repeated suspicion is not picked from many candidates, so it is compared with the lower threshold of a single test.
+    ``residuals`` must be those of the sliding window's optimum, and ``before`` holds the suspects of the previous
+    checkpoint. A repeated suspicion is not picked from many candidates, so it is compared with the lower threshold of a
+    single test.
     """
     single = HEALTH.false_alarm_probability
     shared = single / (len(residuals.window.layout) * (STEP_COUNT + CHANGE_POINT_COUNT))

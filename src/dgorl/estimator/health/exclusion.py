@@ -26,7 +26,7 @@ Stamps = Mapping[SegmentKey, float]
 
 @dataclass(frozen=True)
 class ExpansionResult:
-    """The result of the expansion at a checkpoint. The fields correspond to those of ``Checkpoint``."""
+    """The merged robots, the remaining hypotheses and the robots' health after a checkpoint's search for poses."""
 
     components: Sequence[Component]
     hypothesis_sets: tuple[HypothesisSet, ...]
@@ -35,10 +35,10 @@ class ExpansionResult:
 
 @dataclass(frozen=True)
 class Expansion:
-    """The expansion at the checkpoint time ``g``.
+    """Searches for the poses of unmerged robots at the checkpoint time ``g``, while excluding faulty robots.
 
-    Its window starts at ``low``. All times are in seconds.
-    ``strict`` is the store with the noise levels that the fault tests use.
+    The sliding window starts at ``low``. All times are in seconds. ``strict`` holds the same measurements as ``store``,
+    with the noise levels that the fault tests use.
     """
 
     store: MeasurementStore

@@ -41,14 +41,18 @@ CONVEX_KERNELS: Mapping[str, Kernel] = {"cauchy": "huber", "cauchy_negative": "h
 
 @dataclass(frozen=True)
 class Misfits:
-    """The segments of a hypothesis set that do not fit. Each count is a number of consecutive checkpoints."""
+    """The robots' trajectory segments whose data the best hypothesis does not explain.
+
+    Each count is the number of consecutive checkpoints at which that has been so.
+    """
 
     unfit: Mapping[SegmentKey, int] = field(default_factory=dict)
     """The segments that do not fit the best hypothesis. They are not merged."""
     blamed: Mapping[SegmentKey, int] = field(default_factory=dict)
-    """The unfit segments whose misfit NLOS cannot explain."""
+    """The segments that fit so badly that NLOS ranges cannot be the cause. They may be reported as faulty."""
     checkpoints: int = 0
-    """For how long some segment has not fitted, even with the configured kernels."""
+    """The number of consecutive checkpoints at which any segment did not fit, even with the configured robust kernels.
+    """
     suspects: Mapping[SegmentKey, Suspect] = field(default_factory=dict)
     """The segments that have a change point in every plausible hypothesis."""
 
@@ -59,10 +63,11 @@ class Misfits:
 
 
 def assess_fit(best: Residuals, g: float, bodies: Sequence[Group], before: Misfits) -> Misfits:
-    """Test the best hypothesis at the checkpoint time ``g`` in seconds, and continue the counts of ``before``.
+    """Return the robots whose data the best hypothesis does not explain at the checkpoint time ``g`` in seconds.
 
-    A redescending kernel can explain away any contradiction, so the test is repeated with a kernel under which every
-    measurement pulls. NLOS fails that test too. A robot that fails only there is not merged, but not blamed either.
+    ``bodies`` lists the trajectory segments of each group of merged robots, and ``before`` is the previous checkpoint's
+    result. A redescending kernel can explain away any contradiction, so the test is repeated with a convex kernel. NLOS
+    fails that test too, so a robot that fails only there is not merged, but not blamed either.
     """
     convex = _with_convex_kernels(best)
     rejected, distorted = find_misfits(best, g, bodies), find_distorted(best, g, bodies)
@@ -102,7 +107,10 @@ def add_common_suspect(
 
 
 def find_misfits(residuals: Residuals, g: float, bodies: Sequence[Group]) -> Keys:
-    """Return the members of the bodies whose measurements to other bodies in the last 5 s have large residuals."""
+    """Return the trajectory segments of those groups of robots whose newest measurements to other groups fit badly.
+
+    ``bodies`` lists the segments of each group. The χ² test covers the 5 s before ``g`` seconds.
+    """
     i, j = _bodies_of(residuals, bodies)
     rows, tail = (residuals.stamp > g - CHECKPOINT_INTERVAL) & (i != j), HEALTH.false_alarm_probability / len(bodies)
     i, j, square = i[rows], j[rows], residuals.clipped_square[rows]
@@ -123,11 +131,12 @@ def sum_without_worst(values: Array) -> tuple[float, int]:
 
 
 def find_contradicted(residuals: Residuals, bodies: Sequence[Group]) -> Keys:
-    """Return the members of the bodies that whole links contradict. A link is all measurements between two bodies.
+    """Return the trajectory segments of those groups of robots whose estimated distance to another group is wrong.
 
-    No obstacle shortens a range, so one link that is mostly too short contradicts a body. Links that are mostly too
-    long do so only if they are more than a third of its links. "Mostly" means more often than a binomial test allows
-    for an NLOS rate of one third.
+    ``bodies`` lists the segments of each group, and a link consists of all measurements between two groups. No obstacle
+    shortens a range, so one link whose ranges are mostly too short contradicts a group. Links that are mostly too long
+    do so only if they are more than a third of its links. "Mostly" means more often than a binomial test allows for an
+    NLOS rate of one third.
     """
     (i, j), size = _bodies_of(residuals, bodies), len(bodies)
     is_outlier = np.abs(residuals.value) > HEALTH.outlier_sigmas
@@ -175,9 +184,10 @@ def find_distorted(residuals: Residuals, g: float, bodies: Sequence[Group]) -> K
 
 
 def _remove_worst(bodies: Sequence[Group], excess: Callable[[Mask], Array]) -> Keys:
-    """Remove the body with the largest positive ``excess`` among the remaining ones, until none has any.
+    """Remove the worst-fitting group of robots until all others fit, and return the segments of the removed groups.
 
-    Returns the members of the removed bodies. Of two bodies that contradict each other, the smaller one is removed.
+    ``excess`` maps a mask of the remaining ``bodies`` (the groups) to the misfit of each, which is zero if it fits. Of
+    two groups that contradict each other, the smaller one is removed.
     """
     remaining = np.ones(len(bodies), bool)
     while (values := excess(remaining)).any():
@@ -186,7 +196,7 @@ def _remove_worst(bodies: Sequence[Group], excess: Callable[[Mask], Array]) -> K
 
 
 def _bodies_of(residuals: Residuals, bodies: Sequence[Group]) -> tuple[Indices, Indices]:
-    """Return the indices (M,) of the two bodies that each measurement connects."""
+    """Return, for both ends of each of M measurements, the index (M,) of the group in ``bodies`` that contains it."""
     body = np.array([next(k for k, keys in enumerate(bodies) if key in keys) for key in residuals.window.layout])
     return body[residuals.i], body[residuals.j]
 

@@ -25,7 +25,10 @@ from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 class IsolatedFault(NamedTuple):
-    """The blamed members, the longest suspected first, and the component without them or None if it is undetermined."""
+    """The robots that are blamed for a fault, longest suspected first, and the estimate of their group without them.
+
+    ``rest`` is None if the remaining measurements leave a pose undetermined.
+    """
 
     suspects: Sequence[Suspect]
     rest: Component | None
@@ -34,7 +37,10 @@ class IsolatedFault(NamedTuple):
 def isolate_fault(
     step: Step, component: Component, detected: Sequence[Suspect], before: Mapping[SegmentKey, Suspect]
 ) -> IsolatedFault:
-    """Attribute the ``detected`` change points of a component. ``before`` holds the previous checkpoint's suspects."""
+    """Decide which robot of a jointly estimated group has caused the inconsistencies in ``detected``.
+
+    ``before`` holds the suspects of the previous checkpoint.
+    """
     # The others need a pose before the keyframe at which the suspects are removed.
     earliest = min(component.sequences[key].first for key in component.segments) + 1
     blamed = [each.after(before.get(each.key)) for each in _blame(step, component, detected, earliest)]
@@ -46,10 +52,11 @@ def isolate_fault(
 
 
 def _blame(step: Step, component: Component, detected: Sequence[Suspect], earliest: int) -> Sequence[Suspect]:
-    """Return the member whose removal lets the others fit best. A faulty robot's peers are often suspects too.
+    """Return the robot whose removal from a jointly estimated group lets the others fit best.
 
-    In a large team, only the robots near the suspects are examined. Several members are returned if they cannot be
-    distinguished. For example, if two robots measure only each other, either one may have been kidnapped.
+    ``detected`` holds the suspects, which often include the faulty robot's peers. In a large team, only the robots near
+    them are examined. Several robots are returned if they cannot be distinguished. For example, if two robots measure
+    only each other, either one may have been kidnapped.
     """
     component = excerpt(component, nearest_segments(component, [suspect.key for suspect in detected]))
     from_keyframe = max(min(suspect.from_keyframe for suspect in detected), earliest)
@@ -69,7 +76,8 @@ def _blame(step: Step, component: Component, detected: Sequence[Suspect], earlie
 def _leave_out(
     step: Step, component: Component, keys: Sequence[SegmentKey], from_keyframe: int
 ) -> tuple[Component, float]:
-    """Remove some members from ``from_keyframe`` on, and return the remaining component with its misfit.
+    """Optimize a group of robots without the segments ``keys`` from ``from_keyframe`` on, and return it with its
+    misfit.
 
     The misfit is −2 log likelihood of the remaining measurements since that keyframe, minus 1 for each measurement.
     """

@@ -186,7 +186,12 @@ def _reinitialize(
     base: float,
     known: HypothesisSet | None,
 ) -> HypothesisSet | None:
-    """Initialize these segments from the measurements since ``base`` seconds, as if none had been merged."""
+    """Search for the relative poses of the trajectory segments ``rest`` from scratch, using data since ``base``
+    seconds.
+
+    ``known`` is the result of the same search at the previous checkpoint, if any. Returns None if a pose is
+    undetermined.
+    """
     segments = {segment.key: segment for segment in store.segments if segment.key in rest}
     try:
         singles = [single_component(segment, base, g) for _, segment in sorted(segments.items())]
@@ -197,7 +202,7 @@ def _reinitialize(
 
 @dataclass(frozen=True)
 class _Fit:
-    """The clipped squared residuals of the last 5 s: their sum, their number, and the mean for each member."""
+    """The squared normalized residuals of the last 5 s, with outliers clipped: their sum, count and mean per robot."""
 
     total: float
     count: int
@@ -208,14 +213,18 @@ class _Fit:
         return self.total <= chi2_limit(max(self.count, 1))
 
     def explained_by_absence(self, whole: _Fit) -> bool:
-        """Return whether this subset fits well, and the additional misfit of ``whole`` is more than NLOS explains."""
+        """Return whether leaving out one robot explains why the ``whole`` team fits badly.
+
+        This object describes the remaining robots. They must fit well, and the omitted measurements must fit worse than
+        NLOS explains.
+        """
         if not 0 < self.count < whole.count or self.total > chi2_limit(self.count, HEALTH.good_fit_probability):
             return False
         return whole.total - self.total > NLOS_MEAN_SQUARE * (whole.count - self.count)
 
 
 def _fit(store: MeasurementStore, component: Component, g: float) -> _Fit:
-    """Evaluate the residuals of a component at its current poses."""
+    """Return how well the current poses of a group of robots fit its measurements of the 5 s before ``g`` seconds."""
     window = assemble(store, Component(component.sequences), g - CHECKPOINT_INTERVAL, g, None)
     residuals = Residuals.of(window, window.problem.initial)
     is_new = residuals.stamp > g - CHECKPOINT_INTERVAL

@@ -34,7 +34,10 @@ class HealthState(Enum):
 
 @dataclass(frozen=True)
 class Health:
-    """The evidence about the robots at one checkpoint. All times are in seconds."""
+    """The results of the fault tests at one checkpoint, from which each robot's health state follows.
+
+    All times are in seconds.
+    """
 
     suspects: Mapping[SegmentKey, Suspect] = field(default_factory=dict)
     """The members of merged components that failed a consistency test."""
@@ -74,10 +77,11 @@ class Health:
 
 
 def assess_health(tested: Health, searched: Health, merged: Collection[SegmentKey], horizon: float) -> Health:
-    """Combine the evidence of the consistency tests (``tested``) with that of the expansion (``searched``).
+    """Return the robots' health at a checkpoint, from the fault tests of merged robots and of the search for poses.
 
-    Suspects are kept only if their trajectory segment is in ``merged``. A relocalized robot is healthy once it is
-    merged again and its fault lies before the time ``horizon``, in seconds.
+    ``tested`` holds the former results and ``searched`` the latter. Suspects are kept only if their trajectory segment
+    is in ``merged``. A relocalized robot is healthy once it is merged again and its fault lies before the time
+    ``horizon``, in seconds.
     """
     without = dict(tested.without_suspect)
     for fault in searched.fault_hypotheses:

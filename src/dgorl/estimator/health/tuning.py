@@ -19,9 +19,12 @@ class HealthTuning:
     """A robot is removed once it is suspected at this many consecutive checkpoints. A single one can be chance."""
 
     change_point_lookback_s: float = 10.0
-    """A change point in the measurements may lie up to this long before the checkpoint."""
+    """The onset of a fault in the measurements is searched for within this many seconds before a checkpoint."""
     min_measurements_after_change: int = 2
-    """A change point needs this many outliers after it. A single one could be a misidentified robot."""
+    """A robot's measurements count as faulty from some time on only if this many later ones are outliers.
+
+    A single one could be a misidentified robot.
+    """
     min_reference_measurements: int = 30
     """A robot is tested only if the team's outlier rate can be estimated from this many other measurements."""
     max_residual_sigmas: float = 1e4
@@ -38,17 +41,26 @@ class HealthTuning:
     same_step_keyframes: int = 2
     """Two checkpoints suspect the same odometry step if their keyframes differ by at most this number."""
     reoptimize_fraction: float = 0.25
-    """A step is tested by optimizing without it only if its linear statistic reaches this fraction of its threshold."""
+    """An odometry step is tested by optimizing without it only if its linearized χ² statistic is this close to failing.
+
+    The value is a fraction of the test's threshold.
+    """
     removed_step_weight: float = 1e-9
     """The factor on the information of a removed odometry step. It keeps the graph determined."""
     reoptimized_robots: int = 12
-    """When a step is removed, only this many of the nearest robots move. The others add little and cost much."""
+    """When an odometry step is tested by removing it, only this many of the nearest robots are optimized again.
+
+    The others add little and cost much.
+    """
     test_tolerance: float = 1e-3
     """The step tolerance in meters and radians of optimizations that only serve a test."""
     test_iterations: int = 30
     """The iteration limit of optimizations that only serve a test. Stopping early can only overestimate the cost."""
     sampled_steps: int = 16
-    """The redundancy of a trajectory is estimated from about this many steps, because neighboring ones are similar."""
+    """The degrees of freedom of a robot's odometry residuals are estimated from about this many steps.
+
+    Neighboring steps are similar.
+    """
 
     min_fit_measurements: int = 3
     """The fit of a robot is tested only if at least this many of its measurements count."""
@@ -61,7 +73,7 @@ class HealthTuning:
     max_left_out: int = 5
     """The leave-one-out test leaves out this many of the worst-fitting robots in turn."""
     max_left_out_in_part: int = 2
-    """The number of robots that are left out in a part of a large team. It is low to save computing time."""
+    """The value of ``max_left_out`` in teams that are too large to search at once. It is low to save computing time."""
     initial_span_s: float = 30.0
     """The leave-one-out test reinitializes the remaining robots from the measurements of this time span."""
     max_span_s: float = 60.0

@@ -21,7 +21,7 @@ from dgorl.estimator.store.segments import SegmentKey
 Maneuvers = dict[SegmentKey, Maneuver]
 
 _SHARES = np.linspace(0.0, 1.0, 9)
-"""The points of a maneuver at which distances are checked, as shares of its duration."""
+"""The times at which the distances between maneuvering robots are checked, as fractions of the maneuver's duration."""
 
 
 def shortest_duration(situation: Situation) -> float:
@@ -56,13 +56,17 @@ def keep_clear(situation: Situation, planned: Maneuvers) -> Maneuvers:
 
 
 def is_clear(situation: Situation, maneuvers: Maneuvers) -> bool:
-    """Return whether maneuvers keep the clearance as they are."""
+    """Return whether these maneuvers keep the configured clearance between all robots without being slowed down."""
     gaps, duration = _gaps(situation, maneuvers), max(each.duration for each in maneuvers.values())
     return all(_is_safe(situation, maneuvers, pair, gaps, duration) for pair in gaps if UNIDENTIFIED not in pair)
 
 
 def stay_apart(situation: Situation, pair: Pair, paths: tuple[Path, Path], gap: float) -> bool:
-    """Return whether a pair comes at most ``gap`` meters closer along two paths (T,), under every hypothesis."""
+    """Return whether two robots that follow ``paths`` reduce their distance by at most ``gap`` meters.
+
+    Each path (T,) is in its robot's frame. This must hold for every hypothesis of their relative pose, and the result
+    is False if there is none.
+    """
     hypotheses = situation.hypotheses(*pair)
     for _, seen in hypotheses:
         points, is_covered = sigma_points(seen, TUNING.pose_sigmas, has_heading=not pair[1].beacon)
@@ -73,7 +77,10 @@ def stay_apart(situation: Situation, pair: Pair, paths: tuple[Path, Path], gap: 
 
 
 def _gaps(situation: Situation, maneuvers: Maneuvers) -> dict[Pair, float]:
-    """Return by how many meters each pair with a maneuvering robot may approach. Distant pairs are left out."""
+    """Return by how many meters two robots may approach each other before they violate the clearance.
+
+    Only nearby pairs of which at least one robot has a maneuver are listed.
+    """
     clearance = situation.configuration.maneuvers.clearance
     speeds = {key: hypot(vx, vy) for key, (vx, vy, _) in situation.twists.items()}
     fastest = max(*speeds.values(), *(abs(each.v) for each in maneuvers.values()))

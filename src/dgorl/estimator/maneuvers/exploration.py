@@ -27,13 +27,14 @@ TIMES = np.arange(CHECKPOINT_INTERVAL + 1.0)
 """The times in seconds, from the start of a plan, at which distances are predicted."""
 
 _COST_PER_METER = 100.0
-"""The cost of planning too close to another robot. It outweighs any gain in information."""
+"""The cost per meter by which a planned path comes too close to another robot. It outweighs any gain in information."""
 
 
 def find_unresolved(situation: Situation, limit: float = 1.0) -> tuple[list[Pair], list[SegmentKey]]:
-    """Return the links whose uncertainty exceeds ``limit``, and the robots that should move to resolve them.
+    """Return the pairs that measure each other but are not tracked, and the robots that should move to change that.
 
-    A robot that already tracks another one is left to its own task if its partner on the link can do the work alone.
+    A pair is listed if its uncertainty exceeds ``limit`` times the status limits. A robot that already tracks another
+    one is left to its own task if its partner can do the work alone.
     """
     links = [pair for pair in situation.links if UNIDENTIFIED not in pair and situation.faulty.isdisjoint(pair)]
     is_tracked = {pair: situation.uncertainty(*pair) <= limit for pair in links if not pair[0].beacon}
@@ -46,7 +47,10 @@ def find_unresolved(situation: Situation, limit: float = 1.0) -> tuple[list[Pair
 
 
 def opening(situation: Situation, movers: Sequence[SegmentKey]) -> dict[SegmentKey, Command]:
-    """Return circles of different sizes, which reveal the poses of robots about which only distances are known."""
+    """Return a speed and turn rate for each robot in ``movers``, for use while only their distances are known.
+
+    The robots drive circles of different sizes, which makes their relative poses observable.
+    """
     speed, turn_rate = _limits(situation)
     return {key: (speed, share * turn_rate) for key, share in zip(movers, cycle(TUNING.opening_turns))}
 
@@ -54,7 +58,11 @@ def opening(situation: Situation, movers: Sequence[SegmentKey]) -> dict[SegmentK
 def plan_exploration(
     situation: Situation, unresolved: Sequence[Pair], movers: Sequence[SegmentKey]
 ) -> dict[SegmentKey, Command]:
-    """Return the commands that best resolve the links. They start one second after the time of the situation."""
+    """Return for each robot in ``movers`` the speed and turn rate that best reveal the poses of the ``unresolved``
+    pairs.
+
+    The commands start one second after the time of ``situation``.
+    """
     speed, turn_rate = _limits(situation)
     scored = _select_links(situation, [pair for pair in unresolved if situation.hypotheses(*pair)], movers)
     informed = {key for pair in scored for key in pair}
@@ -80,7 +88,11 @@ def _select_links(situation: Situation, links: Sequence[Pair], movers: Sequence[
 
 
 def _paths(situation: Situation, key: SegmentKey, commands: Sequence[Command] | None) -> Path:
-    """Return a robot's path (C, T) for each command. It keeps its twist until the plan starts, or without commands."""
+    """Return a robot's positions (C, T) over time under each of C commands, in its current frame.
+
+    It keeps its current twist until the commands start. If ``commands`` is None, it keeps that twist throughout and C
+    is 1.
+    """
     twist = situation.twists[key]
     twists = [twist] if commands is None else [(v, 0.0, omega) for v, omega in commands]
     return positions(se2.compose(se2.exp(DELAY * np.array(twist)), arcs(twists, TIMES)))
@@ -89,7 +101,11 @@ def _paths(situation: Situation, key: SegmentKey, commands: Sequence[Command] | 
 def _costs(
     situation: Situation, pair: Pair, paths: Mapping[SegmentKey, Path], speed: float, *, is_scored: bool
 ) -> Array:
-    """Return the cost (A, B) of each combination of the two robots' paths."""
+    """Return the cost (A, B) of every combination of the A and B candidate paths of two robots.
+
+    Coming too close is penalized. If ``is_scored``, the log variance of their relative pose after the maneuver is
+    added.
+    """
     hypotheses = situation.hypotheses(*pair)
     points = np.concatenate([sigma_points(seen, 1.0, has_heading=not pair[1].beacon)[0] for _, seen in hypotheses])
     along = distances_along(points, paths[pair[0]][:, None], paths[pair[1]][None])

@@ -25,9 +25,11 @@ from dgorl.times import CHECKPOINT_INTERVAL, DELAY
 
 @dataclass(frozen=True)
 class _Plan:
-    """The result of planning at a checkpoint. ``linked`` holds the segments that had a link at that time.
+    """The maneuvers that were planned at a checkpoint for the following 5 s.
 
-    The ``arcs`` apply while the uncertainty of a pair in ``unresolved`` exceeds ``limit``. They override ``weaves``.
+    ``linked`` holds the robots that measured another one at that time. ``arcs`` holds one command per robot, which
+    applies while the uncertainty of a pair in ``unresolved`` exceeds ``limit``. Otherwise ``weaves`` applies, which
+    holds one command per second for robots that briefly leave their place in a formation.
     """
 
     linked: frozenset[SegmentKey]
@@ -75,7 +77,11 @@ def _make_plan(situation: Situation) -> _Plan:
 
 
 def _explore(situation: Situation, plan: _Plan, unlinked: set[SegmentKey], elapsed: float) -> Maneuvers:
-    """Return the planned arcs that are still needed, and an opening for robots that were linked after the plan."""
+    """Return the maneuvers of robots that are not tracked yet, ``elapsed`` seconds after the start of ``plan``.
+
+    Planned arcs continue while they are needed. Robots in ``unlinked``, which had no measurements at planning time,
+    drive circles once they have some.
+    """
     commands: dict[SegmentKey, Command] = {}
     if unlinked and any(not unlinked.isdisjoint(pair) for pair in situation.links):
         commands = opening(situation, [key for key in find_unresolved(situation)[1] if key in unlinked])
@@ -89,7 +95,11 @@ def _explore(situation: Situation, plan: _Plan, unlinked: set[SegmentKey], elaps
 
 
 def _weave(situation: Situation, plan: _Plan, elapsed: float) -> Maneuvers:
-    """Return the current part of each planned weave that is clear of other robots."""
+    """Return the current command of each robot that should briefly leave its place in a formation.
+
+    ``elapsed`` is the time in seconds since the start of ``plan``. Commands that would violate the clearance are
+    dropped.
+    """
     period, second = situation.configuration.period, floor(elapsed)
     duration = ceil((second + 1 - elapsed) / period - 1e-9) * period  # It lasts until an update brings the next part.
     found = {

@@ -98,7 +98,10 @@ _Hypotheses = Sequence[tuple[float, _AllPairs]]
 
 
 class Situation:
-    """The team's links, twists and hypotheses at the time ``now`` in seconds. Each is computed on first use."""
+    """The inputs for planning maneuvers at ``now`` seconds: measured distances, twists and possible relative poses.
+
+    Each is computed on first use.
+    """
 
     def __init__(self, store: MeasurementStore, team: TeamNow, now: float) -> None:
         self.configuration, self.now = store.given, now
@@ -118,7 +121,7 @@ class Situation:
 
     @cached_property
     def links(self) -> Mapping[Pair, Link]:
-        """The recently measured pairs in canonical order, each with its most accurate sensor."""
+        """A summary of the newest measurements of each pair of robots, from the most accurate sensor of that pair."""
         found: dict[Pair, Link] = {}
         for kind, table in self._store.tables.items():
             for pair, link in self._links_of(kind) if table.newest >= self.now - TUNING.link_window_s else ():
@@ -210,9 +213,10 @@ class Situation:
         return inf
 
     def whitening(self, pair: Pair, speed: float, times: Array) -> Array:
-        """Return the matrix (T, T) that whitens a link's changes of distance at ``times`` (T,), one second apart.
+        """Return the matrix (T, T) that whitens the measured changes of a pair's distance at ``times`` (T,) in seconds.
 
-        The noise is that of the measurements plus the random walk of both robots' odometry at ``speed`` in m/s.
+        The times are one second apart. The noise is that of the measurements plus the random walk of both robots'
+        odometry at ``speed`` in m/s.
         """
         for key in pair:
             if key not in self._odometry_variance:
@@ -228,10 +232,11 @@ class Situation:
 
 
 def sigma_points(seen: Relative, sigmas: float, *, has_heading: bool = True) -> tuple[Array, bool]:
-    """Return a pose and four poses along its two least observable directions (5, 3), and whether they cover it.
+    """Return five poses (5, 3) that represent an uncertain pose, and whether they cover its uncertainty.
 
-    The points lie ``sigmas`` standard deviations out on SE(2), so they follow the ring of equal range. They do not
-    cover a pose whose heading or bearing is uncertain by more than a radian, and are then placed at that limit.
+    They are the mean and the points ``sigmas`` standard deviations out along its two least certain directions on SE(2),
+    so they follow the circle of equal range. If the heading or bearing is uncertain by more than a radian, the points
+    are placed at that limit and do not cover it.
     """
     distance = max(hypot(seen.pose[0], seen.pose[1]), 1.0)
     to_angles = np.array([1.0 / distance, 1.0 / distance, float(has_heading)])

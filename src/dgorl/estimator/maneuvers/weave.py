@@ -31,7 +31,11 @@ _SWERVE = np.array([1.0, -1.0, 0.0, -1.0, 1.0])
 
 
 class _Weave(NamedTuple):
-    """One command (5, 2) per second, their amplitude in meters, and the share of the uncertainty that they leave."""
+    """A robot's brief detour from its place in a formation.
+
+    ``commands`` (5, 2) holds a speed and a turn rate for each second. ``amplitude`` is the detour's size in meters, and
+    ``remaining`` is the fraction of the formation's uncertainty that it is predicted to leave.
+    """
 
     robot: SegmentKey
     commands: Array
@@ -40,9 +44,10 @@ class _Weave(NamedTuple):
 
 
 def plan_weaves(situation: Situation, exploring: Sequence[SegmentKey]) -> dict[SegmentKey, tuple[Command, ...]]:
-    """Return one command per second for one robot of each formation whose uncertainty has reached the warning level.
+    """Plan a brief detour (a weave) for one robot of each formation whose uncertainty has reached the warning level.
 
-    The robots in ``exploring`` have other maneuvers, and belong to no formation.
+    The result holds a speed and a turn rate for each second. The robots in ``exploring`` have other maneuvers, and
+    belong to no formation.
     """
     warning, found = situation.configuration.maneuvers.warning, {}
     excluded = situation.faulty.union(exploring, [UNIDENTIFIED])
@@ -82,7 +87,10 @@ def _common_command(situation: Situation, leader: SegmentKey, followers: Sequenc
 
 
 def _mean_command(segment: Segment, now: float) -> Command:
-    """Return a robot's mean speed and turn rate since the previous checkpoint, over which a weave cancels."""
+    """Return a robot's mean speed in m/s and turn rate in rad/s over the 5 s before ``now`` seconds.
+
+    A detour from its formation cancels over this time.
+    """
     last = segment.core.newest(now)
     first = max(segment.core.first, last - int(CHECKPOINT_INTERVAL * KEYFRAMES_PER_SECOND))
     if first >= last:
@@ -92,7 +100,10 @@ def _mean_command(segment: Segment, now: float) -> Command:
 
 
 def _weaves(situation: Situation, leader: SegmentKey, command: Command, robot: SegmentKey) -> Iterator[_Weave]:
-    """Yield the weaves of one follower that respect the speed limits and the clearance."""
+    """Yield the possible detours of ``robot`` from its formation that respect the speed limits and the clearance.
+
+    ``command`` is the speed and turn rate of the formation's ``leader``.
+    """
     settings, motion = situation.configuration.maneuvers, situation.configuration.motion
     (x, y, _), covariance, _ = situation.hypotheses(leader, robot)[0][1]
     across = np.array([-y, x]) / max(x * x + y * y, 1e-6)

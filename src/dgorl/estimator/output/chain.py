@@ -102,7 +102,10 @@ def chain(
 
 
 def _steps(estimates: Mapping[str, Mapping[str, PeerEstimate]], peer: str) -> Iterator[tuple[str, str, Step]]:
-    """Yield each usable step with its two robots. A pose with an unknown heading can only be the last step."""
+    """Yield every published relative pose that a path to ``peer`` may use, with the names of its two robots.
+
+    A pose whose heading is unknown can only end a path.
+    """
     for observer, known in estimates.items():
         for name, seen in known.items():
             if seen.pose is None or seen.tangent_covariance is None:
@@ -116,7 +119,10 @@ def _steps(estimates: Mapping[str, Mapping[str, PeerEstimate]], peer: str) -> It
 
 
 def _shortest_path(estimates: Mapping[str, Mapping[str, PeerEstimate]], ego: str, peer: str) -> list[Step]:
-    """Return the steps of the least uncertain path, by Dijkstra's algorithm, or an empty list if there is no path."""
+    """Return the relative poses that lead from ``ego`` to ``peer`` with the least total uncertainty.
+
+    The search uses Dijkstra's algorithm. The list is empty if there is no path.
+    """
     leads: dict[str, list[tuple[str, Step]]] = {}
     for a, b, step in _steps(estimates, peer):
         leads.setdefault(a, []).append((b, step))
@@ -143,9 +149,10 @@ def _shortest_path(estimates: Mapping[str, Mapping[str, PeerEstimate]], ego: str
 
 
 def _composed(steps: list[Step]) -> tuple[Array, Array, Array]:
-    """Compose the steps into one pose (3,), its published covariance and its tangent covariance.
+    """Compose consecutive relative poses, and return the pose (3,) with two conservative covariances (3, 3).
 
-    The published covariance includes the second-order term.
+    The first covariance describes (x, y, theta) and includes the second-order term. The second describes the right
+    perturbation.
     """
     rest = np.zeros(3)
     parts: list[tuple[Array, Array]] = []

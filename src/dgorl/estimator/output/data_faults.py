@@ -14,7 +14,7 @@ from dgorl.times import HELD
 
 
 def rejected_odometry(store: MeasurementStore, robot: str, since: float = -inf) -> Reason | None:
-    """Return a reason if the robot's odometry after ``since`` seconds was rejected as too fast."""
+    """Return the reason to report if a robot's odometry after ``since`` seconds exceeded the speed limits, or None."""
     trajectory = store.trajectories.get(robot)
     if trajectory is None or not trajectory.jumps or store.driven[robot][1] <= since + HELD:
         return None
@@ -23,7 +23,10 @@ def rejected_odometry(store: MeasurementStore, robot: str, since: float = -inf) 
 
 
 def clock_mismatch(store: MeasurementStore, ego: str, peer: str) -> Reason | None:
-    """Return a reason if one of two robots has no odometry at any time at which it is measured."""
+    """Return the reason to report if the timestamps of ``ego`` and ``peer`` seem to use different clocks, or None.
+
+    That is assumed if all measurements of one robot lie far outside the time span of its odometry.
+    """
     driven = store.driven
     if store.configuration.clock != "shared" or peer not in driven or ego not in driven:
         return None

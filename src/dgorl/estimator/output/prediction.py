@@ -72,7 +72,11 @@ def predict(estimate: Estimate, now: float, configuration: Configuration | None 
 
 
 class _Moving(NamedTuple):
-    """A peer to propagate: its pose and then those of its hypotheses, each with its tangent covariance."""
+    """The inputs for predicting one peer's pose.
+
+    ``poses`` holds its best pose (3,) and then those of its hypotheses, each with its tangent covariance (3, 3).
+    ``is_fixed`` is true for a beacon or the world frame.
+    """
 
     poses: list[tuple[Array, Array]]
     twist: Twist
@@ -94,7 +98,7 @@ def _timed_out(name: str, peer: PeerEstimate, age: float) -> PeerEstimate:
 
 
 def _twist_of(pose: Array, velocity: Array, own: Twist) -> Twist:
-    """Return a peer's twist in its own frame. This inverts :func:`relative_velocity`."""
+    """Return a peer's twist in its own frame, from its relative pose (3,), that pose's rate (3,) and the ego's twist."""
     (x, y, theta), (dx, dy, dtheta) = pose.tolist(), velocity.tolist()
     c, s = cos(theta), sin(theta)
     vx, vy = dx + own[0] - own[2] * y, dy + own[1] + own[2] * x
@@ -108,9 +112,10 @@ def _motion_noise(motion: Motion, elapsed: float) -> Array:
 
 
 def _propagate(peers: Sequence[_Moving], own: Twist, elapsed: float, motion: Motion) -> Iterator[Relative]:
-    """Move all poses of all peers at once, and return them in the same order.
+    """Predict the relative poses of all peers and their hypotheses ``elapsed`` seconds ahead, in the given order.
 
-    The motion of the ego, and of each peer that is not fixed, adds noise that grows with ``elapsed`` seconds.
+    ``own`` is the twist of the observing robot. Its motion, and that of each peer that is not fixed, adds noise that
+    grows with time.
     """
     poses, tangents = map(np.array, zip(*(row for peer in peers for row in peer.poses), strict=True))
     steps = np.array([step for peer in peers for step in [se2.arc(peer.twist, elapsed)] * len(peer.poses)])
@@ -131,7 +136,10 @@ def _moved_peer(
     elapsed: float,
     configuration: Configuration,
 ) -> PeerEstimate:
-    """Return a peer with its propagated pose and hypotheses, which are the next items of ``moved``."""
+    """Return a peer's estimate ``elapsed`` seconds later, with a lower status if it has become too uncertain.
+
+    The predicted pose of the peer, and then those of its hypotheses, are taken from the iterator ``moved``.
+    """
     pose, covariance, tangent = seen = next(moved)
     peer = _with(
         peer,

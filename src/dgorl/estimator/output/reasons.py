@@ -105,16 +105,19 @@ class Reason:
 
     @property
     def text(self) -> str:
-        """The explanation for a person."""
+        """The sentence that explains to a user why the peer is not tracked."""
         text = _TEXTS[self.code][0].format_map(self.data)
         return text if self.after is None else f"{self.after}: {text}"
 
     @property
     def remedy(self) -> str:
-        """The remedy for a person. It is empty where the best maneuver depends on the poses."""
+        """The advice to a user on how to get the peer tracked.
+
+        It is empty if the advice depends on the robots' poses.
+        """
         return _TEXTS[self.code][1].format_map(self.data)
 
 
 def because(code: ReasonCode, **data: Any) -> Reason:
-    """Return the reason with this code and these values."""
+    """Return a ``Reason`` with the given code. The keyword arguments fill the placeholders in its text."""
     return Reason(code, data)

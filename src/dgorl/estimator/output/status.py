@@ -54,13 +54,19 @@ def own_prediction_noise(store: MeasurementStore, own: Segment, now: float) -> A
 
 
 def without_own_noise(seen: Relative, noise: Array) -> Array:
-    """Return a peer's first-order covariance (3, 3) without the part that the ego's prediction noise causes."""
+    """Return a peer's first-order covariance (3, 3) as if the observing robot's odometry were up to date.
+
+    ``noise`` (3, 3) is the covariance of that robot's predicted motion since its last odometry.
+    """
     back = se2.adjoint(se2.inverse(seen.pose))
     return first_order(seen.pose, seen.tangent - back @ noise @ back.T)
 
 
 def is_heading_outdated(store: MeasurementStore, peer: Segment, covariance: Array, now: float) -> bool:
-    """Return whether a peer's heading is uncertain only because its odometry is late."""
+    """Return whether a peer's heading exceeds its status limit only because the peer's odometry is late.
+
+    ``covariance`` (3, 3) is that of its relative pose at ``now`` seconds.
+    """
     if peer.core.known(now) >= now:
         return False
     rest = covariance[2, 2] - peer.core.foreseen(now, store.motion)[2, 2]

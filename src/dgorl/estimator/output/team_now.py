@@ -55,7 +55,7 @@ class HypothesisSetNow:
 
 @dataclass(frozen=True)
 class TeamNow:
-    """The team at one time: merged components, hypothesis sets, and segments that are suspected of a fault."""
+    """The estimate of the whole team at one time, before it is expressed in the frame of any robot."""
 
     joined: tuple[TeamState, ...]
     hypothesis_sets: tuple[HypothesisSetNow, ...]
@@ -170,7 +170,7 @@ def optimized_graph(
 
 
 def _link_states(state: TeamState, used: Sequence[Edge]) -> dict[tuple[str, str], LinkState]:
-    """Return the state of each ranging link at its newest measurement."""
+    """Return for each pair of robots whether its newest range was line-of-sight, NLOS or stale."""
     rows = [(edge.stamp, edge.a, edge.b, LinkState.LINE_OF_SIGHT) for edge in used if edge.kind == "range"]
     for a, b, stamp, is_stale in state.core.discarded(list(BY_NAME).index("range"), state.stamp - OUTPUT.edge_age_s):
         kind = LinkState.STALE if is_stale else LinkState.NLOS

@@ -23,18 +23,19 @@ class OutputTuning:
     simulated RSSI and range logs.
     """
     missed_mode_probability: float = 0.01
-    """The probability that none of the retained modes is correct.
+    """The probability that none of the published candidate poses of an ambiguous peer is correct.
 
     In simulation, that held for up to 0.6% of updates.
     """
     edge_age_s: float = 5.0
-    """Measurements older than this many seconds are not reported as edges."""
+    """The published graph lists only measurements that are at most this many seconds old."""
     chain_lever_arm_m: float = 20.0
-    """The lever arm, in meters, that converts heading uncertainty to position uncertainty when paths are compared."""
+    """The lever arm in meters that converts heading uncertainty to position uncertainty in a chain of relative poses.
+    """
     min_chain_weight: float = 0.05
-    """The smallest weight of a step, as a fraction of the largest.
+    """The smallest covariance intersection weight of one relative pose in a chain, as a fraction of the largest.
 
-    The last step may have only a heading error, which does not move the peer and would give it a weight of zero.
+    The last pose may have only a heading error, which does not move the peer and would give it a weight of zero.
     """
 
 

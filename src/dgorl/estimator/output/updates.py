@@ -111,7 +111,7 @@ class Updates:
         return self._idle[hypothesis_set.segments]
 
     def _recent(self, store: MeasurementStore) -> Iterator[Component]:
-        """Yield the checkpoint's components, with all but their last seconds marginalized into a prior."""
+        """Yield the checkpoint's groups of merged robots, with all but their last 10 s marginalized into a prior."""
         checkpoint = self.checkpoint
         for component in grow(store, checkpoint.components, self._low, checkpoint.stamp, checkpoint.health.valid_from):
             if len(component.sequences) > 1:
@@ -148,7 +148,7 @@ class Updates:
                 )
 
     def _counts(self, link: Link) -> bool:
-        """Return whether a relative pose measurement has not yet been marginalized into a prior."""
+        """Return whether a measured relative pose is recent enough to be a factor of its own, and not part of a prior."""
         return all(
             reaches_back_to(c, link.robot, link.stamp_robot) for c in self._components if link.robot in c.sequences
         )
@@ -163,9 +163,9 @@ class Updates:
                     yield component, team_state(store, component, self._low, now)
 
     def _reopen(self, store: MeasurementStore, component: Component, state: TeamState) -> TeamState | HypothesisSet:
-        """Resolve the flip ambiguities that have arisen since the checkpoint.
+        """Test a group of merged robots for flip ambiguities that have arisen since the checkpoint.
 
-        Returns the state of the best solution, or a hypothesis set while several solutions remain plausible. Close
+        Returns the poses of the best solution, or a hypothesis set while several solutions remain plausible. Close
         passes that ended before the checkpoint were already examined there.
         """
         since = self.checkpoint.stamp - OUTPUT.close_pass_margin_s

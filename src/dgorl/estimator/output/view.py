@@ -27,7 +27,7 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import WORLD
 
 Peers = Mapping[SegmentKey, Relative]
-"""The relative poses of the other trajectory segments."""
+"""The pose of each other robot's trajectory segment relative to the observing robot, with its covariances."""
 
 LATELY_S = 30.0
 """A peer's reason text calls a robot stationary if it has not moved for this many seconds."""
@@ -101,7 +101,7 @@ class View:
         )
 
     def _outside(self, members: frozenset[str]) -> dict[str, PeerEstimate]:
-        """Return the entries of the robots that are not in the estimated neighborhood of a large team."""
+        """Return, by name, an estimate without a pose for each robot outside the estimated neighborhood ``members``."""
         store, configuration = self._store, self._store.configuration
         is_full = sum(not trajectory.beacon for trajectory in store.trajectories.values()) >= float(
             configuration.neighbourhood
@@ -150,7 +150,7 @@ class View:
         return self._unlinked(own, segment, fault, age)
 
     def _unlinked(self, own: Segment, segment: Segment, fault: Reason | None, age: float) -> PeerEstimate:
-        """Return the entry of a peer for which there is no hypothesis."""
+        """Return an estimate without a pose for a peer that has no candidate pose yet, with the reason why."""
         name = segment.key.robot
         if any({own.key, segment.key} <= set(part) for part in self._in_contact):
             after = last_discontinuity(self._store, (segment, own), self._now)
@@ -168,7 +168,10 @@ class View:
         modes: tuple[PeerHypothesis, ...],
         age: float,
     ) -> PeerEstimate:
-        """Return the entry of a peer in a hypothesis set. It is located only if all hypotheses agree on its pose."""
+        """Return the estimate of a peer with the candidate poses ``modes``, most probable first.
+
+        The peer counts as located only if the hypotheses have confirmed its pose relative to the observing robot.
+        """
         best = modes[0]
         assert best.tangent_covariance is not None
         seen = Relative(best.pose, best.covariance, best.tangent_covariance)
@@ -183,7 +186,10 @@ class View:
         return replace(peer, probability=best.probability, hypotheses=modes)
 
     def _ambiguity(self, hypothesis_set: HypothesisSetNow, own: Segment, segment: Segment, modes: int) -> Reason:
-        """Return why a hypothesis set is not resolved."""
+        """Return why the hypotheses leave a peer's pose ambiguous.
+
+        ``modes`` is its number of distinct candidate poses.
+        """
         code, antennas = hypothesis_set.motion, self._store.configuration.antennas.values()
         if code is ReasonCode.NO_MOTION and any(isinstance(each, Mapping) for each in antennas):
             return Reason(ReasonCode.COLLINEAR_ANTENNAS)
@@ -200,7 +206,7 @@ class View:
         return Reason(ReasonCode.SEVERAL_HYPOTHESES if modes > 1 else ReasonCode.UNCONFIRMED)
 
     def _located(self, own: Segment, segment: Segment, seen: Relative, age: float) -> PeerEstimate:
-        """Return the entry of a peer with one accepted pose."""
+        """Return the estimate of a peer whose pose ``seen`` is unambiguous, with the status that its covariance allows."""
         status, reason = self._classify(seen)
         if segment.key.beacon and status is not Status.UNOBSERVABLE:
             return self._with_pose(segment, seen, Status.POSITION, Reason(ReasonCode.BEACON), age)
@@ -256,7 +262,7 @@ class View:
         return classify(self._robot, seen.pose, covariance, self._store.configuration, linear)
 
     def _inconsistency(self, segment: Segment, faulty: frozenset[SegmentKey]) -> Reason | None:
-        """Return a reason if the peer or the ego is among the faulty segments."""
+        """Return the reason to report if the peer's or the observer's trajectory segment is in ``faulty``, or None."""
         robot = next((t.key.robot for t in (segment, self._own) if t is not None and t.key in faulty), None)
         return None if robot is None else because(ReasonCode.INCONSISTENT, robot=robot)
 

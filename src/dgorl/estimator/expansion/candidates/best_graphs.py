@@ -1,4 +1,4 @@
-"""Best-first search over candidate graphs, each of which chooses one candidate pose per member (a rigid body).
+"""Best-first search over candidate graphs, each of which chooses one candidate pose per robot or merged group (member).
 
 The log score of a graph is Σ_j U_j[a_j] + Σ_{i<j} θ_ij[a_i, a_j]. Higher is better, and −inf means impossible. A*
 visits few of the k^(n−1) graphs. It assigns one member after another, and bounds the remaining score by the best that
@@ -19,10 +19,10 @@ from dgorl.se2 import Array
 Pairwise = Mapping[tuple[int, int], Array]
 Graph = tuple[float, tuple[int, ...]]
 Partial = tuple[float, tuple[int, ...], float, Array]
-"""A partial graph in the search queue.
+"""A node of the A* search, in which only the first robots have been assigned a candidate pose.
 
-Its fields are the negated upper bound, the candidates chosen so far, their score, and the scores of the remaining
-members given those choices.
+Its fields are the negated upper bound on the score, the indices of the chosen candidates, their score, and the scores
+of the remaining robots' candidates given those choices.
 """
 
 
@@ -83,7 +83,7 @@ class BestGraphs(Iterator[Graph]):
         raise StopIteration
 
     def _beam(self) -> list[Partial]:
-        """Complete the open partial graphs by beam search, and return the complete graphs in order."""
+        """Complete the open nodes of the A* search by beam search, and return the complete assignments, best first."""
         lengths: list[list[Partial]] = [[] for _ in range(len(self._sizes) + 1)]
         for partial in self._open:
             lengths[len(partial[1])].append(partial)
@@ -94,10 +94,10 @@ class BestGraphs(Iterator[Graph]):
         return sorted(lengths[-1])
 
     def _expand(self, partial: Partial) -> list[Partial]:
-        """Return the possible extensions of a partial graph by one member.
+        """Return the successors of a search node, which assign each possible candidate pose to the next robot.
 
-        The bound is consistent, and it is exact for complete graphs, so those leave the queue in order. Equal bounds
-        are ordered by the chosen candidates, and a graph comes before its extensions.
+        The bound is consistent, and it is exact for complete assignments, so those leave the queue in order. Equal
+        bounds are ordered by the chosen candidates, and a node comes before its successors.
         """
         self.expanded += 1
         _, chosen, score, own = partial
@@ -118,7 +118,7 @@ def best_graphs(
     limit: int = SEARCH.max_expansions,
     width: int = SEARCH.fallback_beam_width,
 ) -> BestGraphs:
-    """Return a :class:`BestGraphs` iterator. Its attribute ``expanded`` counts the work done."""
+    """Iterate over the combinations of one candidate pose per robot, best first. See :class:`BestGraphs`."""
     return BestGraphs(unary, pairwise, limit, width)
 
 

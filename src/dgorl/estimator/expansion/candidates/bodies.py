@@ -1,8 +1,8 @@
-"""A reduced model of the team for the search, in which each component is a rigid body.
+"""A reduced model of the team for the search, in which each robot's or merged group's trajectory is a rigid body.
 
-The measurements are thinned, and the odometry noise is added to their σ. This leaves a few dozen measurements between
-bodies with three unknowns each, which can be solved thousands of times. The solutions are initial guesses for the full
-factor graph, which uses every measurement and can deform every trajectory.
+The measurements are averaged in time bins, and the odometry noise is added to their σ. This leaves a few dozen
+measurements between bodies with three unknowns each, which can be solved thousands of times. The solutions are initial
+guesses for the full factor graph, which uses every measurement and can deform every trajectory.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class Sightings:
-    """M thinned measurements of one kind between the bodies ``i`` and ``j`` (M,).
+    """M time-averaged measurements of one kind between the rigid trajectories with the indices ``i`` and ``j`` (M,).
 
-    The end points (M, 3) are in the frames of their bodies. ``value`` and ``sigma`` are in the unit of the measurement,
-    and ``sigma`` includes the odometry noise. ``distance`` is the corresponding range in meters, or NaN for bearings.
-    ``slope`` is |d value / d distance| at that range, per meter.
+    The end points (M, 3) are in the frames of their trajectories. ``value`` and ``sigma`` are in the unit of the
+    measurement, and ``sigma`` includes the odometry noise. ``distance`` is the corresponding range in meters, or NaN
+    for bearings. ``slope`` is |d value / d distance| at that range, per meter.
     """
 
     kind: str
@@ -93,7 +93,7 @@ def binned(code: Indices) -> Bins:
 def sightings(
     problem: Problem, stamps: tuple[Array, ...], body: Indices, poses: Array, noise: Drift
 ) -> list[Sightings]:
-    """Return the thinned measurements between the bodies of a problem.
+    """Return the measurements between rigidly moved groups of robots (bodies), averaged in time bins.
 
     ``body`` (N,) is the body index of each pose, and ``poses`` (N, 3) are in their bodies' frames. ``stamps`` holds the
     timestamps in seconds for each entry of ``problem.scalars``. Measurements within one body, or with body −1, are
@@ -152,7 +152,7 @@ def _summarize(problem: Problem, kind: str, i: Indices, j: Indices, mean: Array,
 def body_graph(
     found: list[Sightings], bodies: int, radio: tuple[float, float], inflate: Array | None = None
 ) -> _core.Graph:
-    """Build the core's factor graph of the bodies, with body 0 fixed.
+    """Build a factor graph with one pose for each of ``bodies`` rigid trajectories, of which the first is fixed.
 
     ``radio`` holds the RSSI at 1 m in dBm and the path-loss exponent. ``inflate`` is an additional range variance in m²
     for each measurement.

@@ -25,9 +25,9 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class Candidates:
-    """The distinct candidate poses T_a_b (k, 3) of a body, best first.
+    """The k distinct candidate poses T_a_b (k, 3) of one rigid trajectory relative to another, best first.
 
-    Each has a log probability ``mass`` (k,) and the ``covariance`` (k, 3, 3) of its right perturbation.
+    Each has an unnormalized log probability ``mass`` (k,) and the ``covariance`` (k, 3, 3) of its right perturbation.
     """
 
     poses: Array
@@ -41,10 +41,11 @@ class Candidates:
 def candidates(
     found: list[Sightings], radio: tuple[float, float], pi: Array, k: int, rng: Random, warm: Array
 ) -> Candidates:
-    """Return at most k poses T_a_b of body b (index 1) relative to body a (index 0) that fit their measurements.
+    """Return at most k poses T_a_b of the rigid trajectory b relative to a that fit the measurements ``found``.
 
-    ``radio`` holds the RSSI at 1 m in dBm and the path-loss exponent. ``pi`` (3,) is the information of the weak prior
-    on the pose. ``warm`` (W, 3) holds previously known poses, which are optimized along with the particles.
+    In these measurements, a has the index 0 and b the index 1. ``radio`` holds the RSSI at 1 m in dBm and the path-loss
+    exponent. ``pi`` (3,) is the information of the weak prior on the pose. ``warm`` (W, 3) holds previously known
+    poses, which are optimized along with the sampled ones.
     """
     anchors = _anchors(found, rng)
     graph = body_graph(found, 2, radio)
@@ -53,14 +54,18 @@ def candidates(
 
 
 def _ends(s: Sightings, m: Indices) -> tuple[Array, Array]:
-    """Return the end points (M, 2) on body a and on body b of the selected measurements."""
+    """Return the end points (M, 2) of the measurements with the indices ``m``, on trajectory 0 and on trajectory 1."""
     forward = (s.i[m] == 0)[:, None]
     a, b = s.point_i[m, :2], s.point_j[m, :2]
     return np.where(forward, a, b), np.where(forward, b, a)
 
 
 def _anchors(found: list[Sightings], rng: Random) -> Array:
-    """Choose the distance measurements around which particles are drawn: the middle one and the newest."""
+    """Choose the middle and the newest distance measurement, on whose circles candidate poses are sampled.
+
+    Each row (8,) of the result holds both end points, the circle's radius and relative σ, and two random offsets of the
+    sampling grid.
+    """
     ranged = [s for s in found if measures_distance(s.kind)]
     rows = [(s, m) for s in ranged for m in range(len(s.value))]
     chosen = [rows[len(rows) // 2], rows[-1]] if len(rows) > 3 else rows[-1:]
@@ -88,7 +93,10 @@ def _ring(distance: float, sigma: float, height: float) -> tuple[float, float]:
 
 
 def _annuli(found: list[Sightings]) -> Array:
-    """Return the annuli (R, 7) that must contain a candidate, from a few measurements spread over time and robots."""
+    """Return the rings (R, 7) in which a few ranges, spread over time and robots, place a candidate pose.
+
+    Each row holds both end points, their height difference, and the inner and outer radius, all in meters.
+    """
     ranged = [s for s in found if measures_distance(s.kind)]
     step = max(sum(len(s.value) for s in ranged) // SEARCH.annulus_count, 1)
     rings = [np.zeros((0, 7))]
@@ -106,7 +114,7 @@ def _annuli(found: list[Sightings]) -> Array:
 
 
 def _inflation(found: list[Sightings], anchor: Array) -> Array:
-    """Return the range variance in m² to add to each measurement, because a particle may be half a grid cell off."""
+    """Return the variance (M,) in m² to add to each range, because a sampled pose may be half a grid cell off."""
     parts = []
     for s in found:
         _, on_b = _ends(s, np.arange(len(s.value)))
@@ -118,7 +126,10 @@ def _inflation(found: list[Sightings], anchor: Array) -> Array:
 def compatibility(
     found: list[Sightings], bodies: tuple[int, int], a: Candidates, b: Candidates, radio: tuple[float, float]
 ) -> Array:
-    """Return the pairwise log scores θ (k_a, k_b) of two bodies' candidates. They are 0 without measurements."""
+    """Return the log likelihood (k_a, k_b) of the measurements between two trajectories, for all their candidate poses.
+
+    ``bodies`` holds the indices of the two trajectories. The result is 0 if they have no measurements.
+    """
     theta = np.zeros((len(a), len(b)))
     for s in found:
         forward = (s.i == bodies[0]) & (s.j == bodies[1])

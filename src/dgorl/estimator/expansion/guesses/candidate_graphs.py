@@ -1,8 +1,9 @@
-"""Candidate graphs, which combine the candidate poses of all bodies into initial guesses.
+"""Candidate graphs, which combine the candidate poses of single robots into initial guesses for the team.
 
-An arrangement (m, 3) gives one pose for each of the m bodies. In a cold start, the bodies linked to the reference get
-candidate poses, and A* finds their best combinations. The remaining bodies are then added one after another. In a warm
-start, each body of a hypothesis is searched for again in turn, given the poses of the others.
+A body is a robot or a group of merged robots whose trajectories the search moves rigidly, and an arrangement (m, 3)
+gives one pose for each of the m bodies. In a cold start, the bodies that measure a reference body get candidate poses,
+and A* finds their best combinations. The remaining bodies are then added one after another. In a warm start, each body
+of a hypothesis is searched for again in turn, given the poses of the others.
 """
 
 from __future__ import annotations
@@ -31,7 +32,11 @@ from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 def search_from_scratch(shapes: Shapes, k: int) -> Array:
-    """Return arrangements (B, m, 3) found from scratch, best first, with at most ``k`` candidate poses per body."""
+    """Search without an initial guess for the poses of m rigid trajectories, and return B solutions (B, m, 3), best
+    first.
+
+    Each trajectory of ``shapes`` gets at most ``k`` candidate poses.
+    """
     linked = np.zeros((shapes.size, shapes.size), bool)
     for s in shapes.found:
         linked[s.i, s.j] = linked[s.j, s.i] = True
@@ -56,10 +61,10 @@ def search_from_scratch(shapes: Shapes, k: int) -> Array:
 
 
 def add_remaining_bodies(shapes: Shapes, arrangements: Array, scores: Array, placed: list[int], k: int) -> Array:
-    """Add the remaining bodies to arrangements, branching on each body's candidate poses. Return them best first.
+    """Complete partial solutions for the poses of m rigid trajectories, and return them (B, m, 3), best first.
 
-    ``arrangements`` (B, m, 3) holds valid poses for the bodies in ``placed``, and ``scores`` (B,) holds their log
-    probability masses so far. Each body gets at most ``k`` candidate poses.
+    ``arrangements`` (B, m, 3) holds valid poses only at the indices ``placed``, and ``scores`` (B,) holds their log
+    probability masses. The other trajectories are added one at a time, each with at most ``k`` candidate poses.
     """
     placed = list(placed)
     waiting = [j for j in range(shapes.size) if j not in placed]
@@ -92,9 +97,10 @@ def _count_links(found: Iterable[Sightings], j: int, placed: list[int]) -> int:
 def find_candidate_poses(
     shapes: Shapes, arrangement: Array, placed: list[int], j: int, k: int, warm: Array | None = None
 ) -> Candidates:
-    """Return at most ``k`` candidate poses of body j, given the poses of other bodies in ``arrangement`` (m, 3).
+    """Return at most ``k`` candidate poses of the rigid trajectory j, given the poses of those at the indices
+    ``placed``.
 
-    ``placed`` holds the indices of those other bodies. ``warm`` (W, 3) holds additional poses to try.
+    ``arrangement`` (m, 3) holds these poses. ``warm`` (W, 3) holds additional initial guesses to try.
     """
     role = np.full(shapes.size, -1)
     role[placed] = 0
@@ -108,10 +114,10 @@ def find_candidate_poses(
 
 
 def reseed(shapes: Shapes, folds: Reflections) -> Array:
-    """Return arrangements (B, m, 3) that each give one body a new candidate pose and leave all other bodies in place.
+    """Return variations (B, m, 3) of a hypothesis, each of which moves one of its m rigid trajectories to a new pose.
 
-    The shapes must share one frame. ``folds`` must be built from the same shapes. It supplies the poses reflected in
-    the line through a body's neighbors.
+    The trajectories in ``shapes`` must share one frame. ``folds`` must be built from them, and supplies each one's
+    mirror image in the line through its neighbors.
     """
     here = np.zeros((shapes.size, 3))
     arrangements: list[tuple[float, Array]] = []
@@ -127,7 +133,10 @@ def reseed(shapes: Shapes, folds: Reflections) -> Array:
 
 
 def regrow(shapes: Shapes, placed: list[int]) -> Array:
-    """Return arrangements (B, m, 3) with new poses for all bodies not in ``placed``. The shapes must share a frame."""
+    """Return variations (B, m, 3) of a hypothesis, with new poses for all rigid trajectories not listed in ``placed``.
+
+    The m trajectories in ``shapes`` must share one frame.
+    """
     if len(placed) < 2:
         return np.zeros((0, shapes.size, 3))
     found = add_remaining_bodies(shapes, np.zeros((1, shapes.size, 3)), np.zeros(1), placed, SEARCH.reseed_candidates)
@@ -137,7 +146,10 @@ def regrow(shapes: Shapes, placed: list[int]) -> Array:
 
 
 def sample_near(shapes: Shapes, best: Optima, count: int) -> Array:
-    """Sample arrangements (count, m, 3) around the hypothesis of these shapes, with twice its standard deviation."""
+    """Return random displacements (count, m, 3) of the m rigid trajectories of the hypothesis ``best``.
+
+    They are drawn from its posterior, with twice the standard deviation.
+    """
     graph = shapes.graph
     rng = _make_random_stream(shapes, shapes.size)
     rows = [int(np.argmax(graph.body[graph.newest] == b)) for b in range(shapes.size)]
@@ -152,10 +164,10 @@ def sample_near(shapes: Shapes, best: Optima, count: int) -> Array:
 
 
 def near_best(step: Step, graph: HypothesisGraph, optima: Optima) -> Array:
-    """Return initial guesses (B, N, 3) derived from the best hypothesis.
+    """Return initial guesses (B, N, 3) that are variations of the best optimum.
 
-    They are its mirror image, reflections of groups of bodies, random samples around it, and new poses for single
-    bodies. Bodies that the measurements contradict are also searched for again together.
+    They are its mirror image, mirror images of some of its robots, random samples around it, and new poses for single
+    robots. Robots that the measurements contradict are also searched for again together.
     """
     near = shapes_of(graph, optima.poses[0], graph.drift(), step.seed)
     folds = Reflections(near)
@@ -184,10 +196,10 @@ def rigid_shapes(step: Step, union: Component, components: Sequence[Component]) 
 
 
 def add_new_components(step: Step, graph: HypothesisGraph, starts: Array, fresh: list[int], k: int) -> Array:
-    """Return initial guesses (B, N, 3) that add the new components of a set to its existing hypotheses.
+    """Return initial guesses (B, N, 3) that extend existing hypotheses by the robots that have just come into range.
 
-    ``starts`` (H, N, 3) holds the hypotheses, best first, and ``fresh`` holds the indices of the new bodies. Each of
-    them gets at most ``k`` candidate poses.
+    ``starts`` (H, N, 3) holds the hypotheses, best first, and ``fresh`` holds the new robots' indices in
+    ``graph.bodies``. Each of them gets at most ``k`` candidate poses.
     """
     placed = [j for j in range(len(graph.bodies)) if j not in fresh]
     grown = []
@@ -199,9 +211,10 @@ def add_new_components(step: Step, graph: HypothesisGraph, starts: Array, fresh:
 
 
 def fresh_component(step: Step, component: Component, base: int) -> Component:
-    """Prepare a component for entering a hypothesis set.
+    """Return the poses with which a robot or a group of merged robots enters the search.
 
-    An unmerged segment is rebuilt from its odometry, starting at the keyframe ``base``.
+    A group keeps its poses and priors. A single robot's poses are rebuilt from its odometry, starting at the keyframe
+    ``base``.
     """
     if len(component.sequences) > 1 or WORLD_KEY in component.sequences:
         return Component(component.sequences, component.priors)
@@ -218,7 +231,7 @@ def side_by_side(components: Sequence[Component]) -> Component:
 
 
 def _make_random_stream(shapes: Shapes, number: int) -> Random:
-    """Return one of a checkpoint's random number streams.
+    """Return a random generator that depends only on the configured seed, the checkpoint and ``number``.
 
     NumPy's generator would add 6 MB to every robot's process for only a few draws.
     """

@@ -1,11 +1,10 @@
-"""Initial guesses for flip ambiguities: mirror images, reflected groups of bodies, and close passes.
+"""Initial guesses for flip ambiguities: mirror images of the team or of some robots, and close passes.
 
-Ranges to robots that lie on one line fit equally well on both sides of that line. A body may be on the wrong side,
-together with the bodies behind it, and its many ranges keep local optimization from moving it back. Each such
-reflection, called a fold, is therefore tried as a separate initial guess.
-
-When two robots pass close to each other, their ranges give the distance but not the side. The two solutions differ by a
-local deformation of both trajectories, which is too small to appear as different candidate poses.
+Ranges to robots that lie on one line fit equally well on both sides of that line. A robot may be on the wrong side,
+together with the robots behind it, and its many ranges keep local optimization from moving it back. Each such
+reflection is therefore tried as a separate initial guess. Similarly, when two robots pass close to each other, their
+ranges give the distance but not the side. The two solutions differ by a local deformation of both trajectories, which
+is too small to appear as different candidate poses.
 """
 
 from __future__ import annotations
@@ -28,12 +27,12 @@ from dgorl.se2 import Array
 
 
 def relative_to_first(arrangement: Array) -> Array:
-    """Express an arrangement of bodies (m, 3) relative to body 0, which fixes the gauge."""
+    """Express m poses (m, 3) relative to the first of them, which fixes the gauge."""
     return se2.between(np.broadcast_to(arrangement[0], arrangement.shape), arrangement)
 
 
 class Reflections:
-    """Generates reflections of the m bodies of a hypothesis, whose shapes share one frame.
+    """Generates mirrored variations of a hypothesis, whose m rigid trajectories (bodies) must share one frame.
 
     For each body, it holds the center (m, 2) and the direction (m,) of the principal axis, oriented along its travel.
     For each of the M ranges, it holds both body indices (M,), the end points (M, 3) in the common frame, the distance
@@ -53,14 +52,14 @@ class Reflections:
         self._middle, self._angle = _axes(shapes)
 
     def mirror_image(self) -> Array:
-        """Return the arrangement (1, m, 3) that best approximates the mirror image without mirroring any body's shape.
+        """Return the rigid motions (1, m, 3) of the m trajectories that best approximate the team's mirror image.
 
         Ranges distinguish a team from its mirror image only if some paths are curved. Straight paths fit both.
         """
         return self._reflect(self._middle[:1], self._angle[:1])
 
     def other_side(self, j: int) -> Array:
-        """Return poses (W, 3) of body j reflected in the line through its neighbors, with several headings."""
+        """Return rigid motions (W, 3) that mirror trajectory j in the line through its neighbors, with W headings."""
         known, origin, direction = self._lines(np.arange(len(self._linked))[None] == j)
         if not known[0]:
             return np.zeros((0, 3))
@@ -71,7 +70,11 @@ class Reflections:
         return se2.compose(spun, np.array([*-self._middle[j], 0.0]))
 
     def fold(self) -> Array:
-        """Return arrangements (B, m, 3) in which a small group of bodies is reflected in the line of its neighbors."""
+        """Return B sets of rigid motions (B, m, 3) of the m trajectories, each of which mirrors a few of them.
+
+        They are mirrored in the line through the robots to which they have ranges. The sets that fit the ranges best
+        come first.
+        """
         groups = np.array(list(self._find_groups())).reshape(-1, len(self._linked))
         known, origin, direction = self._lines(groups)
         moved = np.where(groups[known][..., None], self._reflect(origin[known], direction[known]), 0.0)
@@ -79,10 +82,11 @@ class Reflections:
         return np.array([relative_to_first(moved[k]) for k in best]).reshape(-1, len(self._linked), 3)
 
     def _lines(self, groups: NDArray[np.bool_]) -> tuple[NDArray[np.bool_], Array, Array]:
-        """Fit a line through the outside points that each group of bodies has ranges to. ``groups`` (S, m) is a mask.
+        """Fit a line through the points to which each of S subsets of the m trajectories has measured ranges.
 
-        Returns whether each line is defined (S,), a point on it (S, 2), and its direction (S,) in radians. A line needs
-        at least two points. Its direction is their principal axis, θ = ½ atan2(2 s_xy, s_xx − s_yy).
+        ``groups`` (S, m) is the mask of each subset. Returns whether each line is defined (S,), a point on it (S, 2),
+        and its direction (S,) in radians. A line needs at least two points. Its direction is their principal axis, θ =
+        ½ atan2(2 s_xy, s_xx − s_yy).
         """
         i, j = groups[:, self._i], groups[:, self._j]
         is_neighbor = np.concatenate([~i & j, i & ~j], axis=1).astype(float)
@@ -96,7 +100,10 @@ class Reflections:
         return count >= 2, sums[:, :2] + middle, direction
 
     def _reflect(self, origin: Array, direction: Array) -> Array:
-        """Return the poses (S, m, 3) of all bodies after reflection in each of the lines through ``origin`` (S, 2)."""
+        """Return the rigid motions (S, m, 3) that approximately mirror the m trajectories in each of S lines.
+
+        The lines pass through ``origin`` (S, 2) at the angles ``direction`` (S,) in radians.
+        """
         turn = se2.rotation(direction)
         origin = origin[:, None]
         image = (self._middle - origin) @ turn * np.array([1.0, -1.0]) @ turn.swapaxes(1, 2) + origin
@@ -105,16 +112,17 @@ class Reflections:
         return np.concatenate([moved, theta[..., None]], axis=2)
 
     def _misfit(self, arrangement: Array) -> float:
-        """Return the mean clipped range error in meters of an arrangement (m, 3)."""
+        """Return the mean clipped range error in meters after the m trajectories are moved by ``arrangement`` (m, 3)."""
         at_i = se2.compose(arrangement[self._i], self._at_i)[:, :2]
         at_j = se2.compose(arrangement[self._j], self._at_j)[:, :2]
         off = np.abs(np.hypot(np.hypot(*(at_i - at_j).T), self._height) - self._distance)
         return float(np.minimum(off, SEARCH.max_reflection_error_m).mean())
 
     def _find_groups(self) -> Iterator[NDArray[np.bool_]]:
-        """Yield masks (m,) of the groups of bodies to reflect.
+        """Yield a mask (m,) for each subset of the m trajectories that could be mirrored on its own.
 
-        A group is either up to three linked bodies, or a set that is connected to the rest only through two bodies.
+        A subset either has up to three trajectories that ranges connect, or is connected to the rest through only two
+        others.
         """
         size = len(self._linked)
         known: set[tuple[int, ...]] = set()
@@ -131,11 +139,13 @@ class Reflections:
                 yield side
 
     def _is_connected(self, part: tuple[int, ...]) -> bool:
-        """Return whether a group of up to three bodies is connected by ranges."""
+        """Return whether ranges connect the trajectories with these indices, of which there are at most three."""
         return bool(self._linked[np.ix_(part, part)].sum() >= 2 * (len(part) - 1))
 
     def _split_without(self, cut: tuple[int, ...]) -> list[list[int]]:
-        """Return the connected sets of bodies that remain without ``cut``, or an empty list if they stay connected."""
+        """Return the index lists into which the trajectories fall apart without those in ``cut``, or an empty list if
+        none.
+        """
         left = set(range(len(self._linked))) - set(cut)
         parts = []
         while left:
@@ -149,7 +159,7 @@ class Reflections:
 
 
 def _axes(shapes: Shapes) -> tuple[Array, Array]:
-    """Return each body's center (m, 2) and the direction (m,) of its principal axis, oriented along its travel."""
+    """Return the center (m, 2) of each rigid trajectory, and the angle (m,) of its principal axis along its travel."""
     middle, angle = np.zeros((shapes.size, 2)), np.zeros(shapes.size)
     for b in range(shapes.size):
         path = shapes.poses[shapes.graph.body == b]

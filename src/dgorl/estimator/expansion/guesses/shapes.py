@@ -1,4 +1,4 @@
-"""The bodies of a hypothesis as rigid shapes, which the search for initial guesses arranges."""
+"""The robots' trajectories as rigid shapes, which the search for initial guesses translates and rotates."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class Shapes:
-    """The trajectories of the components as rigid shapes, called bodies, which the search moves as a whole.
+    """The trajectories of unmerged robots as rigid shapes, called bodies.
 
-    ``poses`` (N, 3) are in their bodies' frames, and ``found`` holds the thinned measurements between the bodies.
+    Robots that are merged form one body. ``poses`` (N, 3) are in their bodies' frames, and ``noise`` is their odometry
+    uncertainty. ``found`` holds the measurements between the bodies, averaged in time bins.
     """
 
     graph: HypothesisGraph
@@ -32,11 +33,11 @@ class Shapes:
 
     @property
     def size(self) -> int:
-        """The number of bodies."""
+        """The number of rigid shapes, which is one for each single robot or group of merged robots."""
         return len(self.graph.bodies)
 
     def starts(self, arrangements: Array) -> Array:
-        """Convert arrangements of the bodies (B, m, 3) to initial guesses (B, N, 3) for the full graph."""
+        """Convert B sets of poses (B, m, 3) of the m rigid shapes to initial guesses (B, N, 3) for all keyframe poses."""
         world = self.graph.window.world
         if world is not None:  # The world must stay at the origin.
             own = arrangements[:, self.graph.body[world]][:, None]
@@ -45,5 +46,5 @@ class Shapes:
 
 
 def shapes_of(graph: HypothesisGraph, poses: Array, noise: Drift, seed: tuple[int, ...]) -> Shapes:
-    """Return the rigid shapes given by the poses (N, 3), with the thinned measurements between them."""
+    """Treat the trajectories ``poses`` (N, 3) of a graph as rigid shapes, and collect the measurements between them."""
     return Shapes(graph, poses, noise, seed, graph.sightings(graph.body, poses, noise))
