@@ -1,4 +1,4 @@
-// Bindings of Graph.add_*. Each call adds one family of factors from arrays with one row per factor.
+// Bindings of Graph.add_*. Each call adds factors of one type from arrays with one row per factor.
 #include "arguments.hpp"
 #include "dgorl/graph/graph.hpp"
 

@@ -45,18 +45,18 @@ nb::object convert(const std::string& name, nb::handle value) {
 // Returns the value's buffer, or null unless it is a contiguous, aligned array of T. Python's buffer protocol
 // is much faster for this than DLPack.
 template <class T>
-Lent memory_of(nb::handle value) {
+BorrowedBuffer memory_of(nb::handle value) {
   auto view = std::make_unique<Py_buffer>();
   if (PyObject_GetBuffer(value.ptr(), view.get(), PyBUF_RECORDS_RO) != 0) {
     PyErr_Clear();
     return nullptr;
   }
-  Lent lent(view.release());
-  const bool fits = lent->itemsize == sizeof(T) && std::strlen(lent->format) == 1 &&
-                    std::strchr(DType<T>::formats, lent->format[0]) &&
-                    PyBuffer_IsContiguous(lent.get(), 'C') &&
-                    reinterpret_cast<std::uintptr_t>(lent->buf) % alignof(T) == 0;
-  return fits ? std::move(lent) : nullptr;
+  BorrowedBuffer borrowed(view.release());
+  const bool fits = borrowed->itemsize == sizeof(T) && std::strlen(borrowed->format) == 1 &&
+                    std::strchr(DType<T>::formats, borrowed->format[0]) &&
+                    PyBuffer_IsContiguous(borrowed.get(), 'C') &&
+                    reinterpret_cast<std::uintptr_t>(borrowed->buf) % alignof(T) == 0;
+  return fits ? std::move(borrowed) : nullptr;
 }
 
 std::string describe(const std::vector<nb::ssize_t>& shape) {
@@ -94,7 +94,7 @@ Argument<T>::Argument(const std::string& name, nb::handle value, const std::vect
     : Argument(name, value) {
   const std::vector<nb::ssize_t> got(shape_.begin(), shape_.end());
   if (std::equal(got.begin(), got.end(), shape.begin(), shape.end(),
-                 [](nb::ssize_t is, nb::ssize_t asked) { return asked == kAny || is == asked; }))
+                 [](nb::ssize_t is, nb::ssize_t requested) { return requested == kAny || is == requested; }))
     return;
   throw std::invalid_argument(name + ": must have shape " + describe(shape) + ", got " + describe(got));
 }

@@ -17,11 +17,11 @@ namespace dgorl::bindings {
 
 constexpr nb::ssize_t kAny = -1;
 
-// `Lent` borrows the memory of a Python array, and releases it on destruction.
+// `BorrowedBuffer` borrows the memory of a Python array, and releases it on destruction.
 struct Release {
   void operator()(Py_buffer* view) const;
 };
-using Lent = std::unique_ptr<Py_buffer, Release>;
+using BorrowedBuffer = std::unique_ptr<Py_buffer, Release>;
 
 // An array argument that is kept alive while in use. A shape entry of kAny accepts any extent. Without a
 // shape, any array is accepted.
@@ -37,7 +37,7 @@ class Argument {
   const std::vector<std::size_t>& shape() const { return shape_; }
 
  private:
-  Lent array_;
+  BorrowedBuffer array_;
   std::vector<std::size_t> shape_;
 };
 

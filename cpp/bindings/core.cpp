@@ -25,7 +25,7 @@ struct Solution {
   nb::object poses, cost, iterations, reason, covariance;
 };
 
-// Returns the poses of entry b of a batch.
+// Returns the b-th set of poses of a batch (B, N, 3).
 std::vector<Pose> start(const Graph& graph, const Argument<double>& starts, std::size_t b, const char* name) {
   const std::size_t n = starts.extent(1);
   return graph.poses({starts.data() + 3 * n * b, static_cast<Eigen::Index>(n), 3}, name);
@@ -113,21 +113,21 @@ nb::object pair_covariances(const Graph& graph, nb::handle poses, nb::handle fir
 
 // Reorders the Hessian block (N, 3, p) between poses and calibration parameters into the layout's variable
 // order.
-Sides shared_columns(const Graph& graph, nb::handle shared) {
+RightHandSides coupling_columns(const Graph& graph, nb::handle coupling) {
   const Layout& layout = graph.layout();
-  const Argument<double> given("shared", shared, {layout.poses(), 3, kAny});
+  const Argument<double> given("coupling", coupling, {layout.poses(), 3, kAny});
   const auto p = static_cast<Eigen::Index>(given.extent(2));
-  Sides out(static_cast<int>(p), layout.variables());
+  RightHandSides out(static_cast<int>(p), layout.variables());
   for (int k = 0; k < layout.poses(); ++k)
     if (!layout.fixed(k))
       out.matrix().middleCols<3>(layout.start(k)) += Eigen::Map<const Matrix>(given.data() + 3 * p * k, p, 3);
   return out;
 }
 
-nb::tuple marginalize_slots(const Graph& graph, nb::handle poses, std::int64_t slot, nb::handle shared) {
+nb::tuple marginalize_slots(const Graph& graph, nb::handle poses, std::int64_t slot, nb::handle coupling) {
   const RowArgument<3> at("poses", poses, graph.layout().poses());
-  const Sides columns =
-      shared.is_none() ? Sides(0, graph.layout().variables()) : shared_columns(graph, shared);
+  const RightHandSides columns =
+      coupling.is_none() ? RightHandSides(0, graph.layout().variables()) : coupling_columns(graph, coupling);
   Marginal out;
   {
     const nb::gil_scoped_release unlocked;
@@ -138,17 +138,17 @@ nb::tuple marginalize_slots(const Graph& graph, nb::handle poses, std::int64_t s
                         to_numpy(out.information), to_numpy(out.gradient));
 }
 
-nb::tuple response_to(const Graph& graph, nb::handle poses, nb::handle shared, nb::handle select) {
+nb::tuple response_to(const Graph& graph, nb::handle poses, nb::handle coupling, nb::handle select) {
   const RowArgument<3> at("poses", poses, graph.layout().poses());
   const std::vector<int> selected = checked_selection(graph.layout(), IndexArgument("select", select));
-  Sides columns = shared_columns(graph, shared);
+  RightHandSides columns = coupling_columns(graph, coupling);
   Response out;
   {
     const nb::gil_scoped_release unlocked;
     const std::vector<Pose> x = graph.poses(at, "poses");
     out = Optimizer(graph).response(x, std::move(columns), selected);
   }
-  return nb::make_tuple(to_numpy(out.taken), to_numpy(out.moved));
+  return nb::make_tuple(to_numpy(out.lost_information), to_numpy(out.sensitivity));
 }
 
 nb::object gauss_newton_step(const Graph& graph, nb::handle poses) {
@@ -238,7 +238,7 @@ void bind_store(nb::module_& m);
 void bind_window(nb::module_& m);
 void bind_candidates(nb::module_& m);
 void bind_poses(nb::module_& m);
-void bind_shared(nb::module_& m);
+void bind_parameter_sums(nb::module_& m);
 void bind_segments(nb::module_& m);
 
 // Raises dgorl.errors.Undetermined, so that callers can distinguish it from an invalid argument.
@@ -268,14 +268,15 @@ void bind(nb::module_& m) {
   nb::class_<Graph> graph(m, "Graph");
   graph.def(
       "__init__",
-      [](Graph* self, nb::handle slots, nb::handle fixed, nb::handle standing, nb::handle linked) {
+      [](Graph* self, nb::handle slots, nb::handle fixed, nb::handle first_beacon_pose, nb::handle linked) {
         const auto given = [](nb::handle some) {
           return some.is_none() ? nb::object(nb::list()) : nb::borrow(some);
         };
         new (self) Graph(IndexArgument("slots", slots), FlagArgument("fixed", fixed),
-                         IndexArgument("standing", given(standing)), IndexArgument("linked", given(linked)));
+                         IndexArgument("first_beacon_pose", given(first_beacon_pose)),
+                         IndexArgument("linked", given(linked)));
       },
-      "slots"_a, "fixed"_a, "standing"_a = nb::none(), "linked"_a = nb::none());
+      "slots"_a, "fixed"_a, "first_beacon_pose"_a = nb::none(), "linked"_a = nb::none());
   bind_adders(graph);
   graph
       .def("optimize", &optimize, "initial"_a, "max_iterations"_a = 50, "step_tolerance"_a = 1e-9,
@@ -290,13 +291,13 @@ void bind(nb::module_& m) {
       .def("derivatives", &derivatives, "poses"_a, "group"_a)
       .def("covariance", &covariance, "poses"_a, "select"_a)
       .def("pair_covariances", &pair_covariances, "poses"_a, "first"_a, "second"_a)
-      .def("marginalize", &marginalize_slots, "poses"_a, "slot"_a, "shared"_a = nb::none())
-      .def("response", &response_to, "poses"_a, "shared"_a, "select"_a)
+      .def("marginalize", &marginalize_slots, "poses"_a, "slot"_a, "coupling"_a = nb::none())
+      .def("response", &response_to, "poses"_a, "coupling"_a, "select"_a)
       .def("gauss_newton_step", &gauss_newton_step, "poses"_a)
       .def("hessian", &hessian, "poses"_a, "exact"_a = false);
   bind_candidates(m);
   bind_poses(m);
-  bind_shared(m);
+  bind_parameter_sums(m);
   bind_segments(m);
   bind_store(m);
   bind_window(m);

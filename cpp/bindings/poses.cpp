@@ -90,21 +90,22 @@ nb::object adjoint(nb::handle T_a_b) {
   return to_numpy(std::move(out), shape);
 }
 
-// Calibrates reported motions (M, 3). `robot` (M,) selects a row of `wheels` for each, where -1 is the last
-// row.
-nb::object as_driven(nb::handle motion, nb::handle duration, nb::handle twist, nb::handle robot,
-                     nb::handle wheels) {
+// Calibrates reported motions (M, 3). `robot` (M,) selects a row of `calibration` for each, where -1 is the
+// last row.
+nb::object apply_calibration(nb::handle motion, nb::handle duration, nb::handle twist, nb::handle robot,
+                             nb::handle calibration) {
   const RowArgument<3> reported("motion", motion), twists("twist", twist, reported.rows());
   const RowArgument<1> durations("duration", duration, reported.rows());
   const Argument<std::int64_t> robots("robot", robot, {reported.rows()});
-  const RowArgument<OdometryCalibration::kSize> all("wheels", wheels);
+  const RowArgument<OdometryCalibration::kSize> all("calibration", calibration);
   std::vector<double> out(3 * reported.extent(0));
   for (std::size_t k = 0; k < reported.extent(0); ++k) {
     const std::int64_t row = robots.data()[k] == -1 ? all.rows() - 1 : robots.data()[k];
     if (row < 0 || row >= all.rows()) throw std::invalid_argument("robot: index out of range");
     Eigen::Map<Vector3>(out.data() + 3 * k) =
         OdometryCalibration(all.data() + OdometryCalibration::kSize * row)
-            .reached(Vector3(reported.data() + 3 * k), durations.data()[k], Vector3(twists.data() + 3 * k));
+            .sensor_pose(Vector3(reported.data() + 3 * k), durations.data()[k],
+                         Vector3(twists.data() + 3 * k));
   }
   return to_numpy(std::move(out), {reported.extent(0), 3});
 }
@@ -120,7 +121,7 @@ nb::object with_each(const char* name, nb::handle rows, std::size_t width, nb::h
   for (std::size_t k = 0; k + 2 < shape.size(); ++k) count *= shape[k];
   for (const std::size_t extent : given.shape()) numbers *= extent;
   if (numbers != width * count)
-    throw std::invalid_argument(std::string(name) + ": must be as many as the covariances");
+    throw std::invalid_argument(std::string(name) + ": must have one entry per covariance");
   std::vector<double> out(9 * count);
   for (std::size_t k = 0; k < count; ++k)
     // The matrices are symmetric, so their storage order does not matter.
@@ -129,14 +130,14 @@ nb::object with_each(const char* name, nb::handle rows, std::size_t width, nb::h
   return to_numpy(std::move(out), shape);
 }
 
-nb::object turn_covariance(nb::handle angle, nb::handle covariance) {
+nb::object rotate_covariances(nb::handle angle, nb::handle covariance) {
   return with_each("angle", angle, 1, covariance,
-                   [](const double* by, const Matrix3& each) { return turned(*by, each); });
+                   [](const double* by, const Matrix3& each) { return rotate_covariance(*by, each); });
 }
 
-nb::object bent(nb::handle poses, nb::handle covariance, double factor) {
+nb::object add_second_order(nb::handle poses, nb::handle covariance, double factor) {
   return with_each("poses", poses, 3, covariance, [=](const double* pose, const Matrix3& each) {
-    return with_bend({pose[0], pose[1]}, each, factor);
+    return with_second_order({pose[0], pose[1]}, each, factor);
   });
 }
 
@@ -147,9 +148,10 @@ void bind_poses(nb::module_& m) {
   m.def("inverse", &inverse, "T_a_b"_a);
   m.def("adjoint", &adjoint, "T_a_b"_a);
   m.def("between", &between, "T_w_a"_a, "T_w_b"_a);
-  m.def("turn_covariance", &turn_covariance, "angle"_a, "covariance"_a);
-  m.def("with_bend", &bent, "poses"_a, "covariance"_a, "factor"_a);
-  m.def("as_driven", &as_driven, "motion"_a, "duration"_a, "twist"_a, "robot"_a, "wheels"_a);
+  m.def("rotate_covariance", &rotate_covariances, "angle"_a, "covariance"_a);
+  m.def("with_second_order", &add_second_order, "poses"_a, "covariance"_a, "factor"_a);
+  m.def("apply_calibration", &apply_calibration, "motion"_a, "duration"_a, "twist"_a, "robot"_a,
+        "calibration"_a);
 }
 
 }  // namespace dgorl::bindings

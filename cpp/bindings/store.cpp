@@ -31,28 +31,28 @@ nb::object name_of(const std::string& bytes) {
 }
 
 // Parses a tuple that begins with the timestamp, both robot names, the value, sigma and both antennas.
-Reading reading_of(Table& table, nb::handle order) {
-  if (!nb::isinstance<nb::tuple>(order) || nb::len(order) < 7)
-    throw std::invalid_argument("readings: must be tuples of seven");
-  const auto said = nb::borrow<nb::tuple>(order);
+Measurement measurement_of(Table& table, nb::handle row) {
+  if (!nb::isinstance<nb::tuple>(row) || nb::len(row) < 7)
+    throw std::invalid_argument("measurements: must be tuples of at least seven fields");
+  const auto fields = nb::borrow<nb::tuple>(row);
   const auto end = [&](int k) {
-    return End{table.number(bytes_of(said[1 + k])), nb::cast<int>(said[5 + k])};
+    return End{table.number(bytes_of(fields[1 + k])), nb::cast<int>(fields[5 + k])};
   };
-  const Reading out{nb::cast<double>(said[0]), nb::cast<double>(said[3]), nb::cast<double>(said[4]), end(0),
-                    end(1)};
+  const Measurement out{nb::cast<double>(fields[0]), nb::cast<double>(fields[3]), nb::cast<double>(fields[4]),
+                        end(0), end(1)};
   if (!std::isfinite(out.stamp + out.value + out.sigma))
-    throw std::invalid_argument("readings: must be finite");
+    throw std::invalid_argument("measurements: must be finite");
   return out;
 }
 
-std::vector<Reading> readings_of(Table& table, nb::iterable orders) {
-  std::vector<Reading> out;
-  out.reserve(nb::len_hint(orders));
-  for (nb::handle order : orders) out.push_back(reading_of(table, order));
+std::vector<Measurement> measurements_of(Table& table, nb::iterable tuples) {
+  std::vector<Measurement> out;
+  out.reserve(nb::len_hint(tuples));
+  for (nb::handle row : tuples) out.push_back(measurement_of(table, row));
   return out;
 }
 
-nb::list orders(const Table& table, double low, double high) {
+nb::list tuples(const Table& table, double low, double high) {
   nb::list out;
   for (auto [r, last] = table.between(low, high); r != last; ++r)
     out.append(nb::make_tuple(r->stamp, name_of(table.names()[r->a.robot]),
@@ -61,8 +61,9 @@ nb::list orders(const Table& table, double low, double high) {
   return out;
 }
 
-// Returns the largest row counts per pair of robots, per first robot and per second robot.
-nb::tuple most(const Table& table, double low, double high) {
+// Returns the largest number of measurements that one ordered pair of robots has between two timestamps, and
+// the largest numbers in which one robot is the first end and the second end.
+nb::tuple max_counts(const Table& table, double low, double high) {
   std::vector<int> first(table.names().size()), second(first);
   std::unordered_map<std::size_t, int> pairs;
   int of_pair = 0, of_first = 0, of_second = 0;
@@ -77,32 +78,34 @@ nb::tuple most(const Table& table, double low, double high) {
 nb::set partners(const Table& table, nb::handle robot, double low, double high) {
   const std::vector<std::string>& names = table.names();
   const auto own = std::find(names.begin(), names.end(), bytes_of(robot)) - names.begin();
-  std::vector<bool> heard(names.size());
+  std::vector<bool> is_partner(names.size());
   for (auto [r, last] = table.between(low, high); r != last; ++r)
-    if (r->a.robot == own || r->b.robot == own) heard[r->a.robot + r->b.robot - own] = true;
+    if (r->a.robot == own || r->b.robot == own) is_partner[r->a.robot + r->b.robot - own] = true;
   nb::set out;
   for (std::size_t k = 0; k < names.size(); ++k)
-    if (heard[k]) out.add(name_of(names[k]));
+    if (is_partner[k]) out.add(name_of(names[k]));
   return out;
 }
 
 nb::tuple between(const Table& table, double low, double high, nb::handle numbers, bool ends) {
   std::optional<IndexArgument> among;
   if (!numbers.is_none()) among.emplace("numbers", numbers);
-  const auto track = [&](const End& end) -> std::int64_t {
-    return !among ? end.track : end.track >= 0 && end.track < among->rows() ? among->data()[end.track] : -1;
+  const auto segment = [&](const End& end) -> std::int64_t {
+    return !among                                            ? end.segment
+           : end.segment >= 0 && end.segment < among->rows() ? among->data()[end.segment]
+                                                             : -1;
   };
   std::vector<double> stamp, value, sigma;
-  std::vector<std::int64_t> tracks[2], keyframes[2], antennas[2];
+  std::vector<std::int64_t> segments[2], keyframes[2], antennas[2];
   std::vector<Vector3> offsets[2], twists[2];
   for (auto [r, last] = table.between(low, high); r != last; ++r) {
-    if (among && (track(r->a) < 0 || track(r->b) < 0)) continue;
+    if (among && (segment(r->a) < 0 || segment(r->b) < 0)) continue;
     stamp.push_back(r->stamp);
     value.push_back(r->value);
     sigma.push_back(r->sigma);
     for (int k = 0; k < 2; ++k) {
       const End& end = k ? r->b : r->a;
-      tracks[k].push_back(track(end));
+      segments[k].push_back(segment(end));
       if (!ends) continue;
       keyframes[k].push_back(end.keyframe);
       antennas[k].push_back(end.antenna);
@@ -111,19 +114,20 @@ nb::tuple between(const Table& table, double low, double high, nb::handle number
     }
   }
   return nb::make_tuple(to_numpy(std::move(stamp)), to_numpy(std::move(value)), to_numpy(std::move(sigma)),
-                        to_numpy(std::move(tracks[0])), to_numpy(std::move(tracks[1])),
+                        to_numpy(std::move(segments[0])), to_numpy(std::move(segments[1])),
                         to_numpy(keyframes[0]), to_numpy(keyframes[1]), to_numpy(offsets[0]),
                         to_numpy(offsets[1]), to_numpy(antennas[0]), to_numpy(antennas[1]),
                         to_numpy(twists[0]), to_numpy(twists[1]));
 }
 
-void place(Table& table, nb::dict trails) {
+void assign_segments(Table& table, nb::dict trajectories) {
   std::vector<const Trajectory*> known;
   for (const std::string& name : table.names()) {
     const nb::object key = name_of(name);
-    known.push_back(trails.contains(key) ? &nb::cast<const Odometry&>(trails[key]).trail() : nullptr);
+    known.push_back(trajectories.contains(key) ? &nb::cast<const Odometry&>(trajectories[key]).trajectory()
+                                               : nullptr);
   }
-  table.place(known);
+  table.assign_segments(known);
 }
 
 LinkModel link_model(int number) {
@@ -150,7 +154,7 @@ void bind_store(nb::module_& m) {
       .def(
           "__init__", [](Odometry* self, nb::handle motion) { new (self) Odometry(motion_model(motion)); },
           "motion"_a)
-      .def_prop_ro("segments", [](const Odometry& self) { return self.trail().tracks(); })
+      .def_prop_ro("segments", [](const Odometry& self) { return self.trajectory().segments(); })
       .def_prop_ro("jumps", &Odometry::jumps)
       .def_prop_ro("spans", &spans)
       .def_prop_ro("rows", &rows_of)
@@ -164,21 +168,22 @@ void bind_store(nb::module_& m) {
           "__init__", [](Table* self, int model) { new (self) Table(link_model(model)); }, "link_model"_a = 0)
       .def("__len__", [](const Table& self) { return self.rows().size(); })
       .def(
-          "insert", [](Table& self, nb::iterable rows) { self.insert(readings_of(self, rows)); },
-          "readings"_a)
+          "insert", [](Table& self, nb::iterable rows) { self.insert(measurements_of(self, rows)); },
+          "measurements"_a)
       .def(
-          "remove", [](Table& self, nb::iterable rows) { self.remove(readings_of(self, rows)); },
-          "readings"_a)
+          "remove", [](Table& self, nb::iterable rows) { self.remove(measurements_of(self, rows)); },
+          "measurements"_a)
       .def(
-          "count", [](Table& self, nb::handle row) { return self.count(reading_of(self, row)); }, "reading"_a)
+          "count", [](Table& self, nb::handle row) { return self.count(measurement_of(self, row)); },
+          "measurement"_a)
       .def("keep", &Table::keep, "low"_a, "high"_a)
-      .def("place", &place, "trajectories"_a)
+      .def("assign_segments", &assign_segments, "trajectories"_a)
       .def(
-          "displace",
-          [](Table& self, nb::handle robot, double since) { self.displace(bytes_of(robot), since); },
+          "clear_segments",
+          [](Table& self, nb::handle robot, double since) { self.clear_segments(bytes_of(robot), since); },
           "robot"_a, "since"_a)
-      .def("orders", &orders, "low"_a, "high"_a)
-      .def("most", &most, "low"_a, "high"_a)
+      .def("tuples", &tuples, "low"_a, "high"_a)
+      .def("max_counts", &max_counts, "low"_a, "high"_a)
       .def("partners", &partners, "robot"_a, "low"_a, "high"_a)
       .def("between", &between, "low"_a, "high"_a, "numbers"_a.none(), "ends"_a);
 }

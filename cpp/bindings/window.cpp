@@ -1,4 +1,5 @@
-// Bindings of components, their sliding windows and their updates.
+// Bindings of components (sets of robots that are localized together), their sliding windows and their
+// updates.
 #include <nanobind/stl/array.h>
 #include <nanobind/stl/shared_ptr.h>
 #include <nanobind/stl/string.h>
@@ -17,7 +18,8 @@ namespace {
 
 using Triple = std::array<double, 3>;
 
-// Builds a component. Windows share ownership of it, so it must be complete before the first window is made.
+// Builds a component (see window.hpp). Windows share ownership of it, so it must be complete before the first
+// window is made.
 class Builder {
  public:
   Builder(bool world, nb::handle motion, std::array<double, 2> radio)
@@ -25,11 +27,11 @@ class Builder {
 
   Component& open() {
     if (component_.use_count() > 1)
-      throw std::invalid_argument("component: must not grow once it has a window");
+      throw std::invalid_argument("component: must not be changed while a window of it exists");
     return *component_;
   }
   Window window(double low, double limit, bool grow) const {
-    if (component_->members.empty()) throw std::invalid_argument("component: must have a member");
+    if (component_->members.empty()) throw std::invalid_argument("component: must have at least one member");
     return {component_, low, limit, grow};
   }
 
@@ -37,22 +39,24 @@ class Builder {
   std::shared_ptr<Component> component_;
 };
 
-void add_member(Builder& builder, std::shared_ptr<Segment> track, std::int64_t first, nb::handle poses,
-                bool stands, nb::handle wheels, const Triple& noise, const std::vector<Triple>& antennas) {
+void add_member(Builder& builder, std::shared_ptr<Segment> segment, std::int64_t first, nb::handle poses,
+                bool is_beacon, nb::handle calibration, const Triple& noise,
+                const std::vector<Triple>& antennas) {
   if (!builder.open().sources.empty())
-    throw std::invalid_argument("track: members must come before readings");
-  Member member{std::move(track), first, {}, stands, {}, {}, {}};
+    throw std::invalid_argument("segment: members must be added before measurements");
+  Member member{std::move(segment), first, {}, is_beacon, {}, {}, {}};
   const RowArgument<3> given("poses", poses);
   for (nb::ssize_t k = 0; k < given.rows(); ++k) member.poses.emplace_back(given.data() + 3 * k);
-  if (!wheels.is_none())
-    member.wheels.emplace(RowArgument<1>("wheels", wheels, OdometryCalibration::kSize).data());
+  if (!calibration.is_none())
+    member.calibration.emplace(RowArgument<1>("calibration", calibration, OdometryCalibration::kSize).data());
   if (noise != Triple{1.0, 1.0, 1.0}) member.noise = Vector3(noise.data()).cwiseSqrt();
-  for (const Triple& place : antennas) member.antennas.emplace_back(place.data());
+  for (const Triple& position : antennas) member.antennas.emplace_back(position.data());
   builder.open().members.push_back(std::move(member));
 }
 
-void add_readings(Builder& builder, std::shared_ptr<Table> table, const std::string& factor, double unit,
-                  int kernel, double width, double scale, nb::handle corrections, double correlated_share) {
+void add_measurements(Builder& builder, std::shared_ptr<Table> table, const std::string& factor, double unit,
+                      int kernel, double width, double scale, nb::handle corrections,
+                      double correlated_share) {
   if (factor != "range" && factor != "rssi" && factor != "bearing")
     throw std::invalid_argument("factor: must be range, rssi or bearing");
   const FactorType type = factor == "range"  ? FactorType::kRange
@@ -91,8 +95,8 @@ nb::list spans(const Window& window) {
   return out;
 }
 
-nb::tuple readings(const Window& window, std::size_t source) {
-  const Readings& r = window.readings.at(source);
+nb::tuple measurements(const Window& window, std::size_t source) {
+  const Measurements& r = window.measurements.at(source);
   if (r.stamp.empty()) return nb::make_tuple();
   return nb::make_tuple(to_numpy(r.stamp), to_numpy(r.antennas), to_numpy(r.a.pose), to_numpy(r.b.pose),
                         to_numpy(r.a.at), to_numpy(r.b.at), to_numpy(r.height), to_numpy(r.value),
@@ -101,22 +105,23 @@ nb::tuple readings(const Window& window, std::size_t source) {
 
 nb::list discarded(const Window& window, std::size_t source, double since) {
   nb::list out;
-  for (const Discarded& row : window.readings.at(source).discarded)
+  for (const Discarded& row : window.measurements.at(source).discarded)
     if (row.stamp > since) out.append(nb::make_tuple(row.a, row.b, row.stamp, row.stale));
   return out;
 }
 
 nb::tuple bodies(const Window& window, std::size_t source) {
-  const Readings& r = window.readings.at(source);
+  const Measurements& r = window.measurements.at(source);
   return nb::make_tuple(nb::make_tuple(to_numpy(r.a.body), to_numpy(r.a.twist)),
                         nb::make_tuple(to_numpy(r.b.body), to_numpy(r.b.twist)));
 }
 
-nb::list steps(const Window& window, std::int64_t few, std::int64_t since) {
+nb::list steps(const Window& window, std::int64_t initial_steps, std::int64_t since) {
   nb::list out;
   for (std::size_t k = 0; k < window.spans.size(); ++k) {
-    const Steps s = steps_of(window, k, few, since);
-    out.append(nb::make_tuple(s.at_first, s.longest, s.least, s.usual, s.after_least));
+    const Steps s = steps_of(window, k, initial_steps, since);
+    out.append(nb::make_tuple(s.initial_distance, s.longest, s.min_information, s.median_information,
+                              s.weakest_pose));
   }
   return out;
 }
@@ -132,26 +137,27 @@ void add_considered(const Window& window, const std::vector<Pose>& poses, nb::ha
   covariance += consider_covariance(window, poses, {keyframes.data(), n}, {given.data(), 4 * n, 4 * n}, now);
 }
 
-nb::tuple team_now(const Window& window, nb::handle optimum, nb::handle newest, nb::handle considered,
-                   nb::handle held, double now) {
+nb::tuple propagate_window(const Window& window, nb::handle optimum, nb::handle newest, nb::handle considered,
+                           nb::handle external, double now) {
   const std::vector<Pose> poses =
       to_poses(RowArgument<3>("poses", optimum, static_cast<nb::ssize_t>(window.initial.size())));
   Matrix covariance = joint_covariance(newest, static_cast<nb::ssize_t>(window.spans.size()));
   add_considered(window, poses, considered, now, covariance);
-  if (!held.is_none()) subtract_seen(window, poses, IndexArgument("held", held), covariance);
+  if (!external.is_none())
+    subtract_absorbed_noise(window, poses, IndexArgument("external", external), covariance);
   const Team team = propagate_team(window, poses, covariance, now);
   return nb::make_tuple(to_numpy(team.poses), to_numpy(team.covariance));
 }
 
-nb::tuple tick(const Builder& builder, double low, double now, nb::handle considered, double tolerance,
-               int iterations, double since, double sigmas) {
+nb::tuple update(const Builder& builder, double low, double now, nb::handle considered, double tolerance,
+                 int iterations, double since, double sigmas) {
   const Options options{iterations, tolerance};
   check(options);
   Window window = builder.window(low, now, true);
   std::vector<Pose> poses;
   Result result;
   Matrix newest;
-  int off;
+  int outliers;
   {
     const nb::gil_scoped_release unlocked;
     const std::unique_ptr<Graph> graph = window.graph();
@@ -161,16 +167,16 @@ nb::tuple tick(const Builder& builder, double low, double now, nb::handle consid
     std::vector<int> select;
     for (const Window::Span& span : window.spans) select.push_back(static_cast<int>(span.newest()));
     newest = optimizer.covariance(poses, select);
-    off = count_outliers(window, *graph, poses, since, sigmas);
+    outliers = count_outliers(window, *graph, poses, since, sigmas);
   }
   Matrix covariance = newest;
   add_considered(window, poses, considered, now, covariance);
-  subtract_seen(window, poses, {nullptr, 0}, covariance);
+  subtract_absorbed_noise(window, poses, {nullptr, 0}, covariance);
   const Team team = propagate_team(window, poses, covariance, now);
   return nb::make_tuple(
       to_numpy(team.poses), to_numpy(team.covariance), std::move(window),
       nb::make_tuple(to_numpy(poses), result.cost, result.iterations, name(result.reason), to_numpy(newest)),
-      off);
+      outliers);
 }
 
 nb::list close_passes_of(const std::vector<std::array<std::int64_t, 3>>& layout, nb::handle poses,
@@ -201,33 +207,34 @@ void bind_window(nb::module_& m) {
       .def_prop_ro("spans", &spans)
       .def("poses",
            [](const Window& w) {
-             return nb::make_tuple(to_numpy(w.slots), to_numpy(w.standing), to_numpy(w.initial));
+             return nb::make_tuple(to_numpy(w.slots), to_numpy(w.first_beacon_pose), to_numpy(w.initial));
            })
       .def("odometry",
            [](const Window& w) {
              return nb::make_tuple(to_numpy(w.from), to_numpy(w.to), to_numpy(w.delta),
                                    to_numpy(w.information));
            })
-      .def("readings", &readings, "source"_a)
+      .def("measurements", &measurements, "source"_a)
       .def("discarded", &discarded, "source"_a, "since"_a)
       .def("bodies", &bodies, "source"_a)
-      .def("steps", &steps, "few"_a, "since"_a)
-      .def("team", &team_now, "poses"_a, "covariance"_a, "considered"_a.none(), "held"_a.none(), "now"_a);
+      .def("steps", &steps, "initial_steps"_a, "since"_a)
+      .def("propagate", &propagate_window, "poses"_a, "covariance"_a, "considered"_a.none(),
+           "external"_a.none(), "now"_a);
   nb::class_<Builder>(m, "Component")
       .def(nb::init<bool, nb::handle, std::array<double, 2>>(), "world"_a, "motion"_a, "radio"_a)
-      .def("add_member", &add_member, "segment"_a, "first"_a, "poses"_a, "stands"_a, "wheels"_a.none(),
-           "noise"_a, "antennas"_a)
-      .def("add_readings", &add_readings, "table"_a, "factor"_a, "unit"_a, "kernel"_a, "width"_a, "scale"_a,
-           "corrections"_a, "correlated_share"_a = 0.0)
+      .def("add_member", &add_member, "segment"_a, "first"_a, "poses"_a, "is_beacon"_a,
+           "calibration"_a.none(), "noise"_a, "antennas"_a)
+      .def("add_measurements", &add_measurements, "table"_a, "factor"_a, "unit"_a, "kernel"_a, "width"_a,
+           "scale"_a, "corrections"_a, "correlated_share"_a = 0.0)
       .def("add_prior", &add_prior, "keyframe"_a, "reference"_a, "members"_a, "relative"_a, "information"_a,
            "gradient"_a)
       .def(
           "window",
           [](const Builder& self, double low, double limit) { return self.window(low, limit, false); },
           "low"_a, "limit"_a)
-      .def("tick", &tick, "low"_a, "now"_a, "considered"_a.none(), "tolerance"_a, "iterations"_a, "since"_a,
-           "sigmas"_a);
-  m.def("passings", &close_passes_of, "spans"_a, "poses"_a, "oldest"_a, "close"_a);
+      .def("update", &update, "low"_a, "now"_a, "considered"_a.none(), "tolerance"_a, "iterations"_a,
+           "since"_a, "sigmas"_a);
+  m.def("find_close_passes", &close_passes_of, "spans"_a, "poses"_a, "oldest"_a, "close"_a);
   m.def("weak_axes", &weak_axes_of, "pose"_a, "covariance"_a, "position"_a, "heading"_a);
 }
 

@@ -12,17 +12,8 @@ namespace {
 
 constexpr int kRobots = 3, kKeyframes = 20;
 
-template <int Columns>
-Rows<Columns> rows(const std::vector<double>& values) {
-  return {values.data(), static_cast<Eigen::Index>(values.size()) / Columns, Columns};
-}
-
-Indices indices(const std::vector<std::int64_t>& values) {
-  return {values.data(), static_cast<Eigen::Index>(values.size())};
-}
-
 // Returns pseudorandom numbers in [-1, 1), with the same sequence on every machine.
-double chance() {
+double random_uniform() {
   static std::uint64_t state = 1;
   state = state * 6364136223846793005ULL + 1442695040888963407ULL;
   return static_cast<double>(state >> 11) / 4503599627370496.0 - 1.0;
@@ -43,7 +34,7 @@ int main() {
       i.push_back(kKeyframes * robot + k);
       j.push_back(kKeyframes * robot + k + 1);
       const double step[] = {0.25, 0.0, 0.1 * (robot - 1) + 0.02 * (k % 5)};
-      for (const double each : step) delta.push_back(each + 0.004 * chance());
+      for (const double each : step) delta.push_back(each + 0.004 * random_uniform());
       information.insert(information.end(), {1e4, 0.0, 0.0, 0.0, 1e4, 0.0, 0.0, 0.0, 1e4});
       pose = pose.exp(step[0], step[1], step[2]);
     }
@@ -53,7 +44,7 @@ int main() {
       a.push_back(kKeyframes * robot + k);
       b.push_back(kKeyframes * ((robot + 1) % kRobots) + k);
       const double distance = (truth[a.back()].position() - truth[b.back()].position()).norm();
-      range.push_back(distance + 0.05 * chance() + (a.size() % 7 == 0 ? 5.0 : 0.0));
+      range.push_back(distance + 0.05 * random_uniform() + (a.size() % 7 == 0 ? 5.0 : 0.0));
       sigma.push_back(0.05);
       height.push_back(0.0);
       at.insert(at.end(), {0.0, 0.0});
@@ -65,7 +56,7 @@ int main() {
   graph.add_ranges(indices(a), indices(b), rows<2>(at), rows<2>(at), rows<1>(height), rows<1>(range),
                    rows<1>(sigma), {KernelType::kCauchy, 2.0});
   for (const Pose& pose : truth)
-    poses.emplace_back(pose.x + 0.1 * chance(), pose.y + 0.1 * chance(), pose.theta);
+    poses.emplace_back(pose.x + 0.1 * random_uniform(), pose.y + 0.1 * random_uniform(), pose.theta);
   poses[0] = truth[0];
   Optimizer optimizer(graph);
   const Result result = optimizer.run(poses, {});

@@ -1,8 +1,8 @@
 """The C++ core, which builds, optimizes and marginalizes sliding-window factor graphs of SE(2) poses.
 
-Poses are (x, y, θ) in meters and radians, in one common frame. Perturbations are applied on the right, as X·Exp(ξ).
-Arrays should be C-contiguous float64 or int64; others are converted. Each family of factors is added in one call, with
-one row per factor.
+Poses are (x, y, θ) in meters and radians, in one common frame. Perturbations are applied on the right, as X·Exp(ξ), and
+vec(X) is the vector (x, y, θ) of a pose. Arrays should be C-contiguous float64 or int64; others are converted. Factors
+of one type are added in one call, with one array row per factor.
 
 An invalid argument raises a ValueError that names it, such as ``ranges.sigma: must be positive (row 3)``. Results are
 bit-identical from run to run. Expensive calls release the GIL, and several threads may read the same graph.
@@ -22,20 +22,20 @@ NONE: int
 HUBER: int
 CAUCHY: int
 HUBER_NEGATIVE: int
-"""Huber for negative residuals (a long NLOS range or a weak RSSI), and quadratic otherwise. For scalar factors only."""
+"""A kernel for scalar factors: Huber for negative residuals (too long a range, too weak an RSSI), else quadratic."""
 CAUCHY_NEGATIVE: int
-"""Cauchy for negative residuals, and quadratic otherwise. For scalar factors only."""
+"""A kernel for scalar factors: Cauchy for negative residuals (too long a range, too weak an RSSI), else quadratic."""
 
 @final
 class Solution:
-    """The results of optimizing from B initial guesses. For :meth:`Graph.solve`, B is 1."""
+    """The results of optimizing a factor graph of N poses from B initial guesses. For :meth:`Graph.solve`, B is 1."""
 
     @property
     def poses(self) -> _Array:
-        """The optimized poses (B, N, 3)."""
+        """The N optimized poses (B, N, 3) for each of the B initial guesses."""
     @property
     def cost(self) -> _Array:
-        """The final costs (B,), each ½ Σ ρ(eᵀΩe) plus the costs of the priors."""
+        """The final cost (B,) for each initial guess, as defined in :meth:`Graph.cost`."""
     @property
     def iterations(self) -> _Indices:
         """The number of linear systems (B,) that each optimization solved."""
@@ -53,23 +53,27 @@ class Solution:
 
 @final
 class Graph:
-    """A factor graph of N poses, each of which belongs to a time slot.
+    """A factor graph of N poses, each of which belongs to a time slot, such as the index of its keyframe.
 
     ``slots`` (N,) gives each pose's nonnegative slot in any unit. Several poses may share a slot, in any order. The
-    slot −1 is allowed only for fixed poses such as the world. ``fixed`` (N,) marks the poses that are constant.
+    slot −1 is allowed only for fixed poses such as the world frame. ``fixed`` (N,) marks the poses that are constant.
 
-    ``standing`` (N,) ties the poses of a beacon together. Each entry is the index of the first pose with the same
-    variables, or −1 for a moving robot.
+    A beacon is a stationary radio, so all of its poses share the same variables. For a pose of a beacon,
+    ``first_beacon_pose`` (N,) gives the index of that beacon's first pose. For a pose of a moving robot, it is −1.
 
-    ``linked`` (2M,) is a flattened list of the pose pairs that may share a factor. Groups that it does not connect are
-    solved independently, which is cheaper. If it is None, any two poses may share a factor.
+    ``linked`` (2M,) is a flattened list of the pose pairs that may share a factor. Groups of poses that it does not
+    connect are solved independently, which is cheaper. If it is None, any two poses may share a factor.
 
-    A factor between free, moving poses must stay within one slot or connect two adjacent occupied slots. Kernels act on
-    the whitened residual, or on its norm for relative poses. Their ``width`` is in standard deviations.
+    A factor between free, moving poses must stay within one slot or connect two adjacent occupied slots. Robust kernels
+    act on the whitened residual, or on its norm for relative poses. Their ``width`` is in standard deviations.
     """
 
     def __init__(
-        self, slots: ArrayLike, fixed: ArrayLike, standing: ArrayLike | None = None, linked: ArrayLike | None = None
+        self,
+        slots: ArrayLike,
+        fixed: ArrayLike,
+        first_beacon_pose: ArrayLike | None = None,
+        linked: ArrayLike | None = None,
     ) -> None: ...
     def add_relative_poses(
         self,
@@ -89,7 +93,10 @@ class Graph:
         must be symmetric and positive semidefinite.
         """
     def add_odometry(self, i: ArrayLike, j: ArrayLike, delta: ArrayLike, information: ArrayLike) -> None:
-        """Add odometry factors, which are relative pose factors without offsets or a kernel."""
+        """Add M odometry factors, which measure the motion ``delta`` (M, 3) from poses ``i`` to poses ``j`` (M,).
+
+        ``information`` (M, 3, 3) is the inverse covariance of each motion. No robust kernel is applied.
+        """
     def add_ranges(
         self,
         i: ArrayLike,
@@ -138,10 +145,11 @@ class Graph:
         kernel: int = 0,
         width: float = 1.0,
     ) -> None:
-        """Add M bearing factors with the residual wrap(direction of the target in the frame X_observer·B − bearing)/σ.
+        """Add M bearing factors, each of which measures the direction from an observer to a point on a target.
 
-        ``observer`` and ``target`` (M,) are pose indices, and ``at_observer`` (M, 3) is the offset B. ``at_target`` (M,
-        2) is the observed point in the target's frame, in meters. ``bearing`` and ``sigma`` (M,) are in radians.
+        ``observer`` and ``target`` (M,) are pose indices. ``at_observer`` (M, 3) is the sensor's pose in the observer's
+        frame, and ``at_target`` (M, 2) is the observed point in the target's frame, in meters. ``bearing`` and
+        ``sigma`` (M,) are in radians. The residual is wrap(predicted bearing − measured bearing)/σ.
         """
     def add_prior(
         self,
@@ -153,8 +161,9 @@ class Graph:
     ) -> None:
         """Add a marginalization prior with the cost ½ δᵀHδ + gᵀδ, where δ_j = vec(Z_j⁻¹ X_ref⁻¹ X_j).
 
-        ``reference`` is a pose index, or −1 for a prior on absolute poses. ``members`` (m,) are pose indices, and
-        ``relative`` (m, 3) is Z. ``information`` is the symmetric H (3m, 3m), and ``gradient`` is g (3m,).
+        ``reference`` is the index of the pose X_ref, or −1 for a prior on absolute poses. ``members`` (m,) are the
+        indices of the poses X_j, and ``relative`` (m, 3) holds their linearization points Z_j relative to the
+        reference. ``information`` is the symmetric H (3m, 3m), and ``gradient`` is g (3m,).
         """
     def optimize(
         self,
@@ -176,27 +185,33 @@ class Graph:
         step_tolerance: float = 1e-9,
         initial_damping: float = 1e-6,
     ) -> Solution:
-        """Optimize from one initial guess (N, 3), and compute the joint covariance of the selected poses (m,).
+        """Optimize from one initial guess (N, 3), and compute the joint covariance of the poses ``select`` (m,).
 
-        This is faster than two separate calls. Raises Undetermined if the graph does not constrain every pose.
+        This is faster than calling :meth:`optimize` and then :meth:`covariance`. Raises Undetermined if the graph does
+        not constrain every pose.
         """
     def cost(self, poses: ArrayLike) -> float:
-        """Return the cost at the poses (N, 3), which is ½ Σ ρ(eᵀΩe) plus the costs of the priors."""
+        """Return the total cost of all factors at the poses (N, 3).
+
+        The cost is ½ Σ ρ(eᵀΩe) plus the costs of the priors, where e is a factor's error, Ω its information matrix and
+        ρ its robust kernel.
+        """
     def costs(self, poses: ArrayLike) -> _Array:
-        """Return the costs (B,) of a batch of pose sets (B, N, 3)."""
+        """Return the total cost (B,) of all factors for each of B sets of poses (B, N, 3)."""
     def evidence(
         self, poses: ArrayLike, select: ArrayLike, soft: ArrayLike, information: ArrayLike
     ) -> tuple[_Array, _Array]:
-        """Return the terms of the Laplace approximation for a batch of pose sets (B, N, 3).
+        """Return the terms of the Laplace approximation of the posterior around each of B sets of poses (B, N, 3).
 
-        The results are log det(H + Π) (B,) and the joint covariance (B, 3m, 3m) of the selected poses (m,) under H + Π.
-        H is the Hessian of :meth:`covariance`. Π is a weak prior with the diagonal ``information`` (k, 3) on the poses
-        ``soft`` (k,). Raises Undetermined if a pose is unconstrained even with Π.
+        The results are log det(H + Π) (B,) and the joint covariance (B, 3m, 3m) of the poses ``select`` (m,) under H +
+        Π. H is the Gauss–Newton Hessian. Π is a weak prior that keeps it invertible: it adds the diagonal
+        ``information`` (k, 3) to the poses with the indices ``soft`` (k,). Raises Undetermined if a pose is
+        unconstrained even with Π.
         """
     def log_dets(self, poses: ArrayLike, slot: int) -> tuple[float, float]:
-        """Return the log determinants of the Hessian at the poses (N, 3) and of its block before ``slot``.
+        """Return the log determinants of the whole Hessian and of its block for the poses before time slot ``slot``.
 
-        Raises Undetermined if the graph does not constrain every pose.
+        The graph is linearized at ``poses`` (N, 3). Raises Undetermined if the graph does not constrain every pose.
         """
     def residuals(self, poses: ArrayLike) -> list[tuple[str, _Array]]:
         """Return the factor type and the whitened residuals, without kernels, for each ``add_*`` call in order.
@@ -224,26 +239,26 @@ class Graph:
         Raises ValueError for pairs that are farther apart, and Undetermined if the graph does not constrain every pose.
         """
     def marginalize(
-        self, poses: ArrayLike, slot: int, shared: ArrayLike | None = None
+        self, poses: ArrayLike, slot: int, coupling: ArrayLike | None = None
     ) -> tuple[_Indices, _Array, _Array]:
         """Marginalize the free poses before ``slot`` by a Schur complement of the factors that involve them.
 
         The factors are linearized at the poses (N, 3) with their robust weights held constant. The first result lists,
-        in ascending order, the k free poses in ``slot`` or later that these factors involve. The information (3k, 3k)
-        and the gradient (3k,) refer to their right perturbations. Raises Undetermined if an eliminated pose is not
-        constrained.
+        in ascending order, the k free poses in ``slot`` or later that these factors involve. The other two are the
+        information (3k, 3k) and the gradient (3k,) of their right perturbations. Raises Undetermined if an eliminated
+        pose is not constrained.
 
-        ``shared`` (N, 3, p) is the Hessian block of these factors between the poses and p calibration parameters. The
+        ``coupling`` (N, 3, p) is the Hessian block of these factors between the poses and p calibration parameters. The
         parameters are kept and come last in the information (3k + p, 3k + p) and the gradient (3k + p,). Their own
         entries hold only the correction from the Schur complement.
         """
-    def response(self, poses: ArrayLike, shared: ArrayLike, select: ArrayLike) -> tuple[_Array, _Array]:
+    def response(self, poses: ArrayLike, coupling: ArrayLike, select: ArrayLike) -> tuple[_Array, _Array]:
         """Compute how the optimal poses (N, 3) depend on p calibration parameters.
 
-        ``shared`` is S (N, 3, p), the Hessian block between poses and parameters, and H is as in :meth:`covariance`.
-        The first result is SᵀH⁻¹S (p, p), the information that the parameters lose because the poses are unknown. The
-        second is the sensitivity −H⁻¹S (3m, p) of the selected poses (m,). Raises Undetermined if the graph does not
-        constrain every pose.
+        ``coupling`` is S (N, 3, p), the Hessian block between poses and parameters, and H is the Gauss–Newton Hessian
+        of the poses. The first result is SᵀH⁻¹S (p, p), the information that the parameters lose because the poses are
+        unknown. The second is the sensitivity −H⁻¹S (3m, p) of the poses ``select`` (m,). Raises Undetermined if the
+        graph does not constrain every pose.
         """
     def gauss_newton_step(self, poses: ArrayLike) -> _Array:
         """Return the undamped Gauss–Newton step (N, 3) as right perturbations, with zeros for fixed poses.
@@ -257,25 +272,26 @@ class Graph:
         includes all second derivatives of the cost along x += R ξ_xy, θ += ξ_θ.
         """
 
-def find_places(
+def find_candidates(
     graph: Graph,
-    spread: Graph,
-    anchors: ArrayLike,
+    inflated: Graph,
+    rings: ArrayLike,
     annuli: ArrayLike,
-    warm: ArrayLike,
+    guesses: ArrayLike,
     pi: ArrayLike,
     limit: int,
 ) -> tuple[_Array, _Array, _Array]:
-    """Find candidates for pose 1 of ``graph`` relative to pose 0, which is fixed at the origin.
+    """Find candidates for pose 1 of a two-pose ``graph``, relative to pose 0, which is fixed at the origin.
 
-    Particles are placed on the range rings of ``anchors``, and those in the intersection of ``annuli`` are kept. They
-    are scored with ``spread``, which is the same graph with its noise inflated by the particle spacing. The best
-    distinct particles are optimized. Optima within a Mahalanobis distance of 3 are merged.
+    Particles are placed on the ``rings`` of measured distances, and those in the intersection of the ``annuli`` are
+    kept. They are scored with ``inflated``, which is the same graph with its noise inflated by the particle spacing.
+    The best distinct particles are optimized. Optima within a Mahalanobis distance of 3 are merged.
 
-    A row of ``anchors`` (A, 8) holds the sensor positions on bodies 0 and 1 (two values each), the distance in meters,
-    its relative standard deviation, and the offsets in [0, 1) of the bearing and heading grids. A row of ``annuli`` (R,
-    7) holds the two sensor positions, their height difference, and the minimum and maximum distance in meters. ``warm``
-    (W, 3) holds additional initial guesses. ``pi`` (3,) is the diagonal information of a weak prior.
+    A row of ``rings`` (A, 8) holds the sensor positions in the frames of poses 0 and 1 (two values each), the distance
+    in meters, its relative standard deviation, and the offsets in [0, 1) of the bearing and heading grids. A row of
+    ``annuli`` (R, 7) holds the two sensor positions, their height difference, and the minimum and maximum distance in
+    meters. ``guesses`` (W, 3) holds additional initial guesses. ``pi`` (3,) is the diagonal information of a weak prior
+    on pose 1.
 
     Returns at most ``limit`` candidates, best first: their poses (k, 3), their log probability masses (k,) and the
     covariances (k, 3, 3) of their right perturbations.
@@ -286,54 +302,58 @@ def chain(start: ArrayLike, deltas: ArrayLike) -> _Array:
 
 @final
 class Segment:
-    """A continuous part of one robot's trajectory within one epoch.
+    """A continuous part of one robot's trajectory, without an odometry restart or a long gap.
 
     Keyframe k is at k / 2 seconds, and preintegrated odometry connects successive keyframes.
     """
 
     number: int
-    """The index by which the caller's arrays refer to this segment."""
+    """The index by which measurement tables and the caller's arrays refer to this trajectory segment."""
     @property
     def begin(self) -> float:
-        """The time at which its first odometry starts, in seconds."""
+        """The time at which the odometry of this trajectory segment starts, in seconds."""
     @property
     def epoch(self) -> int: ...
     @property
     def first(self) -> int:
-        """The index of its first keyframe."""
+        """The index of the oldest keyframe that this trajectory segment still holds."""
     @property
     def last(self) -> int:
-        """The index of its newest keyframe."""
+        """The index of the newest keyframe of this trajectory segment."""
     @property
     def end(self) -> float:
-        """The time at which its odometry ends, in seconds."""
-    def known(self, stamp: float) -> float:
-        """Return the time, at most ``stamp``, up to which odometry that started before ``stamp`` covers the segment.
+        """The time at which the odometry of this trajectory segment ends, in seconds."""
+    def covered_until(self, stamp: float) -> float:
+        """Return the time up to which this trajectory segment has odometry, as of the time ``stamp``.
 
-        Times are in seconds. The result is −inf if there is no such odometry.
+        Only odometry that started before ``stamp`` counts, and the result is at most ``stamp``. It is −inf if there is
+        no such odometry. Times are in seconds.
         """
-    def next(self, stamp: float) -> float:
-        """Return the first time at or after ``stamp`` (seconds) at which more odometry is available, or inf.
+    def next_odometry(self, stamp: float) -> float:
+        """Return the first time at or after ``stamp`` (seconds) at which this segment has more odometry, or inf.
 
-        Within a bridged gap, this is the end of the gap.
+        If ``stamp`` is within a short gap in the odometry, the result is the end of the gap.
         """
     def twist(self, stamp: float) -> tuple[float, float, float]:
-        """Return the mean twist over the last 0.3 s of the odometry that is available at ``stamp`` (seconds)."""
-    def foreseen(self, stamp: float, motion: _Array) -> _Array:
+        """Return the robot's mean velocity (vx, vy, ω) in its own frame, in m/s and rad/s.
+
+        The mean is taken over the last 0.3 s of the odometry that is available at ``stamp`` (seconds).
+        """
+    def prediction_covariance(self, stamp: float, motion: _Array) -> _Array:
         """Return the covariance (3, 3) of the predicted motion from the end of the available odometry to ``stamp``.
 
-        The covariance is that of a right perturbation.
+        The covariance is that of a right perturbation. ``motion`` (15,) is the motion model, as in :class:`Trajectory`.
         """
     def uses_gyro(self, stamp: float) -> bool:
-        """Whether a gyro measured the turn just before this time."""
+        """Return whether a gyro, and not the wheel odometry, measured the rotation just before ``stamp`` (seconds)."""
     def newest(self, stamp: float) -> int:
         """Return the newest keyframe that is reached by odometry that started before ``stamp`` (seconds)."""
     def locate(self, stamp: float) -> tuple[int, _Array]:
-        """Return the keyframe at or before ``stamp`` (seconds), and the pose (3,) at that time in its frame."""
+        """Return the keyframe at or before ``stamp`` (seconds), and the pose (3,) at ``stamp`` relative to it."""
 
 @final
 class Trajectory:
-    """All trajectory segments of one robot. An odometry gap of more than 1 s ends a segment.
+    """One robot's odometry and the trajectory segments built from it. A gap of more than 1 s ends a segment.
 
     ``motion`` (15,) holds the motion model, as returned by ``dgorl.estimator.store.segments.motion_values``.
     """
@@ -343,113 +363,145 @@ class Trajectory:
     def segments(self) -> list[Segment]: ...
     @property
     def jumps(self) -> int:
-        """The number of odometry rows that are discontinuities because they far exceed the motion limits."""
+        """The number of odometry measurements that were dropped because they far exceed the speed limits."""
     @property
     def spans(self) -> _Array:
-        """The start and end times (N, 2) of all odometry rows, in seconds."""
+        """The start and end times (N, 2) of all odometry measurements, in seconds."""
     @property
     def rows(self) -> list[list[float]]:
-        """All rows, in the form that ``add`` takes."""
+        """All stored odometry measurements in time order, each as the 13 numbers that :meth:`add` takes."""
     def replace(self, since: float, rows: Sequence[Sequence[float]]) -> None:
-        """Replace the rows that end after ``since`` seconds, and rebuild the segments."""
+        """Replace the odometry that ends after ``since`` (seconds) with ``rows``, and rebuild the segments."""
     def has(self, row: Sequence[float]) -> bool:
-        """Return whether this odometry row has already been added."""
+        """Return whether this odometry measurement, in the form that :meth:`add` takes, is already stored."""
     def add(self, rows: Sequence[Sequence[float]]) -> float:
-        """Add odometry rows in any order, and return the time from which the segmentation has changed.
+        """Add odometry measurements in any order, and return the time from which the division into segments changed.
 
-        The result is inf if existing segments were only extended, and −inf if all were rebuilt. A row holds its start
-        and end in seconds, the epoch, flags (1 for a twist, plus 2 for a gyro), and the values (v, 0, ω) or (dx, dy,
-        dθ). Six entries follow with the upper triangle of a displacement's covariance in its starting frame, or NaN if
-        none is given.
+        The result is inf if existing segments were only extended, and −inf if all were rebuilt.
+
+        Each row holds 13 numbers. The first seven are the start and end in seconds, the epoch (which changes when the
+        odometry restarts), flags (1 for a twist, plus 2 for a gyro), and the values (v, 0, ω) or (dx, dy, dθ). The last
+        six are the upper triangle of a displacement's covariance in its starting frame, or NaN if none is given.
         """
     def forget(self, before: int) -> None:
-        """Discard everything before keyframe ``before``."""
+        """Discard the odometry and the keyframes before the keyframe with the index ``before``."""
     def rewind(self, since: float) -> None:
-        """Discard the odometry rows that end after ``since`` (seconds)."""
+        """Discard the odometry measurements that end after ``since`` (seconds), and rebuild the segments."""
 
 @final
 class Table:
-    """A sorted table of the measurements of one kind.
+    """The measurements of one kind between robots, such as all ranges, sorted by timestamp.
 
-    Each measurement is a tuple that begins with the fields of ``dgorl.estimator.store.selection.Order``. The arguments
-    ``low`` and ``high`` are inclusive timestamps in seconds. ``link_model`` is a ``kinds.LinkModel``.
+    Each measurement is a tuple that begins with the timestamp, both robot names, the value, its standard deviation and
+    both antenna indices. The arguments ``low`` and ``high`` are inclusive timestamps in seconds. ``link_model`` selects
+    the filter for each radio link: 0 for none, 1 for NLOS bursts in ranges, and 2 for correlated RSSI shadowing.
     """
 
     def __init__(self, link_model: int = 0) -> None: ...
     def __len__(self) -> int: ...
-    def insert(self, readings: Iterable[tuple[Any, ...]]) -> None: ...
-    def remove(self, readings: Iterable[tuple[Any, ...]]) -> None: ...
-    def count(self, reading: tuple[Any, ...]) -> int: ...
+    def insert(self, measurements: Iterable[tuple[Any, ...]]) -> None: ...
+    def remove(self, measurements: Iterable[tuple[Any, ...]]) -> None: ...
+    def count(self, measurement: tuple[Any, ...]) -> int: ...
     def keep(self, low: float, high: float) -> None: ...
-    def place(self, trajectories: dict[str, Trajectory]) -> None:
-        """Assign a segment, a keyframe and an offset to both ends of every measurement that lacks them."""
-    def displace(self, robot: str, since: float) -> None:
-        """Clear the assignments of ``robot`` from ``since`` (seconds) on, because its segments have changed."""
-    def orders(self, low: float, high: float) -> list[tuple[float, str, str, float, float, int, int]]:
-        """Return the measurements in a time range as the tuples that were inserted."""
-    def most(self, low: float, high: float) -> tuple[int, int, int]:
-        """Return the largest measurement counts in a time range: per pair, per first robot and per second robot."""
-    def partners(self, robot: str, low: float, high: float) -> set[str]:
-        """Return the robots that share a measurement with ``robot`` in a time range, even one without a segment."""
-    def between(self, low: float, high: float, numbers: ArrayLike | None, ends: bool) -> tuple[Any, ...]:
-        """Return the measurements in a time range as the columns of ``dgorl.estimator.store.tables.Rows``.
+    def assign_segments(self, trajectories: dict[str, Trajectory]) -> None:
+        """Locate each measurement on the trajectories of its two robots, unless this has already been done.
 
-        ``numbers`` renumbers the segments, and −1 excludes a segment's measurements. The keyframes, offsets, antennas
-        and twists are filled in only if ``ends`` is true.
+        For each robot, this finds the trajectory segment, the preceding keyframe and the motion since that keyframe.
+        """
+    def clear_segments(self, robot: str, since: float) -> None:
+        """Undo :meth:`assign_segments` for ``robot`` from ``since`` (seconds) on, because its odometry changed."""
+    def tuples(self, low: float, high: float) -> list[tuple[float, str, str, float, float, int, int]]:
+        """Return the measurements from ``low`` to ``high`` (seconds), as tuples of their first seven fields."""
+    def max_counts(self, low: float, high: float) -> tuple[int, int, int]:
+        """Count the measurements from ``low`` to ``high`` (seconds), and return the three largest counts.
+
+        These are the maximum over ordered pairs of robots, over the robots that a measurement names first, and over the
+        robots that it names second.
+        """
+    def partners(self, robot: str, low: float, high: float) -> set[str]:
+        """Return the robots that share a measurement with ``robot`` from ``low`` to ``high`` (seconds).
+
+        Measurements count even if no odometry covers their time.
+        """
+    def between(self, low: float, high: float, numbers: ArrayLike | None, ends: bool) -> tuple[Any, ...]:
+        """Return the measurements from ``low`` to ``high`` (seconds) as the columns of ``store.tables.Rows``.
+
+        If ``numbers`` is given, it maps each trajectory segment's number to a new one, and −1 excludes that segment's
+        measurements. The keyframes, offsets, antennas and twists are filled in only if ``ends`` is true.
         """
 
 @final
 class Window:
-    """A component's sliding window, as the arrays that ``dgorl.estimator.optimization.problem`` describes."""
+    """The poses and measurements in the sliding window of a :class:`Component`.
+
+    The methods return the arrays that ``dgorl.estimator.optimization.problem`` describes.
+    """
 
     @property
     def base(self) -> int:
-        """The keyframe that corresponds to slot 0."""
+        """The index of the window's oldest keyframe. The time slot of a pose is its keyframe minus this value."""
     @property
     def spans(self) -> list[tuple[int, int, int]]:
-        """For each member: the index of its first pose, the keyframe of that pose, and its number of poses."""
+        """For each trajectory segment: the index of its first pose, the keyframe of that pose, and its pose count."""
     def poses(self) -> tuple[_Indices, _Indices, _Array]:
-        """Return the arrays ``slots`` (N,), ``standing`` (N,) and ``initial`` (N, 3) of the problem."""
+        """Return the time slots (N,), the ``first_beacon_pose`` indices (N,) and the initial guess (N, 3) of all poses.
+
+        See :class:`Graph` for the first two arrays.
+        """
     def odometry(self) -> tuple[_Indices, _Indices, _Array, _Array]: ...
-    def readings(
+    def measurements(
         self, source: int
     ) -> tuple[_Array, _Indices, _Indices, _Indices, _Array, _Array, _Array, _Array, _Array] | tuple[()]:
-        """Return the timestamps, antennas, i, j, at_i, at_j, height, value and σ of a source's measurements.
+        """Return the window's measurements from the table with the index ``source``, or () if there are none.
 
-        The tuple is empty if there are none.
+        The tuple holds their timestamps, followed by the fields ``antennas``, ``i``, ``j``, ``at_i``, ``at_j``,
+        ``height``, ``value`` and ``sigma`` of ``problem.Scalars``. Tables are numbered in the order of
+        ``Component.add_measurements``.
         """
     def discarded(self, source: int, since: float) -> list[tuple[int, int, float, bool]]:
-        """For each measurement that the link model rejected, return both members, its time and whether it was stale."""
-    def bodies(self, source: int) -> tuple[tuple[_Array, _Array], tuple[_Array, _Array]]:
-        """For both ends of a source's measurements, return the body's offset from its keyframe and its twist (M, 3)."""
-    def steps(self, few: int, since: int) -> list[tuple[float, float, float, float, int]]:
-        """Return five odometry statistics for each member.
+        """Return the ranges of table ``source`` after ``since`` (seconds) that were left out as NLOS or stale.
 
-        The first two are the distance covered in the first ``few`` steps and the length of the longest step, in meters.
-        The next two are the smallest heading information of a step since keyframe ``since`` and the median over all
-        steps, in 1/rad². The last is the index of the pose at which the step with the smallest information ends.
+        Each result holds the indices of both trajectory segments, the timestamp, and whether the range was stale.
         """
-    def team(
+    def bodies(self, source: int) -> tuple[tuple[_Array, _Array], tuple[_Array, _Array]]:
+        """Return the pose and velocity of both robots at the time of each measurement of table ``source``.
+
+        The result holds one pair of arrays (M, 3) for the first robots of the measurements and one for the second
+        robots. Each pair is the pose relative to the preceding keyframe, and the twist (vx, vy, ω).
+        """
+    def steps(self, initial_steps: int, since: int) -> list[tuple[float, float, float, float, int]]:
+        """Return five statistics of the odometry steps between keyframes, for each trajectory segment in the window.
+
+        The first two are the distance covered in the first ``initial_steps`` steps and the length of the longest step,
+        in meters. The next two are the smallest heading information of a step since keyframe ``since`` and the median
+        over all steps, in 1/rad². The last is the index of the pose at which the step with the smallest information
+        ends.
+        """
+    def propagate(
         self,
         poses: ArrayLike,
         covariance: ArrayLike,
         considered: tuple[_Indices, _Array] | None,
-        held: ArrayLike | None,
+        external: ArrayLike | None,
         now: float,
     ) -> tuple[_Array, _Array]:
-        """Propagate the members to ``now`` (seconds), and return their poses and joint covariance, with the world last.
+        """Propagate every robot's newest pose to ``now`` (seconds), and return these poses and their joint covariance.
 
-        ``considered`` holds keyframes and the covariance that calibration uncertainty causes at them. ``held`` lists
-        the poses that factors outside this window involve; None means that any pose may be involved. See ``joint_now``
-        in ``dgorl.estimator.graph.propagation``.
+        ``poses`` (N, 3) is the window's optimum, and ``covariance`` (3n, 3n) is the joint covariance of the newest
+        poses of its n trajectory segments. If the world frame is part of the window, it comes last in the results.
+
+        ``considered`` adds the uncertainty of the calibration; see ``graph.propagation.ConsiderCovariance``.
+        ``external`` lists the poses that factors outside this window involve, and None means that any pose may be
+        involved. It determines where odometry noise that the measurements have already absorbed can be subtracted.
         """
 
 @final
 class Component:
-    """Collects the members, measurements and priors from which a component's sliding window is built.
+    """Collects the inputs of the sliding window of a component, which is a set of robots that are localized together.
 
-    Members must be added before measurements, and nothing can be added while a window of the component exists.
-    ``radio`` is the path-loss model: the RSSI A at 1 m in dBm, and the exponent η.
+    Its members are trajectory segments. They must be added before measurements, and nothing can be added while a window
+    of the component exists. ``world`` is true if the component is also localized in the world frame. ``motion`` is as
+    in :class:`Trajectory`. ``radio`` is the path-loss model: the RSSI A at 1 m in dBm, and the exponent η.
     """
 
     def __init__(self, world: bool, motion: ArrayLike, radio: tuple[float, float]) -> None: ...
@@ -458,16 +510,18 @@ class Component:
         segment: Segment,
         first: int,
         poses: ArrayLike,
-        stands: bool,
-        wheels: ArrayLike | None,
+        is_beacon: bool,
+        calibration: ArrayLike | None,
         noise: Sequence[float],
         antennas: Sequence[Sequence[float]],
     ) -> None:
-        """Add a member with its poses (K, 3) from keyframe ``first`` on. ``stands`` marks a beacon.
+        """Add a trajectory segment, with the initial guess ``poses`` (K, 3) for its keyframes from ``first`` on.
 
-        ``wheels`` and ``noise`` are this member's rows of the same arguments of :func:`odometry`.
+        ``calibration`` (12,) holds the robot's odometry calibration as in :func:`apply_calibration`, and ``noise`` (3,)
+        scales its odometry variances in x, y and θ. ``antennas`` lists its antenna positions (x, y, z) in its own
+        frame, in meters. An empty list means one antenna at the origin.
         """
-    def add_readings(
+    def add_measurements(
         self,
         table: Table,
         factor: str,
@@ -478,9 +532,11 @@ class Component:
         corrections: ArrayLike,
         correlated_share: float = 0.0,
     ) -> None:
-        """Add a table as the next measurement source.
+        """Add a table of measurements, which become factors of the type ``factor``: range, rssi or bearing.
 
-        ``factor`` is range, rssi or bearing. ``corrections`` comes from ``Sensors.corrections``.
+        ``corrections`` (2, n + 1, n + 1) holds a bias and a factor on the standard deviation for each pair of the n
+        trajectory segments. A value is corrected to ``scale`` · (value − bias), and ``unit`` converts it to the unit of
+        the factor. ``correlated_share`` is the fraction of the variance that is spatially correlated shadowing.
         """
     def add_prior(
         self,
@@ -491,10 +547,14 @@ class Component:
         information: ArrayLike,
         gradient: ArrayLike,
     ) -> None:
-        """Add a prior like ``Graph.add_prior``, but with member indices in place of poses. The world is −1."""
+        """Add a marginalization prior on the poses that several trajectory segments have at one keyframe.
+
+        The arguments are as in ``Graph.add_prior``, except that ``reference`` and ``members`` are indices of segments.
+        A reference of −1 is the world frame.
+        """
     def window(self, low: float, limit: float) -> Window:
         """Build the sliding window with the measurements from ``low`` to ``limit`` (seconds)."""
-    def tick(
+    def update(
         self,
         low: float,
         now: float,
@@ -504,68 +564,76 @@ class Component:
         since: float,
         sigmas: float,
     ) -> tuple[_Array, _Array, Window, tuple[_Array, float, int, str, _Array], int]:
-        """Run one update: extend the window to ``now`` (seconds), optimize it and propagate the result.
+        """Extend the sliding window from ``low`` to ``now`` (seconds), optimize it, and propagate the poses to ``now``.
 
-        Returns the two results of ``Window.team``, the window, its solution, and the number of measurements after
-        ``since`` (seconds) whose residuals exceed ``sigmas`` standard deviations. Raises Undetermined if the graph does
-        not constrain every pose.
+        Returns the poses and the covariance of ``Window.propagate``, the window, its solution, and the number of
+        measurements after ``since`` (seconds) whose residuals exceed ``sigmas`` standard deviations. The solution holds
+        the first five fields of ``problem.Solution``. Raises Undetermined if the graph does not constrain every pose.
         """
 
-def passings(
+def find_close_passes(
     spans: Sequence[tuple[int, int, int]], poses: ArrayLike, oldest: int, close: float
 ) -> list[tuple[float, int, int, int]]:
-    """Find the close passes after keyframe ``oldest``: local minima of two members' distance below ``close`` meters.
+    """Find the keyframes after ``oldest`` at which the distance between two robots has a minimum below ``close``
+    meters.
 
-    Each result holds the distance, both members and the keyframe. The closest pass comes first.
+    ``spans`` divides ``poses`` (N, 3) into trajectory segments, as in ``Window.spans``. Each result holds the distance,
+    the indices of both segments and the keyframe. The closest pass comes first.
     """
 
 def weak_axes(pose: ArrayLike, covariance: ArrayLike, position: float, heading: float) -> list[list[float]]:
-    """Return the principal axes of a peer's covariance (3, 3) that exceed the limits (meters, radians), worst first.
+    """Return the directions in which a peer's pose (3,) in the ego's frame is too uncertain, worst first.
 
-    Each axis is given by its distance, bearing and heading components.
+    These are the principal axes of its covariance (3, 3) whose standard deviations exceed the limits ``position``
+    (meters) and ``heading`` (radians). Each axis is given by its distance, bearing and heading components.
     """
 
 def odometry(
     segments: Sequence[Segment],
     first: Sequence[int],
     last: Sequence[int],
-    wheels: ArrayLike | None = None,
+    calibration: ArrayLike | None = None,
     noise: ArrayLike | None = None,
 ) -> tuple[_Array, _Array]:
-    """Return the motions (K, 3) and information (K, 3, 3) between keyframes ``first`` and ``last`` of each segment.
+    """Return the preintegrated odometry from keyframe ``first`` to keyframe ``last`` of each of n trajectory segments.
 
-    The results of all segments are concatenated. ``wheels`` (n, 12) holds calibration parameters as in
-    :func:`as_driven`. ``noise`` (n, 3) scales each segment's odometry variances in x, y and θ, but not the noise of
-    bridged gaps.
+    The results are the motions (K, 3) between successive keyframes and their information (K, 3, 3), concatenated over
+    all segments. ``calibration`` (n, 12) is as in :func:`apply_calibration`. ``noise`` (n, 3) scales each segment's
+    odometry variances in x, y and θ, but not the noise that is added for gaps in the odometry.
     """
 
-def shared_sums(
+def parameter_sums(
     factors: Iterable[tuple[Any, ...]], leaving: ArrayLike, count: int
 ) -> tuple[tuple[_Array, _Array, _Array], tuple[_Array, _Array, _Array]]:
     """Accumulate the normal equations of ``count`` calibration parameters from ``calibration.joint.Factors``.
 
-    Each of the two results holds the pose-parameter block S (N, 3, count), the parameter block K (count, count) and the
-    gradient (count,). The first sums all factors. The second sums those that involve a pose marked in ``leaving`` (N,).
+    Each of the two results holds the Hessian block S (N, 3, count) between poses and parameters, the block K
+    (count, count) of the parameters, and their gradient (count,). The first result sums all factors. The second sums
+    those that involve a pose marked in ``leaving`` (N,), which is about to be marginalized.
     """
 
-def carry(
+def propagate(
     segments: Sequence[Segment],
     stamp: float,
     motion: ArrayLike,
     poses: ArrayLike,
     covariance: ArrayLike,
-    wheels: ArrayLike | None = None,
+    calibration: ArrayLike | None = None,
 ) -> tuple[_Array, _Array]:
-    """Propagate poses (n, 3) and their joint covariance (3n, 3n) from the newest keyframes to ``stamp`` (seconds).
+    """Propagate n robots from the newest keyframes of their trajectory segments to ``stamp`` (seconds).
 
-    Odometry is used as far as it is available. The remaining motion is predicted, with noise that grows over time.
+    Returns the updated ``poses`` (n, 3) and joint ``covariance`` (3n, 3n). Odometry is used as far as it is available.
+    The remaining motion is predicted with the motion model ``motion`` (15,), and its noise grows over time.
     """
 
-def relative(poses: ArrayLike, covariance: ArrayLike, ego: int, bend: float = 0.0) -> tuple[_Array, _Array, _Array]:
-    """Return each member's pose T_ego_j (n, 3) relative to the ego, and two covariances (n, 3, 3) of it.
+def relative(
+    poses: ArrayLike, covariance: ArrayLike, ego: int, second_order: float = 0.0
+) -> tuple[_Array, _Array, _Array]:
+    """Express n poses (n, 3) with the joint covariance (3n, 3n) relative to the pose with the index ``ego``.
 
-    The first covariance is that of (x, y, θ) in the ego's frame, plus ``bend`` times the second-order term. The second
-    is that of the right perturbation.
+    Returns the poses T_ego_j (n, 3) and two covariances (n, 3, 3) of each. The first is that of (x, y, θ) in the ego's
+    frame, plus ``second_order`` times the term of :func:`with_second_order`. The second is that of the right
+    perturbation.
     """
 
 def compose(T_a_b: ArrayLike, T_b_c: ArrayLike) -> _Array:
@@ -580,18 +648,20 @@ def adjoint(T_a_b: ArrayLike) -> _Array:
 def between(T_w_a: ArrayLike, T_w_b: ArrayLike) -> _Array:
     """Return T_w_a⁻¹ · T_w_b for poses (..., 3), with broadcasting."""
 
-def as_driven(motion: ArrayLike, duration: ArrayLike, twist: ArrayLike, robot: ArrayLike, wheels: ArrayLike) -> _Array:
-    """Apply odometry calibration to short reported motions (M, 3), and return the resulting sensor poses (M, 3).
+def apply_calibration(
+    motion: ArrayLike, duration: ArrayLike, twist: ArrayLike, robot: ArrayLike, calibration: ArrayLike
+) -> _Array:
+    """Correct short motions (M, 3) from odometry for systematic errors, and return the resulting sensor poses (M, 3).
 
-    ``duration`` (M,) is in seconds, and ``twist`` (M, 3) is the twist at the end of each motion. ``wheels`` (n, 12)
-    holds each robot's parameters in the order of ``sensors.models.WHEELS``. ``robot`` (M,) selects the row for each
-    motion, where −1 is the last row.
+    ``duration`` (M,) is in seconds, and ``twist`` (M, 3) is the twist at the end of each motion. ``calibration``
+    (n, 12) holds each robot's parameters in the order of ``sensors.models.ODOMETRY_PARAMETERS``. ``robot`` (M,) selects
+    the row for each motion, where −1 is the last row.
     """
 
-def turn_covariance(angle: ArrayLike, covariance: ArrayLike) -> _Array:
+def rotate_covariance(angle: ArrayLike, covariance: ArrayLike) -> _Array:
     """Rotate covariances (..., 3, 3) of (x, y, θ) by ``angle`` (...) in radians."""
 
-def with_bend(poses: ArrayLike, covariance: ArrayLike, factor: float) -> _Array:
+def with_second_order(poses: ArrayLike, covariance: ArrayLike, factor: float) -> _Array:
     """Add ``factor`` times the second-order term to first-order covariances (..., 3, 3) of peers at poses (..., 3).
 
     The term accounts for a bearing error moving the peer along an arc instead of a straight line.

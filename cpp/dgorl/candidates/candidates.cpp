@@ -14,11 +14,13 @@ namespace {
 constexpr int kBearings = 32, kHeadings = 24;
 // The quantiles of N(0, 1) at the probabilities (k + 1/2) / 7.
 constexpr double kQuantiles[] = {0.0, -0.792, 0.792, -1.465, 1.465, -0.366, 0.366};
+// At most kFits particles are optimized. They are chosen from the kCompared best.
 constexpr std::size_t kFits = 24, kCompared = 8 * kFits;
-// Two particles are duplicates if their positions differ by less than kNeighbourhood times the last anchor's
-// distance, and their headings by less than kTurn [rad].
-constexpr double kNeighbourhood = 0.3, kTurn = 0.4;
-constexpr double kSame = 3.0, kHopeless = 40.0;
+// Two particles are duplicates if their positions differ by less than kDuplicateRadius times the last ring's
+// radius, and their headings by less than kDuplicateHeading [rad].
+constexpr double kDuplicateRadius = 0.3, kDuplicateHeading = 0.4;
+// A mode is dropped if it is within kMergeSigmas of a better one, or kNegligibleLogMass below the best.
+constexpr double kMergeSigmas = 3.0, kNegligibleLogMass = 40.0;
 const Options kCoarse{15, 1e-2, 1e-6};
 
 std::vector<std::size_t> order_by(const std::vector<double>& key, bool descending) {
@@ -32,20 +34,20 @@ std::vector<std::size_t> order_by(const std::vector<double>& key, bool descendin
 
 }  // namespace
 
-std::vector<Pose> cold_particles(const std::vector<Anchor>& anchors) {
+std::vector<Pose> ring_particles(const std::vector<Ring>& rings) {
   std::vector<Pose> out;
-  out.reserve(anchors.size() * kBearings * kHeadings);
-  for (const Anchor& anchor : anchors)
+  out.reserve(rings.size() * kBearings * kHeadings);
+  for (const Ring& ring : rings)
     for (int b = 0; b < kBearings; ++b) {
-      const double beta = 2.0 * kPi * (b + anchor.jitter_bearing) / kBearings;
+      const double beta = 2.0 * kPi * (b + ring.jitter_bearing) / kBearings;
       const Vector2 direction(std::cos(beta), std::sin(beta));
       for (int h = 0; h < kHeadings; ++h) {
         // Neighboring grid cells get different quantiles, which spreads the distances evenly.
-        const double d = anchor.distance * std::exp(anchor.relative * kQuantiles[(b + 3 * h) % 7]);
-        Pose pose(0.0, 0.0, wrap(2.0 * kPi * (h + anchor.jitter_heading) / kHeadings));
-        const Vector2 place = anchor.a + d * direction - pose.rotate(anchor.b);
-        pose.x = place.x();
-        pose.y = place.y();
+        const double d = ring.distance * std::exp(ring.relative * kQuantiles[(b + 3 * h) % 7]);
+        Pose pose(0.0, 0.0, wrap(2.0 * kPi * (h + ring.jitter_heading) / kHeadings));
+        const Vector2 position = ring.a + d * direction - pose.rotate(ring.b);
+        pose.x = position.x();
+        pose.y = position.y();
         out.push_back(pose);
       }
     }
@@ -56,9 +58,10 @@ std::vector<Pose> region_of_interest(const std::vector<Pose>& particles, const s
   std::vector<double> hits;
   for (const Pose& pose : particles) {
     int count = 0;
-    for (const Annulus& ring : annuli) {
-      const double d = std::sqrt((pose.transform(ring.b) - ring.a).squaredNorm() + ring.height_squared);
-      count += d >= ring.low && d <= ring.high;
+    for (const Annulus& annulus : annuli) {
+      const double d =
+          std::sqrt((pose.transform(annulus.b) - annulus.a).squaredNorm() + annulus.height_squared);
+      count += d >= annulus.low && d <= annulus.high;
     }
     hits.push_back(count);
   }
@@ -80,28 +83,28 @@ std::vector<Pose> diverse(const std::vector<Pose>& particles, const std::vector<
   for (std::size_t index : order) {
     if (out.size() == limit) break;
     const Pose& pose = particles[index];
-    const bool taken = std::any_of(out.begin(), out.end(), [&](const Pose& other) {
+    const bool is_duplicate = std::any_of(out.begin(), out.end(), [&](const Pose& other) {
       return (other.position() - pose.position()).squaredNorm() < radius * radius &&
-             std::abs(wrap(other.theta - pose.theta)) < kTurn;
+             std::abs(wrap(other.theta - pose.theta)) < kDuplicateHeading;
     });
-    if (!taken) out.push_back(pose);
+    if (!is_duplicate) out.push_back(pose);
   }
   return out;
 }
 
-Places distinct(const Places& modes, std::size_t limit) {
-  Places out;
+Candidates distinct(const Candidates& modes, std::size_t limit) {
+  Candidates out;
   std::vector<Matrix3> information;
   for (std::size_t index : order_by(modes.mass, true)) {
     if (out.poses.size() == limit || !std::isfinite(modes.mass[index])) break;
-    if (!out.mass.empty() && modes.mass[index] < out.mass[0] - kHopeless) break;
+    if (!out.mass.empty() && modes.mass[index] < out.mass[0] - kNegligibleLogMass) break;
     const Pose& pose = modes.poses[index];
     bool same = false;
     for (std::size_t k = 0; k < out.poses.size() && !same; ++k) {
       // Use the Mahalanobis distance under the better mode's covariance.
       const Vector2 p = out.poses[k].unrotate(pose.position() - out.poses[k].position());
       const Vector3 difference(p.x(), p.y(), wrap(pose.theta - out.poses[k].theta));
-      same = difference.dot(information[k] * difference) <= kSame * kSame;
+      same = difference.dot(information[k] * difference) <= kMergeSigmas * kMergeSigmas;
     }
     if (same) continue;
     out.poses.push_back(pose);
@@ -112,27 +115,27 @@ Places distinct(const Places& modes, std::size_t limit) {
   return out;
 }
 
-Places find_places(const Graph& graph, const Graph& spread, const std::vector<Anchor>& anchors,
-                   const std::vector<Annulus>& annuli, const std::vector<Pose>& warm, const Vector3& pi,
-                   std::size_t limit) {
-  std::vector<Pose> starts = warm;
-  if (!anchors.empty()) {
-    const std::vector<Pose> particles = region_of_interest(cold_particles(anchors), annuli);
+Candidates find_candidates(const Graph& graph, const Graph& inflated, const std::vector<Ring>& rings,
+                           const std::vector<Annulus>& annuli, const std::vector<Pose>& guesses,
+                           const Vector3& pi, std::size_t limit) {
+  std::vector<Pose> initial = guesses;
+  if (!rings.empty()) {
+    const std::vector<Pose> particles = region_of_interest(ring_particles(rings), annuli);
     // Score the particles with half a grid cell added to the measurement noise.
     std::vector<double> cost;
     for (const Pose& particle : particles) {
       const Pose both[] = {Pose(), particle};
-      cost.push_back(spread.cost(both));
+      cost.push_back(inflated.cost(both));
     }
-    for (const Pose& pose : diverse(particles, cost, kNeighbourhood * anchors.back().distance, kFits))
-      starts.push_back(pose);
+    for (const Pose& pose : diverse(particles, cost, kDuplicateRadius * rings.back().distance, kFits))
+      initial.push_back(pose);
   }
   // Optimize each initial guess against all measurements of the pair. The Laplace approximation then gives
   // its log mass and covariance.
-  Places modes;
+  Candidates modes;
   Optimizer optimizer(graph);
   const Rows<3> weak(pi.data(), 1, 3);
-  for (const Pose& start : starts) {
+  for (const Pose& start : initial) {
     std::vector<Pose> both{Pose(), start};
     const Result result = optimizer.run(both, kCoarse);
     const Evidence found = evidence(graph, both.data(), {1}, {1}, weak);

@@ -85,10 +85,10 @@ ConstBlock BlockCholesky::diagonal(int block) const {
   return {values_.data() + p.offset, p.size, p.size, Eigen::OuterStride<>(p.rows)};
 }
 
-Eigen::Matrix3d BlockCholesky::rest(const Place& place) const {
-  if (place.offset < 0) return Eigen::Matrix3d::Zero();
-  return Eigen::Map<const Eigen::Matrix3d, 0, Eigen::OuterStride<>>(values_.data() + place.offset,
-                                                                    Eigen::OuterStride<>(place.stride));
+Eigen::Matrix3d BlockCholesky::rest(const BlockLocation& location) const {
+  if (location.offset < 0) return Eigen::Matrix3d::Zero();
+  return Eigen::Map<const Eigen::Matrix3d, 0, Eigen::OuterStride<>>(values_.data() + location.offset,
+                                                                    Eigen::OuterStride<>(location.stride));
 }
 
 void BlockCholesky::spread(const Buffer& hessian, int block) {
@@ -122,7 +122,7 @@ int BlockCholesky::factorize(const Buffer& hessian, double damping, std::int64_t
   return -1;
 }
 
-void BlockCholesky::forward_block(Sides& x, int block, int at, int border) const {
+void BlockCholesky::forward_block(RightHandSides& x, int block, int at, int border) const {
   const Panel& p = layout_.panel(block);
   const double* panel = values_.data() + p.offset;
   const int near = p.size + p.next;
@@ -135,7 +135,7 @@ void BlockCholesky::forward_block(Sides& x, int block, int at, int border) const
                p.size);
 }
 
-void BlockCholesky::forward(Sides& x, std::int64_t slot) const {
+void BlockCholesky::forward(RightHandSides& x, std::int64_t slot) const {
   const int border = layout_.has_border() ? layout_.border().start : 0;
   for (int b = 0; b < layout_.blocks(); ++b)
     if (layout_.panel(b).before(slot)) forward_block(x, b, layout_.panel(b).start, border);

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "dgorl/elimination/buffer.hpp"
-#include "dgorl/elimination/sides.hpp"
+#include "dgorl/elimination/right_hand_sides.hpp"
 #include "dgorl/graph/layout.hpp"
 
 namespace dgorl {
@@ -30,16 +30,16 @@ class BlockCholesky {
 
   // Applies the forward substitution x <- L^-1 x for the blocks before `slot`, and updates the following
   // blocks.
-  void forward(Sides& x, std::int64_t slot = kNoSlot) const;
+  void forward(RightHandSides& x, std::int64_t slot = kNoSlot) const;
   // Applies the forward substitution for one block. Its variables start at column `at` of x and are followed
   // by those of the next block. The border's variables start at column `border`.
-  void forward_block(Sides& x, int block, int at, int border) const;
+  void forward_block(RightHandSides& x, int block, int at, int border) const;
   // Solves x <- H^-1 x in place.
   void solve(Vector& x) const;
 
   ConstBlock diagonal(int block) const;
   // Returns the 3x3 block of two poses as factorize() left it. Its rows belong to the later pose.
-  Eigen::Matrix3d rest(const Place& place) const;
+  Eigen::Matrix3d rest(const BlockLocation& location) const;
 
  private:
   // Copies one panel of H into values_. Entries above the diagonal are never read and may be left unset.

@@ -9,7 +9,7 @@
 namespace dgorl {
 namespace {
 
-[[noreturn]] void refuse(const std::string& name, const std::string& what, Eigen::Index row = -1) {
+[[noreturn]] void reject(const std::string& name, const std::string& what, Eigen::Index row = -1) {
   throw std::invalid_argument(name + ": " + what + (row < 0 ? "" : " (row " + std::to_string(row) + ")"));
 }
 
@@ -23,41 +23,42 @@ class Arguments {
 
   template <class Array>
   void finite(const char* argument, const Array& values) const {
-    if (values.rows() != count_) refuse(name(argument), "must have " + std::to_string(count_) + " rows");
+    if (values.rows() != count_) reject(name(argument), "must have " + std::to_string(count_) + " rows");
     if (values.allFinite()) return;
     for (Eigen::Index k = 0; k < values.rows(); ++k)
-      if (!values.row(k).allFinite()) refuse(name(argument), "must be finite", k);
+      if (!values.row(k).allFinite()) reject(name(argument), "must be finite", k);
   }
 
   void positive(const char* argument, const Column& values) const {
     finite(argument, values);
     for (Eigen::Index k = 0; k < count_; ++k)
-      if (values[k] <= 0.0) refuse(name(argument), "must be positive", k);
+      if (values[k] <= 0.0) reject(name(argument), "must be positive", k);
   }
 
   void kernel(const Kernel& kernel, bool scalar) const {
     const int type = static_cast<int>(kernel.type);
     if (type < 0 || type > static_cast<int>(KernelType::kCauchyNegative))
-      refuse(name("kernel"), "must be one of NONE, HUBER, CAUCHY, HUBER_NEGATIVE, CAUCHY_NEGATIVE");
-    if (!scalar && kernel.one_sided()) refuse(name("kernel"), "one-sided kernels are for scalar factors");
-    if (!(kernel.width > 0.0) || !std::isfinite(kernel.width)) refuse(name("width"), "must be positive");
+      reject(name("kernel"), "must be one of NONE, HUBER, CAUCHY, HUBER_NEGATIVE, CAUCHY_NEGATIVE");
+    if (!scalar && kernel.one_sided())
+      reject(name("kernel"), "one-sided kernels are for scalar factors only");
+    if (!(kernel.width > 0.0) || !std::isfinite(kernel.width)) reject(name("width"), "must be positive");
   }
 
   int pose(const char* argument, std::int64_t index, Eigen::Index row) const {
     if (index < 0 || index >= layout_.poses())
-      refuse(name(argument), "must be a pose index below " + std::to_string(layout_.poses()), row);
+      reject(name(argument), "must be a pose index below " + std::to_string(layout_.poses()), row);
     return static_cast<int>(index);
   }
 
   void poses(const char* name_i, const char* name_j, const Indices& i, const Indices& j) const {
-    if (i.size() != count_) refuse(name(name_i), "must have " + std::to_string(count_) + " rows");
-    if (j.size() != count_) refuse(name(name_j), "must have " + std::to_string(count_) + " rows");
+    if (i.size() != count_) reject(name(name_i), "must have " + std::to_string(count_) + " rows");
+    if (j.size() != count_) reject(name(name_j), "must have " + std::to_string(count_) + " rows");
     for (Eigen::Index k = 0; k < count_; ++k) {
       const int a = pose(name_i, i[k], k), b = pose(name_j, j[k], k);
-      if (a == b) refuse(name(name_j), std::string("must differ from ") + name_i, k);
+      if (a == b) reject(name(name_j), std::string("must differ from ") + name_i, k);
       if (!layout_.adjacent(a, b))
-        refuse(name(name_j),
-               std::string("must be in the slot of ") + name_i + " or the adjacent occupied one", k);
+        reject(name(name_j),
+               std::string("must be in the slot of ") + name_i + " or in an adjacent occupied slot", k);
     }
   }
 
@@ -96,10 +97,10 @@ bool upper_root(const Matrix3& information, Matrix3* root) {
 
 Matrix3 checked_root(const Arguments& arguments, const Rows<9>& information, Eigen::Index k) {
   Matrix3 m = Eigen::Map<const Eigen::Matrix<double, 3, 3, Eigen::RowMajor>>(information.data() + 9 * k);
-  if (!symmetric(m)) refuse(arguments.name("information"), "must be symmetric", k);
+  if (!symmetric(m)) reject(arguments.name("information"), "must be symmetric", k);
   m = (0.5 * (m + m.transpose())).eval();
   Matrix3 root;
-  if (!upper_root(m, &root)) refuse(arguments.name("information"), "must be positive semi-definite", k);
+  if (!upper_root(m, &root)) reject(arguments.name("information"), "must be positive semi-definite", k);
   return root;
 }
 
@@ -217,27 +218,28 @@ void Graph::add_prior(std::int64_t reference, const Indices& members, const Rows
                       const Square& information, const Column& gradient) {
   const Eigen::Index m = members.size();
   const Arguments arguments(layout_, "prior", m);
-  if (m == 0) refuse("prior.members", "must not be empty");
+  if (m == 0) reject("prior.members", "must not be empty");
   if (reference != -1) arguments.pose("reference", reference, -1);
   std::set<int> all;
   if (reference >= 0) all.insert(static_cast<int>(reference));
   std::vector<int> list;
   for (Eigen::Index k = 0; k < m; ++k) {
     list.push_back(arguments.pose("members", members[k], k));
-    if (!all.insert(list.back()).second) refuse("prior.members", "must differ from one another", k);
+    if (!all.insert(list.back()).second) reject("prior.members", "must differ from one another", k);
   }
   std::set<int> bodies;
   for (int a : all)
-    if (!bodies.insert(layout_.first_of(a)).second) refuse("prior.members", "must not share their unknowns");
+    if (!bodies.insert(layout_.first_of(a)).second)
+      reject("prior.members", "must not be poses of the same beacon");
   for (int a : all)
     for (int b : all)
       if (!layout_.adjacent(a, b))
-        refuse("prior.members", "must be in one slot or two adjacent occupied ones");
+        reject("prior.members", "must be in one slot or in two adjacent occupied slots");
   arguments.finite("relative", relative);
   const Arguments dense(layout_, "prior", 3 * m);
   dense.finite("information", information);
   dense.finite("gradient", gradient);
-  if (!symmetric(information)) refuse("prior.information", "must be symmetric");
+  if (!symmetric(information)) reject("prior.information", "must be symmetric");
   std::vector<Pose> z;
   for (Eigen::Index k = 0; k < m; ++k) z.emplace_back(relative.data() + 3 * k);
   for (int a : all)
@@ -248,11 +250,11 @@ void Graph::add_prior(std::int64_t reference, const Indices& members, const Rows
 
 std::vector<Pose> Graph::poses(const Rows<3>& rows, const char* name) const {
   const Eigen::Index n = layout_.poses();
-  if (rows.rows() != n) refuse(name, "must have one row per pose, " + std::to_string(n));
+  if (rows.rows() != n) reject(name, "must have one row per pose (" + std::to_string(n) + " rows)");
   std::vector<Pose> out;
   out.reserve(n);
   for (Eigen::Index k = 0; k < n; ++k) {
-    if (!rows.row(k).allFinite()) refuse(name, "must be finite", k);
+    if (!rows.row(k).allFinite()) reject(name, "must be finite", k);
     // All poses of a beacon take the value of its first pose.
     const Eigen::Index at = layout_.first_of(static_cast<int>(k));
     out.emplace_back(rows(at, 0), rows(at, 1), rows(at, 2));

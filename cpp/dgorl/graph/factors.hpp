@@ -91,8 +91,8 @@ struct PointPair {
   DGORL_INLINE Row y() const { return {triple(x_i.s, x_i.c, arm_i.x()), triple(-x_j.s, -x_j.c, -arm_j.x())}; }
 
   // Computes the curvature from the residual's gradient and Hessian in ab, both multiplied by the residual.
-  void curvature(const Vector2& slope, const Matrix2& bend, Curvature* out) const {
-    *out = {{along(bend.col(0)), along(bend.col(1))}, {x(), y()}, -slope.dot(arm_i), slope.dot(arm_j)};
+  void curvature(const Vector2& slope, const Matrix2& hessian, Curvature* out) const {
+    *out = {{along(hessian.col(0)), along(hessian.col(1))}, {x(), y()}, -slope.dot(arm_i), slope.dot(arm_j)};
   }
 };
 

@@ -21,7 +21,7 @@ namespace {
 
 // A beacon's heading is usually unobservable. This weak information [1/rad^2], a standard deviation of pi,
 // keeps the Hessian nonsingular.
-constexpr double kAnyHeading = 1.0 / (kPi * kPi);
+constexpr double kBeaconHeadingInformation = 1.0 / (kPi * kPi);
 
 template <class Factor>
 DGORL_CLONES double group_cost(const Group<Factor>& group, const Pose* poses) {
@@ -159,7 +159,7 @@ void Graph::linearize(const Pose* poses, Weighting weighting, NormalEquations& n
   normal.gather_gradient();
   if (slot != kNoSlot || !layout_.has_border()) return;
   for (int pose : layout_.border().poses)
-    normal.add(layout_.entry(pose, pose, nullptr), Vector3(0.0, 0.0, kAnyHeading).asDiagonal());
+    normal.add(layout_.entry(pose, pose, nullptr), Vector3(0.0, 0.0, kBeaconHeadingInformation).asDiagonal());
 }
 
 std::vector<int> Graph::touched(std::int64_t slot) const {

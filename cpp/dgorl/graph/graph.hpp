@@ -1,5 +1,5 @@
-// The factor graph of a sliding window: poses in time slots, the factors between them, and their
-// linearization.
+// The factor graph of a sliding window: poses, the factors between them, and their linearization. Each pose
+// belongs to a time slot, which is usually its keyframe.
 #pragma once
 
 #include <string>
@@ -28,8 +28,8 @@ struct Residuals {
 
 class Graph {
  public:
-  Graph(const Indices& slots, const Flags& fixed, const Indices& standing, const Indices& linked)
-      : layout_(slots, fixed, standing, linked) {}
+  Graph(const Indices& slots, const Flags& fixed, const Indices& first_beacon_pose, const Indices& linked)
+      : layout_(slots, fixed, first_beacon_pose, linked) {}
   Graph(const Graph&) = delete;  // Priors hold a reference to the layout.
   Graph& operator=(const Graph&) = delete;
 

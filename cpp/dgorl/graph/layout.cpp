@@ -8,7 +8,8 @@
 
 namespace dgorl {
 
-// Finds the groups by union-find with path halving. The smallest index of a group is its root.
+// Finds the groups of connected poses by union-find with path halving. The smallest index of a group is its
+// root.
 void Layout::link(const Indices& linked) {
   const auto root = [&](int k) {
     while (group_[k] != k) k = group_[k] = group_[group_[k]];
@@ -26,31 +27,32 @@ void Layout::link(const Indices& linked) {
   for (int k = 0; k < poses(); ++k) group_[k] = root(k);
 }
 
-Layout::Layout(const Indices& slots, const Flags& fixed, const Indices& standing, const Indices& linked) {
-  if (slots.size() != fixed.size()) throw std::invalid_argument("fixed: must have one entry per slot");
-  if (standing.size() != 0 && standing.size() != slots.size())
-    throw std::invalid_argument("standing: must be empty or have one entry per slot");
+Layout::Layout(const Indices& slots, const Flags& fixed, const Indices& first_beacon_pose,
+               const Indices& linked) {
+  if (slots.size() != fixed.size()) throw std::invalid_argument("fixed: must have one entry per pose");
+  if (first_beacon_pose.size() != 0 && first_beacon_pose.size() != slots.size())
+    throw std::invalid_argument("first_beacon_pose: must be empty or have one entry per pose");
   const int n = static_cast<int>(slots.size());
   slot_.assign(slots.data(), slots.data() + n);
-  std::vector<bool> held(n);  // If one pose of a beacon is fixed, all of them are.
+  std::vector<bool> is_fixed(n);  // If one pose of a beacon is fixed, all of them are.
   for (int k = 0; k < n; ++k) {
-    const std::int64_t first = standing.size() ? standing[k] : -1;
-    if (first < -1 || first > k || (first >= 0 && standing[first] != first))
-      throw std::invalid_argument("standing: must be -1 or the first pose with the same unknowns (row " +
+    const std::int64_t first = first_beacon_pose.size() ? first_beacon_pose[k] : -1;
+    if (first < -1 || first > k || (first >= 0 && first_beacon_pose[first] != first))
+      throw std::invalid_argument("first_beacon_pose: must be -1 or the first pose of the same beacon (row " +
                                   std::to_string(k) + ")");
     first_of_.push_back(first < 0 ? k : static_cast<int>(first));
-    held[first_of_[k]] = held[first_of_[k]] || fixed[k];
+    is_fixed[first_of_[k]] = is_fixed[first_of_[k]] || fixed[k];
   }
   block_.assign(n, kNoBlock);
   column_.assign(n, 0);
   std::vector<int> free;
   free.reserve(n);
-  const auto stands = [&](int k) { return standing.size() != 0 && standing[k] >= 0; };
+  const auto is_beacon = [&](int k) { return first_beacon_pose.size() != 0 && first_beacon_pose[k] >= 0; };
   for (int k = 0; k < n; ++k) {
     if (slots[k] < (fixed[k] ? -1 : 0))
-      throw std::invalid_argument("slots: must not be negative, -1 is for fixed poses (row " +
+      throw std::invalid_argument("slots: must not be negative, except that a fixed pose may have -1 (row " +
                                   std::to_string(k) + ")");
-    if (!held[first_of_[k]] && first_of_[k] == k) free.push_back(k);
+    if (!is_fixed[first_of_[k]] && first_of_[k] == k) free.push_back(k);
   }
   if (linked.size() > 0) {
     for (int pose : free) block_[pose] = 0;  // Mark the poses as free. Their blocks are assigned below.
@@ -59,7 +61,7 @@ Layout::Layout(const Indices& slots, const Flags& fixed, const Indices& standing
   // The sort key is the chain and the slot. Beacons come after all chains.
   std::vector<std::pair<int, std::int64_t>> keys(n, {n, kNoSlot});
   for (int pose : free)
-    if (!stands(pose)) keys[pose] = {group_.empty() ? 0 : group_[pose], slots[pose]};
+    if (!is_beacon(pose)) keys[pose] = {group_.empty() ? 0 : group_[pose], slots[pose]};
   std::stable_sort(free.begin(), free.end(), [&](int a, int b) { return keys[a] < keys[b]; });
   for (auto from = free.begin(), to = from; from != free.end(); from = to) {
     to = std::find_if(from, free.end(), [&](int pose) { return keys[pose] != keys[*from]; });
@@ -102,7 +104,7 @@ void Layout::fill(const Cell& at) {
   int& entry = numbers_[at.number()];
   if (entry >= 0) return;
   entry = entries_++;
-  panels_[at.block].entries.push_back({entry, at.place().offset});
+  panels_[at.block].entries.push_back({entry, at.locate().offset});
 }
 
 int Layout::entry(int pose_a, int pose_b, int* row_pose) const {
@@ -134,17 +136,17 @@ Layout::Cell Layout::cell(int pose_a, int pose_b) const {
   return {block_[col], panel.rows, panel.offset, row, r, column_[col]};
 }
 
-Place Layout::place(int pose_a, int pose_b, int* row_pose) const {
+BlockLocation Layout::locate(int pose_a, int pose_b, int* row_pose) const {
   if (fixed(pose_a) || fixed(pose_b) || !linked(pose_a, pose_b)) return {};
   const Cell at = cell(pose_a, pose_b);
   if (row_pose) *row_pose = at.row_pose;
-  return at.place();
+  return at.locate();
 }
 
 void Layout::couple(int pose_a, int pose_b) {
   if (fixed(pose_a) || fixed(pose_b)) return;
   if (!linked(pose_a, pose_b))
-    throw std::invalid_argument("linked: must join all poses that share a factor, and does not join " +
+    throw std::invalid_argument("linked: must connect all poses that share a factor, but does not connect " +
                                 std::to_string(pose_a) + " and " + std::to_string(pose_b));
   fill(cell(pose_a, pose_b));
   if (block_[pose_a] == block_[pose_b]) return;

@@ -1,9 +1,9 @@
 // The variable ordering and sparsity structure of the normal equations.
 //
 // Free poses are sorted by group, time slot and index, where a group is a set of poses that factors connect.
-// Each occupied slot of a group is one block, and the blocks of a group form a chain. A beacon has the same
-// variables in all slots. Beacons therefore form the last block, called the border, which is coupled to all
-// other blocks.
+// Each occupied slot of a group is one block, and the blocks of a group form a chain. A beacon is stationary,
+// so all of its poses share the same variables. Beacons therefore form the last block, called the border,
+// which is coupled to all other blocks.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ constexpr std::int64_t kNoSlot = std::numeric_limits<std::int64_t>::max();
 
 // The location of a 3x3 block in the Cholesky factor. A negative offset means that it is not stored, because
 // a pose is fixed or the two poses are not connected.
-struct Place {
+struct BlockLocation {
   int offset = -1;
   int stride = 0;
 };
@@ -48,10 +48,10 @@ struct Panel {
 
 class Layout {
  public:
-  // `standing` is empty, or gives for each pose the first pose with the same variables, or -1. `linked` is
-  // empty, or a flattened list of pose pairs. Factors may then only join poses that these pairs connect. A
-  // fixed pose does not connect other poses.
-  Layout(const Indices& slots, const Flags& fixed, const Indices& standing, const Indices& linked);
+  // `first_beacon_pose` is empty, or gives for each pose the first pose with the same variables, or -1.
+  // `linked` is empty, or a flattened list of pose pairs. Factors may then only join poses that these pairs
+  // connect. A fixed pose does not connect other poses.
+  Layout(const Indices& slots, const Flags& fixed, const Indices& first_beacon_pose, const Indices& linked);
 
   int poses() const { return static_cast<int>(block_.size()); }
   int variables() const { return variables_; }
@@ -72,7 +72,7 @@ class Layout {
   int in_slot(int pose, std::int64_t slot) const;
 
   // Locates the 3x3 block of two free poses in the same or adjacent blocks. Its rows belong to `row_pose`.
-  Place place(int pose_a, int pose_b, int* row_pose) const;
+  BlockLocation locate(int pose_a, int pose_b, int* row_pose) const;
   // Returns the index of that block in the Hessian, or -1 if no factor fills it. The diagonal block of a free
   // pose has index start / 3.
   int entry(int pose_a, int pose_b, int* row_pose) const;
@@ -94,7 +94,7 @@ class Layout {
     int block, rows, offset;  // These three describe the panel.
     int row_pose, row, column;
 
-    Place place() const { return {offset + column * rows + row, rows}; }
+    BlockLocation locate() const { return {offset + column * rows + row, rows}; }
     // Returns its index among all 3x3 blocks, counted panel by panel and column by column.
     int number() const { return (offset + column * rows + 3 * row) / 9; }
   };

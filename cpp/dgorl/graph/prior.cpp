@@ -56,8 +56,8 @@ Matrix Prior::residual(const Pose* poses) const {
 }
 
 double Prior::cost(const Pose* poses) const {
-  auto room = scratch(gradient_.size());
-  auto d = room.col(0), product = room.col(1);
+  auto workspace = scratch(gradient_.size());
+  auto d = workspace.col(0), product = workspace.col(1);
   delta(poses, d);
   product.noalias() = information_ * d;
   return d.dot(0.5 * product + gradient_);
@@ -72,8 +72,8 @@ void Prior::add(int a, int b, const Matrix3& block, NormalEquations& normal) con
 // A member's part of delta depends only on its own pose and the reference. J'HJ therefore reduces to one
 // product of 3x3 blocks per pair of members.
 void Prior::linearize(const Pose* poses, bool newton, NormalEquations& normal) const {
-  auto room = scratch(gradient_.size());
-  auto d = room.col(0), product = room.col(1), pull = room.col(2);
+  auto workspace = scratch(gradient_.size());
+  auto d = workspace.col(0), product = workspace.col(1), pull = workspace.col(2);
   delta(poses, d);
   product.noalias() = information_ * d;
   pull = product + gradient_;
@@ -84,32 +84,34 @@ void Prior::linearize(const Pose* poses, bool newton, NormalEquations& normal) c
   static thread_local std::vector<Matrix3> kept;
   kept.assign(m, Matrix3::Identity());
   kept.resize(2 * m, -Matrix3::Identity());
-  Matrix3 *own = kept.data(), *shared = own + m;
+  Matrix3 *by_member = kept.data(), *by_reference = by_member + m;
   for (std::size_t a = 0; a < m; ++a) {
     const Pose& x = poses[members_[a]];
-    own[a].topLeftCorner<2, 2>() = x_ref.rotation().transpose() * x.rotation();
-    shared[a].topRightCorner<2, 1>() = -quarter_turn(x_ref.unrotate(x.position() - x_ref.position()));
+    by_member[a].topLeftCorner<2, 2>() = x_ref.rotation().transpose() * x.rotation();
+    by_reference[a].topRightCorner<2, 1>() = -quarter_turn(x_ref.unrotate(x.position() - x_ref.position()));
     if (layout_.fixed(members_[a])) continue;
-    normal.gradient.segment<3>(layout_.start(members_[a])) += own[a].transpose() * pull.segment<3>(3 * a);
+    normal.gradient.segment<3>(layout_.start(members_[a])) +=
+        by_member[a].transpose() * pull.segment<3>(3 * a);
     for (std::size_t b = 0; b <= a; ++b)
-      add(members_[b], members_[a], own[b].transpose() * information_.block<3, 3>(3 * b, 3 * a) * own[a],
-          normal);
+      add(members_[b], members_[a],
+          by_member[b].transpose() * information_.block<3, 3>(3 * b, 3 * a) * by_member[a], normal);
   }
   if (reference_ < 0 || layout_.fixed(reference_)) return;
   for (std::size_t a = 0; a < m; ++a) {
     Matrix3 left = Matrix3::Zero();
     for (std::size_t b = 0; b < m; ++b)
-      left += shared[b].transpose() * information_.block<3, 3>(3 * b, 3 * a);
-    Matrix3 with_member = left * own[a], with_itself = left * shared[a];
+      left += by_reference[b].transpose() * information_.block<3, 3>(3 * b, 3 * a);
+    Matrix3 with_member = left * by_member[a], with_itself = left * by_reference[a];
     // Add the second derivatives of delta, weighted by `pull`. All involve the reference's heading.
     if (newton) {
       const Vector2 turn = quarter_turn(pull.segment<2>(3 * a));
-      with_member.bottomLeftCorner<1, 2>() += turn.transpose() * own[a].topLeftCorner<2, 2>();
+      with_member.bottomLeftCorner<1, 2>() += turn.transpose() * by_member[a].topLeftCorner<2, 2>();
       with_itself.topRightCorner<2, 1>() -= turn;
       with_itself.bottomLeftCorner<1, 2>() -= turn.transpose();
-      with_itself(2, 2) += turn.dot(shared[a].topRightCorner<2, 1>());
+      with_itself(2, 2) += turn.dot(by_reference[a].topRightCorner<2, 1>());
     }
-    normal.gradient.segment<3>(layout_.start(reference_)) += shared[a].transpose() * pull.segment<3>(3 * a);
+    normal.gradient.segment<3>(layout_.start(reference_)) +=
+        by_reference[a].transpose() * pull.segment<3>(3 * a);
     add(reference_, members_[a], with_member, normal);
     add(reference_, reference_, with_itself, normal);
   }

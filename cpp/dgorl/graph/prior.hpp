@@ -1,4 +1,4 @@
-// A dense marginalization prior on the poses of several members relative to a reference pose.
+// A dense marginalization prior on several poses, called its members, relative to a reference pose.
 #pragma once
 
 #include <vector>

@@ -11,7 +11,7 @@ constexpr double kSnapshotInterval = 5.0;  // [s]
 // correlation falls to 1/e after this distance [m], or after this time [s], because the surroundings move
 // too.
 constexpr double kShadowingDistance = 5.0, kShadowingTime = 60.0;
-constexpr double kAveraged = 6.0;  // measurements over which the distance between two of them is averaged
+constexpr double kAveraged = 6.0;  // number of measurements over which the distance traveled is averaged
 
 }  // namespace
 
@@ -42,7 +42,8 @@ LinkResult Link::feed(LinkModel model, double stamp, double value, double sigma,
     return result;
   }
   // Whitening a series with correlation rho leaves each value (1 - rho) / (1 + rho) of its information on the
-  // mean. The first values of a link also share one whole unit, the sum of 0.6 / n^2.
+  // mean. A new link also provides one fully independent value. It is spread over the first measurements as
+  // 0.6 / n^2, which sums to about 1.
   const double step = dt * (motion.speed + kShadowingDistance / kShadowingTime);
   state_.step += (step - state_.step) / std::clamp(state_.count - 1.0, 1.0, kAveraged);
   const double share =

@@ -1,4 +1,5 @@
-// What the sequence of measurements on one link says about each of them.
+// Filters the measurements of one radio link (a pair of antennas) over time. It labels NLOS and stale ranges,
+// and estimates how strongly successive RSSI values are correlated.
 #pragma once
 
 #include <deque>
@@ -8,12 +9,13 @@
 
 namespace dgorl {
 
+// kIndependent uses no filter, kBursts detects NLOS bursts in ranges, and kShadowing models correlated RSSI.
 enum class LinkModel { kIndependent = 0, kBursts = 1, kShadowing = 2 };
 
 // The result for one measurement. It depends only on the measurements of its link up to that one.
 struct LinkResult {
   LinkLabels labels;
-  float correlated = 1.0F;  // so many measurements share one independent value of the shadowing
+  float correlated = 1.0F;  // number of measurements per independent sample of the shadowing
 };
 
 // The filter of one link. Snapshots let it run again from an earlier time when a measurement arrives late.
@@ -21,10 +23,10 @@ class Link {
  public:
   // Marks the measurements from this timestamp on as changed.
   void invalidate(double since);
-  // Restores the filter to before the change. Returns the timestamp from which measurements must be fed
-  // again.
+  // Restores the filter to its state before the first changed measurement. Returns the timestamp from which
+  // measurements must be fed again.
   double rewind();
-  // Whether a measurement with this timestamp must be fed.
+  // Returns whether a measurement with this timestamp must be passed to feed() again.
   bool needs(double stamp) const { return stamp >= invalid_from_; }
   LinkResult feed(LinkModel model, double stamp, double value, double sigma, const LinkMotion& motion);
   void finish() { invalid_from_ = kNever; }

@@ -6,23 +6,24 @@
 namespace dgorl {
 namespace {
 
-// The Markov chain: a burst begins about every 30 s and lasts about 3 s.
+// Transition rates of the link state: an NLOS burst begins about every 30 s and lasts about 3 s.
 constexpr double kBurstRate = 1.0 / 30.0, kRecoveryRate = 1.0 / 3.0;  // [1/s]
 // A bias that outlasts this [s] is not a burst. It is left to the robust kernel and to fault detection.
 constexpr double kLongestBurst = 8.0;
-// The NLOS bias: mean and standard deviation [m], random walk [m/sqrt(s)], and the least that counts [sigma].
-constexpr double kBias = 0.8, kBiasSigma = 0.6, kBiasWalk = 0.05, kLeastBias = 2.0;
+// The NLOS bias: mean and standard deviation [m], random walk [m/sqrt(s)], and the smallest bias that counts
+// as NLOS, in standard deviations of the range.
+constexpr double kBias = 0.8, kBiasSigma = 0.6, kBiasWalk = 0.05, kMinBias = 2.0;
 // Single ranges are wrong in either direction with this probability. The distance itself jumps at this rate
 // [1/s], when a robot is kidnapped or the link starts inside a burst. Both errors spread over kSpread [m].
 constexpr double kOutlierShare = 0.01, kJumpRate = 1e-3, kSpread = 10.0;
 // Acceleration that odometry does not show [m/s^2], and the time for which an acceleration persists [s].
-constexpr double kUnseenAcceleration = 0.1, kPersistence = 0.5;
+constexpr double kUnmodeledAcceleration = 0.1, kPersistence = 0.5;
 constexpr double kRateSigma = 2.0;  // prior of the range rate [m/s]
-constexpr double kSilence = 2.0;    // after a longer gap [s] the previous range predicts too little
+constexpr double kMaxGap = 2.0;     // After a longer gap [s], the filter restarts.
 // Discarding a good range costs less than using a biased one, so this probability of NLOS is enough.
 constexpr double kDiscard = 0.3;
-constexpr double kPruned = 16.0;  // paths this far below the best log probability are dropped
-constexpr int kSettling = 8;      // measurements that the noise estimate needs before any is labeled
+constexpr double kPruned = 16.0;  // Paths this far below the best log probability are dropped.
+constexpr int kWarmUp = 8;  // number of measurements that the noise estimate needs before labeling starts
 constexpr double kLogTwoPi = 1.8378770664093453;
 
 double square(double x) { return x * x; }
@@ -97,15 +98,15 @@ double RangeFilter::noise_variance(double range, double sigma) {
   return square(sigma * std::max(sorted[size / 2] / kMedianOfGaussian, 1.0));
 }
 
-// The distance accelerates when a robot changes speed or turns, and by up to v^2 / d when the two pass.
+// The distance accelerates when a robot changes speed or turns, and by up to v^2 / d in a close pass.
 double RangeFilter::acceleration_density(double dt, const LinkMotion& motion) const {
   double change = 0.0;
   for (int k = 0; k < 4; ++k) change += square(motion.velocity[k] - motion_.velocity[k]);
   const Path& best = paths_[0];
   const double across = std::max(square(motion.speed) - square(best.rate), 0.0);
-  const double passing = across / std::max(best.distance, 0.3);
-  return change / std::max(dt, 0.1) +
-         kPersistence * (square(kUnseenAcceleration) + square(motion.turning) + square(passing) / 3.0);
+  const double from_close_pass = across / std::max(best.distance, 0.3);
+  return change / std::max(dt, 0.1) + kPersistence * (square(kUnmodeledAcceleration) +
+                                                      square(motion.turning) + square(from_close_pass) / 3.0);
 }
 
 void RangeFilter::branch(double dt, double range, double variance, double density) {
@@ -116,7 +117,7 @@ void RangeFilter::branch(double dt, double range, double variance, double densit
     path.correct(range, variance);
     path.nlos = path.nlos << 1U | (path.is_nlos() ? 1U : 0U);
     ++path.age;
-    if (!path.is_nlos() || square(std::max(path.bias, 0.0)) > square(kLeastBias) * variance)
+    if (!path.is_nlos() || square(std::max(path.bias, 0.0)) > square(kMinBias) * variance)
       next[size++] = path;
   };
   const double step = std::max(dt, 0.01);
@@ -139,7 +140,7 @@ void RangeFilter::branch(double dt, double range, double variance, double densit
     path.nlos <<= 1U;
     next[size++] = path;
   }
-  // Paths that made the same last transition have nearly the same future, so the better one stands for both.
+  // Paths that made the same last transition have nearly the same future, so only the better one is kept.
   std::array<bool, 4 * kPaths> used = {};
   double best = 0.0;
   for (live_ = 0; live_ < kPaths; ++live_) {
@@ -191,7 +192,7 @@ LinkLabels RangeFilter::update(double dt, double range, double sigma, const Link
   stale_ <<= 1U;
   if (stale) stale_ |= repeats_ >= LinkLabels::kLength ? ~0U : (1U << repeats_) - 1U;
   const double variance = noise_variance(range, sigma);
-  if (count_ == 0 || dt > kSilence || stale) {
+  if (count_ == 0 || dt > kMaxGap || stale) {
     paths_[0].restart(range, stale ? square(kSpread) : variance);
     paths_[0].rate = 0.0;
     paths_[0].nlos <<= 1U;
@@ -201,7 +202,7 @@ LinkLabels RangeFilter::update(double dt, double range, double sigma, const Link
   }
   ranges_ = {range, ranges_[0]};
   motion_ = motion;
-  return {++count_ > kSettling ? nlos_labels() : 0U, stale_};
+  return {++count_ > kWarmUp ? nlos_labels() : 0U, stale_};
 }
 
 }  // namespace dgorl

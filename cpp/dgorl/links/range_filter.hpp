@@ -1,4 +1,5 @@
-// The state of one ranging link over time: line of sight, NLOS (non-line-of-sight) or stale.
+// The state of one ranging link over time: line of sight, NLOS (non-line-of-sight) or stale (the radio
+// repeats an old value).
 //
 // The distance between two robots changes smoothly, and their odometry bounds its acceleration. An obstacle
 // adds a positive bias that starts abruptly and lasts for seconds. A switching Kalman filter therefore

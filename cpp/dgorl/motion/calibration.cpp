@@ -5,7 +5,7 @@
 namespace dgorl {
 namespace {
 
-constexpr double kStands = 1e-9;  // Smaller motions [m, rad] are rounding error between equal poses.
+constexpr double kZeroMotion = 1e-9;  // Smaller motions [m, rad] are rounding error between equal poses.
 
 // A robot that reports less than these speeds [m/s, rad/s] may be stationary with a drifting gyro.
 constexpr double kCreepSpeed = 0.04, kCreepTurn = 0.1;
@@ -19,29 +19,29 @@ double sinc(double a) {
 
 }  // namespace
 
-Vector3 OdometryCalibration::driven(const Vector3& motion, double duration) const {
-  if (motion.isZero(kStands)) return motion;
+Vector3 OdometryCalibration::corrected_motion(const Vector3& motion, double duration) const {
+  if (motion.isZero(kZeroMotion)) return motion;
   const double x = motion.x(), y = motion.y(), theta = motion.z();
   double turned = theta - curvature * x - yaw_rate_bias * duration;
-  // The weight of the driving scale, as opposed to the in-place scale, grows with the turn radius.
+  // Blend the turn scales for driving and for turning in place. The first dominates at a large turn radius.
   const double chord = x * x + y * y;
-  const double share = chord / std::max(chord + square(kTurning * theta), 1e-12);
-  const double pace = (chord / square(kCreepSpeed) + square(theta / kCreepTurn)) / square(duration);
-  if (pace < 1.0) turned *= 1.0 - creep * square(1.0 - pace);
-  const double side = turned > 0.0 ? asymmetry : -asymmetry;
-  const double turn = turned * std::exp(share * driving + (1.0 - share) * spot + side);
+  const double share = chord / std::max(chord + square(kInPlaceRadius * theta), 1e-12);
+  const double relative_speed = (chord / square(kCreepSpeed) + square(theta / kCreepTurn)) / square(duration);
+  if (relative_speed < 1.0) turned *= 1.0 - creep * square(1.0 - relative_speed);
+  const double directional = turned > 0.0 ? asymmetry : -asymmetry;
+  const double turn = turned * std::exp(share * driving + (1.0 - share) * in_place + directional);
   // The chord of an arc is rotated by half the turn angle, and is shorter than the arc by the sinc of that
   // half.
-  const double longer = std::exp(forward) * sinc(0.5 * turn) / sinc(0.5 * theta);
-  const Vector2 place = longer * Pose(0.0, 0.0, 0.5 * (turn - theta)).rotate({x, y});
-  return {place.x(), place.y(), turn};
+  const double length_scale = std::exp(forward) * sinc(0.5 * turn) / sinc(0.5 * theta);
+  const Vector2 position = length_scale * Pose(0.0, 0.0, 0.5 * (turn - theta)).rotate({x, y});
+  return {position.x(), position.y(), turn};
 }
 
-Vector3 OdometryCalibration::reached(const Vector3& motion, double duration, const Vector3& twist) const {
-  const Vector3 end = driven(motion, duration), back = -lag * twist;
-  Vector2 way = Pose(0.0, 0.0, end.z() + 0.5 * back.z()).rotate(back.head<2>());
-  if (!lever_arm.isZero(0.0)) way += Pose(0.0, 0.0, end.z() + back.z()).rotate(lever_arm);
-  return end + Vector3(way.x(), way.y(), back.z());
+Vector3 OdometryCalibration::sensor_pose(const Vector3& motion, double duration, const Vector3& twist) const {
+  const Vector3 end = corrected_motion(motion, duration), delayed = -lag * twist;
+  Vector2 shift = Pose(0.0, 0.0, end.z() + 0.5 * delayed.z()).rotate(delayed.head<2>());
+  if (!lever_arm.isZero(0.0)) shift += Pose(0.0, 0.0, end.z() + delayed.z()).rotate(lever_arm);
+  return end + Vector3(shift.x(), shift.y(), delayed.z());
 }
 
 }  // namespace dgorl

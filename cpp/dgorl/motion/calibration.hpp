@@ -9,11 +9,11 @@ namespace dgorl {
 struct OdometryCalibration {
   static constexpr int kSize = 12;
   // A turn with a smaller radius [m] counts as turning in place, where wheels slip differently.
-  static constexpr double kTurning = 0.1;
+  static constexpr double kInPlaceRadius = 0.1;
 
   // Natural logarithms of actual over reported motion: for the forward speed, the turn rate while driving,
   // and the turn rate in place. `asymmetry` is added for left turns and subtracted for right turns.
-  double forward, driving, spot, asymmetry;
+  double forward, driving, in_place, asymmetry;
   // Rotation that is reported but does not happen, per distance [rad/m] and per time [rad/s].
   double curvature, yaw_rate_bias;
   double creep;  // fraction of the reported rotation that is spurious when the robot is nearly stationary
@@ -24,7 +24,7 @@ struct OdometryCalibration {
   explicit OdometryCalibration(const double* p)
       : forward(p[0]),
         driving(p[1]),
-        spot(p[2]),
+        in_place(p[2]),
         asymmetry(p[3]),
         curvature(p[4]),
         yaw_rate_bias(p[5]),
@@ -38,7 +38,7 @@ struct OdometryCalibration {
   OdometryCalibration with_turn_from(bool gyro) const {
     OdometryCalibration out = *this;
     if (!gyro) return out;
-    out.driving = out.spot = gyro_scale;
+    out.driving = out.in_place = gyro_scale;
     out.yaw_rate_bias = gyro_bias;
     out.asymmetry = out.curvature = out.creep = 0.0;
     return out;
@@ -46,11 +46,11 @@ struct OdometryCalibration {
 
   // Returns the actual motion (x, y, theta) for a motion reported over a short duration [s]. A report of
   // exactly zero means that the robot is stationary, because a biased gyro would have reported some rotation.
-  Vector3 driven(const Vector3& motion, double duration) const;
+  Vector3 corrected_motion(const Vector3& motion, double duration) const;
 
-  // Like driven(), but returns the sensor pose, with the delay and the lever arm applied. `twist` is the last
-  // reported twist.
-  Vector3 reached(const Vector3& motion, double duration, const Vector3& twist) const;
+  // Like corrected_motion(), but returns the sensor pose, with the delay and the lever arm applied. `twist`
+  // is the last reported twist.
+  Vector3 sensor_pose(const Vector3& motion, double duration, const Vector3& twist) const;
 };
 
 }  // namespace dgorl

@@ -14,16 +14,16 @@ Vector2 sinc_terms(double t) {
 }
 
 // The odometry noise model, in which variances grow with time, rotation and distance.
-Matrix3 wheel_noise(const Vector3& delta, double duration, const MotionModel& m, bool gyro) {
+Matrix3 odometry_noise(const Vector3& delta, double duration, const MotionModel& m, bool gyro) {
   const double distance = std::hypot(delta.x(), delta.y());
-  const double standing = square(m.position_per_second) * duration;
+  const double from_time = square(m.position_per_second) * duration;
   const double turn = std::abs(delta.z());
   const double heading = gyro
                              ? square(m.gyro_per_second) * duration + square(m.gyro_per_radian) * turn
                              : square(m.heading_per_second) * duration + square(m.heading_per_radian) * turn +
                                    square(m.heading_per_metre) * distance;
-  return Vector3(standing + square(m.forward_per_metre) * distance,
-                 standing + square(m.lateral_per_metre) * distance, heading)
+  return Vector3(from_time + square(m.forward_per_metre) * distance,
+                 from_time + square(m.lateral_per_metre) * distance, heading)
       .asDiagonal();
 }
 
@@ -60,21 +60,21 @@ Vector3 log(const Vector3& delta) {
   return {(t.x() * delta.x() + t.y() * delta.y()) / d, (-t.y() * delta.x() + t.x() * delta.y()) / d, theta};
 }
 
-Vector3 part(const Vector3& delta, double share) {
+Vector3 fraction_of(const Vector3& delta, double share) {
   if (share >= 1.0) return delta;
   return exp(log(delta) * share).vec();
 }
 
-bool jumps(const OdometryRow& row, const MotionModel& m) {
+bool is_discontinuity(const OdometryRow& row, const MotionModel& m) {
   const double duration = row.end - row.start, time = row.twist ? duration : 1.0;
   const double distance = std::hypot(row.values.x(), row.values.y()) * m.linear_scale * time;
   const double turned = row.twist ? row.values.z() * time : wrap(row.values.z());
-  const double longest = kBeyond * std::max(duration, kBunched);
+  const double longest = kDiscontinuityFactor * std::max(duration, kMinRowDuration);
   return distance > longest * m.maximum_speed ||
          std::abs(turned) * angular_scale(row, m) > longest * m.maximum_turn_rate;
 }
 
-Step measured(const OdometryRow& row, const MotionModel& m) {
+Step to_step(const OdometryRow& row, const MotionModel& m) {
   const double duration = row.end - row.start;
   // Wrap a displacement's rotation, because a difference of two headings is often off by a full turn.
   const double turned = row.twist ? row.values.z() : wrap(row.values.z());
@@ -84,14 +84,14 @@ Step measured(const OdometryRow& row, const MotionModel& m) {
   Step step{row.start + m.lag, row.end + m.lag, row.start + m.lag, motion, Matrix3::Zero(), row.gyro};
   // A twist is integrated with the exponential map, and a displacement is used directly.
   if (row.twist) {
-    step.covariance = wheel_noise(motion, duration, m, row.gyro);
+    step.covariance = odometry_noise(motion, duration, m, row.gyro);
     step.delta = exp(motion).vec();
-  } else if (std::isnan(row.stated[0])) {
-    step.covariance = wheel_noise(motion, duration, m, row.gyro);
+  } else if (std::isnan(row.covariance[0])) {
+    step.covariance = odometry_noise(motion, duration, m, row.gyro);
   } else {
     // The covariance is supplied in the frame at the start of the step, but is needed in the frame at its
     // end.
-    const double* q = row.stated;
+    const double* q = row.covariance;
     Matrix3 start, turn = Matrix3::Identity();
     start << q[0], q[1], q[2], q[1], q[3], q[4], q[2], q[4], q[5];
     turn.topLeftCorner<2, 2>() = Pose(0.0, 0.0, -motion.z()).rotation();
@@ -100,7 +100,7 @@ Step measured(const OdometryRow& row, const MotionModel& m) {
   return step;
 }
 
-Step after(const Step& step, double stamp) {
+Step part_after(const Step& step, double stamp) {
   const double share = (step.end - stamp) / (step.end - step.start);
   if (share >= 1.0) return {stamp, step.end, step.origin, step.delta, step.covariance, step.gyro};
   return {stamp,    step.end, step.origin, exp(log(step.delta) * share).vec(), step.covariance * share,

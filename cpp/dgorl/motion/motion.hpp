@@ -1,5 +1,5 @@
 // Converts odometry to motion increments with noise. This is the paper's motion model f, adapted to real
-// wheels.
+// wheel odometry.
 #pragma once
 
 #include <cstdint>
@@ -11,11 +11,12 @@
 namespace dgorl {
 
 constexpr double kKeyframesPerSecond = 2.0;  // Keyframes are at multiples of 0.5 s on the robot's clock.
-constexpr double kHeld = 1.0;                // A longer odometry gap [s] ends the segment.
+constexpr double kMaxBridgedGap = 1.0;       // A longer odometry gap [s] ends a trajectory segment.
 
-constexpr double kBeyond = 5.0;  // Motion that exceeds the limits by this factor is a discontinuity.
+constexpr double kDiscontinuityFactor =
+    5.0;  // Motion that exceeds the speed limits by this factor is an odometry discontinuity.
 // The discontinuity test treats shorter rows as this long [s], because timestamps can arrive in bursts.
-constexpr double kBunched = 0.1;
+constexpr double kMinRowDuration = 0.1;
 
 // Rows closer than this [s] count as contiguous. A double resolves a Unix timestamp only to 0.24
 // microseconds.
@@ -41,14 +42,15 @@ struct Step {
   bool gyro = false;  // whether a gyro measured the turn
 };
 
-// One odometry row as it was reported.
+// One odometry measurement as it was reported, called a row. It covers the time [start, end] in seconds. The
+// epoch changes when the robot's odometry restarts.
 struct OdometryRow {
   double start, end;
   std::int64_t epoch;
-  bool twist;        // true if the values are a twist (v, 0, omega), false for a displacement
-  Vector3 values;    // [m/s, m/s, rad/s] or [m, m, rad]
-  double stated[6];  // upper triangle of a displacement's covariance in its starting frame, or NaN
-  bool gyro;         // whether a gyro measured the turn
+  bool twist;            // true if the values are a twist (v, 0, omega), false for a displacement
+  Vector3 values;        // [m/s, m/s, rad/s] or [m, m, rad]
+  double covariance[6];  // upper triangle of a displacement's covariance in its starting frame, or NaN
+  bool gyro;             // whether a gyro measured the turn
 };
 
 // Returns the newest keyframe at or before a timestamp.
@@ -56,22 +58,23 @@ std::int64_t keyframe_before(double stamp);
 
 Pose exp(const Vector3& twist);     // the pose that a twist reaches in unit time
 Vector3 log(const Vector3& delta);  // the twist that reaches `delta` in unit time
-Vector3 part(const Vector3& delta, double share);
+// Returns the first `share` (0 to 1) of a constant-twist motion.
+Vector3 fraction_of(const Vector3& delta, double share);
 
 // Returns whether a row is a discontinuity, such as an encoder reset or a pose correction, instead of real
 // motion.
-bool jumps(const OdometryRow& row, const MotionModel& model);
+bool is_discontinuity(const OdometryRow& row, const MotionModel& model);
 
 // Converts a row to a step. It applies the configured scales and delay, and computes the covariance.
-Step measured(const OdometryRow& row, const MotionModel& model);
+Step to_step(const OdometryRow& row, const MotionModel& model);
 
 // Returns the part of a step after a timestamp within it.
-Step after(const Step& step, double stamp);
+Step part_after(const Step& step, double stamp);
 
-// Bridges an odometry gap of at most kHeld seconds by assuming that the last twist continues.
+// Bridges an odometry gap of at most kMaxBridgedGap seconds by assuming that the last twist continues.
 Step bridge(const Vector3& twist, double start, double end, double origin, const MotionModel& model);
 
-// Returns the covariance that the motion limits alone imply for a duration [s].
+// Returns the covariance of an unobserved motion of this duration [s], which only the speed limits bound.
 Matrix3 limit_noise(double duration, const MotionModel& model);
 
 // Returns Ad(d^-1), which maps a right perturbation from the start of the motion d to its end.

@@ -5,7 +5,8 @@
 
 namespace dgorl {
 
-constexpr double kForeseen = 10.0;  // Beyond this horizon [s], only the motion limits bound the motion.
+constexpr double kPredictionHorizon =
+    10.0;  // Beyond this horizon [s], only the speed limits bound the prediction.
 
 // Predicts the motion over `duration` [s] after an odometry row with the given twist.
 UncertainMotion prediction(const TwistModel& twists, const Vector3& twist, double duration,

@@ -10,7 +10,8 @@ using Index = Eigen::Index;
 
 }  // namespace
 
-Eigen::MatrixXd carry(const Eigen::MatrixXd& covariance, const std::vector<UncertainMotion>& motions) {
+Eigen::MatrixXd propagate_covariance(const Eigen::MatrixXd& covariance,
+                                     const std::vector<UncertainMotion>& motions) {
   Eigen::MatrixXd out = covariance;
   for (std::size_t j = 0; j < motions.size(); ++j) {
     const Matrix3 back = inverse_adjoint(motions[j].delta);
@@ -22,22 +23,22 @@ Eigen::MatrixXd carry(const Eigen::MatrixXd& covariance, const std::vector<Uncer
   return 0.5 * (out + out.transpose());
 }
 
-Matrix3 turned(double angle, const Matrix3& covariance) {
+Matrix3 rotate_covariance(double angle, const Matrix3& covariance) {
   Matrix3 turn = Matrix3::Identity();
   turn.topLeftCorner<2, 2>() = Pose(0.0, 0.0, angle).rotation();
   const Matrix3 out = turn * covariance * turn.transpose();
   return 0.5 * (out + out.transpose());  // Rounding breaks the symmetry when variances are large.
 }
 
-Matrix3 with_bend(const Vector2& place, const Matrix3& covariance, double factor) {
-  const double square = std::max(place.squaredNorm(), 1e-12);
-  const Vector2 across = quarter_turn(place);
+Matrix3 with_second_order(const Vector2& position, const Matrix3& covariance, double factor) {
+  const double square = std::max(position.squaredNorm(), 1e-12);
+  const Vector2 across = quarter_turn(position);
   const double spread = across.dot(covariance.topLeftCorner<2, 2>() * across);
   const double bearing = std::max(spread, 0.0) / (square * square);  // variance of the bearing [rad^2]
   // This is E[(1 - cos delta)^2] for a Gaussian bearing error delta.
   const double share = std::max(0.5 * std::expm1(-2.0 * bearing) - 2.0 * std::expm1(-0.5 * bearing), 0.0);
   Matrix3 out = covariance;
-  out.topLeftCorner<2, 2>() += factor * share * place * place.transpose();
+  out.topLeftCorner<2, 2>() += factor * share * position * position.transpose();
   return out;
 }
 
@@ -59,8 +60,8 @@ std::vector<Relative> relative_to(const std::vector<Pose>& poses, const Eigen::M
         covariance.block<3, 3>(at, at) - cross - cross.transpose() + back * own_covariance * back.transpose();
     Matrix3 turn = Matrix3::Identity();
     turn.topLeftCorner<2, 2>() = pose.rotation();
-    const Matrix3 seen = turn * tangent * turn.transpose();
-    out.push_back({pose, 0.5 * (seen + seen.transpose())});
+    const Matrix3 rotated = turn * tangent * turn.transpose();
+    out.push_back({pose, 0.5 * (rotated + rotated.transpose())});
   }
   return out;
 }

@@ -1,4 +1,4 @@
-// Propagates a team's joint covariance in time, and expresses its poses relative to one member.
+// Propagates a team's joint covariance in time, and expresses its poses relative to one robot, the ego.
 #pragma once
 
 #include <Eigen/Core>
@@ -9,7 +9,8 @@
 namespace dgorl {
 
 // Returns the joint covariance of the right perturbations after each pose X_j has moved to X_j d_j.
-Eigen::MatrixXd carry(const Eigen::MatrixXd& covariance, const std::vector<UncertainMotion>& motions);
+Eigen::MatrixXd propagate_covariance(const Eigen::MatrixXd& covariance,
+                                     const std::vector<UncertainMotion>& motions);
 
 struct Relative {
   Pose pose;
@@ -17,7 +18,7 @@ struct Relative {
 };
 
 // Rotates a covariance of (x, y, theta) by an angle.
-Matrix3 turned(double angle, const Matrix3& covariance);
+Matrix3 rotate_covariance(double angle, const Matrix3& covariance);
 
 // Adds `factor` times the second-order term to a peer's first-order covariance in the ego's frame.
 //
@@ -26,7 +27,7 @@ Matrix3 turned(double angle, const Matrix3& covariance);
 // cover. The term is the second moment of that offset along the line of sight. It is based on the bearing's
 // variance, which does not depend on the gauge. A factor above 1 allows for the offset's tail, which is
 // longer than a Gaussian's.
-Matrix3 with_bend(const Vector2& place, const Matrix3& covariance, double factor);
+Matrix3 with_second_order(const Vector2& position, const Matrix3& covariance, double factor);
 
 // Returns T_ego_j = X_ego^-1 X_j and its covariance for every member, including the ego itself.
 std::vector<Relative> relative_to(const std::vector<Pose>& poses, const Eigen::MatrixXd& covariance,

@@ -1,5 +1,5 @@
-// Trajectory segments (class Segment). A segment is a continuous part of a robot's trajectory within one
-// epoch, stored as keyframes that preintegrated odometry connects.
+// Trajectory segments (class Segment). A segment is a continuous part of a robot's trajectory without an
+// odometry restart or a long gap, stored as keyframes that preintegrated odometry connects.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +17,7 @@ struct Location {
   Pose offset;
 };
 
+// The preintegrated odometry between two consecutive keyframes.
 struct KeyframeInterval {
   Vector3 delta;
   Matrix3 information;
@@ -48,10 +49,10 @@ class Segment {
   bool uses_gyro(double stamp) const;
   // Returns the time, at most `stamp`, up to which odometry that started before `stamp` covers this segment.
   // Returns -infinity if there is no such odometry.
-  double known(double stamp) const;
+  double covered_until(double stamp) const;
   // Returns the first time at or after `stamp` at which more odometry is available, or infinity. A bridged
   // gap becomes available only at its end.
-  double next(double stamp) const;
+  double next_odometry(double stamp) const;
   // Returns the newest keyframe that is reached by odometry that started before `stamp`.
   std::int64_t newest(double stamp) const;
   const KeyframeInterval& interval(std::int64_t keyframe) const { return intervals_[keyframe - first_]; }
@@ -60,16 +61,16 @@ class Segment {
   void append(const Step& step);
   // Locates a timestamp, which must lie between `begin` and end().
   Location locate(double stamp) const;
-  // Returns the mean twist over the `moments` seconds before `stamp`. If the actual motion lags the odometry,
-  // the robot has not yet made this motion. `moments` should be near that lag, and at most one keyframe
-  // interval.
-  Vector3 recent_twist(double stamp, double moments = 0.3) const;
+  // Returns the mean twist over the `duration` seconds before `stamp`. If the actual motion lags the
+  // odometry, the robot has not yet made this motion. `duration` should be near that lag, and at most one
+  // keyframe interval.
+  Vector3 recent_twist(double stamp, double duration = 0.3) const;
   // Predicts the motion from the end of the available odometry to `stamp`.
-  UncertainMotion ahead(double stamp, const MotionModel& model) const;
+  UncertainMotion predict(double stamp, const MotionModel& model) const;
   // Returns the motion from the newest keyframe to `stamp`, using prediction beyond the available odometry.
-  UncertainMotion carried(double stamp, const MotionModel& model) const;
-  // Returns the same motion, corrected with the odometry calibration `wheels`.
-  UncertainMotion carried(double stamp, const MotionModel& model, OdometryCalibration wheels) const;
+  UncertainMotion propagate(double stamp, const MotionModel& model) const;
+  // Returns the same motion, corrected with the odometry calibration `calibration`.
+  UncertainMotion propagate(double stamp, const MotionModel& model, OdometryCalibration calibration) const;
   // Discards everything before a keyframe. The segment keeps its identity (`begin`, `epoch` and `number`).
   void forget(std::int64_t before);
   // Returns an empty segment with the same identity and the same first keyframe.
@@ -88,19 +89,19 @@ class Segment {
   // motion since the last keyframe, with all noise and with only the noise of bridged gaps
   UncertainMotion open_, open_bridged_;
   double open_gyro_ = 0.0;  // time with a gyro minus time without one, since the last keyframe [s]
-  DriveRecord record_;
+  TwistHistory twist_history_;
 };
 
-// All segments of one robot, built from its odometry in canonical order.
+// All segments of one robot, built from its odometry rows in time order.
 class Trajectory {
  public:
   explicit Trajectory(const MotionModel& model) : model_(model) {}
 
-  const std::vector<std::shared_ptr<Segment>>& tracks() const { return segments_; }
+  const std::vector<std::shared_ptr<Segment>>& segments() const { return segments_; }
   const MotionModel& model() const { return model_; }
 
-  // Appends rows in time order. Overlaps are trimmed, and gaps up to kHeld are bridged. A new epoch, a longer
-  // gap or a discontinuity starts a new segment. The row with the discontinuity is dropped.
+  // Appends rows in time order. Overlaps are trimmed, and gaps up to kMaxBridgedGap are bridged. A new epoch,
+  // a longer gap or a discontinuity starts a new segment. The row with the discontinuity is dropped.
   void extend(const std::vector<OdometryRow>& rows);
   // Clears all steps so that they can be rebuilt. A segment that forget() has truncated keeps its identity.
   void restart();
@@ -109,8 +110,8 @@ class Trajectory {
  private:
   MotionModel model_;
   std::vector<std::shared_ptr<Segment>> segments_;
-  std::shared_ptr<Segment> root_;
-  bool jumped_ = false;  // whether the last row was a discontinuity
+  std::shared_ptr<Segment> root_;  // empty copy of a truncated first segment, from which restart() begins
+  bool jumped_ = false;            // whether the last row was a discontinuity
 };
 
 }  // namespace dgorl

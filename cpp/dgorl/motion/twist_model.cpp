@@ -8,13 +8,13 @@ namespace {
 
 using Array = TwistModel::Array;
 
-constexpr double kShortest = 0.25;   // Shorter samples [s] are too noisy to use.
-constexpr double kUsual = 0.5;       // default sample duration [s]
-constexpr double kPersisting = 4.0;  // An error that lasts this long [s] counts as drift.
-constexpr double kPriorPairs = 4.0;  // The configured sigmas weigh as much as this many sample pairs.
-constexpr std::size_t kFewest = 3;   // minimum number of sample pairs for a fit
-constexpr double kTiny = 1e-12;      // [m^2/s^2, rad^2/s^2] makes a constant twist give keep = 1
-constexpr double kReturns = 0.25;    // standard deviation of the fraction of an unusual twist that decays
+constexpr double kMinSampleDuration = 0.25;     // Shorter samples [s] are too noisy to use.
+constexpr double kDefaultSampleDuration = 0.5;  // default sample duration [s]
+constexpr double kDriftDuration = 4.0;          // An error that lasts this long [s] counts as drift.
+constexpr double kPriorPairs = 4.0;   // The configured sigmas weigh as much as this many sample pairs.
+constexpr std::size_t kMinPairs = 3;  // minimum number of sample pairs for a fit
+constexpr double kTiny = 1e-12;       // [m^2/s^2, rad^2/s^2] gives a constant twist persistence 1
+constexpr double kDecaySigma = 0.25;  // standard deviation of the fraction of an unusual twist that decays
 
 struct Pair {
   Array last, next;  // twist of a sample's last row, and mean twist of the next sample
@@ -23,14 +23,14 @@ struct Pair {
 
 // Returns the variance of the prediction error averaged over `count` samples, minus the part that the
 // independent noise explains.
-Array persisting(const std::vector<Pair>& pairs, const TwistModel& twists, int count) {
-  Array gain = Array::Zero(), shocks = Array::Zero();
+Array drift_variance(const std::vector<Pair>& pairs, const TwistModel& twists, int count) {
+  Array gain = Array::Zero(), from_noise = Array::Zero();
   for (int j = 0; j < count; ++j) {
-    gain = gain * twists.keep + 1.0;
-    shocks += gain.square();
+    gain = gain * twists.persistence + 1.0;
+    from_noise += gain.square();
   }
-  gain *= twists.keep / count;
-  shocks *= twists.shock / (static_cast<double>(count) * count);
+  gain *= twists.persistence / count;
+  from_noise *= twists.noise / (static_cast<double>(count) * count);
   // Sum the squared errors of the predicted mean over every run of `count` consecutive samples.
   Array sum = Array::Zero(), squares = Array::Zero();
   int windows = 0;
@@ -44,10 +44,12 @@ Array persisting(const std::vector<Pair>& pairs, const TwistModel& twists, int c
     ++windows;
   }
   if (windows < count) return Array::Zero();
-  return squares * (1.0 / windows + count / (static_cast<double>(windows) * windows)) - shocks;
+  return squares * (1.0 / windows + count / (static_cast<double>(windows) * windows)) - from_noise;
 }
 
-void learn(TwistModel& twists, const std::vector<Pair>& pairs, const Array& present) {
+// Fits the mean, persistence, noise and drift to pairs of consecutive samples. `present` is the current
+// twist.
+void fit(TwistModel& twists, const std::vector<Pair>& pairs, const Array& present) {
   const double n = static_cast<double>(pairs.size());
   Array mean = Array::Zero(), from = Array::Constant(kTiny), both = from, rest = Array::Zero();
   for (const Pair& pair : pairs) mean += pair.next;
@@ -58,24 +60,25 @@ void learn(TwistModel& twists, const std::vector<Pair>& pairs, const Array& pres
   }
   // The data says nothing about a twist far from all samples. Add one virtual pair in which the current twist
   // persists, so that the prediction keeps such a twist.
-  const Array away = (present - mean).square();
-  from += away;
-  both += away;
+  const Array novelty = (present - mean).square();
+  from += novelty;
+  both += novelty;
   // Fit each component by least squares.
   twists.mean = mean;
-  twists.keep = (both / from).max(0.0).min(1.0);
-  for (const Pair& pair : pairs) rest += (pair.next - mean - twists.keep * (pair.last - mean)).square();
-  twists.shock = rest / (n - 2.0);
+  twists.persistence = (both / from).max(0.0).min(1.0);
+  for (const Pair& pair : pairs)
+    rest += (pair.next - mean - twists.persistence * (pair.last - mean)).square();
+  twists.noise = rest / (n - 2.0);
   // Estimate the drift from the errors that persist over 4 s. With few pairs, the configured sigmas dominate.
-  const int count = std::max(2, static_cast<int>(std::lround(kPersisting / twists.length)));
-  const double unknown = kPriorPairs / (n + kPriorPairs);
-  twists.drift = (twists.drift * unknown * unknown).max(persisting(pairs, twists, count));
-  twists.drift += away * (kReturns * away / from).square();
+  const int count = std::max(2, static_cast<int>(std::lround(kDriftDuration / twists.length)));
+  const double prior_share = kPriorPairs / (n + kPriorPairs);
+  twists.drift = (twists.drift * prior_share * prior_share).max(drift_variance(pairs, twists, count));
+  twists.drift += novelty * (kDecaySigma * novelty / from).square();
 }
 
 }  // namespace
 
-void DriveRecord::append(const Step& step, bool measured) {
+void TwistHistory::append(const Step& step, bool measured) {
   if (!measured) {
     open_ = Sample();
     return;
@@ -93,29 +96,29 @@ void DriveRecord::append(const Step& step, bool measured) {
   open_ = Sample();
 }
 
-void DriveRecord::forget(double stamp) {
+void TwistHistory::forget(double stamp) {
   samples_.erase(samples_.begin(), std::find_if(samples_.begin(), samples_.end(),
                                                 [stamp](const Sample& s) { return s.end > stamp; }));
 }
 
-TwistModel DriveRecord::twist_model(const Vector3& twist, double from, double stamp,
-                                    const MotionModel& m) const {
+TwistModel TwistHistory::twist_model(const Vector3& twist, double from, double stamp,
+                                     const MotionModel& m) const {
   const Array prior(m.predicted_speed_sigma, m.predicted_speed_sigma, m.predicted_turn_rate_sigma);
   TwistModel twists{twist.array(),
                     Array::Ones(),
                     Array::Zero(),
                     prior.square(),
-                    kUsual,
+                    kDefaultSampleDuration,
                     square(m.position_per_second),
                     square(m.heading_per_second)};
   std::vector<Pair> pairs;
   double time = 0.0, position = 0.0, heading = 0.0;
   int used = 0, run = 0;
   const Sample* before = nullptr;
-  const auto first = std::lower_bound(samples_.begin(), samples_.end(), stamp - kLearnt,
+  const auto first = std::lower_bound(samples_.begin(), samples_.end(), stamp - kFitHistory,
                                       [](const Sample& s, double t) { return s.start < t; });
   for (auto sample = first; sample != samples_.end() && sample->end <= from; ++sample) {
-    if (sample->end - sample->start < kShortest) continue;
+    if (sample->end - sample->start < kMinSampleDuration) continue;
     run = before && sample->start <= before->end ? run + 1 : 0;
     if (run) pairs.push_back({before->last, sample->mean, run});
     before = &*sample;
@@ -124,11 +127,11 @@ TwistModel DriveRecord::twist_model(const Vector3& twist, double from, double st
     heading += sample->heading;
     ++used;
   }
-  if (pairs.size() < kFewest) return twists;
+  if (pairs.size() < kMinPairs) return twists;
   twists.length = time / used;
   twists.position = position / time;
   twists.heading = heading / time;
-  learn(twists, pairs, twist.array());
+  fit(twists, pairs, twist.array());
   return twists;
 }
 

@@ -9,8 +9,8 @@ namespace {
 
 // Returns L^-1 E, where E selects the given poses. In each chain, the blocks before the oldest selected pose
 // are zero and are omitted. `at` receives each block's first column, or -1 for an omitted block.
-Sides selected(const Layout& layout, const BlockCholesky& cholesky, const std::vector<int>& select,
-               std::vector<int>& at) {
+RightHandSides selected(const Layout& layout, const BlockCholesky& cholesky, const std::vector<int>& select,
+                        std::vector<int>& at) {
   at.assign(layout.blocks(), -1);
   for (int pose : select)
     if (!layout.fixed(pose)) at[layout.block(pose)] = 0;
@@ -23,7 +23,7 @@ Sides selected(const Layout& layout, const BlockCholesky& cholesky, const std::v
     if (p.next > 0) at[b + 1] = 0;
   }
   // Fixed poses have no variance, so their columns of E stay zero.
-  Sides y(static_cast<int>(3 * select.size()), variables);
+  RightHandSides y(static_cast<int>(3 * select.size()), variables);
   for (std::size_t k = 0; k < select.size(); ++k)
     if (const int pose = select[k]; !layout.fixed(pose))
       y.matrix()
@@ -59,22 +59,23 @@ Matrix joint_covariance(const Layout& layout, const NormalEquations& normal, Blo
   const int failed = cholesky.factorize(normal.hessian, 0.0);
   if (failed >= 0) throw_undetermined(failed);
   std::vector<int> at;
-  const Sides y = selected(layout, cholesky, select, at);
+  const RightHandSides y = selected(layout, cholesky, select, at);
   return square(y, static_cast<int>(y.matrix().cols()));
 }
 
 // With H = L L', S'H^-1 S = (L^-1 S)'(L^-1 S), and the selected rows of H^-1 S are (L^-1 E)'(L^-1 S).
-Response response(const Layout& layout, const NormalEquations& normal, BlockCholesky& cholesky, Sides shared,
-                  const std::vector<int>& select) {
+Response response(const Layout& layout, const NormalEquations& normal, BlockCholesky& cholesky,
+                  RightHandSides coupling, const std::vector<int>& select) {
   const int failed = cholesky.factorize(normal.hessian, 0.0);
   if (failed >= 0) throw_undetermined(failed);
   std::vector<int> at;
-  cholesky.forward(shared);
-  const Sides y = selected(layout, cholesky, select, at);
-  Sides moved(y.count(), shared.count());
+  cholesky.forward(coupling);
+  const RightHandSides y = selected(layout, cholesky, select, at);
+  RightHandSides sensitivity(y.count(), coupling.count());
   for (int b = 0; b < layout.blocks(); ++b)
-    if (at[b] >= 0) moved.subtract_inner(y, at[b], shared, layout.panel(b).start, layout.panel(b).size);
-  return {square(shared, layout.variables()), moved.matrix()};
+    if (at[b] >= 0)
+      sensitivity.subtract_inner(y, at[b], coupling, layout.panel(b).start, layout.panel(b).size);
+  return {square(coupling, layout.variables()), sensitivity.matrix()};
 }
 
 // Computes the blocks of S = H^-1 within the sparsity pattern of H, backward from the newest slot. Let H = L
@@ -91,11 +92,11 @@ Matrix pair_covariances(const Layout& layout, const NormalEquations& normal, Blo
   struct Entry {
     int row, column, row_pose, column_pose;
   };
-  std::vector<std::vector<Entry>> asked(static_cast<std::size_t>(layout.blocks()));
+  std::vector<std::vector<Entry>> requested(static_cast<std::size_t>(layout.blocks()));
   int oldest = layout.blocks();
   for (std::size_t k = 0; k < first.size(); ++k) {
     if (!layout.adjacent(first[k], second[k]))
-      throw std::invalid_argument("second: its pose must be in the slot of the first or next to it (row " +
+      throw std::invalid_argument("second: must be in the same slot as first or in an adjacent slot (row " +
                                   std::to_string(k) + ")");
     const int pose[2] = {first[k], second[k]};
     for (int r = 0; r < 2; ++r)
@@ -104,7 +105,7 @@ Matrix pair_covariances(const Layout& layout, const NormalEquations& normal, Blo
             layout.block(pose[r]) < layout.block(pose[c]))
           continue;  // This block is zero, or is filled in by symmetry.
         const int block = layout.block(pose[c]);
-        asked[static_cast<std::size_t>(block)].push_back(
+        requested[static_cast<std::size_t>(block)].push_back(
             {static_cast<int>(6 * k) + 3 * r, 3 * c, pose[r], pose[c]});
         oldest = std::min(oldest, block);
       }
@@ -113,7 +114,7 @@ Matrix pair_covariances(const Layout& layout, const NormalEquations& normal, Blo
   for (int b = layout.blocks() - 1; b >= oldest; --b) {
     const Panel& p = layout.panel(b);
     const int below = p.rows - p.size;
-    Sides gain(p.size, p.rows), after(below, below), product(p.size, below);
+    RightHandSides gain(p.size, p.rows), after(below, below), product(p.size, below);
     gain.matrix().setIdentity();
     cholesky.forward_block(gain, b, 0, p.size + p.next);    // gives D^-T followed by -G'
     after.matrix() = next.bottomRightCorner(below, below);  // only the border at the end of a chain
@@ -121,7 +122,7 @@ Matrix pair_covariances(const Layout& layout, const NormalEquations& normal, Blo
     coupled = -product.matrix().transpose();
     here = square(gain, p.size) - inner(product, 0, gain, p.size, below);
     here.triangularView<Eigen::StrictlyUpper>() = here.transpose();
-    for (const Entry& e : asked[static_cast<std::size_t>(b)]) {
+    for (const Entry& e : requested[static_cast<std::size_t>(b)]) {
       const int of = layout.block(e.row_pose);
       const Matrix& from = of == b ? here : coupled;
       const int skip = of > b && layout.panel(of).slot == kNoSlot ? p.next : 0;

@@ -28,14 +28,14 @@ Matrix pair_covariances(const Layout& layout, const NormalEquations& normal, Blo
 
 // Describes how the optimal poses depend on p calibration parameters.
 struct Response {
-  Matrix taken;  // S'H^-1 S (p x p), the information that the parameters lose because poses are unknown
-  Matrix moved;  // -H^-1 S (3m x p), the derivative of the selected poses with respect to the parameters
+  Matrix lost_information;  // S'H^-1 S (p x p), the information lost to the unknown poses
+  Matrix sensitivity;       // -H^-1 S (3m x p), the derivative of the selected poses by the parameters
 };
 
-// `shared` is S' (p x variables), the Hessian block between the parameters and the poses. Throws Undetermined
-// like joint_covariance.
-Response response(const Layout& layout, const NormalEquations& normal, BlockCholesky& cholesky, Sides shared,
-                  const std::vector<int>& select);
+// `coupling` is S' (p x variables), the Hessian block between the parameters and the poses. Throws
+// Undetermined like joint_covariance.
+Response response(const Layout& layout, const NormalEquations& normal, BlockCholesky& cholesky,
+                  RightHandSides coupling, const std::vector<int>& select);
 
 // Converts pose indices to int. Throws std::invalid_argument, naming the argument, if one is out of range.
 std::vector<int> checked_selection(const Layout& layout, const Indices& select, const char* name = "select");

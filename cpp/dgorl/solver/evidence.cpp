@@ -30,8 +30,8 @@ std::array<double, 2> log_determinants(const Graph& graph, const Pose* poses, st
   BlockCholesky cholesky(layout);
   if (const int failed = cholesky.factorize(normal.hessian, 0.0); failed >= 0) throw_undetermined(failed);
   std::array<double, 2> out{};
-  for (int b = 0; b < layout.blocks();
-       ++b) {  // The Cholesky factor of the oldest slots is the leading part of the whole factor.
+  // The Cholesky factor of the oldest slots is the leading part of the whole factor.
+  for (int b = 0; b < layout.blocks(); ++b) {
     const double part = 2.0 * cholesky.diagonal(b).diagonal().array().log().sum();
     out[0] += part;
     if (layout.panel(b).slot < slot) out[1] += part;

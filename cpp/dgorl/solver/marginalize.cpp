@@ -4,7 +4,8 @@
 
 namespace dgorl {
 
-Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, const Sides& shared) {
+Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot,
+                     const RightHandSides& coupling) {
   const Layout& layout = graph.layout();
   slot = std::min(slot, kNoSlot - 1);  // Beacons are never eliminated.
 
@@ -15,10 +16,10 @@ Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, c
   BlockCholesky cholesky(layout);
   const int failed = cholesky.factorize(normal.hessian, 0.0, slot);
   if (failed >= 0) throw_undetermined(failed);
-  const int p = shared.count();
-  Sides sides(1 + p, layout.variables());
+  const int p = coupling.count();
+  RightHandSides sides(1 + p, layout.variables());
   sides.matrix().row(0) = normal.gradient.transpose();
-  sides.matrix().bottomRows(p) = shared.matrix();
+  sides.matrix().bottomRows(p) = coupling.matrix();
   cholesky.forward(sides, slot);
 
   Marginal out;
@@ -27,7 +28,7 @@ Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, c
   out.information.resize(3 * k + p, 3 * k + p);
   out.gradient.resize(3 * k + p);
   // The calibration parameters s get -H_so H_oo^-1 H_os and -H_so H_oo^-1 g_o from the eliminated poses o.
-  Sides own(1 + p, 1 + p);
+  RightHandSides own(1 + p, 1 + p);
   for (int b = 0; b < layout.blocks(); ++b)
     if (const Panel& panel = layout.panel(b); panel.before(slot))
       own.subtract_square(sides, panel.start, panel.size);
@@ -43,7 +44,7 @@ Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, c
     out.information.block(3 * k, 3 * a, p, 3) = left.rightCols(p).transpose();
     for (Eigen::Index b = 0; b <= a; ++b) {
       int row = out.kept[a];
-      Matrix3 m = cholesky.rest(layout.place(out.kept[a], out.kept[b], &row));
+      Matrix3 m = cholesky.rest(layout.locate(out.kept[a], out.kept[b], &row));
       if (a == b) m = m.selfadjointView<Eigen::Lower>();
       if (row != out.kept[a]) m.transposeInPlace();
       out.information.block<3, 3>(3 * a, 3 * b) = m;

@@ -13,10 +13,11 @@ struct Marginal {
   Vector gradient;  // with respect to the right perturbations of the kept poses
 };
 
-// Marginalizes the poses before `slot`. `shared` (p x variables) is the Hessian block between p calibration
+// Marginalizes the poses before `slot`. `coupling` (p x variables) is the Hessian block between p calibration
 // parameters and the poses, from the factors that involve an eliminated pose. The parameters are kept and
 // come last in the information and the gradient. Their own entries hold only the Schur complement's
 // correction.
-Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, const Sides& shared);
+Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot,
+                     const RightHandSides& coupling);
 
 }  // namespace dgorl

@@ -15,10 +15,12 @@ constexpr double kNegligible = 1e-9;     // Smaller damping is dropped, so the l
 constexpr double kSmallestRaise = 1e-8;  // Damping restarts at this value after it was dropped.
 constexpr double kGaugeDamping = 1e-8;   // This damping makes a graph with gauge freedom nonsingular.
 constexpr double kLargestDamping = 1e12;
-constexpr double kAsPromised = 0.1;  // A gain ratio this close to 1 needs no damping.
-constexpr double kSafety = 1e-3;
-constexpr double kClose = 0.3;   // A Gauss-Newton step below this [m, rad] switches to Newton's method.
-constexpr double kCloser = 0.5;  // That threshold shrinks by this factor whenever a Newton step fails.
+constexpr double kGainTolerance = 0.1;  // A gain ratio this close to 1 needs no damping.
+constexpr double kSkipFraction = 1e-3;  // A step predicted below this fraction of the tolerance is skipped.
+constexpr double kNewtonThreshold =
+    0.3;  // A Gauss-Newton step below this [m, rad] switches to Newton's method.
+constexpr double kThresholdShrink =
+    0.5;  // That threshold shrinks by this factor whenever a Newton step fails.
 
 // The paper's damping rule. Good steps lower lambda, and each consecutive rejected step raises it faster.
 struct Damping {
@@ -27,7 +29,7 @@ struct Damping {
   // `gain` is the actual cost decrease divided by the predicted decrease.
   void accept(double gain) {
     value *= gain > 0.7 ? 0.1 : gain > 0.3 ? 0.5 : 2.0;
-    if (value < kNegligible || std::abs(gain - 1.0) < kAsPromised) value = floor;
+    if (value < kNegligible || std::abs(gain - 1.0) < kGainTolerance) value = floor;
     growth = 4.0;
   }
   void raise() {
@@ -90,7 +92,7 @@ Optimizer::Outcome Optimizer::try_step(std::vector<Pose>& poses, double damping,
   if (cholesky_.factorize(normal_.hessian, damping) >= 0) return Outcome::kSingular;
   step_ = normal_.gradient;
   cholesky_.solve(step_);
-  promised_ = normal_.gradient.dot(step_);
+  predicted_ = normal_.gradient.dot(step_);
   const double before = length_;
   length_ = apply(poses, trial_);
   if (length_ < options.step_tolerance) return Outcome::kShort;
@@ -99,7 +101,7 @@ Optimizer::Outcome Optimizer::try_step(std::vector<Pose>& poses, double damping,
   // Newton's method converges quadratically, so the last two steps predict the next one. It is skipped if it
   // would be far below the tolerance.
   const double next = length_ * (length_ / before) * (length_ / before);
-  if (weighting_ == Weighting::kNewton && damping == 0.0 && next < kSafety * options.step_tolerance) {
+  if (weighting_ == Weighting::kNewton && damping == 0.0 && next < kSkipFraction * options.step_tolerance) {
     trial_normal_.cost = graph_.cost(trial_.data());
     if (trial_normal_.cost <= limit) return Outcome::kShort;
   } else {
@@ -126,7 +128,7 @@ Result Optimizer::run(std::vector<Pose>& poses, const Options& options) {
   length_ = 0.0;
   bool solved = false;         // whether any linear system was solved
   bool full_rejected = false;  // whether the least damped step from the current poses was rejected
-  double close = kClose;
+  double close = kNewtonThreshold;
   result.reason = Reason::kFailed;
   if (!std::isfinite(normal_.cost)) return result;
   while (result.iterations < options.max_iterations && damping.value <= kLargestDamping) {
@@ -148,7 +150,7 @@ Result Optimizer::run(std::vector<Pose>& poses, const Options& options) {
       damping.value = damping.floor;
     } else if (outcome == Outcome::kAccepted) {
       // The model predicted a cost decrease of g' step / 2.
-      damping.accept((before - normal_.cost) / (0.5 * promised_));
+      damping.accept((before - normal_.cost) / (0.5 * predicted_));
       before_newton = damping;
       full_rejected = false;
       if (weighting_ != Weighting::kNewton && length_ < close) {
@@ -158,8 +160,8 @@ Result Optimizer::run(std::vector<Pose>& poses, const Options& options) {
     } else if (weighting_ == Weighting::kNewton) {
       // Restore the damping, because a failed Newton step is no reason to shorten Gauss-Newton steps.
       damping = before_newton;
-      linearize(poses, close < kClose ? Weighting::kTriggs : Weighting::kIrls);
-      close *= kCloser;
+      linearize(poses, close < kNewtonThreshold ? Weighting::kTriggs : Weighting::kIrls);
+      close *= kThresholdShrink;
       length_ = 0.0;
     } else {
       full_rejected = full_rejected || (outcome == Outcome::kRejected && damping.value == damping.floor);
@@ -187,9 +189,10 @@ Matrix Optimizer::pair_covariances(const std::vector<Pose>& poses, const std::ve
   return dgorl::pair_covariances(graph_.layout(), normal_, cholesky_, first, second);
 }
 
-Response Optimizer::response(const std::vector<Pose>& poses, Sides shared, const std::vector<int>& select) {
+Response Optimizer::response(const std::vector<Pose>& poses, RightHandSides coupling,
+                             const std::vector<int>& select) {
   graph_.linearize(poses.data(), Weighting::kIrls, normal_);
-  return dgorl::response(graph_.layout(), normal_, cholesky_, std::move(shared), select);
+  return dgorl::response(graph_.layout(), normal_, cholesky_, std::move(coupling), select);
 }
 
 }  // namespace dgorl

@@ -40,7 +40,7 @@ class Optimizer {
   Matrix pair_covariances(const std::vector<Pose>& poses, const std::vector<int>& first,
                           const std::vector<int>& second);
   // Computes how the optimal poses depend on calibration parameters. See covariance.hpp.
-  Response response(const std::vector<Pose>& poses, Sides shared, const std::vector<int>& select);
+  Response response(const std::vector<Pose>& poses, RightHandSides coupling, const std::vector<int>& select);
 
  private:
   enum class Outcome { kSingular, kShort, kAccepted, kRejected };
@@ -55,9 +55,9 @@ class Optimizer {
   Vector step_;
   std::vector<Pose> trial_;
   Weighting weighting_ = Weighting::kNewton;
-  double scale_ = 0.0;     // magnitude of the initial cost
-  double length_ = 0.0;    // largest component of the last step
-  double promised_ = 0.0;  // twice the cost decrease that the model predicted for that step
+  double scale_ = 0.0;      // magnitude of the initial cost
+  double length_ = 0.0;     // largest component of the last step
+  double predicted_ = 0.0;  // twice the cost decrease that the model predicted for that step
 };
 
 }  // namespace dgorl

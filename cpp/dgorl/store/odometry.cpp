@@ -43,8 +43,8 @@ Row Odometry::operator[](std::size_t k) const {
   Row row;
   row.fill(std::numeric_limits<double>::quiet_NaN());
   std::copy_n(rows_[k].begin(), 7, row.begin());
-  const std::size_t unstated = rows_.size() - stated_.size();
-  if (k >= unstated) std::copy_n(stated_[k - unstated].begin(), 6, row.begin() + 7);
+  const std::size_t without_covariance = rows_.size() - covariances_.size();
+  if (k >= without_covariance) std::copy_n(covariances_[k - without_covariance].begin(), 6, row.begin() + 7);
   return row;
 }
 
@@ -60,8 +60,8 @@ void Odometry::append(const std::vector<Row>& rows) {
   for (const Row& row : rows) {
     steps.push_back(parsed(row));
     std::copy_n(row.begin(), 7, rows_.emplace_back().begin());
-    if (!stated_.empty() || !std::isnan(row[7]))
-      std::copy_n(row.begin() + 7, 6, stated_.emplace_back().begin());
+    if (!covariances_.empty() || !std::isnan(row[7]))
+      std::copy_n(row.begin() + 7, 6, covariances_.emplace_back().begin());
   }
   trajectory_.extend(steps);
 }
@@ -70,7 +70,7 @@ std::vector<Row> Odometry::take_all() {
   std::vector<Row> all;
   for (std::size_t k = 0; k < size(); ++k) all.push_back((*this)[k]);
   rows_.clear();
-  stated_.clear();
+  covariances_.clear();
   trajectory_.restart();
   return all;
 }
@@ -79,11 +79,11 @@ double Odometry::add(std::vector<Row> rows) {
   if (rows.empty()) return kInfinity;
   sort_once_each(rows);
   jumps_ += std::count_if(rows.begin(), rows.end(),
-                          [&](const Row& row) { return dgorl::jumps(parsed(row), trajectory_.model()); });
+                          [&](const Row& row) { return is_discontinuity(parsed(row), trajectory_.model()); });
   if (rows_.empty() || before((*this)[size() - 1], rows.front())) {
-    const std::size_t known = trajectory_.tracks().size();
+    const std::size_t known = trajectory_.segments().size();
     append(rows);
-    return trajectory_.tracks().size() > known ? trajectory_.tracks()[known]->begin : kInfinity;
+    return trajectory_.segments().size() > known ? trajectory_.segments()[known]->begin : kInfinity;
   }
   std::vector<Row> all = take_all();
   all.insert(all.end(), rows.begin(), rows.end());
@@ -94,18 +94,18 @@ double Odometry::add(std::vector<Row> rows) {
 
 void Odometry::replace(double since, std::vector<Row> rows) {
   for (std::size_t k = 0; k < size(); ++k)
-    if (rows_[k][1] > since && dgorl::jumps(parsed((*this)[k]), trajectory_.model())) --jumps_;
+    if (rows_[k][1] > since && is_discontinuity(parsed((*this)[k]), trajectory_.model())) --jumps_;
   rewind(since);
   add(std::move(rows));
 }
 
 void Odometry::forget(std::int64_t before) {
-  if (trajectory_.tracks().empty()) return;
+  if (trajectory_.segments().empty()) return;
   trajectory_.forget(before);
-  const double stamp = static_cast<double>(trajectory_.tracks().front()->first()) / kKeyframesPerSecond -
+  const double stamp = static_cast<double>(trajectory_.segments().front()->first()) / kKeyframesPerSecond -
                        trajectory_.model().lag;
   while (size() > 1 && rows_.front()[1] <= stamp) rows_.pop_front();
-  while (stated_.size() > size()) stated_.pop_front();
+  while (covariances_.size() > size()) covariances_.pop_front();
 }
 
 void Odometry::rewind(double since) {

@@ -19,7 +19,7 @@ class Odometry {
 
   explicit Odometry(const MotionModel& model) : trajectory_(model) {}
 
-  const Trajectory& trail() const { return trajectory_; }
+  const Trajectory& trajectory() const { return trajectory_; }
   std::size_t size() const { return rows_.size(); }
   Row operator[](std::size_t k) const;
   // Returns the number of added rows that were discontinuities.
@@ -39,10 +39,11 @@ class Odometry {
   std::vector<Row> take_all();
   void append(const std::vector<Row>& rows);
 
-  // The rows in canonical order. Odometry can arrive at 100 Hz, so covariances are stored only from the first
-  // row that supplies one. `stated_` therefore corresponds to the last entries of `rows_`.
+  // The rows in lexicographic order, which is by start time. Odometry can arrive at 100 Hz, so covariances
+  // are stored only from the first row that supplies one. `covariances_` therefore corresponds to the last
+  // entries of `rows_`.
   std::deque<std::array<double, 7>> rows_;
-  std::deque<std::array<double, 6>> stated_;
+  std::deque<std::array<double, 6>> covariances_;
   Trajectory trajectory_;
   std::int64_t jumps_ = 0;
 };

@@ -19,10 +19,10 @@ LinkMotion motion_of(const End& first, const End& second) {
 
 }  // namespace
 
-void End::place(const Trajectory* trail, double stamp) {
-  if (trail == nullptr) return;
+void End::assign_segment(const Trajectory* trajectory, double stamp) {
+  if (trajectory == nullptr) return;
   // A timestamp on the boundary between two segments belongs to the newer one.
-  for (auto each = trail->tracks().rbegin(); each != trail->tracks().rend(); ++each) {
+  for (auto each = trajectory->segments().rbegin(); each != trajectory->segments().rend(); ++each) {
     const Segment& on = **each;
     if (on.empty() || stamp < on.begin || stamp > on.end()) continue;
     const Location at = on.locate(stamp);
@@ -38,8 +38,8 @@ int Table::number(const std::string& name) {
   return entry->second;
 }
 
-bool Table::before(const Reading& one, const Reading& other) const {
-  const auto key = [this](const Reading& r) {
+bool Table::before(const Measurement& one, const Measurement& other) const {
+  const auto key = [this](const Measurement& r) {
     return std::tie(r.stamp, names_[r.a.robot], names_[r.b.robot], r.value, r.sigma, r.a.antenna,
                     r.b.antenna);
   };
@@ -48,31 +48,32 @@ bool Table::before(const Reading& one, const Reading& other) const {
 
 std::pair<Table::Iterator, Table::Iterator> Table::between(double low, double high) const {
   const auto first =
-      std::partition_point(rows_.begin(), rows_.end(), [=](const Reading& r) { return r.stamp < low; });
-  return {first, std::partition_point(first, rows_.end(), [=](const Reading& r) { return r.stamp <= high; })};
+      std::partition_point(rows_.begin(), rows_.end(), [=](const Measurement& r) { return r.stamp < low; });
+  return {first,
+          std::partition_point(first, rows_.end(), [=](const Measurement& r) { return r.stamp <= high; })};
 }
 
-std::pair<Table::Iterator, Table::Iterator> Table::equal_to(const Reading& reading) const {
-  return std::equal_range(rows_.begin(), rows_.end(), reading,
-                          [this](const Reading& a, const Reading& b) { return before(a, b); });
+std::pair<Table::Iterator, Table::Iterator> Table::equal_to(const Measurement& measurement) const {
+  return std::equal_range(rows_.begin(), rows_.end(), measurement,
+                          [this](const Measurement& a, const Measurement& b) { return before(a, b); });
 }
 
-std::size_t Table::count(const Reading& reading) const {
-  const auto [first, last] = equal_to(reading);
+std::size_t Table::count(const Measurement& measurement) const {
+  const auto [first, last] = equal_to(measurement);
   return last - first;
 }
 
-void Table::list_unplaced(std::size_t from) {
-  unplaced_.erase(std::lower_bound(unplaced_.begin(), unplaced_.end(), from), unplaced_.end());
+void Table::list_unassigned(std::size_t from) {
+  unassigned_.erase(std::lower_bound(unassigned_.begin(), unassigned_.end(), from), unassigned_.end());
   for (std::size_t k = from; k < rows_.size(); ++k)
-    if (!rows_[k].placed()) unplaced_.push_back(k);
+    if (!rows_[k].is_assigned()) unassigned_.push_back(k);
 }
 
-void Table::insert(const std::vector<Reading>& readings) {
-  std::vector<const Reading*> fresh;
-  for (const Reading& reading : readings) fresh.push_back(&reading);
+void Table::insert(const std::vector<Measurement>& measurements) {
+  std::vector<const Measurement*> fresh;
+  for (const Measurement& measurement : measurements) fresh.push_back(&measurement);
   std::sort(fresh.begin(), fresh.end(),
-            [this](const Reading* a, const Reading* b) { return before(*a, *b); });
+            [this](const Measurement* a, const Measurement* b) { return before(*a, *b); });
   // Merge from the end, where most new rows belong.
   std::size_t old = rows_.size(), to = old + fresh.size();
   rows_.resize(to);
@@ -81,13 +82,14 @@ void Table::insert(const std::vector<Reading>& readings) {
     rows_[--to] = *fresh.back();
     rows_[to].link = link_of(rows_[to]);
   }
-  list_unplaced(old);
+  list_unassigned(old);
 }
 
-void Table::remove(const std::vector<Reading>& readings) {
+void Table::remove(const std::vector<Measurement>& measurements) {
   std::vector<std::size_t> gone;
-  for (const Reading& reading : readings)
-    if (const auto [first, last] = equal_to(reading); first != last) gone.push_back(first - rows_.begin());
+  for (const Measurement& measurement : measurements)
+    if (const auto [first, last] = equal_to(measurement); first != last)
+      gone.push_back(first - rows_.begin());
   if (gone.empty()) return;
   std::sort(gone.begin(), gone.end());
   for (const std::size_t k : gone) invalidate(rows_[k]);
@@ -95,7 +97,7 @@ void Table::remove(const std::vector<Reading>& readings) {
   for (std::size_t k = to; k < rows_.size(); ++k)
     if (!std::binary_search(gone.begin(), gone.end(), k)) rows_[to++] = rows_[k];
   rows_.resize(to);
-  list_unplaced(gone.front());
+  list_unassigned(gone.front());
 }
 
 void Table::keep(double low, double high) {
@@ -105,63 +107,64 @@ void Table::keep(double low, double high) {
   for (Link& link : links_) link.forget(low);
   rows_.erase(last, rows_.end());
   rows_.erase(rows_.begin(), rows_.begin() + dropped);
-  list_unplaced(dropped > 0 ? 0 : rows_.size());
+  list_unassigned(dropped > 0 ? 0 : rows_.size());
 }
 
-void Table::place(const std::vector<const Trajectory*>& trails) {
+void Table::assign_segments(const std::vector<const Trajectory*>& trajectories) {
   std::size_t left = 0;
-  for (const std::size_t k : unplaced_) {
-    Reading& row = rows_[k];
+  for (const std::size_t k : unassigned_) {
+    Measurement& row = rows_[k];
     for (End* end : {&row.a, &row.b})
-      if (end->track < 0) end->place(trails[end->robot], row.stamp);
-    if (!row.placed()) unplaced_[left++] = k;
-    if (row.link < 0 || !(row.placed() || row.filtered)) continue;
+      if (end->segment < 0) end->assign_segment(trajectories[end->robot], row.stamp);
+    if (!row.is_assigned()) unassigned_[left++] = k;
+    if (row.link < 0 || !(row.is_assigned() || row.filtered)) continue;
     const bool ordered = names_[row.a.robot] < names_[row.b.robot];
     const LinkMotion motion = ordered ? motion_of(row.a, row.b) : motion_of(row.b, row.a);
-    if (row.placed() && row.filtered && motion == row.motion) continue;
+    if (row.is_assigned() && row.filtered && motion == row.motion) continue;
     row.motion = motion;
-    row.filtered = row.placed();
+    row.filtered = row.is_assigned();
     invalidate(row);
   }
-  unplaced_.resize(left);
+  unassigned_.resize(left);
   filter_links();
 }
 
-int Table::link_of(const Reading& reading) {
+int Table::link_of(const Measurement& measurement) {
   if (model_ == LinkModel::kIndependent) return -1;
-  const bool ordered = reading.a.robot < reading.b.robot;
-  const End &first = ordered ? reading.a : reading.b, &second = ordered ? reading.b : reading.a;
+  const bool ordered = measurement.a.robot < measurement.b.robot;
+  const End &first = ordered ? measurement.a : measurement.b,
+            &second = ordered ? measurement.b : measurement.a;
   const std::array<int, 4> ends{first.robot, first.antenna, second.robot, second.antenna};
   const auto [entry, fresh] = link_numbers_.try_emplace(ends, static_cast<int>(links_.size()));
   if (fresh) links_.emplace_back();
   return entry->second;
 }
 
-void Table::invalidate(const Reading& reading) {
-  if (reading.link < 0) return;
-  Link& link = links_[reading.link];
-  if (!link.needs(std::numeric_limits<double>::max())) invalid_.push_back(reading.link);
-  link.invalidate(reading.stamp);
+void Table::invalidate(const Measurement& measurement) {
+  if (measurement.link < 0) return;
+  Link& link = links_[measurement.link];
+  if (!link.needs(std::numeric_limits<double>::max())) invalid_.push_back(measurement.link);
+  link.invalidate(measurement.stamp);
 }
 
 void Table::filter_links() {
   double since = std::numeric_limits<double>::infinity();
   for (const int link : invalid_) since = std::min(since, links_[link].rewind());
   for (std::size_t k = between(since, since).first - rows_.begin(); k < rows_.size(); ++k)
-    if (Reading& row = rows_[k]; row.filtered && links_[row.link].needs(row.stamp))
+    if (Measurement& row = rows_[k]; row.filtered && links_[row.link].needs(row.stamp))
       row.result = links_[row.link].feed(model_, row.stamp, row.value, row.sigma, row.motion);
   for (const int link : invalid_) links_[link].finish();
   invalid_.clear();
 }
 
-void Table::displace(const std::string& robot, double since) {
+void Table::clear_segments(const std::string& robot, double since) {
   const auto named = numbers_.find(robot);
   if (named == numbers_.end()) return;
   const std::size_t first = between(since, since).first - rows_.begin();
   for (std::size_t k = first; k < rows_.size(); ++k)
     for (End* end : {&rows_[k].a, &rows_[k].b})
       if (end->robot == named->second) *end = {end->robot, end->antenna};
-  list_unplaced(first);
+  list_unassigned(first);
 }
 
 }  // namespace dgorl

@@ -1,4 +1,4 @@
-// The measurements of one kind in canonical order, each assigned to the trajectory segments of its two
+// The measurements of one kind in time order, each assigned to the trajectory segments of its two
 // robots.
 #pragma once
 
@@ -14,38 +14,39 @@
 
 namespace dgorl {
 
-// One of the two robots of a measurement.
+// One of the two robots of a measurement, and its location on its trajectory at the measurement time.
 struct End {
   int robot = 0, antenna = 0;
-  std::int64_t track = -1, keyframe = 0;  // `track` is the segment's number, or -1 if none covers the time.
-  Vector3 offset = Vector3::Zero();       // reported motion since the keyframe
-  Vector3 twist = Vector3::Zero();        // mean reported twist just before the measurement
+  std::int64_t segment = -1,
+               keyframe = 0;         // `segment` is the segment's number, or -1 if none covers the time.
+  Vector3 offset = Vector3::Zero();  // reported motion since the keyframe
+  Vector3 twist = Vector3::Zero();   // mean reported twist just before the measurement
 
   bool gyro = false;  // whether the turn at that time comes from a gyro
   // Fills in the fields above from the robot's trajectory, which may be null.
-  void place(const Trajectory* trail, double stamp);
+  void assign_segment(const Trajectory* trajectory, double stamp);
 };
 
-struct Reading {
+struct Measurement {
   double stamp, value, sigma;
   End a, b;
   int link = -1;          // index of its link in the table; -1 where no link model is used
-  bool filtered = false;  // whether the link's filter has seen it, with this motion
+  bool filtered = false;  // whether the link filter has processed it, using `motion`
   LinkMotion motion = {};
   LinkResult result = {};
 
-  bool placed() const { return a.track >= 0 && b.track >= 0; }
+  bool is_assigned() const { return a.segment >= 0 && b.segment >= 0; }
 };
 
 class Table {
  public:
-  using Iterator = std::vector<Reading>::const_iterator;
+  using Iterator = std::vector<Measurement>::const_iterator;
 
   explicit Table(LinkModel model = LinkModel::kIndependent) : model_(model) {}
 
   LinkModel model() const { return model_; }
   std::size_t link_count() const { return links_.size(); }
-  const std::vector<Reading>& rows() const { return rows_; }
+  const std::vector<Measurement>& rows() const { return rows_; }
   // Returns the range of rows with low <= stamp <= high.
   std::pair<Iterator, Iterator> between(double low, double high) const;
 
@@ -54,24 +55,24 @@ class Table {
   int number(const std::string& name);
   const std::vector<std::string>& names() const { return names_; }
 
-  void insert(const std::vector<Reading>& readings);
+  void insert(const std::vector<Measurement>& measurements);
   // Removes one matching row per measurement, and ignores measurements that are not in the table.
-  void remove(const std::vector<Reading>& readings);
-  std::size_t count(const Reading& reading) const;
+  void remove(const std::vector<Measurement>& measurements);
+  std::size_t count(const Measurement& measurement) const;
   // Keeps only the rows with low <= stamp <= high.
   void keep(double low, double high);
 
-  // Assigns segments to the rows that lack them. `trails` is indexed by robot number.
-  void place(const std::vector<const Trajectory*>& trails);
+  // Assigns segments to the rows that lack them. `trajectories` is indexed by robot number.
+  void assign_segments(const std::vector<const Trajectory*>& trajectories);
   // Clears a robot's segment assignments from a timestamp on, because its segments have changed.
-  void displace(const std::string& robot, double since);
+  void clear_segments(const std::string& robot, double since);
 
  private:
-  bool before(const Reading& one, const Reading& other) const;
-  std::pair<Iterator, Iterator> equal_to(const Reading& reading) const;
-  void list_unplaced(std::size_t from);
-  int link_of(const Reading& reading);
-  void invalidate(const Reading& reading);
+  bool before(const Measurement& one, const Measurement& other) const;
+  std::pair<Iterator, Iterator> equal_to(const Measurement& measurement) const;
+  void list_unassigned(std::size_t from);
+  int link_of(const Measurement& measurement);
+  void invalidate(const Measurement& measurement);
   // Runs the link filters over the measurements that have changed.
   void filter_links();
 
@@ -80,8 +81,8 @@ class Table {
   std::map<std::array<int, 4>, int> link_numbers_;  // keyed by the robots and antennas of both ends
   std::vector<int> invalid_;                        // links that must be filtered again
 
-  std::vector<Reading> rows_;
-  std::vector<std::size_t> unplaced_;  // ascending indices of the rows that lack a segment
+  std::vector<Measurement> rows_;
+  std::vector<std::size_t> unassigned_;  // ascending indices of the rows that lack a segment
   std::vector<std::string> names_;
   std::unordered_map<std::string, int> numbers_;
 };

@@ -20,13 +20,16 @@ std::vector<ClosePass> find_close_passes(const std::vector<Window::Span>& spans,
 
 // Statistics of one member's odometry steps.
 struct Steps {
-  double at_first = 0.0, longest = 0.0;  // distance of the first few steps, and of the longest step [m]
+  double initial_distance = 0.0,
+         longest = 0.0;  // distance of the first few steps, and of the longest step [m]
   // Heading information [1/rad^2]: the minimum over the steps since a given keyframe, and the median over all
   // steps.
-  double least = std::numeric_limits<double>::infinity(), usual = 0.0;
-  std::int64_t after_least = 0;  // index of the pose at which the step with that minimum ends
+  double min_information = std::numeric_limits<double>::infinity(), median_information = 0.0;
+  std::int64_t weakest_pose = 0;  // index of the pose at which the step with that minimum ends
 };
 
-Steps steps_of(const Window& window, std::size_t member, std::int64_t few, std::int64_t since);
+// Computes these statistics. `initial_steps` is the number of steps in `initial_distance`, and `since` is the
+// keyframe from which the minimum information is taken.
+Steps steps_of(const Window& window, std::size_t member, std::int64_t initial_steps, std::int64_t since);
 
 }  // namespace dgorl

@@ -8,10 +8,11 @@
 
 namespace dgorl {
 
-// Returns the principal axes of a covariance of (x, y, theta) that exceed the limits [m, rad], worst first.
-// Each axis is given by its distance, bearing and heading components. A non-finite variance means that the
+// Returns the principal axes of a peer's covariance of (x, y, theta) whose standard deviations exceed the
+// limits `position` [m] and `heading` [rad], largest first. `peer` is its position in the ego's frame. Each
+// axis is given by its distance, bearing and heading components. A non-finite variance means that the
 // coordinate is unknown.
-std::vector<std::array<double, 3>> weak_axes(const Vector2& place, Matrix3 covariance, double position,
+std::vector<std::array<double, 3>> weak_axes(const Vector2& peer, Matrix3 covariance, double position,
                                              double heading);
 
 }  // namespace dgorl

@@ -9,9 +9,9 @@ namespace dgorl {
 namespace {
 
 // Returns the matrix that maps a right perturbation of one pose to another pose rigidly attached to it.
-Matrix3 onward(const Pose& from, const Pose& to) {
-  const Vector2 way = from.unrotate(to.position() - from.position());
-  return inverse_adjoint({way.x(), way.y(), to.theta - from.theta});
+Matrix3 transfer_matrix(const Pose& from, const Pose& to) {
+  const Vector2 shift = from.unrotate(to.position() - from.position());
+  return inverse_adjoint({shift.x(), shift.y(), to.theta - from.theta});
 }
 
 }  // namespace
@@ -19,16 +19,16 @@ Matrix3 onward(const Pose& from, const Pose& to) {
 Matrix consider_covariance(const Window& window, const std::vector<Pose>& poses, const Indices& keyframes,
                            const Square& considered, double now) {
   const auto n = static_cast<Eigen::Index>(window.spans.size());
-  std::vector<Eigen::Matrix<double, 3, 4>> moved(n);
+  std::vector<Eigen::Matrix<double, 3, 4>> jacobian(n);
   Matrix out(3 * n, 3 * n);
   for (Eigen::Index a = 0; a < n; ++a) {
-    const Segment& track = *window.component->members[a].track;
-    moved[a].leftCols<3>() = onward(poses[window.index(a, keyframes[a])], poses[window.spans[a].newest()]);
-    moved[a].col(3) =
-        // A longer delay moves the pose backward along its twist.
-        -track.recent_twist(std::max(track.known(now), track.begin));
+    const Segment& segment = *window.component->members[a].segment;
+    jacobian[a].leftCols<3>() =
+        transfer_matrix(poses[window.index(a, keyframes[a])], poses[window.spans[a].newest()]);
+    // A longer delay moves the pose backward along its twist.
+    jacobian[a].col(3) = -segment.recent_twist(std::max(segment.covered_until(now), segment.begin));
     for (Eigen::Index b = 0; b <= a; ++b) {
-      const Matrix3 block = moved[a] * considered.block<4, 4>(4 * a, 4 * b) * moved[b].transpose();
+      const Matrix3 block = jacobian[a] * considered.block<4, 4>(4 * a, 4 * b) * jacobian[b].transpose();
       out.block<3, 3>(3 * a, 3 * b) = block;
       out.block<3, 3>(3 * b, 3 * a) = block.transpose();
     }
@@ -36,11 +36,11 @@ Matrix consider_covariance(const Window& window, const std::vector<Pose>& poses,
   return out;
 }
 
-void subtract_seen(const Window& window, const std::vector<Pose>& poses, const Indices& held,
-                   Matrix& covariance) {
+void subtract_absorbed_noise(const Window& window, const std::vector<Pose>& poses, const Indices& external,
+                             Matrix& covariance) {
   // For each pose, count its measurements and sum their times since the keyframe, in keyframe intervals.
   std::vector<double> count(poses.size()), elapsed(poses.size());
-  for (const Readings& each : window.readings)
+  for (const Measurements& each : window.measurements)
     for (const Ends* ends : {&each.a, &each.b})
       for (std::size_t k = 0; k < each.stamp.size(); ++k) {
         const std::int64_t pose = ends->pose[k];
@@ -50,7 +50,7 @@ void subtract_seen(const Window& window, const std::vector<Pose>& poses, const I
       }
   // The step's noise is an additive term of the covariance only if no other factor involves a later pose.
   std::vector<bool> touched(poses.size());
-  for (Eigen::Index k = 0; k < held.size(); ++k) touched.at(held[k]) = true;
+  for (Eigen::Index k = 0; k < external.size(); ++k) touched.at(external[k]) = true;
   for (const MarginalPrior& prior : window.component->priors) {
     touched[window.index(prior.reference, prior.keyframe)] = true;
     for (const std::int64_t member : prior.members) touched[window.index(member, prior.keyframe)] = true;
@@ -59,8 +59,8 @@ void subtract_seen(const Window& window, const std::vector<Pose>& poses, const I
     const Window::Span& span = window.spans[k];
     std::int64_t last = span.newest();
     while (last > span.offset && count[last] == 0.0 && !touched[last]) --last;
-    if (last == span.newest() || count[last] == 0.0 || window.component->members[k].stands) continue;
-    const Matrix3 on = onward(poses[last + 1], poses[span.newest()]),
+    if (last == span.newest() || count[last] == 0.0 || window.component->members[k].is_beacon) continue;
+    const Matrix3 on = transfer_matrix(poses[last + 1], poses[span.newest()]),
                   noise = window.information[last - k].inverse();
     covariance.block<3, 3>(3 * k, 3 * k) -= elapsed[last] / count[last] * on * noise * on.transpose();
   }
@@ -74,25 +74,26 @@ Team propagate_team(const Window& window, const std::vector<Pose>& poses, const 
   Team team;
   for (std::size_t k = 0; k < window.spans.size(); ++k) {
     const Member& member = component.members[k];
-    motions.push_back(
-        member.track->carried(now, component.motion, member.wheels.value_or(OdometryCalibration(exact))));
+    motions.push_back(member.segment->propagate(now, component.motion,
+                                                member.calibration.value_or(OdometryCalibration(exact))));
     team.poses.push_back(poses[window.spans[k].newest()] * motions.back().delta);
   }
   if (component.world) team.poses.emplace_back();
   team.covariance.setZero(3 * team.poses.size(), 3 * team.poses.size());
-  team.covariance.topLeftCorner(covariance.rows(), covariance.cols()) = carry(covariance, motions);
+  team.covariance.topLeftCorner(covariance.rows(), covariance.cols()) =
+      propagate_covariance(covariance, motions);
   return team;
 }
 
 int count_outliers(const Window& window, const Graph& graph, const std::vector<Pose>& poses, double since,
                    double sigmas) {
-  int off = 0;
-  for (std::size_t k = 0; k < window.readings.size(); ++k) {
-    const std::vector<double>& stamps = window.readings[k].stamp;
-    off += graph.count_beyond(1 + k, std::upper_bound(stamps.begin(), stamps.end(), since) - stamps.begin(),
-                              poses.data(), sigmas);
+  int outliers = 0;
+  for (std::size_t k = 0; k < window.measurements.size(); ++k) {
+    const std::vector<double>& stamps = window.measurements[k].stamp;
+    outliers += graph.count_beyond(
+        1 + k, std::upper_bound(stamps.begin(), stamps.end(), since) - stamps.begin(), poses.data(), sigmas);
   }
-  return off;
+  return outliers;
 }
 
 }  // namespace dgorl

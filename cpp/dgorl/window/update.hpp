@@ -1,4 +1,4 @@
-// Propagates the optimum of a sliding window to the current time.
+// Propagates the optimized poses of a sliding window, and their covariance, to the current time.
 #pragma once
 
 #include "dgorl/window/window.hpp"
@@ -6,17 +6,17 @@
 namespace dgorl {
 
 // Returns the covariance (3n x 3n) that calibration uncertainty adds to the members' newest poses.
-// `considered` (4n x 4n) is that covariance for each member's pose at its entry of `keyframes` and for its
-// odometry delay.
+// `considered` (4n x 4n) is the covariance that calibration uncertainty causes in four variables per member:
+// its pose at the given keyframe, and its odometry delay.
 Matrix consider_covariance(const Window& window, const std::vector<Pose>& poses, const Indices& keyframes,
                            const Square& considered, double now);
 
 // Removes odometry noise that the covariance of the newest poses would count twice. A measurement is attached
 // to the preceding keyframe, so that pose already absorbs the odometry error up to the measurement time. This
-// function subtracts that fraction of the noise of the step that contains a robot's last measurements. `held`
-// lists the poses that factors outside the window involve.
-void subtract_seen(const Window& window, const std::vector<Pose>& poses, const Indices& held,
-                   Matrix& covariance);
+// function subtracts that fraction of the noise of the step that contains a robot's last measurements.
+// `external` lists the poses that factors outside the window involve.
+void subtract_absorbed_noise(const Window& window, const std::vector<Pose>& poses, const Indices& external,
+                             Matrix& covariance);
 
 // The poses of the members, followed by the world if present, with the joint covariance of their right
 // perturbations.

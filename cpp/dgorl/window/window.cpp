@@ -11,7 +11,7 @@ namespace {
 class Sensors {
  public:
   Sensors(const Member& member, const Window::Span& span, double limit)
-      : member_(member), span_(span), until_(member.track->known(limit)) {}
+      : member_(member), span_(span), until_(member.segment->covered_until(limit)) {}
 
   bool covers(const End& end, double stamp) const {
     return stamp <= until_ && end.keyframe >= span_.first && end.keyframe < span_.first + span_.count;
@@ -21,8 +21,9 @@ class Sensors {
   double append(const End& end, double stamp, bool antenna, Ends& out) {
     if (stamp != stamp_) {
       const double since = stamp - static_cast<double>(end.keyframe) / kKeyframesPerSecond;
-      body_ = member_.wheels ? member_.wheels->with_turn_from(end.gyro).reached(end.offset, since, end.twist)
-                             : end.offset;
+      body_ = member_.calibration
+                  ? member_.calibration->with_turn_from(end.gyro).sensor_pose(end.offset, since, end.twist)
+                  : end.offset;
       stamp_ = stamp;
     }
     out.pose.push_back(span_.offset + end.keyframe - span_.first);
@@ -30,9 +31,9 @@ class Sensors {
     out.twist.push_back(end.twist);
     out.at.push_back(body_);
     if (!antenna || member_.antennas.empty()) return 0.0;
-    const Vector3& place = member_.antennas.at(end.antenna);
-    out.at.back().head<2>() = Pose(body_.data()).transform(place.head<2>());
-    return place.z();
+    const Vector3& position = member_.antennas.at(end.antenna);
+    out.at.back().head<2>() = Pose(body_.data()).transform(position.head<2>());
+    return position.z();
   }
 
  private:
@@ -47,9 +48,10 @@ void reserve(std::size_t size, Vectors&... vectors) {
   (vectors.reserve(size), ...);
 }
 
-// Each measurement takes its label from the newest measurement of its link whose label history still covers
-// it. Only the window's own rows are used, so later measurements cannot change the result.
-std::vector<LinkLabels> labels_of(const std::vector<const Reading*>& rows, const Table& table) {
+// Returns the NLOS and stale label of each measurement. A link filter revises its recent labels, so each
+// label is read from the newest measurement of the same link whose label history still includes it. Only the
+// window's own rows are used, so later measurements cannot change the result.
+std::vector<LinkLabels> labels_of(const std::vector<const Measurement*>& rows, const Table& table) {
   std::vector<LinkLabels> labels(rows.size());
   if (table.model() != LinkModel::kBursts) return labels;
   constexpr int kLength = LinkLabels::kLength;
@@ -67,7 +69,7 @@ std::vector<LinkLabels> labels_of(const std::vector<const Reading*>& rows, const
   return labels;
 }
 
-void add_readings(Graph& graph, const Component& component, const Source& source, const Readings& r) {
+void add_measurements(Graph& graph, const Component& component, const Source& source, const Measurements& r) {
   const std::size_t count = r.stamp.size();
   std::vector<Vector2> a(count), b(count);
   std::vector<double> value(count), sigma(count);
@@ -100,35 +102,36 @@ Window::Window(std::shared_ptr<const Component> of, double low, double limit, bo
   base = std::numeric_limits<std::int64_t>::max();
   for (const Member& member : members) {
     const std::int64_t known = member.first + static_cast<std::int64_t>(member.poses.size()) - 1;
-    last.push_back(grow ? std::max(known, member.track->newest(limit)) : known);
-    if (member.first < member.track->first() || known < member.first || last.back() > member.track->last())
-      throw std::invalid_argument("poses: must be at keyframes of the track");
+    last.push_back(grow ? std::max(known, member.segment->newest(limit)) : known);
+    if (member.first < member.segment->first() || known < member.first ||
+        last.back() > member.segment->last())
+      throw std::invalid_argument("poses: must be at keyframes of the segment");
     base = std::min(base, member.first);
     size += last.back() - member.first + 1;
   }
-  reserve(size, slots, standing, initial, from, to, delta, information);
+  reserve(size, slots, first_beacon_pose, initial, from, to, delta, information);
   for (std::size_t k = 0; k < members.size(); ++k) add_member(members[k], last[k]);
   if (component->world) {
     slots.push_back(-1);
-    standing.push_back(-1);
+    first_beacon_pose.push_back(-1);
     initial.push_back(Vector3::Zero());
   }
-  for (const Source& source : component->sources) readings.push_back(read(source, low, limit));
+  for (const Source& source : component->sources) measurements.push_back(read(source, low, limit));
 }
 
 void Window::add_member(const Member& member, std::int64_t last) {
   const Span span{static_cast<std::int64_t>(initial.size()), member.first, last - member.first + 1};
   spans.push_back(span);
   initial.insert(initial.end(), member.poses.begin(), member.poses.end());
-  standing.insert(standing.end(), span.count, member.stands ? span.offset : -1);
+  first_beacon_pose.insert(first_beacon_pose.end(), span.count, member.is_beacon ? span.offset : -1);
   for (std::int64_t keyframe = span.first; keyframe <= last; ++keyframe) slots.push_back(keyframe - base);
   for (std::int64_t k = 1; k < span.count; ++k) {
-    const KeyframeInterval& step = member.track->interval(span.first + k - 1);
+    const KeyframeInterval& step = member.segment->interval(span.first + k - 1);
     from.push_back(span.offset + k - 1);
     to.push_back(span.offset + k);
-    delta.push_back(
-        member.wheels ? member.wheels->with_turn_from(step.gyro).driven(step.delta, 1.0 / kKeyframesPerSecond)
-                      : step.delta);
+    delta.push_back(member.calibration ? member.calibration->with_turn_from(step.gyro).corrected_motion(
+                                             step.delta, 1.0 / kKeyframesPerSecond)
+                                       : step.delta);
     information.push_back(member.noise ? step.information_with(*member.noise) : step.information);
     if (k >= static_cast<std::int64_t>(member.poses.size()))
       initial.push_back((Pose(initial.back().data()) * Pose(delta.back().data())).vec());
@@ -136,8 +139,8 @@ void Window::add_member(const Member& member, std::int64_t last) {
 }
 
 // Collects the measurements between members at times that the odometry of both covers.
-Readings Window::read(const Source& source, double low, double limit) const {
-  Readings out;
+Measurements Window::read(const Source& source, double low, double limit) const {
+  Measurements out;
   const auto [first, last] =
       source.table->between(std::max(low, static_cast<double>(base) / kKeyframesPerSecond), limit);
   if (first == last) return out;
@@ -146,14 +149,14 @@ Readings Window::read(const Source& source, double low, double limit) const {
   for (std::size_t k = 0; k < spans.size(); ++k) {
     const Member& member = component->members[k];
     sensors.emplace_back(member, spans[k], limit);
-    if (member.track->number < 0) continue;
-    members.resize(std::max<std::size_t>(members.size(), member.track->number + 1), -1);
-    members[member.track->number] = static_cast<int>(k);
+    if (member.segment->number < 0) continue;
+    members.resize(std::max<std::size_t>(members.size(), member.segment->number + 1), -1);
+    members[member.segment->number] = static_cast<int>(k);
   }
   const auto member_at = [&](const End& end) {
-    return static_cast<std::size_t>(end.track) < members.size() ? members[end.track] : -1;
+    return static_cast<std::size_t>(end.segment) < members.size() ? members[end.segment] : -1;
   };
-  std::vector<const Reading*> inside;
+  std::vector<const Measurement*> inside;
   inside.reserve(last - first);
   for (auto row = first; row != last; ++row) {
     const int a = member_at(row->a), b = a < 0 ? -1 : member_at(row->b);
@@ -165,7 +168,7 @@ Readings Window::read(const Source& source, double low, double limit) const {
   const bool antennas = source.type != FactorType::kBearing;
   const std::vector<LinkLabels> labels = labels_of(inside, *source.table);
   for (std::size_t k = 0; k < inside.size(); ++k) {
-    const Reading* row = inside[k];
+    const Measurement* row = inside[k];
     const int a = member_at(row->a), b = member_at(row->b);
     if (labels[k].nlos || labels[k].stale) {
       out.discarded.push_back({a, b, row->stamp, labels[k].stale != 0});
@@ -188,7 +191,7 @@ std::int64_t Window::index(std::int64_t member, std::int64_t keyframe) const {
     throw std::invalid_argument("member: index out of range");
   const Span& span = spans[member];
   if (keyframe < span.first || keyframe >= span.first + span.count)
-    throw std::invalid_argument("keyframe: must be one of the window");
+    throw std::invalid_argument("keyframe: must be inside the sliding window");
   return span.offset + keyframe - span.first;
 }
 
@@ -204,25 +207,25 @@ std::unique_ptr<Graph> Window::graph() const {
     for (std::size_t k = 0; k < i.size(); ++k) linked[known + 2 * k] = i[k], linked[known + 2 * k + 1] = j[k];
   };
   link(from, to);
-  for (const Readings& each : readings) link(each.a.pose, each.b.pose);
-  std::vector<std::vector<std::int64_t>> held;
+  for (const Measurements& each : measurements) link(each.a.pose, each.b.pose);
+  std::vector<std::vector<std::int64_t>> prior_poses;
   for (const MarginalPrior& prior : component->priors) {
     std::int64_t last = index(prior.reference, prior.keyframe);
-    held.emplace_back();
+    prior_poses.emplace_back();
     for (const std::int64_t member : prior.members) {
-      const std::int64_t pose = held.back().emplace_back(index(member, prior.keyframe));
+      const std::int64_t pose = prior_poses.back().emplace_back(index(member, prior.keyframe));
       if (!fixed[pose]) linked.insert(linked.end(), {std::exchange(last, pose), pose});
     }
   }
-  auto graph =
-      std::make_unique<Graph>(indices(slots), Flags(fixed.data(), size), indices(standing), indices(linked));
+  auto graph = std::make_unique<Graph>(indices(slots), Flags(fixed.data(), size), indices(first_beacon_pose),
+                                       indices(linked));
   graph->add_odometry(indices(from), indices(to), rows<3>(delta), rows<9>(information));
-  for (std::size_t k = 0; k < readings.size(); ++k)
-    add_readings(*graph, *component, component->sources[k], readings[k]);
-  for (std::size_t k = 0; k < held.size(); ++k) {
+  for (std::size_t k = 0; k < measurements.size(); ++k)
+    add_measurements(*graph, *component, component->sources[k], measurements[k]);
+  for (std::size_t k = 0; k < prior_poses.size(); ++k) {
     const MarginalPrior& prior = component->priors[k];
     const auto m = static_cast<Eigen::Index>(prior.gradient.size());
-    graph->add_prior(index(prior.reference, prior.keyframe), indices(held[k]), rows<3>(prior.relative),
+    graph->add_prior(index(prior.reference, prior.keyframe), indices(prior_poses[k]), rows<3>(prior.relative),
                      Square(prior.information.data(), m, m), rows<1>(prior.gradient));
   }
   return graph;

@@ -1,4 +1,5 @@
-// The sliding window of a component: its trajectory segments and their measurements, as flat arrays.
+// The sliding window of a component, as flat arrays. A component is a set of trajectory segments, called its
+// members, that are localized relative to one another in one factor graph.
 #pragma once
 
 #include <array>
@@ -11,11 +12,11 @@ namespace dgorl {
 
 // One trajectory segment of a component, with the calibration of its robot's sensors.
 struct Member {
-  std::shared_ptr<const Segment> track;
+  std::shared_ptr<const Segment> segment;
   std::int64_t first;  // keyframe of the first pose
   std::vector<Vector3> poses;
-  bool stands;  // true for a beacon
-  std::optional<OdometryCalibration> wheels;
+  bool is_beacon;  // A beacon is stationary, so its poses share their variables.
+  std::optional<OdometryCalibration> calibration;
   std::optional<Vector3> noise;   // scales the odometry standard deviations in x, y and heading
   std::vector<Vector3> antennas;  // positions in the body frame [m]; empty means one at the origin
 };
@@ -43,6 +44,8 @@ struct MarginalPrior {
   std::vector<double> relative, information, gradient;
 };
 
+// The inputs of a sliding window. `world` is true if the component is also localized in the world frame.
+// `rssi_at_1m` [dBm] and `exponent` are the path-loss model.
 struct Component {
   std::vector<Member> members;
   bool world;
@@ -59,14 +62,16 @@ struct Ends {
   std::vector<Vector3> at, body, twist;
 };
 
-// A measurement that the link model keeps out of the graph.
+// A range that the link filter labeled as NLOS or stale, and that is therefore left out of the graph.
 struct Discarded {
   int a, b;  // member indices
   double stamp;
   bool stale;  // True for a stale (repeated) range, and false for an NLOS range.
 };
 
-struct Readings {
+// The corrected measurements of one source within a window, with one entry per measurement in each array.
+// `height` is the height difference of the two antennas [m].
+struct Measurements {
   std::vector<Discarded> discarded;
   std::vector<double> stamp, value, sigma, height;
   std::vector<std::int64_t> antennas;  // identifies each measurement's pair of antennas
@@ -95,17 +100,17 @@ struct Window {
 
   std::shared_ptr<const Component> component;
   std::vector<Span> spans;
-  std::int64_t base;                          // keyframe of slot 0
-  std::vector<std::int64_t> slots, standing;  // see the constructor of Layout
+  std::int64_t base;                                   // keyframe of slot 0
+  std::vector<std::int64_t> slots, first_beacon_pose;  // see the constructor of Layout
   std::vector<Vector3> initial;
   std::vector<std::int64_t> from, to;  // pose indices of the odometry factors, ordered by member
   std::vector<Vector3> delta;
   std::vector<Matrix3> information;
-  std::vector<Readings> readings;  // one entry per source
+  std::vector<Measurements> measurements;  // one entry per source
 
  private:
   void add_member(const Member& member, std::int64_t last);
-  Readings read(const Source& source, double low, double limit) const;
+  Measurements read(const Source& source, double low, double limit) const;
 };
 
 }  // namespace dgorl

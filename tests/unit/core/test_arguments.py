@@ -129,7 +129,7 @@ def cases() -> list[Any]:
         case(family, "information", hollow, rf"{family}\.information: must be positive semi-def.*row 1")
     case("relative_poses", "kernel", _core.HUBER_NEGATIVE, r"relative_poses\.kernel: one-sided")
     case("prior", "members", np.array([1, 0]), r"prior\.members: must differ from one another \(row 1\)")
-    case("prior", "members", np.array([1, 3]), r"prior\.members: must be in one slot or two")
+    case("prior", "members", np.array([1, 3]), r"prior\.members: must be in one slot or in two")
     case("prior", "members", np.array([], dtype=np.int64), r"prior\.")
     case("prior", "reference", 5, r"prior\.reference: must be a pose index below 5")
     case("prior", "reference", -2, r"prior\.reference: must be a pose index below 5")
@@ -230,7 +230,7 @@ def test_options_are_checked(call: str, option: str, value: float) -> None:
         ([0.5, 1.0], [False, True], "slots: must be convertible to int64"),
         ([[0, 1]], [False, True], "slots: must have shape"),
         ([0, 1], [0, 1], "fixed: must be convertible to bool"),
-        ([0, 1], [False], "fixed: must have one entry per slot"),
+        ([0, 1], [False], "fixed: must have one entry per pose"),
     ],
 )
 def test_slots_and_fixed_are_checked(slots: Any, fixed: Any, message: str) -> None:

@@ -70,11 +70,11 @@ def information(residuals: Callable[[Array], Array], pose: Array, kernel: int, w
     return np.einsum("im,m,jm->ij", jacobian, weight, jacobian)
 
 
-def reference_places(case: Pair, limit: int, warm: Array) -> list[tuple[float, Array, Array]]:
+def reference_places(case: Pair, limit: int, guesses: Array) -> list[tuple[float, Array, Array]]:
     """Return the log mass, pose and covariance of each candidate pose, best first."""
-    particles = inside(np.concatenate([cold(anchor) for anchor in case.anchors]), case.annuli)
-    cost = np.array([case.spread.cost([np.zeros(3), p]) for p in particles])
-    starts = np.concatenate([warm, diverse(particles, cost, 0.3 * case.anchors[-1][4])])
+    particles = inside(np.concatenate([cold(anchor) for anchor in case.rings]), case.annuli)
+    cost = np.array([case.inflated.cost([np.zeros(3), p]) for p in particles])
+    starts = np.concatenate([guesses, diverse(particles, cost, 0.3 * case.rings[-1][4])])
     both = np.stack([np.zeros_like(starts), starts], axis=1)
     fitted = case.graph.optimize(both, max_iterations=15, step_tolerance=1e-2)
     modes = []
@@ -108,15 +108,15 @@ class Pair:
     """Ranges between two bodies at relative pose TRUTH: the graph, a copy with inflated σ, and the search region."""
 
     graph: _core.Graph
-    spread: _core.Graph
-    anchors: Array
+    inflated: _core.Graph
+    rings: Array
     annuli: Array
     kernel: int
     residuals: Callable[[Array], Array]
 
-    def find(self, limit: int, warm: Array, **changes: object) -> tuple[Array, Array, Array]:
-        parts = {"graph": self.graph, "spread": self.spread, "anchors": self.anchors, "annuli": self.annuli}
-        return _core.find_places(**{**parts, "warm": warm, "pi": PI, "limit": limit, **changes})
+    def find(self, limit: int, guesses: Array, **changes: object) -> tuple[Array, Array, Array]:
+        parts = {"graph": self.graph, "inflated": self.inflated, "rings": self.rings, "annuli": self.annuli}
+        return _core.find_candidates(**{**parts, "guesses": guesses, "pi": PI, "limit": limit, **changes})
 
 
 def pair(turns: tuple[float, float], seed: int, noise: float = 0.1, height: float = 0.0, kernel: int = NONE) -> Pair:
@@ -134,10 +134,10 @@ def pair(turns: tuple[float, float], seed: int, noise: float = 0.1, height: floa
         ends = (np.zeros(count, int), np.ones(count, int), a, b, np.full(count, height))
         graph.add_ranges(*ends, measured, np.full(count, np.hypot(sigma, wide)), kernel, WIDTH)
         graphs.append(graph)
-    anchors = [[*a[k], *b[k], measured[k], sigma / measured[k], *rng.uniform(size=2)] for k in (count // 2, count - 1)]
+    rings = [[*a[k], *b[k], measured[k], sigma / measured[k], *rng.uniform(size=2)] for k in (count // 2, count - 1)]
     width = np.exp(3 * (sigma / measured[::3] + 0.15))
-    rings = (a[::3], b[::3], np.full(len(width), height), measured[::3] / width, measured[::3] * width)
-    return Pair(*graphs, np.array(anchors), np.column_stack(rings), kernel, lambda T: (distance(T) - measured) / sigma)
+    bounds = (a[::3], b[::3], np.full(len(width), height), measured[::3] / width, measured[::3] * width)
+    return Pair(*graphs, np.array(rings), np.column_stack(bounds), kernel, lambda T: (distance(T) - measured) / sigma)
 
 
 NOWHERE = np.zeros((0, 3))
@@ -151,9 +151,9 @@ NOWHERE = np.zeros((0, 3))
 )
 def test_candidate_poses_match_the_reference(turns, height, kernel, seed):
     case = pair(turns, seed, height=height, kernel=kernel)
-    warm = np.array([[1.0, 1.0, 1.0], TRUTH])
-    poses, mass, covariance = case.find(6, warm)
-    expected = reference_places(case, 6, warm)
+    guesses = np.array([[1.0, 1.0, 1.0], TRUTH])
+    poses, mass, covariance = case.find(6, guesses)
+    expected = reference_places(case, 6, guesses)
     assert len(poses) == len(expected) > 0
     for pose, m, c, (mass_expected, pose_expected, c_expected) in zip(poses, mass, covariance, expected, strict=True):
         np.testing.assert_allclose(se2.between(pose_expected, pose), 0, atol=1e-6)
@@ -166,10 +166,10 @@ def test_particles_outside_the_annuli_are_not_tried(side):
     """One range leaves a ring of solutions. An annulus that approximates a half plane keeps half of the ring."""
     graph = _core.Graph([0, 0], [True, False])
     graph.add_ranges([0], [1], [[0.0, 0.0]], [[0.0, 0.0]], [0.0], [5.0], [0.1], NONE, 1.0)
-    anchors = np.array([[0.0, 0.0, 0.0, 0.0, 5.0, 0.02, 0.5, 0.5]])
+    rings = np.array([[0.0, 0.0, 0.0, 0.0, 5.0, 0.02, 0.5, 0.5]])
     half_plane = np.array([[0.0, 1e4 * side, 0.0, 0.0, 0.0, 0.0, 1e4]])
     pi = np.array([4.0, 4.0, 4.0])
-    poses, *_ = _core.find_places(graph, graph, anchors, half_plane, NOWHERE, pi, 20)
+    poses, *_ = _core.find_candidates(graph, graph, rings, half_plane, NOWHERE, pi, 20)
     assert len(poses) > 1
     assert (poses[:, 1] * side > 0).all()
 
@@ -209,15 +209,15 @@ def test_candidate_poses_are_distinct_and_respect_the_limit():
 
 def test_warm_starts_alone_are_fitted_and_merged():
     case = pair((0.2, -0.1), 0, noise=0.0)
-    warm = se2.compose(TRUTH, np.random.default_rng(0).normal(size=(5, 3)) * 0.05)
-    poses, _, _ = case.find(5, warm, anchors=np.zeros((0, 8)))
+    guesses = se2.compose(TRUTH, np.random.default_rng(0).normal(size=(5, 3)) * 0.05)
+    poses, _, _ = case.find(5, guesses, rings=np.zeros((0, 8)))
     assert poses.shape == (1, 3)
     np.testing.assert_allclose(se2.between(TRUTH, poses[0]), 0, atol=1e-3)
 
 
 def test_there_are_no_candidates_without_anchors_or_warm_starts():
     case = pair((0.2, -0.1), 0)
-    found = case.find(5, NOWHERE, anchors=np.zeros((0, 8)), annuli=np.zeros((0, 7)))
+    found = case.find(5, NOWHERE, rings=np.zeros((0, 8)), annuli=np.zeros((0, 7)))
     assert [part.shape for part in found] == [(0, 3), (0,), (0, 3, 3)]
 
 
@@ -226,13 +226,13 @@ def test_there_are_no_candidates_without_anchors_or_warm_starts():
     [
         ("graph", _core.Graph([0, 0, 0], [True, False, False])),
         ("graph", _core.Graph([0, 0], [False, True])),
-        ("spread", _core.Graph([0, 0], [True, True])),
-        ("anchors", np.zeros((1, 7))),
-        ("anchors", np.full((1, 8), np.nan)),
+        ("inflated", _core.Graph([0, 0], [True, True])),
+        ("rings", np.zeros((1, 7))),
+        ("rings", np.full((1, 8), np.nan)),
         ("annuli", np.zeros((2, 8))),
         ("annuli", np.full((1, 7), np.inf)),
-        ("warm", np.zeros(3)),
-        ("warm", np.array([[0.0, np.nan, 0.0]])),
+        ("guesses", np.zeros(3)),
+        ("guesses", np.array([[0.0, np.nan, 0.0]])),
         ("pi", np.zeros(2)),
         ("limit", 0),
     ],
@@ -240,7 +240,7 @@ def test_there_are_no_candidates_without_anchors_or_warm_starts():
 def test_errors_name_the_argument(name, value):
     case = pair((0.2, -0.1), 0)
     with pytest.raises(ValueError, match=name):
-        case.find(**{"limit": 5, "warm": NOWHERE, name: value})
+        case.find(**{"limit": 5, "guesses": NOWHERE, name: value})
 
 
 # ---- costs and evidence ----

@@ -69,7 +69,9 @@ def test_a_gap_is_detected_after_all_earlier_odometry_is_discarded(gap: float) -
     trajectory.forget(12)
     trajectory.add([*later[:3], *later[4:]])
     assert trajectory.add([later[3]]) == -np.inf
-    assert [segment.key.begin for segment in trajectory.segments if segment.core.known(99.0) > 5.0] == [5.0 + gap]
+    assert [segment.key.begin for segment in trajectory.segments if segment.core.covered_until(99.0) > 5.0] == [
+        5.0 + gap
+    ]
 
 
 def test_discarding_near_a_jump_keeps_the_rows_needed_to_rebuild() -> None:

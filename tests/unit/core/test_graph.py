@@ -99,7 +99,7 @@ def test_pair_covariances_match_the_joint_covariance(gauge: str, seed: int) -> N
 def test_pair_covariances_refuse_distant_slots_and_invalid_indices() -> None:
     twin = team(np.random.default_rng(0), gauge="world")
     first, last = int(np.argmin(np.where(twin.slots < 0, 999, twin.slots))), int(np.argmax(twin.slots))
-    with pytest.raises(ValueError, match=r"second: .* next to it \(row 1\)"):
+    with pytest.raises(ValueError, match=r"second: .* in an adjacent slot \(row 1\)"):
         twin.core.pair_covariances(twin.poses, [first, first], [first, last])
     with pytest.raises(ValueError, match="one entry per entry"):
         twin.core.pair_covariances(twin.poses, [first], [first, last])

@@ -34,7 +34,7 @@ def trail_of(rows: Sequence[Odometry], motion: Motion = EXACT) -> Trajectory:
 def ahead(trajectory: Trajectory, now: float, motion: Motion = EXACT) -> tuple[Array, Array]:
     """Return the predicted motion (3,) from the newest keyframe to ``now``, and its covariance (3, 3)."""
     values, core = motion_values(motion), trajectory.segments[-1].core
-    poses, covariance = _core.carry([core], now, values, np.zeros((1, 3)), np.zeros((3, 3)))
+    poses, covariance = _core.propagate([core], now, values, np.zeros((1, 3)), np.zeros((3, 3)))
     return poses[0], covariance
 
 

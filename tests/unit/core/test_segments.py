@@ -108,7 +108,7 @@ def test_a_timestamp_maps_to_a_keyframe_and_an_offset(stamp: float) -> None:
     np.testing.assert_allclose(travelled, se2.exp(np.array([0.5, 0, 0.3]) * stamp), atol=1e-9)
     table = _core.Table()
     table.insert([(stamp, "r1", "r2", 1.0, 0.1, 0, 0)])
-    table.place({"r1": trail_of([Odometry("r1", 0, 4, 0.5, 0.3)])})
+    table.assign_segments({"r1": trail_of([Odometry("r1", 0, 4, 0.5, 0.3)])})
     rows = Rows(*table.between(0.0, 4.0, None, True))
     assert rows.keyframe_a[0] == keyframe
     np.testing.assert_allclose(rows.twist_a[0], np.array([0.5, 0, 0.3]) * min(stamp / 0.3, 1.0), atol=1e-8)
@@ -150,9 +150,9 @@ def test_a_long_gap_or_a_new_epoch_ends_the_segment() -> None:
 def test_queries_use_only_odometry_that_starts_before_the_timestamp() -> None:
     """A row is available from its start time. A bridged gap becomes available with the row that follows it."""
     segment = trail_of([Odometry("r1", 0, 1, 0.5, 0.0), Odometry("r1", 2, 3, 0.5, 0.0)]).segments[0]
-    assert [segment.known(t) for t in (0.0, 0.5, 1.5, 2.0, 2.5, 9.0)] == [-np.inf, 0.5, 1.0, 1.0, 2.5, 3.0]
+    assert [segment.covered_until(t) for t in (0.0, 0.5, 1.5, 2.0, 2.5, 9.0)] == [-np.inf, 0.5, 1.0, 1.0, 2.5, 3.0]
     assert [segment.newest(t) for t in (0.5, 1.5, 2.5)] == [1, 2, 5]
-    assert [segment.next(t) for t in (-1.0, 0.5, 1.0, 1.5, 2.2, 3.0)] == [0.0, 0.5, 2.0, 2.0, 2.2, np.inf]
+    assert [segment.next_odometry(t) for t in (-1.0, 0.5, 1.0, 1.5, 2.2, 3.0)] == [0.0, 0.5, 2.0, 2.0, 2.2, np.inf]
 
 
 def test_relative_poses_and_their_covariance() -> None:
@@ -194,15 +194,15 @@ TRACK = trail_of([Odometry("r1", 0, 2, 0.5, 0.2)]).segments[0]
         (lambda: _core.Trajectory(np.full(15, np.nan)), "motion: must be finite"),
         (lambda: _core.Trajectory(np.ones(15)).add([[np.inf] * 13]), "rows: must be finite"),
         (lambda: _core.Trajectory(np.ones(15)).add([[0.0] * 13]), "rows: must end after they start"),
-        (lambda: _core.Table().insert([(0.0, "a", "b")]), "readings: must be tuples of seven"),
-        (lambda: _core.Table().insert([(np.nan, "a", "b", 1.0, 0.1, 0, 0)]), "readings: must be finite"),
-        (lambda: _core.odometry([TRACK], [0], [5]), "first, last: must be keyframes of the track"),
-        (lambda: _core.odometry([TRACK], [3], [2]), "first, last: must be keyframes of the track"),
-        (lambda: _core.odometry([TRACK], [], [1]), "first, last: must have one entry per track"),
+        (lambda: _core.Table().insert([(0.0, "a", "b")]), "measurements: must be tuples of at least seven"),
+        (lambda: _core.Table().insert([(np.nan, "a", "b", 1.0, 0.1, 0, 0)]), "measurements: must be finite"),
+        (lambda: _core.odometry([TRACK], [0], [5]), "first, last: must be keyframes of the segment"),
+        (lambda: _core.odometry([TRACK], [3], [2]), "first, last: must be keyframes of the segment"),
+        (lambda: _core.odometry([TRACK], [], [1]), "first, last: must have one entry per segment"),
         (lambda: _core.relative(np.zeros((2, 3)), np.zeros((6, 6)), 2), "ego: index out of range"),
         (lambda: _core.relative(np.zeros((2, 3)), np.zeros((3, 3)), 0), "covariance: must have shape"),
         (
-            lambda: _core.carry([TRACK], 2.0, np.ones(15), np.zeros((2, 3)), np.zeros((3, 3))),
+            lambda: _core.propagate([TRACK], 2.0, np.ones(15), np.zeros((2, 3)), np.zeros((3, 3))),
             "poses: must have shape",
         ),
     ],

@@ -21,7 +21,7 @@ class Team:
     beacons: int
     poses: Array
     slots: Array
-    standing: Array
+    first_beacon_pose: Array
 
     def pose(self, body: int, slot: int) -> int:
         """Index of a body's pose; beacons come after the robots."""
@@ -30,7 +30,7 @@ class Team:
     def graph(self, first: int = 0, last: int = SLOTS) -> _core.Graph:
         """Return the graph with the factors whose older pose is in a slot from ``first`` to ``last``."""
         fixed = np.zeros(len(self.poses), bool)
-        graph = _core.Graph(self.slots, fixed, self.standing)
+        graph = _core.Graph(self.slots, fixed, self.first_beacon_pose)
         rng = np.random.default_rng(1)
         steps, seen = [], []
         for slot in range(SLOTS):
@@ -70,8 +70,10 @@ def team(robots: int, beacons: int) -> Team:
     way = np.cumsum(rng.uniform(-0.5, 0.5, (robots + beacons, SLOTS, 3)), axis=1)
     way[robots:] = 0.0
     bodies = np.repeat(np.arange(robots + beacons), SLOTS)
-    standing = np.where(bodies < robots, -1, bodies * SLOTS)
-    return Team(robots, beacons, (start + way).reshape(-1, 3), np.tile(np.arange(SLOTS), robots + beacons), standing)
+    first_beacon_pose = np.where(bodies < robots, -1, bodies * SLOTS)
+    return Team(
+        robots, beacons, (start + way).reshape(-1, 3), np.tile(np.arange(SLOTS), robots + beacons), first_beacon_pose
+    )
 
 
 SIZES = pytest.mark.parametrize(("robots", "beacons"), [(3, 2), (2, 7), (36, 4), (4, 34)])
@@ -86,7 +88,7 @@ def test_solutions_match_dense_algebra(robots: int, beacons: int) -> None:
     hessian, gradient = graph.hessian(t.poses)
     assert len(gradient) == 3 * (robots * SLOTS + beacons)
     inverse = np.linalg.inv(hessian)
-    first = np.where(t.standing < 0, np.arange(len(t.poses)), t.standing)
+    first = np.where(t.first_beacon_pose < 0, np.arange(len(t.poses)), t.first_beacon_pose)
     at = np.searchsorted(np.unique(first), first)  # The variable block of each pose.
     rows = (3 * at[:, None] + np.arange(3)).ravel()
     full = inverse[np.ix_(rows, rows)]
@@ -119,15 +121,15 @@ def test_marginalization_preserves_the_covariance(robots: int, beacons: int) -> 
     later.add_prior(-1, kept, t.poses[kept], information, gradient)
     newest = np.array([t.pose(body, SLOTS - 1) for body in range(robots + beacons)])
     # No remaining factor touches the robot poses before that slot.
-    old = np.flatnonzero((t.slots < 2) & (t.standing < 0))
+    old = np.flatnonzero((t.slots < 2) & (t.first_beacon_pose < 0))
     expected = whole.covariance(t.poses, newest)
     hessian, _ = later.hessian(t.poses)
-    first = np.unique(np.where(t.standing < 0, np.arange(len(t.poses)), t.standing))
+    first = np.unique(np.where(t.first_beacon_pose < 0, np.arange(len(t.poses)), t.first_beacon_pose))
     alive = ~np.isin(first, old)
     rows = np.flatnonzero(np.repeat(alive, 3))
     inverse = np.linalg.inv(hessian[np.ix_(rows, rows)])
     where = {int(pose): k for k, pose in enumerate(first[alive])}
-    at = [where[int(t.standing[pose]) if t.standing[pose] >= 0 else int(pose)] for pose in newest]
+    at = [where[int(t.first_beacon_pose[pose]) if t.first_beacon_pose[pose] >= 0 else int(pose)] for pose in newest]
     picked = (3 * np.array(at)[:, None] + np.arange(3)).ravel()
     np.testing.assert_allclose(inverse[np.ix_(picked, picked)], expected, atol=1e-8 * np.abs(expected).max())
 
@@ -137,22 +139,26 @@ def test_a_beacon_has_the_same_pose_in_all_slots_after_optimization() -> None:
     graph = t.graph()
     t.hold(graph)
     moved = t.poses.copy()
-    moved[t.standing >= 0] += np.random.default_rng(0).normal(size=(2 * SLOTS, 3))
+    moved[t.first_beacon_pose >= 0] += np.random.default_rng(0).normal(size=(2 * SLOTS, 3))
     poses = graph.optimize(moved[None]).poses[0]
     for beacon in (3, 4):
         assert (poses[beacon * SLOTS : (beacon + 1) * SLOTS] == poses[beacon * SLOTS]).all()
 
 
 @pytest.mark.parametrize(
-    ("standing", "what"),
-    [([-1, 0], "standing: must be -1 or the first"), ([-1], "standing: must be empty"), ([0, 2], "(row 1)")],
+    ("first_beacon_pose", "what"),
+    [
+        ([-1, 0], "first_beacon_pose: must be -1 or the first"),
+        ([-1], "first_beacon_pose: must be empty"),
+        ([0, 2], "(row 1)"),
+    ],
 )
-def test_invalid_stationary_pose_indices_are_refused(standing: list[int], what: str) -> None:
+def test_invalid_stationary_pose_indices_are_refused(first_beacon_pose: list[int], what: str) -> None:
     with pytest.raises(ValueError, match=what.replace("(", r"\(").replace(")", r"\)")):
-        _core.Graph([0, 1], [False, False], standing)
+        _core.Graph([0, 1], [False, False], first_beacon_pose)
 
 
 def test_a_prior_on_two_poses_of_one_beacon_is_refused() -> None:
     graph = _core.Graph([0, 1], [False, False], [0, 0])
-    with pytest.raises(ValueError, match="share their unknowns"):
+    with pytest.raises(ValueError, match="poses of the same beacon"):
         graph.add_prior(-1, [0, 1], np.zeros((2, 3)), np.eye(6), np.zeros(6))

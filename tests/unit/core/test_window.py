@@ -40,8 +40,8 @@ def test_a_table_is_a_sorted_list(steps) -> None:
         else:
             table.keep(low, high)
             known = [row for row in known if low <= row[0] <= high]
-        table.place({})
-        assert table.orders(-inf, inf) == known
+        table.assign_segments({})
+        assert table.tuples(-inf, inf) == known
         assert [table.count(row) for row in rows] == [known.count(row) for row in rows]
 
 
@@ -55,7 +55,7 @@ def test_close_passes_are_local_minima_of_the_distance(seed: int) -> None:
     for a, b in combinations(range(3), 2):
         d = {k: float(np.hypot(*(ways[a][k] - ways[b][k]))) for k in ways[a].keys() & ways[b].keys()}
         expected += [(d[k], a, b, k) for k in d if d[k] < min(3.0, d.get(k - 1, 0.0), d.get(k + 1, inf))]
-    np.testing.assert_allclose(_core.passings(spans, poses, 7, 3.0), sorted(expected))
+    np.testing.assert_allclose(_core.find_close_passes(spans, poses, 7, 3.0), sorted(expected))
 
 
 def abreast(first: int = 0, count: int = 1) -> _core.Component:
@@ -67,34 +67,34 @@ def abreast(first: int = 0, count: int = 1) -> _core.Component:
     component = _core.Component(False, history.motion, (-40.0, 3.0))
     for segment, y in zip(history.segments, (0.0, 3.0), strict=True):
         component.add_member(segment.core, first, np.tile([0.0, y, 0.0], (count, 1)), False, None, (1.0, 1.0, 1.0), [])
-    component.add_readings(history.tables["range"].core, "range", 1.0, _core.NONE, 1.0, 1.0, AS_THEY_ARE)
+    component.add_measurements(history.tables["range"].core, "range", 1.0, _core.NONE, 1.0, 1.0, AS_THEY_ARE)
     component.add_prior(0, 0, [1], [[0.0, 3.0, 0.0]], np.diag([1e4, 1.0, 1e4]), np.zeros(3))
     return component
 
 
-def tick(component: _core.Component, considered=None):
-    return component.tick(0.0, 2.0, considered, 1e-6, 50, 0.0, 5.0)
+def update(component: _core.Component, considered=None):
+    return component.update(0.0, 2.0, considered, 1e-6, 50, 0.0, 5.0)
 
 
 def test_an_update_extends_the_component_and_uses_its_measurements() -> None:
-    poses, _, window, _, off = tick(abreast())
+    poses, _, window, _, outliers = update(abreast())
     np.testing.assert_allclose(poses, [[1.0, 0.0, 0.0], [1.0, 4.0, 0.0]], atol=0.02)
-    assert (window.spans, off) == ([(0, 0, 5), (5, 0, 5)], 0)
+    assert (window.spans, outliers) == ([(0, 0, 5), (5, 0, 5)], 0)
 
 
 @pytest.mark.parametrize(
     ("call", "message"),
     [
-        (lambda: tick(abreast(first=-1)), "must be at keyframes"),
-        (lambda: tick(abreast(count=6)), "must be at keyframes"),
-        (lambda: tick(abreast(count=0)), "must be at keyframes"),
-        (lambda: tick(abreast(first=1)), "keyframe: must be one of the window"),
-        (lambda: tick(abreast(), ([0, 9], np.eye(8))), "keyframe: must be one of the window"),
-        (lambda: tick(abreast(), ([0, 0], np.eye(6))), "must have shape"),
-        (lambda: tick(_core.Component(True, np.ones(15), (0.0, 1.0))), "must have a member"),
-        (lambda: abreast().add_readings(_core.Table(), "feet", 1.0, 0, 1.0, 1.0, AS_THEY_ARE), "factor: must be"),
-        (lambda: abreast().window(0.0, 2.0).team(np.zeros((9, 3)), np.eye(6), None, None, 2.0), "must have shape"),
-        (lambda: _core.passings([(1, 0, 2)], np.zeros((2, 3)), 0, 1.0), "index out of range"),
+        (lambda: update(abreast(first=-1)), "must be at keyframes"),
+        (lambda: update(abreast(count=6)), "must be at keyframes"),
+        (lambda: update(abreast(count=0)), "must be at keyframes"),
+        (lambda: update(abreast(first=1)), "keyframe: must be inside the sliding window"),
+        (lambda: update(abreast(), ([0, 9], np.eye(8))), "keyframe: must be inside the sliding window"),
+        (lambda: update(abreast(), ([0, 0], np.eye(6))), "must have shape"),
+        (lambda: update(_core.Component(True, np.ones(15), (0.0, 1.0))), "must have at least one member"),
+        (lambda: abreast().add_measurements(_core.Table(), "feet", 1.0, 0, 1.0, 1.0, AS_THEY_ARE), "factor: must be"),
+        (lambda: abreast().window(0.0, 2.0).propagate(np.zeros((9, 3)), np.eye(6), None, None, 2.0), "must have shape"),
+        (lambda: _core.find_close_passes([(1, 0, 2)], np.zeros((2, 3)), 0, 1.0), "index out of range"),
     ],
 )
 def test_invalid_arguments_are_refused(call, message: str) -> None:

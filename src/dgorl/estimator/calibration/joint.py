@@ -106,7 +106,7 @@ def linearize_parameters(
     at = store.sensors.calibration.values_of(tuple(index))
     slot = 0 if boundary is None else boundary - window.base
     leaving = ~window.problem.fixed & (window.problem.slots < slot)
-    whole, old = map(Sums._make, _core.shared_sums(factors, leaving, len(index)))
+    whole, old = map(Sums._make, _core.parameter_sums(factors, leaving, len(index)))
     for prior, dense in zip(priors, window.problem.priors, strict=True):
         if prior.parameters:
             sums = [whole, old] if leaving[[dense.reference, *dense.members]].any() else [whole]

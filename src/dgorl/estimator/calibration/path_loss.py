@@ -50,7 +50,7 @@ def _blocks(store: MeasurementStore, now: float) -> Iterator[tuple[int, Array, A
     if len(surveyed) < CALIBRATION.min_path_loss_beacons:
         return
     heard: dict[tuple[int, str], dict[str, list[float]]] = {}
-    for stamp, a, b, rssi, *_ in store.tables["rssi"].core.orders(
+    for stamp, a, b, rssi, *_ in store.tables["rssi"].core.tuples(
         max(now - CALIBRATION.path_loss_lookback_s, store.horizon(now)), now
     ):
         robot, beacon = (b, a) if a in surveyed else (a, b)

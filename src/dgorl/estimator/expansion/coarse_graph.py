@@ -91,7 +91,7 @@ def coarsen(graph: HypothesisGraph, poses: Array) -> CoarseGraph:
         relative_poses=_relative(p.relative_poses, anchor, offset),
         priors=tuple(_prior(prior, anchor) for prior in p.priors if _is_on_coarse_poses(prior, first_of)),
         radio=p.radio,
-        standing=_map_beacon_poses(p, anchor, first_of),
+        first_beacon_pose=_map_beacon_poses(p, anchor, first_of),
     )
     # Distant initial guesses need convex kernels, whose pull does not fade with the residual.
     convex = replace(problem, scalars=tuple(replace(s, loss=s.loss.convex) for s in problem.scalars))
@@ -127,9 +127,9 @@ def smooth(step: Step, component: Component) -> Component:
 
 def _map_beacon_poses(p: Problem, anchor: Indices, first_of: Indices) -> Indices | None:
     """Return, for each coarse pose of a beacon, the index of that beacon's first coarse pose, and −1 for all others."""
-    if p.standing is None:
+    if p.first_beacon_pose is None:
         return None
-    first = p.standing[first_of]
+    first = p.first_beacon_pose[first_of]
     return np.where(first < 0, -1, anchor[first])
 
 

@@ -201,7 +201,7 @@ def may_have_flips(state: TeamState, since: float) -> bool:
         _find_ambiguous_headings(state.window, since)
     ):
         return True
-    if WORLD_KEY in state.members or not _core.passings(
+    if WORLD_KEY in state.members or not _core.find_close_passes(
         core.spans, poses, floor(since * KEYFRAMES_PER_SECOND), SEARCH.close_pass_distance_m
     ):
         return False

@@ -58,7 +58,7 @@ def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Grou
 def has_no_motion(segment: Segment, since: float, now: float) -> bool:
     """Return whether a robot's odometry is current and reports neither motion nor a turn between two times."""
     core = segment.core
-    known, last = core.known(now), core.newest(now)
+    known, last = core.covered_until(now), core.newest(now)
     if known < now - HELD:
         return False
     delta, _ = odometry([segment], [min(max(core.first, floor(since * KEYFRAMES_PER_SECOND)), last)], [last])

@@ -158,7 +158,7 @@ DEGREES_OF_FREEDOM = 3
 
 def form_graph(store: MeasurementStore, low: float, g: float) -> TeamFormation:
     """Run Algorithms 1 and 2 on the measurements from ``low`` to the checkpoint time ``g``, both in seconds."""
-    segments = {t.key: t for t in store.segments if t.core.known(g) >= max(low, t.key.begin)}
+    segments = {t.key: t for t in store.segments if t.core.covered_until(g) >= max(low, t.key.begin)}
     newest: dict[tuple[str, str], Contact] = {}
     for (a, b), contact in contacts(store, low, g).items():
         pair = a.robot, b.robot

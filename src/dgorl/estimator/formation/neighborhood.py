@@ -29,7 +29,7 @@ def find_present(store: MeasurementStore, low: float, g: float) -> dict[str, boo
     return {
         name: trajectory.beacon
         for name, trajectory in store.trajectories.items()
-        if any(segment.core.known(g) >= max(low, segment.key.begin) for segment in trajectory.segments)
+        if any(segment.core.covered_until(g) >= max(low, segment.key.begin) for segment in trajectory.segments)
     }
 
 

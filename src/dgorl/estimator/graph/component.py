@@ -175,7 +175,9 @@ def find_links(store: MeasurementStore, segments: Mapping[SegmentKey, Segment], 
             continue
         link = Link(pose, *placed)
         for key, stamp in ((link.reference, link.stamp_reference), (link.robot, link.stamp_robot)):
-            if key != WORLD_KEY and (key not in segments or not low <= stamp <= segments[key].core.known(limit)):
+            if key != WORLD_KEY and (
+                key not in segments or not low <= stamp <= segments[key].core.covered_until(limit)
+            ):
                 break
         else:
             found.append(link)
@@ -203,7 +205,7 @@ def locate(segment: Segment, stamp: float) -> tuple[int, Array]:
         since, wheels = stamp - keyframe / KEYFRAMES_PER_SECOND, np.append(segment.wheels[:-2], (0.0, 0.0))
         if segment.core.uses_gyro(stamp):
             wheels = with_gyro_turn(wheels)
-        offset = _core.as_driven([offset], [since], [segment.core.twist(stamp)], [0], [wheels])[0]
+        offset = _core.apply_calibration([offset], [since], [segment.core.twist(stamp)], [0], [wheels])[0]
     return keyframe, offset
 
 

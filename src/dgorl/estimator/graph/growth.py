@@ -41,7 +41,7 @@ def grow(
     exactly one returned component, which is its own if nothing links it. For each segment that was removed from its
     component, ``valid_from`` gives the time from which its data is used.
     """
-    segments = {t.key: t for t in store.segments if t.core.known(limit) >= max(low, t.key.begin)}
+    segments = {t.key: t for t in store.segments if t.core.covered_until(limit) >= max(low, t.key.begin)}
     grown = [extend(component, segments, limit) for component in components]
     taken = {key for component in grown for key in component.sequences}
     grown += [

@@ -49,14 +49,14 @@ def relative_to(poses: Array, covariance: Array, ego: int) -> list[Relative]:
     return list(map(Relative, *_core.relative(poses, covariance, ego, GRAPH.second_order_inflation)))
 
 
-def turn_covariance(angle: Array, covariance: Array) -> Array:
+def rotate_covariance(angle: Array, covariance: Array) -> Array:
     """Rotate covariances (..., 3, 3) of (x, y, theta) by ``angle`` (...) in radians."""
-    return _core.turn_covariance(angle, covariance)
+    return _core.rotate_covariance(angle, covariance)
 
 
 def first_order(pose: Array, tangent: Array) -> Array:
     """Convert tangent-space covariances (..., 3, 3) to first-order covariances of (x, y, theta) in the ego's frame."""
-    return turn_covariance(pose[..., 2], tangent)
+    return rotate_covariance(pose[..., 2], tangent)
 
 
 def with_second_order(poses: Array, covariance: Array) -> Array:
@@ -65,7 +65,7 @@ def with_second_order(poses: Array, covariance: Array) -> Array:
     Both are in the ego's frame. The term is E[d² (1 − cos δ)²] along the line of sight, where the range d and the
     bearing error δ are assumed to be Gaussian.
     """
-    return _core.with_bend(poses, covariance, GRAPH.second_order_inflation)
+    return _core.with_second_order(poses, covariance, GRAPH.second_order_inflation)
 
 
 @dataclass(frozen=True)
@@ -73,7 +73,7 @@ class TeamState:
     """The poses (n, 3) of one component's members at ``stamp`` seconds, with their joint covariance (3n, 3n).
 
     The covariance refers to right perturbations. The world, if known, is the last member and has no uncertainty.
-    ``core`` is the sliding window in the C++ core, and ``solution`` is its optimum. ``off`` is the number of new
+    ``core`` is the sliding window in the C++ core, and ``solution`` is its optimum. ``outliers`` is the number of new
     measurements with a large residual, or None if they were not counted.
     """
 
@@ -84,7 +84,7 @@ class TeamState:
     core: _core.Window
     solution: Solution
     make_window: Callable[[], Window]
-    off: int | None = None
+    outliers: int | None = None
 
     @cached_property
     def window(self) -> Window:
@@ -114,17 +114,17 @@ class LoadedComponent:
         self._core, self._considered = load_into_core(store, component), consider_covariance(store, component)
         self._members = component.segments + (WORLD_KEY,) * component.has_world
 
-    def tick(self, low: float, now: float, since: float, sigmas: float) -> TeamState:
+    def update(self, low: float, now: float, since: float, sigmas: float) -> TeamState:
         """Extend the component to ``now`` seconds and compute :func:`team_state`, in a single call of the core.
 
         The result also counts the measurements after ``since`` seconds whose residual exceeds ``sigmas`` standard
         deviations.
         """
-        poses, covariance, core, best, off = self._core.tick(
+        poses, covariance, core, best, outliers = self._core.update(
             low, now, self._considered, GRAPH.update_tolerance, OPTIMIZATION.max_iterations, since, sigmas
         )
         window = partial(window_of, self._store, self.component, core)
-        return TeamState(now, self._members, poses, covariance, core, Solution(*best), window, off)
+        return TeamState(now, self._members, poses, covariance, core, Solution(*best), window, outliers)
 
 
 def team_state(store: MeasurementStore, component: Component, low: float, now: float) -> TeamState:
@@ -184,6 +184,8 @@ def propagate_team(
     assert window.core is not None
     seen = window.problem.relative_poses
     linked = np.zeros(0, np.int64) if seen is None else np.append(seen.i, seen.j)
-    poses, covariance = window.core.team(solution.poses, solution.covariance, considered, None if held else linked, now)
+    poses, covariance = window.core.propagate(
+        solution.poses, solution.covariance, considered, None if held else linked, now
+    )
     members = tuple(window.layout) + (WORLD_KEY,) * (window.world is not None)
     return TeamState(now, members, poses, covariance, window.core, solution, lambda: window)

@@ -120,7 +120,7 @@ def load_into_core(store: MeasurementStore, component: Component) -> _core.Compo
         name, sensor, model = kind.name, kind.sensor(configuration), MODELS[kind.name]
         factor = ("bearing", 1.0) if model is None else (model.factor, model.unit)
         known = exp(sensors.calibration.value(f"{name}_scale")), sensors.corrections(name, robots)
-        core.add_readings(
+        core.add_measurements(
             store.tables[name].core, *factor, KERNELS[sensor.kernel], sensor.width, *known, sensors.correlated_share
         )
     number = {WORLD_KEY: -1} | {key: k for k, key in enumerate(keys)}
@@ -138,12 +138,12 @@ def window_of(store: MeasurementStore, component: Component, core: _core.Window,
     This function reads no measurements from the store, so it may be called at any later time.
     """
     configuration, layout = store.configuration, dict(zip(component.segments, core.spans, strict=True))
-    slots, standing, initial = core.poses()
+    slots, first_beacon_pose, initial = core.poses()
     world, fixed = len(slots) - 1 if component.has_world else None, np.zeros(len(slots), dtype=bool)
     fixed[_find_pinned_pose(layout, pin) if world is None else world] = True
     scalars, stamps = [], []
     for source, kind in enumerate(KINDS):
-        if found := core.readings(source):
+        if found := core.measurements(source):
             sensor, antennas = kind.sensor(configuration), found[1] if found[1].any() else None
             scalars.append(Scalars(kind.name, *found[2:], Loss(sensor.kernel, sensor.width), antennas))
             stamps.append(found[0])
@@ -156,7 +156,7 @@ def window_of(store: MeasurementStore, component: Component, core: _core.Window,
         scalars=tuple(scalars),
         priors=tuple(_dense(prior, places, store) for prior in component.priors),
         radio=_path_loss(store),
-        standing=standing if beacons else None,
+        first_beacon_pose=first_beacon_pose if beacons else None,
     )
     surveyed = sum(configuration.beacons.get(name) is not None for name in beacons)
     return Window(problem, layout, world, core.base, tuple(stamps), core, surveyed)

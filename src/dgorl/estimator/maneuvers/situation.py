@@ -53,7 +53,7 @@ def active_segments(store: MeasurementStore, now: float) -> Iterator[Segment]:
     since = now - store.configuration.status.age
     for trajectory in store.trajectories.values():
         segment = trajectory.at(now)
-        if segment is not None and segment.core.known(now) >= since:
+        if segment is not None and segment.core.covered_until(now) >= since:
             yield segment
 
 

@@ -28,10 +28,10 @@ def graph(problem: Problem) -> _core.Graph:
 
 def build(problem: Problem) -> _core.Graph:
     """Build a new graph for a problem in the core. Raises ValueError, naming the argument, if an array is invalid."""
-    g = _core.Graph(problem.slots, problem.fixed, problem.standing, linked(problem))
+    g = _core.Graph(problem.slots, problem.fixed, problem.first_beacon_pose, linked(problem))
     g.add_odometry(*problem.odometry)
     for scalars in problem.scalars:
-        add_readings(g, scalars, problem.radio)
+        add_measurements(g, scalars, problem.radio)
     poses = problem.relative_poses
     if poses is not None:
         parts = [(Loss(), poses)]
@@ -108,7 +108,7 @@ def measurement_residuals(problem: Problem, poses: Array, number: int) -> tuple[
     return residual[:, 0], jacobian[:, 0]
 
 
-def add_readings(g: _core.Graph, s: Scalars, radio: tuple[float, float]) -> None:
+def add_measurements(g: _core.Graph, s: Scalars, radio: tuple[float, float]) -> None:
     """Add the measurements of one kind to the core's graph. ``radio`` is the problem's path-loss model (A, η)."""
     robust, model = (KERNELS[s.loss.kernel], s.loss.width), MODELS[s.kind]
     point_i, point_j = np.ascontiguousarray(s.at_i[:, :2]), np.ascontiguousarray(s.at_j[:, :2])

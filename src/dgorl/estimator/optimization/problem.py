@@ -110,7 +110,7 @@ class Problem:
     priors: tuple[DensePrior, ...] = ()
     radio: tuple[float, float] = field(default=(-40.0, 3.0))
     """The path-loss model: the RSSI A at 1 m in dBm, and the exponent η."""
-    standing: Indices | None = None
+    first_beacon_pose: Indices | None = None
     """For each pose (N,) of a beacon, the index of that beacon's first pose, whose variables it shares.
 
     The entry is −1 for a moving robot. The field is None if there are no beacons.
@@ -120,7 +120,7 @@ class Problem:
     def robot_odometry(self) -> tuple[Indices, Indices, Array, Array]:
         """The odometry factors of the robots, without the synthetic ones of beacons."""
         i, j, delta, information = self.odometry
-        rows = slice(None) if self.standing is None else self.standing[i] < 0
+        rows = slice(None) if self.first_beacon_pose is None else self.first_beacon_pose[i] < 0
         return i[rows], j[rows], delta[rows], information[rows]
 
 

@@ -28,7 +28,7 @@ from dgorl import se2
 from dgorl.configuration import Configuration
 from dgorl.errors import expect
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
-from dgorl.estimator.graph.propagation import first_order, turn_covariance, with_second_order
+from dgorl.estimator.graph.propagation import first_order, rotate_covariance, with_second_order
 from dgorl.estimator.output.status import classify
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.se2 import Array
@@ -164,17 +164,19 @@ def _composed(steps: list[Step]) -> tuple[Array, Array, Array]:
         # A bearing error moves the peer on an arc around the step's first robot, and a heading error moves it on an arc
         # around the second.
         bend = (
-            with_second_order(here, straight) - straight + turn_covariance(step.pose[2], _arc(rest, step.tangent[2, 2]))
+            with_second_order(here, straight)
+            - straight
+            + rotate_covariance(step.pose[2], _arc(rest, step.tangent[2, 2]))
         )
         # Express both terms in the peer's frame, which is common to all steps.
-        parts.append((tangent, turn_covariance(-here[2], bend)))
+        parts.append((tangent, rotate_covariance(-here[2], bend)))
         rest = here
     sigma = np.array([sqrt(float(np.trace((tangent + bend)[:2, :2]))) for tangent, bend in parts])
     weight = np.maximum(sigma, OUTPUT.min_chain_weight * sigma.max()) if sigma.any() else np.ones(len(parts))
     weight /= weight.sum()
     tangent = np.sum([part / w for (part, _), w in zip(parts, weight, strict=True)], axis=0)
     bend = np.sum([part / w for (_, part), w in zip(parts, weight, strict=True)], axis=0)
-    return rest, first_order(rest, tangent) + turn_covariance(rest[2], bend), tangent
+    return rest, first_order(rest, tangent) + rotate_covariance(rest[2], bend), tangent
 
 
 def _arc(rest: Array, variance: float) -> Array:

@@ -11,7 +11,7 @@ import numpy as np
 from dgorl import se2
 from dgorl.estimate import PeerHypothesis
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.propagation import Relative, first_order, turn_covariance, with_second_order
+from dgorl.estimator.graph.propagation import Relative, first_order, rotate_covariance, with_second_order
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.se2 import Array
@@ -45,7 +45,7 @@ def limit_to_uniform_heading(seen: Relative) -> Relative:
     straight = straight - max(straight[2, 2] - UNIFORM_ANGLE_VARIANCE, 0.0) * np.outer(turn, turn)
     values, vectors = np.linalg.eigh(straight)  # The subtractions can leave slightly negative eigenvalues.
     straight = vectors * np.maximum(values, least) @ vectors.T
-    return Relative(seen.pose, with_second_order(seen.pose, straight), turn_covariance(-seen.pose[2], straight))
+    return Relative(seen.pose, with_second_order(seen.pose, straight), rotate_covariance(-seen.pose[2], straight))
 
 
 def find_modes(

@@ -49,8 +49,8 @@ def joined_status(
 
 def own_prediction_noise(store: MeasurementStore, own: Segment, now: float) -> Array | None:
     """Return the covariance (3, 3) of the ego's motion since its last odometry, if that is only slightly late."""
-    late = now - own.core.known(now)
-    return own.core.foreseen(now, store.motion) if 0.0 < late <= OUTPUT.own_odometry_delay_s else None
+    late = now - own.core.covered_until(now)
+    return own.core.prediction_covariance(now, store.motion) if 0.0 < late <= OUTPUT.own_odometry_delay_s else None
 
 
 def without_own_noise(seen: Relative, noise: Array) -> Array:
@@ -67,7 +67,7 @@ def is_heading_outdated(store: MeasurementStore, peer: Segment, covariance: Arra
 
     ``covariance`` (3, 3) is that of its relative pose at ``now`` seconds.
     """
-    if peer.core.known(now) >= now:
+    if peer.core.covered_until(now) >= now:
         return False
-    rest = covariance[2, 2] - peer.core.foreseen(now, store.motion)[2, 2]
+    rest = covariance[2, 2] - peer.core.prediction_covariance(now, store.motion)[2, 2]
     return bool(rest <= radians(store.configuration.status.heading) ** 2)

@@ -89,7 +89,7 @@ class Updates:
 
     def _find_suspects(self, state: TeamState) -> frozenset[SegmentKey]:
         """Return the robot, if any, that the measurements since the checkpoint show to be kidnapped or faulty."""
-        if state.off is not None and state.off < HEALTH.min_update_outliers:
+        if state.outliers is not None and state.outliers < HEALTH.min_update_outliers:
             return frozenset()
         return find_suspect_since(Residuals.of(state.window, state.solution.poses), self.checkpoint.stamp, state.stamp)
 
@@ -142,7 +142,7 @@ class Updates:
             with suppress(Undetermined):  # If a pose is undetermined, the members are reported as not merged.
                 yield (
                     prepared.component,
-                    prepared.tick(
+                    prepared.update(
                         self._low, now, self.checkpoint.stamp - HEALTH.undetectable_s, HEALTH.update_outlier_sigmas
                     ),
                 )

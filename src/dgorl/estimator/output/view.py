@@ -279,4 +279,4 @@ def _isolated(reason: Reason, age: float) -> PeerEstimate:
 def _current(store: MeasurementStore, robot: str, now: float) -> Segment | None:
     trajectory = store.trajectories.get(robot)
     segment = trajectory.at(now) if trajectory else None
-    return segment if segment is not None and segment.core.known(now) > -inf else None
+    return segment if segment is not None and segment.core.covered_until(now) > -inf else None

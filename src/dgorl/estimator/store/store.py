@@ -152,8 +152,8 @@ class MeasurementStore:
         for table in self.tables.values():
             table.keep(-inf, since)
             for robot in before:
-                table.core.displace(robot, -inf)
-            table.core.place(self._cores)
+                table.core.clear_segments(robot, -inf)
+            table.core.assign_segments(self._cores)
 
     def _number_segments(self, trajectory: Trajectory) -> None:
         for segment in trajectory.segments:
@@ -202,8 +202,8 @@ class MeasurementStore:
             return rows
         wheels, since = self.sensors.wheels_of(robots), rows.stamp - rows.keyframe_a / KEYFRAMES_PER_SECOND
         return rows._replace(
-            offset_a=_core.as_driven(rows.offset_a, since, rows.twist_a, rows.segment_a, wheels),
-            offset_b=_core.as_driven(rows.offset_b, since, rows.twist_b, rows.segment_b, wheels),
+            offset_a=_core.apply_calibration(rows.offset_a, since, rows.twist_a, rows.segment_a, wheels),
+            offset_b=_core.apply_calibration(rows.offset_b, since, rows.twist_b, rows.segment_b, wheels),
         )
 
     def next_odometry(self, after: float) -> float:
@@ -211,7 +211,9 @@ class MeasurementStore:
         driven = (
             trajectory for robot, trajectory in self.trajectories.items() if robot not in self.configuration.beacons
         )
-        return min((segment.core.next(after) for trajectory in driven for segment in trajectory.segments), default=inf)
+        return min(
+            (segment.core.next_odometry(after) for trajectory in driven for segment in trajectory.segments), default=inf
+        )
 
     @property
     def exceeds_neighborhood(self) -> bool:
@@ -296,7 +298,7 @@ class MeasurementStore:
             for robot in {pose.reference, pose.robot} - {WORLD}:
                 self.named.setdefault(robot, (inf, -inf))
         for table in self.tables.values():
-            table.core.place(self._cores)
+            table.core.assign_segments(self._cores)
         return min(earliest_change)
 
     def _take_readings(self, kind: Kind, measured: Sequence[Measurement]) -> float:
@@ -365,7 +367,7 @@ class MeasurementStore:
         if rebuilt_since < inf:
             self._number_segments(trajectory)
             for table in self.tables.values():
-                table.core.displace(robot, rebuilt_since)
+                table.core.clear_segments(robot, rebuilt_since)
         # Odometry changes the state just after its start, unless it begins a segment.
         start = min(map(_START, odometry)) + self.configuration.motion.lag
         return start if start in [t.key.begin for t in trajectory.segments] else nextafter(start, inf)

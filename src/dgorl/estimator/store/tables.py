@@ -186,7 +186,7 @@ class Table:
         span, numbered = (nextafter(number - 1, inf), number), self._exchanges.within(number)
         if not self._may_exceed_limits(span, numbered):
             return inf
-        orders = {*self.core.orders(*span), *numbered}
+        orders = {*self.core.tuples(*span), *numbered}
         removed, promoted = [], dict[Order, ScalarMeasurement]()
         for author in sorted({order[self._author] for order in orders}):
             for order in select_excess(order for order in orders if order[self._author] == author):
@@ -201,7 +201,7 @@ class Table:
 
     def _may_exceed_limits(self, span: tuple[float, float], numbered: Collection[Order]) -> bool:
         """Return whether the rows in a time span, plus the given exchange reports, may exceed the rate limits."""
-        most = self.core.most(*span)
+        most = self.core.max_counts(*span)
         of_pair, of_robot = most[0], most[self._author]
         if numbered:
             of_pair += max(Counter(order[1:3] for order in numbered).values())

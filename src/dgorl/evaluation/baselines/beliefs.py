@@ -61,7 +61,7 @@ def after_broadcast(belief: Belief) -> Belief:
 def at(belief: Belief, now: float, motion: Array) -> Belief:
     """Predict a belief to the time ``now``. After the last odometry, the robot keeps its last velocity."""
     belief = advance(belief, belief.segment.core.newest(now))
-    poses, joint = _core.carry([belief.segment.core], now, motion, belief.pose[None], belief.dependent)
-    _, noise = _core.carry([belief.segment.core], now, motion, belief.pose[None], np.zeros((3, 3)))
-    _, own = _core.carry([belief.segment.core], now, motion, belief.pose[None], belief.independent)
+    poses, joint = _core.propagate([belief.segment.core], now, motion, belief.pose[None], belief.dependent)
+    _, noise = _core.propagate([belief.segment.core], now, motion, belief.pose[None], np.zeros((3, 3)))
+    _, own = _core.propagate([belief.segment.core], now, motion, belief.pose[None], belief.independent)
     return replace(belief, pose=poses[0], dependent=joint - noise, independent=own)

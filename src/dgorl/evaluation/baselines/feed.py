@@ -67,7 +67,7 @@ class MeasurementFeed:
     def _of(self, kind: str, segments: Mapping[int, Segment], now: float) -> Iterator[PairMeasurement]:
         sensor, table = BY_NAME[kind].sensor(self._history.configuration), self._history.tables[kind]
         rows = table.between(now - LATE - sensor.thinning, now)
-        known = {number: segment.core.known(now) for number, segment in segments.items()}
+        known = {number: segment.core.covered_until(now) for number, segment in segments.items()}
         ends = ends_of(self._history, kind, rows, now)
         columns = zip(*rows[:2], *rows[3:7], *ends, strict=True)
         for stamp, value, a, b, keyframe_a, keyframe_b, at_a, at_b, height, sigma in columns:

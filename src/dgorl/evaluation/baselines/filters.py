@@ -129,7 +129,7 @@ class FilterTeam:
         missing: dict[str, str] = {}
         for robot, trajectory in sorted(self.history.trajectories.items()):
             segment, belief = trajectory.at(now), self._beliefs.get(robot)
-            if segment is None or segment.core.known(now) == -np.inf:
+            if segment is None or segment.core.covered_until(now) == -np.inf:
                 missing[robot] = f"no odometry from {robot} yet"
             elif belief is None or belief.segment.key != segment.key:
                 missing[robot] = f"{robot}: {NO_INITIAL_POSE}"

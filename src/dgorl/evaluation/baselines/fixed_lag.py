@@ -177,7 +177,7 @@ class FixedLagTeam:
         for robot, trajectory in sorted(self.history.trajectories.items()):
             segment = trajectory.at(now)
             chain = self._additions.chains.get(segment.key) if segment is not None else None
-            if segment is None or segment.core.known(now) == -np.inf:
+            if segment is None or segment.core.covered_until(now) == -np.inf:
                 missing[robot] = f"no odometry from {robot} yet"
             elif chain is None:
                 missing[robot] = f"{robot}: no initial pose is known, or its odometry stopped before the window"
@@ -190,7 +190,7 @@ class FixedLagTeam:
         if chains:
             cores, newest = [chain.core for chain in chains], np.array([chain.poses[chain.last] for chain in chains])
             joint = self._covariance([chain.keys[chain.last] for chain in chains])
-            poses[:-1], covariance[:-3, :-3] = _core.carry(cores, now, self.history.motion, newest, joint)
+            poses[:-1], covariance[:-3, :-3] = _core.propagate(cores, now, self.history.motion, newest, joint)
         return SmootherState(now, members, poses, covariance, missing, ages)
 
     def _covariance(self, keys: list[int]) -> Array:

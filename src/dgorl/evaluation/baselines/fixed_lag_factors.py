@@ -60,7 +60,7 @@ class MeasurementFactors:
         first, last, until = np.zeros(size, np.int64), np.full(size, -1), np.full(size, -np.inf)
         for chain in additions.chains.values():
             number = chain.core.number
-            first[number], last[number], until[number] = min(chain.keys), chain.last, chain.core.known(now)
+            first[number], last[number], until[number] = min(chain.keys), chain.last, chain.core.covered_until(now)
         thinning = self._sensors[kind].thinning
         rows = table.between(now - LATE - thinning, now)
         a, b = rows.segment_a, rows.segment_b

@@ -43,7 +43,7 @@ class TerrainTeam(SplitIntersectionTeam):
             belief = self._beliefs.get(robot)
             if belief is None:
                 continue
-            known = min(belief.segment.core.known(now), until)
+            known = min(belief.segment.core.covered_until(now), until)
             while waiting and waiting[-1].stamp <= known:
                 altitude = waiting.pop()
                 keyframe, offset = belief.segment.core.locate(altitude.stamp)

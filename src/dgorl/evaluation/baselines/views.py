@@ -9,7 +9,7 @@ import numpy as np
 from dgorl import _core
 from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate, OptimizedGraph, PeerEstimate, Status
-from dgorl.estimator.graph.propagation import Relative, relative_to, turn_covariance, with_second_order
+from dgorl.estimator.graph.propagation import Relative, relative_to, rotate_covariance, with_second_order
 from dgorl.estimator.output.status import joined_status
 from dgorl.evaluation.baselines.beliefs import Belief
 from dgorl.measurements import WORLD
@@ -81,7 +81,7 @@ def relative(own: Belief, other: Belief, *, bounded: bool) -> Relative:
 
 def _relative_of(pose: Array, covariance: Array) -> Relative:
     """Build the result from a pose and its first-order covariance (3, 3) in x, y and heading."""
-    return Relative(pose, with_second_order(pose, covariance), turn_covariance(-pose[2], covariance))
+    return Relative(pose, with_second_order(pose, covariance), rotate_covariance(-pose[2], covariance))
 
 
 def tightest(a: Array, b: Array) -> Array:

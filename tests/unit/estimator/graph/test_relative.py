@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from dgorl import se2
-from dgorl.estimator.graph.propagation import first_order, relative_to, turn_covariance, with_second_order
+from dgorl.estimator.graph.propagation import first_order, relative_to, rotate_covariance, with_second_order
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.evaluation.metrics import CHI2_95_2DOF
 from dgorl.se2 import Array
@@ -83,7 +83,7 @@ def test_the_tangent_covariance_matches_right_perturbations(seed: int) -> None:
     seen = relative_to(*_joint(found), 0)[1]
     xi = se2.log(se2.between(seen.pose, sampled(found, seed)))
     assert xi.T @ xi / DRAWS == pytest.approx(seen.tangent, abs=0.02 * np.abs(seen.tangent).max())
-    assert turn_covariance(-seen.pose[2], first_order(seen.pose, seen.tangent)) == pytest.approx(
+    assert rotate_covariance(-seen.pose[2], first_order(seen.pose, seen.tangent)) == pytest.approx(
         seen.tangent, abs=1e-15
     )
 

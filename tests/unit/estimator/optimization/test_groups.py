@@ -19,10 +19,10 @@ from dgorl.se2 import Array
 def graph(request: pytest.FixtureRequest) -> SolverGraph:
     """Ten robots in three groups with interleaved names. The parameter is the number treated as beacons."""
     ((_, found),) = team_graphs(1, 3, "range", Shape(10, 12, reach=100.0, clusters=3))
-    standing = np.full(len(found.problem.slots), -1)
+    first_beacon_pose = np.full(len(found.problem.slots), -1)
     for first, last in pairwise(found.newest[: request.param + 1] + 1):
-        standing[first:last] = first
-    return replace(found, problem=replace(found.problem, standing=standing))
+        first_beacon_pose[first:last] = first
+    return replace(found, problem=replace(found.problem, first_beacon_pose=first_beacon_pose))
 
 
 def asked(graph: SolverGraph) -> dict[str, Callable[[], Array]]:
@@ -56,7 +56,7 @@ def test_a_factor_between_poses_that_are_not_linked_is_refused() -> None:
     graph = _core.Graph([0, 0, 0, 0], [False] * 4, None, [0, 1, 2, 3])
     still, one = np.zeros((1, 2)), np.ones(1)
     graph.add_ranges([2], [3], still, still, np.zeros(1), one, one, _core.NONE, 1.0)
-    with pytest.raises(ValueError, match="does not join 1 and 2"):
+    with pytest.raises(ValueError, match="does not connect 1 and 2"):
         graph.add_ranges([1], [2], still, still, np.zeros(1), one, one, _core.NONE, 1.0)
     with pytest.raises(ValueError, match=r"linked: must be pose indices \(row 1\)"):
         _core.Graph([0, 0], [False] * 2, None, [0, 1, 1, 2])

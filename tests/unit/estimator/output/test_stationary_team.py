@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dgorl import Status
-from dgorl.estimator.graph.propagation import Relative, first_order, turn_covariance, with_second_order
+from dgorl.estimator.graph.propagation import Relative, first_order, rotate_covariance, with_second_order
 from dgorl.estimator.output.modes import UNIFORM_ANGLE_VARIANCE, limit_to_uniform_heading
 from tests.support.driven import KNOWN, PERIOD, estimates_of, every, log_of
 
@@ -17,7 +17,7 @@ STOOD = 45.0
 
 
 def seen(pose: np.ndarray, straight: np.ndarray) -> Relative:
-    return Relative(pose, with_second_order(pose, straight), turn_covariance(-pose[2], straight))
+    return Relative(pose, with_second_order(pose, straight), rotate_covariance(-pose[2], straight))
 
 
 @pytest.mark.parametrize("seed", range(2))

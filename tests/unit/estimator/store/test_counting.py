@@ -35,7 +35,7 @@ def crowd(seed: int, count: int, numbers: int, robots: int = 3, span: float = 2.
 
 
 def rows(table: Table) -> list[Order]:
-    return table.core.orders(-np.inf, np.inf)
+    return table.core.tuples(-np.inf, np.inf)
 
 
 def added(readings: list[ScalarMeasurement], batches: int) -> list[Order]:

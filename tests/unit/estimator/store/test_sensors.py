@@ -24,7 +24,9 @@ def known(**values: float) -> Calibration:
 
 
 def rescaled(motion, scales):
-    return _core.as_driven([motion], [1.0], [np.zeros(3)], [0], [np.pad(scales, (0, len(ODOMETRY_PARAMETERS) - 3))])[0]
+    return _core.apply_calibration(
+        [motion], [1.0], [np.zeros(3)], [0], [np.pad(scales, (0, len(ODOMETRY_PARAMETERS) - 3))]
+    )[0]
 
 
 @pytest.mark.parametrize(
@@ -41,7 +43,9 @@ def rescaled(motion, scales):
 )
 def test_the_effect_of_each_odometry_parameter_on_an_arc(name, value, reached) -> None:
     twist, wheels = np.array([0.4, 0.0, 0.2]), [[value * (name == each) for each in ODOMETRY_PARAMETERS]]
-    driven, stood = _core.as_driven([se2.exp(twist / 2), np.zeros(3)], [0.5, 0.5], [twist, 0 * twist], [0, -1], wheels)
+    driven, stood = _core.apply_calibration(
+        [se2.exp(twist / 2), np.zeros(3)], [0.5, 0.5], [twist, 0 * twist], [0, -1], wheels
+    )
     np.testing.assert_allclose(driven, reached, atol=1e-4)
     assert stood[2] == 0.0
 

@@ -13,7 +13,7 @@ import numpy as np
 
 from dgorl import _core, se2
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.optimization.native import add_readings
+from dgorl.estimator.optimization.native import add_measurements
 from dgorl.estimator.optimization.problem import Indices, Loss, Problem, Scalars
 from dgorl.estimator.optimization.residuals import distances, measures_distance, slopes
 from dgorl.se2 import Array
@@ -167,5 +167,5 @@ def body_graph(
         at += count
         sigma = np.sqrt(s.sigma**2 + s.slope**2 * more)
         scalars = Scalars(s.kind, s.i, s.j, s.point_i, s.point_j, s.height, s.value, sigma, s.loss)
-        add_readings(graph, scalars, radio)
+        add_measurements(graph, scalars, radio)
     return graph

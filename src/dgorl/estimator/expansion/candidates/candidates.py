@@ -50,7 +50,7 @@ def candidates(
     anchors = _anchors(found, rng)
     graph = body_graph(found, 2, radio)
     spread = body_graph(found, 2, radio, _inflation(found, anchors[-1])) if len(anchors) else graph
-    return Candidates(*_core.find_places(graph, spread, anchors, _annuli(found), warm, pi, k))
+    return Candidates(*_core.find_candidates(graph, spread, anchors, _annuli(found), warm, pi, k))
 
 
 def _ends(s: Sightings, m: Indices) -> tuple[Array, Array]:

@@ -195,7 +195,7 @@ def find_close_passes(
     their side is known.
     """
     keys, spans, found = tuple(layout), list(layout.values()), list[ClosePass]()
-    for distance, a, b, keyframe in _core.passings(spans, poses, oldest, SEARCH.close_pass_distance_m):
+    for distance, a, b, keyframe in _core.find_close_passes(spans, poses, oldest, SEARCH.close_pass_distance_m):
         if len(found) < SEARCH.max_close_passes and (keys[a], keys[b]) not in sighted and not keys[a].beacon:
             first, second = (poses[offset + keyframe - begin, :2] for offset, begin, _ in (spans[a], spans[b]))
             found.append(ClosePass(distance, (keys[a], keys[b]), keyframe, second - first))

@@ -91,12 +91,12 @@ def standing_once(problem: Problem) -> tuple[Problem, Indices]:
 
     The other poses of a beacon remain in the arrays but are fixed.
     """
-    if problem.standing is None:
+    if problem.first_beacon_pose is None:
         return problem, np.arange(len(problem.initial))
-    at = np.where(problem.standing >= 0, problem.standing, np.arange(len(problem.initial)))
+    at = np.where(problem.first_beacon_pose >= 0, problem.first_beacon_pose, np.arange(len(problem.initial)))
     fixed = at != np.arange(len(at))
     fixed[at[problem.fixed]] = True
-    moves = problem.standing[problem.odometry[0]] < 0
+    moves = problem.first_beacon_pose[problem.odometry[0]] < 0
     links = problem.relative_poses
     once = replace(
         problem,
@@ -105,7 +105,7 @@ def standing_once(problem: Problem) -> tuple[Problem, Indices]:
         relative_poses=None if links is None else _moved(links, at),
         scalars=tuple(_moved(scalars, at) for scalars in problem.scalars),
         priors=tuple(_moved_prior(prior, at) for prior in problem.priors),
-        standing=None,
+        first_beacon_pose=None,
     )
     return once, at
 

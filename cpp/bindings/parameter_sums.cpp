@@ -1,5 +1,5 @@
 // Bindings that accumulate the normal equations of calibration parameters.
-#include "dgorl/graph/shared.hpp"
+#include "dgorl/graph/parameter_sums.hpp"
 
 #include "arguments.hpp"
 
@@ -14,35 +14,37 @@ void expect_below(const char* name, const Argument<std::int64_t>& indices, std::
       throw std::invalid_argument(std::string(name) + ": index out of range");
 }
 
-void add_factors(nb::handle factors, const FlagArgument& leaving, SharedSums& later, SharedSums& old) {
+// Adds one batch of factors. Those that involve a pose marked in `leaving` go to `old`, and the others to
+// `later`.
+void add_factors(nb::handle factors, const FlagArgument& leaving, ParameterSums& later, ParameterSums& old) {
   const nb::object poses = factors[0], residual = factors[1], jacobian = factors[2], weight = factors[3],
                    derivative = factors[4], which = factors[5];
   const Argument<double> by("derivative", derivative, {kAny, kAny, kAny});
   const std::size_t d = by.extent(1), q = by.extent(2);
   const auto m = by.rows(), rows = static_cast<nb::ssize_t>(d);
   const Argument<std::int64_t> ends("poses", poses, {m, 2}),
-      unknowns("which", which, {m, static_cast<nb::ssize_t>(q)});
+      parameters("which", which, {m, static_cast<nb::ssize_t>(q)});
   const Argument<double> e("residual", residual, {m, rows}), j("jacobian", jacobian, {m, rows, 6}),
       w("weight", weight, {m});
   expect_below("poses", ends, leaving.extent(0));
-  expect_below("which", unknowns, old.gradient.size());
+  expect_below("which", parameters, old.gradient.size());
   for (std::size_t k = 0; k < by.extent(0); ++k) {
-    SharedSums& sums =
+    ParameterSums& sums =
         leaving.data()[ends.data()[2 * k]] || leaving.data()[ends.data()[2 * k + 1]] ? old : later;
     for (std::size_t row = d * k; row < d * (k + 1) && w.data()[k] != 0.0; ++row)
       sums.add({e.data()[row], w.data()[k], ends.data() + 2 * k, j.data() + 6 * row, q,
-                unknowns.data() + q * k, by.data() + q * row});
+                parameters.data() + q * k, by.data() + q * row});
   }
 }
 
-nb::tuple shared_sums(nb::iterable factors, nb::handle leaving, std::size_t count) {
+nb::tuple parameter_sums(nb::iterable factors, nb::handle leaving, std::size_t count) {
   const FlagArgument leaves("leaving", leaving);
   const std::size_t size = leaves.extent(0);
-  SharedSums whole(size, count), old(size, count);
+  ParameterSums whole(size, count), old(size, count);
   for (nb::handle each : factors) add_factors(each, leaves, whole, old);
-  for (auto part : {&SharedSums::coupling, &SharedSums::information, &SharedSums::gradient})
+  for (auto part : {&ParameterSums::coupling, &ParameterSums::information, &ParameterSums::gradient})
     for (std::size_t k = 0; k < (old.*part).size(); ++k) (whole.*part)[k] += (old.*part)[k];
-  const auto arrays = [&](SharedSums& sums) {
+  const auto arrays = [&](ParameterSums& sums) {
     return nb::make_tuple(to_numpy(std::move(sums.coupling), {size, 3, count}),
                           to_numpy(std::move(sums.information), {count, count}),
                           to_numpy(std::move(sums.gradient)));
@@ -52,6 +54,8 @@ nb::tuple shared_sums(nb::iterable factors, nb::handle leaving, std::size_t coun
 
 }  // namespace
 
-void bind_shared(nb::module_& m) { m.def("shared_sums", &shared_sums, "factors"_a, "leaving"_a, "count"_a); }
+void bind_parameter_sums(nb::module_& m) {
+  m.def("parameter_sums", &parameter_sums, "factors"_a, "leaving"_a, "count"_a);
+}
 
 }  // namespace dgorl::bindings

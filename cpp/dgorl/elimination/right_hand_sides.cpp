@@ -1,4 +1,4 @@
-#include "dgorl/elimination/sides.hpp"
+#include "dgorl/elimination/right_hand_sides.hpp"
 
 #include <algorithm>
 
@@ -6,26 +6,27 @@ namespace dgorl {
 
 constexpr int kStrip = 64;  // number of columns that stay in cache while all right-hand sides are multiplied
 
-Sides::Sides(int count, int variables)
+RightHandSides::RightHandSides(int count, int variables)
     : count_(count),
       values_(Eigen::MatrixXd::Zero((count + 2) / 3 * 3, variables + 1)),
       first_(static_cast<std::size_t>(stride() / 3), 0) {}
 
-void Sides::subtract(int column, int columns, const Sides& left, int at, Strided b, int from, int to,
-                     const Corner* corner) {
+void RightHandSides::subtract(int column, int columns, const RightHandSides& left, int at, Strided b,
+                              int from, int to, const Corner* corner) {
   if (count_ == 0) return;
   const PanelRows rows{left.values_.col(at).data(), stride(), stride(), left.first_.data()};
   subtract_product(values_.col(column).data(), stride(), rows, b, columns, from, to, corner);
 }
 
-void Sides::subtract_inner(const Sides& left, int at_left, const Sides& right, int at_right, int depth) {
+void RightHandSides::subtract_inner(const RightHandSides& left, int at_left, const RightHandSides& right,
+                                    int at_right, int depth) {
   if (right.count_ == 0) return;
   const Strided b{right.values_.col(at_right).data(), right.stride(), 1};
   for (int from = 0; from < depth; from += kStrip)
     subtract(0, right.count_, left, at_left, b, from, std::min(from + kStrip, depth));
 }
 
-void Sides::subtract_square(const Sides& sides, int at, int depth) {
+void RightHandSides::subtract_square(const RightHandSides& sides, int at, int depth) {
   constexpr int kWide = 12;
   for (int from = 0; from < depth; from += kStrip)
     for (int c = 0; c < count_; c += kWide) {
@@ -36,14 +37,15 @@ void Sides::subtract_square(const Sides& sides, int at, int depth) {
     }
 }
 
-Eigen::MatrixXd square(const Sides& sides, int depth) {
-  Sides lower(sides.count(), sides.count());
+Eigen::MatrixXd square(const RightHandSides& sides, int depth) {
+  RightHandSides lower(sides.count(), sides.count());
   lower.subtract_square(sides, 0, depth);
   return (-lower.matrix()).selfadjointView<Eigen::Lower>();
 }
 
-Eigen::MatrixXd inner(const Sides& left, int at_left, const Sides& right, int at_right, int depth) {
-  Sides out(left.count(), right.count());
+Eigen::MatrixXd inner(const RightHandSides& left, int at_left, const RightHandSides& right, int at_right,
+                      int depth) {
+  RightHandSides out(left.count(), right.count());
   out.subtract_inner(left, at_left, right, at_right, depth);
   return -out.matrix();
 }

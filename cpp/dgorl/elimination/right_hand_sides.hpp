@@ -9,9 +9,9 @@
 namespace dgorl {
 
 // A zero-initialized matrix with one row per right-hand side and one column per variable.
-class Sides {
+class RightHandSides {
  public:
-  Sides(int count, int variables);
+  RightHandSides(int count, int variables);
 
   auto matrix() { return values_.topLeftCorner(count_, values_.cols() - 1); }
   auto matrix() const { return values_.topLeftCorner(count_, values_.cols() - 1); }
@@ -19,14 +19,15 @@ class Sides {
 
   // Subtracts A b from `columns` columns starting at `column`, where A is the part of `left` starting at
   // column `at`. Only the rows [from, to) of b are used. See subtract_product.
-  void subtract(int column, int columns, const Sides& left, int at, Strided b, int from, int to,
+  void subtract(int column, int columns, const RightHandSides& left, int at, Strided b, int from, int to,
                 const Corner* corner = nullptr);
 
   // Subtracts A B', where A and B are `depth` columns of `left` and `right`, starting at the given columns.
-  void subtract_inner(const Sides& left, int at_left, const Sides& right, int at_right, int depth);
+  void subtract_inner(const RightHandSides& left, int at_left, const RightHandSides& right, int at_right,
+                      int depth);
 
   // Subtracts A A' from the lower triangle only, which halves the work. The upper triangle is left undefined.
-  void subtract_square(const Sides& sides, int at, int depth);
+  void subtract_square(const RightHandSides& sides, int at, int depth);
 
  private:
   int stride() const { return static_cast<int>(values_.rows()); }
@@ -36,9 +37,10 @@ class Sides {
   std::vector<int> first_;
 };
 
-// Returns A B', with A and B as in Sides::subtract_inner.
-Eigen::MatrixXd inner(const Sides& left, int at_left, const Sides& right, int at_right, int depth);
+// Returns A B', with A and B as in RightHandSides::subtract_inner.
+Eigen::MatrixXd inner(const RightHandSides& left, int at_left, const RightHandSides& right, int at_right,
+                      int depth);
 // Returns A A', where A is the first `depth` columns.
-Eigen::MatrixXd square(const Sides& sides, int depth);
+Eigen::MatrixXd square(const RightHandSides& sides, int depth);
 
 }  // namespace dgorl

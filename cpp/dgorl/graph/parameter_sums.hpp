@@ -7,33 +7,33 @@
 namespace dgorl {
 
 // One whitened residual, with six derivatives for its two poses and one for each of `count` parameters.
-struct SharedRow {
+struct ParameterRow {
   double residual, weight;
   const std::int64_t* poses;
   const double* by_poses;
   std::size_t count;
-  const std::int64_t* unknowns;
-  const double* by_unknowns;
+  const std::int64_t* parameters;
+  const double* by_parameters;
 };
 
 // Accumulates the pose-parameter block S (poses, 3, unknowns), the parameter block K (unknowns, unknowns) and
 // the gradient of the parameters. All arrays are row-major.
-struct SharedSums {
+struct ParameterSums {
   std::vector<double> coupling, information, gradient;
 
-  SharedSums(std::size_t poses, std::size_t unknowns)
-      : coupling(3 * poses * unknowns), information(unknowns * unknowns), gradient(unknowns) {}
+  ParameterSums(std::size_t poses, std::size_t parameters)
+      : coupling(3 * poses * parameters), information(parameters * parameters), gradient(parameters) {}
 
-  void add(const SharedRow& row) {
+  void add(const ParameterRow& row) {
     const std::size_t p = gradient.size();
     for (std::size_t a = 0; a < row.count; ++a) {
-      const double weighted = row.weight * row.by_unknowns[a];
-      const std::int64_t column = row.unknowns[a];
+      const double weighted = row.weight * row.by_parameters[a];
+      const std::int64_t column = row.parameters[a];
       gradient[column] += weighted * row.residual;
       for (int k = 0; k < 6; ++k)
         coupling[(3 * row.poses[k / 3] + k % 3) * p + column] += weighted * row.by_poses[k];
       for (std::size_t b = 0; b < row.count; ++b)
-        information[column * p + row.unknowns[b]] += weighted * row.by_unknowns[b];
+        information[column * p + row.parameters[b]] += weighted * row.by_parameters[b];
     }
   }
 };
