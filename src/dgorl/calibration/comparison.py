@@ -30,7 +30,7 @@ SIGNIFICANT_SPREAD = 2.0
 
 @dataclass(frozen=True)
 class Comparison:
-    """N measurements of one kind, in time order, with their ground truth.
+    """N measurements of one kind, in time order, each with the true distance and direction.
 
     ``pair`` numbers the unordered robot pair. ``link`` numbers the group that is thinned together. ``source`` numbers
     the owner of an offset, which is the pair or, for bearings, the observer. ``measured`` is in meters, radians or dBm.

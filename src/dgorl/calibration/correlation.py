@@ -10,11 +10,15 @@ from dgorl.se2 import Array
 from dgorl.times import KEYFRAMES_PER_SECOND
 
 THINNING_S = 1.0 / KEYFRAMES_PER_SECOND
-"""Correlated measurements are thinned to one per link in this many seconds."""
+"""If successive errors are correlated, only one measurement per link is used in this many seconds."""
 BLOCK_S = 5.0
 """Correlation is measured over blocks of this many seconds. Errors that last longer act as a bias."""
 CORRELATION_THRESHOLD = 0.5
 """Consecutive errors count as correlated above this correlation coefficient."""
+MIN_EVIDENCE_BLOCKS, MIN_BLOCK_TRAVEL_M = 40, 0.25
+"""Independence is tested only with this many time blocks in which a pair's distance changes by this many meters."""
+MAX_INDEPENDENT_FACTOR = 1.12
+"""Errors count as independent up to this :func:`correlation_factor`, which corresponds to a reciprocity of 0.25."""
 
 
 def are_errors_correlated(c: Comparison, error: Array) -> bool:
@@ -26,8 +30,31 @@ def are_errors_correlated(c: Comparison, error: Array) -> bool:
     return bool(near.sum() >= 20 and (e[1:] * e[:-1])[near].mean() > CORRELATION_THRESHOLD * (e**2).mean())
 
 
+def is_independence_shown(c: Comparison, error: Array) -> bool:
+    """Return whether the errors (N,) show that the two directions of a link, and successive values, are independent.
+
+    Only periods in which a pair measured both directions while its distance changed are evidence. Without motion,
+    shadowing stays constant and cannot be told from the pair's offset.
+    """
+    block = blocks_of(c, 0.0)
+    order = np.argsort(block, kind="stable")
+    is_evidence = np.array(
+        [
+            np.ptp(c.link[rows]) > 0 and np.ptp(c.distance[rows]) > MIN_BLOCK_TRAVEL_M
+            for rows in np.split(order, np.flatnonzero(np.diff(block[order])) + 1)
+        ]
+    )
+    sigma = 1.4826 * float(np.median(np.abs(error)))
+    if is_evidence.sum() < MIN_EVIDENCE_BLOCKS or not sigma:
+        return False
+    return correlation_factor(error / sigma, np.where(is_evidence[block], block, -1)) <= MAX_INDEPENDENT_FACTOR
+
+
 def blocks_of(c: Comparison, thinning: float) -> NDArray[np.int64]:
-    """Return the block index (N,) of each measurement, or -1 if thinning would discard the measurement."""
+    """Return the index (N,) of each measurement's block, which is 5 s of one pair of robots.
+
+    The index is -1 for a measurement that is discarded when only one per ``thinning`` seconds is kept.
+    """
     block = np.unique(_slot_numbers(c.pair, c.stamp / BLOCK_S), return_inverse=True)[1]
     if thinning:
         _, first = np.unique(_slot_numbers(c.link, c.stamp / thinning), return_index=True)

@@ -44,7 +44,7 @@ def last_calibration(estimates: Iterable[Estimate]) -> TeamCalibration | None:
 
 
 def fit_estimated(log: Log) -> tuple[Fit, ...]:
-    """Return the team's settings, followed by a fit for each robot and pair.
+    """Calibrate a log without ground truth. Return the team's settings, followed by a fit for each robot and pair.
 
     Raises LogError if the log does not determine any setting.
     """
@@ -100,7 +100,7 @@ def _odometry_settings(calibration: TeamCalibration, configuration: Configuratio
 def _sensor_settings(
     calibration: TeamCalibration, kind: str, log: Log, configuration: Configuration
 ) -> dict[str, Value]:
-    """Return the settings of one kind of measurement."""
+    """Convert the online calibration of one kind of measurement (range, RSSI or bearing) to configuration settings."""
     found: dict[str, Value | None] = {}
     if kind == "rssi":
         found["rssi_at_1m_dbm"] = _weighted_mean(calibration, ("rssi_at_1m",))
@@ -120,7 +120,7 @@ def _sensor_settings(
 
 
 def _sigmas(kind: str, log: Log, configuration: Configuration) -> dict[str, float]:
-    """Return the configured noise settings of a kind, or else the median σ that its measurements state."""
+    """Return the configured noise settings of a kind of measurement, or else the measurements' own median σ."""
     if kind == "rssi":
         return {"sigma_db": configuration.radio.sigma_db}
     section = getattr(configuration, BY_NAME[kind].section)
@@ -169,7 +169,7 @@ def _individual_fits(calibration: TeamCalibration, rows: Mapping[tuple[str, tupl
 
 
 def _section(learned: LearnedParameter) -> str:
-    """Return the table in which a parameter is shown. Odometry has four tables, so that each fits a terminal."""
+    """Return the title of the printed table for a calibration parameter. Odometry has four, so each fits a terminal."""
     kind = BY_NAME.get(learned.name.partition("_")[0])
     if learned.name in OF_ENDS:
         return "sensor position and lag"

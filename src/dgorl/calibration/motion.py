@@ -32,13 +32,13 @@ slowly and a short interval would underestimate it.
 """
 PARAMETERS = ("linear_scale", "angular_scale", "lag")
 DEFAULTS, MAX_HALF_WIDTHS = np.array([1.0, 1.0, 0.0]), np.array([0.1, 0.1, 0.2])
-"""The default of each parameter, and the interval half-width above which the default is kept."""
+"""The default of each odometry parameter, and the confidence half-width above which the default is kept."""
 TURN_SETTINGS = ("angular_", "heading_")
 """The prefixes of the settings that do not apply while a gyro measures the turn."""
 DERIVATIVE_STEPS = np.array([0.01, 0.01, 0.05])
 """Step sizes for the numerical derivatives."""
 MIN_SENSITIVITY = 0.1
-"""An interval is used only if a derivative of its pose error with respect to a parameter exceeds this value."""
+"""A time interval is used only if its pose error depends on some odometry parameter by more than this derivative."""
 
 
 def fit_motion(log: Log) -> Fit:

@@ -20,13 +20,13 @@ RATES = (
     "heading_per_metre",
 )
 MIN_RATES: Mapping[str, float] = {"heading_per_second": 0.003, "position_per_second": 0.002}
-"""Lower limits on the fitted rates, because a single recording understates how much a robot can drift."""
+"""Lower limits on the fitted noise rates, because a single recording understates how much a robot can drift."""
 
 
 def growth(steps: Array) -> Array:
-    """Return the variance (S, 3, 6) of the final pose that each rate in ``RATES`` causes when it equals one.
+    """Return the variance (S, 3, 6) of the final pose that each noise rate in ``RATES`` causes when it equals one.
 
-    ``steps`` (S, L, 3) are the motions between keyframes.
+    ``steps`` (S, L, 3) are the L motions between keyframes in each of S time intervals.
     """
     total = np.zeros((len(steps), 3, len(RATES)))
     # The remaining motion propagates the noise of a step to the final pose.
@@ -43,7 +43,7 @@ def growth(steps: Array) -> Array:
 
 
 def fit_noise(error: Array, steps: Array, stamps: Array) -> tuple[dict[str, Value], Array]:
-    """Return the noise rates, and the standard deviations (S, 3) that they predict for the errors (S, 3).
+    """Fit the odometry's noise rates. Also return the standard deviations (S, 3) that they predict for the errors.
 
     The squared errors are regressed on the squared rates with iteratively reweighted nonnegative least squares. Errors
     above 4σ are ignored.

@@ -10,7 +10,7 @@ from dgorl.calibration.table import FEWEST, Table
 from dgorl.se2 import Array
 
 MIN_EXPONENT = 1.0
-"""A radio is an outlier if its exponent is significantly below this. Free space has 2, and a corridor about 1.3."""
+"""A radio is an outlier if its path-loss exponent is significantly below this. Free space has 2, and a corridor 1.3."""
 MAX_RESIDUAL_RATIO = 2.5
 """A radio is an outlier if its residuals are this many times as large as those of the other radios."""
 MAX_OFFSET_DB = 10.0
@@ -37,7 +37,10 @@ def find_outlier_radios(table: Table) -> dict[str, str]:
 
 
 def _design(table: Table, radios: list[str]) -> Array:
-    """Return a design matrix with columns for the exponent, each set, and each radio except the first."""
+    """Return the design matrix of an RSSI survey, with columns for the exponent, each location and each other radio.
+
+    The first of ``radios`` is the reference, and has no column.
+    """
     sets, names = np.unique(table.sets), np.array(radios[1:], dtype=str)
     columns = path_loss_design(table.distance)[:, 1:], table.sets[:, None] == sets, table.radios[:, None] == names
     return np.column_stack(columns).astype(float)
@@ -64,7 +67,7 @@ def _outlier_score(table: Table, radio: str, others: list[str]) -> tuple[float, 
     design = _design(table, others)
     design = design[:, design[reference].any(axis=0)]
     if selected.sum() < FEWEST or np.linalg.matrix_rank(design[reference]) < design.shape[1]:
-        # Sets that have no radio in common cannot be compared.
+        # Locations that have no radio in common cannot be compared.
         return 0.0, ""
     model = np.linalg.lstsq(design[reference], table.rssi[reference], rcond=None)[0]
     error = table.rssi - design @ model

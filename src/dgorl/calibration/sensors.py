@@ -11,7 +11,13 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.calibration.comparison import Comparison, remove_source_offsets
-from dgorl.calibration.correlation import THINNING_S, are_errors_correlated, blocks_of, correlation_factor
+from dgorl.calibration.correlation import (
+    THINNING_S,
+    are_errors_correlated,
+    blocks_of,
+    correlation_factor,
+    is_independence_shown,
+)
 from dgorl.calibration.fit import Fit, Panel
 from dgorl.calibration.statistics import (
     Mask,
@@ -108,31 +114,38 @@ def _fit(
     notes: tuple[str, ...],
     offsets: Array,
 ) -> Fit:
-    """Fit the settings and σ with their intervals. σ is inflated if the errors are correlated in time.
+    """Fit the settings and σ with their intervals.
 
+    For ranges and bearings, σ is inflated if the errors are correlated in time. For RSSI, ``reciprocity`` is set to 0
+    only if the data shows independent errors, because that setting turns off the estimator's shadowing model.
     ``offsets`` are the offsets of the pairs or observers, which have already been removed from ``c``.
     """
     overall = calibration(np.ones(len(c.stamp), dtype=bool))
     grows = len(sigmas) == 2 and _grows_with_distance(c, overall.error)
     thinning = THINNING_S if are_errors_correlated(c, overall.error) else 0.0
     block = blocks_of(c, thinning)
+    # Unless `radio.reciprocity` is set, the estimator models correlated RSSI itself and needs the σ of one value.
+    is_inflated = section != "radio" or (not thinning and is_independence_shown(c, overall.error))
 
     def estimate(keep: Mask) -> Array:
         found = calibration(keep)
         single_sigma = spread(found.error[keep], c.distance[keep], grows)
         factor = correlation_factor((found.error / (single_sigma[0] + single_sigma[1] * c.distance))[keep], block[keep])
-        return np.concatenate([found.settings, factor * single_sigma, single_sigma])
+        return np.concatenate([found.settings, (factor if is_inflated else 1.0) * single_sigma, single_sigma])
 
     value, half = jackknife(estimate, c.stamp)
     names = (*settings, *sigmas[: 1 + grows])
     least = [0.0 if name in sigmas else -inf for name in names]
     values = {name: interval(value[k], half[k], least[k]) for k, name in enumerate(names) if half[k] > 0}
     single_sigma = value[-2] + value[-1] * c.distance
-    # The inflated σ already accounts for correlation between the two directions.
-    others: dict[str, Any] = {"reciprocity": 0.0} if section == "radio" else {}
+    others: dict[str, Any] = {"reciprocity": 0.0} if section == "radio" and is_inflated else {}
     if thinning:
         others["thinning"] = thinning
-        notes += (f"One measurement has σ = {_format_range(single_sigma)}. Correlated errors increase the setting.",)
+    if thinning and is_inflated:
+        notes += (
+            f"One measurement has σ = {_format_range(single_sigma)}. The setting is larger because successive errors "
+            "are correlated.",
+        )
     if np.ptp(offsets) > np.median(single_sigma):
         notes += (_offset_note(section, offsets),)
     outliers = float((np.abs(overall.error) > 4.0 * single_sigma).mean())

@@ -29,12 +29,12 @@ def settings(fits: Iterable[Fit]) -> dict[str, dict[str, Any]]:
 
 
 def number(value: Value) -> float:
-    """Return the value, rounded to a tenth of its interval or finer."""
+    """Return a fitted value, rounded to a tenth of its confidence interval or finer."""
     return round(value.value, _decimals(value))
 
 
 def value_text(value: Value) -> str:
-    """Format the rounded value, including trailing zeros."""
+    """Format a fitted value with the precision that its confidence interval justifies, including trailing zeros."""
     return f"{value.value:.{_decimals(value)}f}"
 
 

@@ -17,9 +17,9 @@ from dgorl.se2 import Array
 from dgorl.times import KEYFRAMES_PER_SECOND
 
 Rows = Mapping[str, Array]
-"""The odometry of each robot, in the row format of the C++ core."""
+"""The odometry of each robot, as an array with one row per measurement in the format of the C++ core."""
 MIN_EXTENT_M = 0.5
-"""A robot is used only if its true positions extend over more than this many meters."""
+"""A robot's odometry is calibrated only if its true positions extend over more than this many meters."""
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,11 @@ def odometry_of(log: Log) -> Rows:
 
 
 def spans(rows: Rows, truth: Mapping[str, Array], motion: Motion, seconds: float) -> Spans:
-    """Return the intervals that begin at multiples of ``seconds``. They do not depend on the lag in ``motion``."""
+    """Return the odometry errors against the ground truth over consecutive intervals of ``seconds``.
+
+    ``motion`` holds the corrections that are applied to the odometry. The intervals begin at multiples of ``seconds``,
+    whatever its lag is.
+    """
     length = int(seconds * KEYFRAMES_PER_SECOND)
     stamps, errors, steps = [np.empty(0)], [np.empty((0, 3))], [np.empty((0, length, 3))]
     for robot, odometry in rows.items():

@@ -22,7 +22,7 @@ Mask = NDArray[np.bool_]
 
 BLOCKS = 20
 FEWEST = 2 * BLOCKS
-"""The smallest number of rows from which a log is fitted."""
+"""The smallest number of measurements or odometry intervals from which a setting is fitted."""
 
 
 @dataclass(frozen=True)
@@ -56,7 +56,7 @@ def student(dof: int) -> float:
 
 
 def jackknife(estimate: Callable[[Mask], Array], stamps: Array) -> tuple[Array, Array]:
-    """Return the estimate (P,) from all rows, and the half-widths (P,) of its 95 % intervals.
+    """Return a fit's parameters (P,) and the half-widths (P,) of their 95 % intervals, from a block jackknife.
 
     ``estimate`` receives a mask (N,) of the rows to use. ``stamps`` (N,) are the times of the rows.
     """

@@ -7,11 +7,14 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from dgorl.calibration.comparison import compare
 from dgorl.calibration.recording import fit_recording
+from dgorl.calibration.sensors import fit_rssi
 from dgorl.calibration.settings import settings
 from dgorl.configuration import Motion
 from dgorl.errors import LogError
-from dgorl.measurements import Bearing, Range
+from dgorl.kinds import BY_NAME
+from dgorl.measurements import Bearing, Range, Rssi
 from tests.support.drives import ODOMETRY_MODEL, odometry_log
 from tests.support.teams import simulated
 
@@ -86,6 +89,24 @@ def test_nlos_measurements_do_not_bias_the_fit():
     assert result["ranging"]["sigma"] < 0.2
     assert result["ranging"]["kernel"] == "cauchy"
     assert result["radio"]["path_loss_exponent"] == pytest.approx(3.0, abs=0.4)
+
+
+@pytest.mark.parametrize(
+    ("scenario", "is_one_way", "reciprocity"),
+    [
+        ({}, False, 0.0),
+        ({}, True, None),
+        ({"motion": "static"}, False, None),
+        ({"reciprocity": 0.8}, False, None),
+        ({"shadowing_correlation": 5.0}, False, None),
+    ],
+)
+def test_reciprocity_is_written_only_if_the_log_shows_independent_rssi(scenario, is_one_way, reciprocity):
+    log = simulated(robots=4, steps=300, sensors=("rssi",), shadowing_db=3.0, **scenario)
+    kept = (m for m in log.measurements if isinstance(m, Rssi) and (not is_one_way or m.transmitter < m.receiver))
+    radio = settings([fit_rssi(compare(replace(log, measurements=tuple(kept)), BY_NAME["rssi"]))])["radio"]
+    assert radio.get("reciprocity") == reciprocity
+    assert radio["sigma_db"] == pytest.approx(3.0, rel=0.2)
 
 
 def test_the_range_fit_accounts_for_antenna_heights():
