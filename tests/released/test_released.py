@@ -150,7 +150,7 @@ def test_doctor_names_the_robot_to_upgrade(release: Path) -> None:
     observer.take([Received(channel, "r2", payload, 9.0) for channel, payload in messages(release)])
     findings = diagnosis(Heard(team, observer, {"r2"}, 9.0, 5.0))
     assert any(f.advice == "upgrade dgorl on r2" for f in findings) == (release.name == "97bbdc4")
-    assert not any("another team.yaml" in f.what for f in findings)
+    assert not any("a different team.yaml" in f.what for f in findings)
 
 
 def test_a_journal_in_the_working_directory_is_resumed(release: Path, monkeypatch: pytest.MonkeyPatch) -> None:

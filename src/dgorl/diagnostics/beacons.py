@@ -25,15 +25,18 @@ from dgorl.times import CHECKPOINT_INTERVAL
 
 AREA = "beacons"
 _SETTLING_S, _LONGEST_TRIAL_S = 60.0, 300.0
-"""The trial replay ends ``_SETTLING_S`` after the last beacon is first measured, or after ``_LONGEST_TRIAL_S``."""
+"""The replay that locates the beacons ends ``_SETTLING_S`` after the last beacon is first measured.
+
+It lasts at most ``_LONGEST_TRIAL_S``. Both are in seconds.
+"""
 _TOLERANCE_M, _TOLERANCE_SHARE = 0.5, 0.05
-"""A distance is wrong if its error exceeds both this length and this share of the distance."""
+"""A distance between two beacons is wrong if its error exceeds both this length and this fraction of the distance."""
 _SIGMAS = 4.0
 """The uncertainty of an estimated distance is this many times its standard deviation over time."""
 _COLLINEAR_M = 2.0
-"""Three beacons that are within this distance of a line cannot show a reflection."""
+"""Three beacons within this many meters of a straight line cannot show whether their positions are mirrored."""
 _LEAST_CHECKPOINTS = 4
-"""A distance must be estimated at this many checkpoints to count."""
+"""The distance between two beacons is used only if it was estimated at this many checkpoints (one every 5 s)."""
 _UNITS = {0.3048: "feet", 0.01: "centimeters", 0.001: "millimeters"}
 """The units that positions may have by mistake, by their length in meters."""
 
@@ -89,7 +92,7 @@ def _maps(log: Log, configuration: Configuration, names: Sequence[str]) -> Itera
 
 
 def _trial_end(log: Log, names: Sequence[str]) -> float:
-    """Return the time at which the trial replay ends, leaving time to locate beacons that the robots reach late."""
+    """Return the time at which the replay for locating the beacons ends, allowing for beacons that are reached late."""
     begin = min(map(known_at, log.measurements))
     first = dict[str, float]()
     for m in log.measurements:
@@ -99,7 +102,7 @@ def _trial_end(log: Log, names: Sequence[str]) -> float:
 
 
 def _measured_distances(maps: Iterable[Sequence[Map]]) -> Distances:
-    """Return the distances between beacons, as medians over the later half of the checkpoints."""
+    """Return each estimated distance between two beacons and its uncertainty, from the later half of the replay."""
     history = defaultdict[tuple[str, str], list[float]](list)
     for checkpoint in maps:
         by_pair = defaultdict[tuple[str, str], list[float]](list)
@@ -148,7 +151,7 @@ def _misfits(found: Distances, positions: Positions) -> set[tuple[str, str]]:
 
 
 def _diagnosis(found: Distances, positions: Positions) -> Finding:
-    """Return the simplest error in the positions that explains all estimated distances."""
+    """Return a finding with the simplest mistake in the beacon positions that explains the estimated distances."""
     names = sorted({name for pair in found for name in pair})
     for factor, unit in _UNITS.items():
         if len(names) > 2 and not _misfits(

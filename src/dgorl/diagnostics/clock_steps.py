@@ -17,15 +17,15 @@ from dgorl.diagnostics.trajectory import Distance, Trajectory, range_misfit
 from dgorl.measurements import Range
 
 _WINDOW_S = 30.0
-"""The ranges within this time before and after a gap are compared."""
+"""The ranges within this many seconds before an odometry gap are compared with those within as many after it."""
 _LEAST_RANGES, _MOST_RANGES = 12, 80
 """A pair of robots needs ``_LEAST_RANGES`` ranges in a window. At most ``_MOST_RANGES`` of them are used."""
 _IMPROVEMENT = 3.0
-"""Taking out the gap must reduce the misfit by this factor."""
+"""A gap counts as a clock step only if removing it from the timestamps reduces the range residuals by this factor."""
 _GOOD_FIT_M, _BAD_FIT_M = 0.5, 0.2
 """The RMS range residual must be below ``_GOOD_FIT_M`` with the gap taken out, and above ``_BAD_FIT_M`` as recorded."""
 _MOST_GAPS = 4
-"""Only this many of each robot's longest gaps are tested."""
+"""Only this many of each robot's longest odometry gaps are tested for being a clock step."""
 
 
 @dataclass(frozen=True)

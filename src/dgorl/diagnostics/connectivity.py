@@ -16,14 +16,17 @@ from dgorl.measurements import RelativePose, Scalar
 
 AREA = "log"
 _MUTUAL = {"pose", *(kind.name for kind in KINDS if not kind.directed)}
-"""The kinds of measurements that serve both robots, whichever of them measured."""
+"""The kinds of measurements that link two robots in both directions, whichever of them took the measurement."""
 
 _Pair = tuple[str, str]
 """The robot that measures, and the robot or beacon that it measures."""
 
 
 def check_connectivity(log: Log, duration: float) -> Iterator[Finding]:
-    """Report measurement rates, and robots that are not linked to the team. ``duration`` excludes pauses."""
+    """Report measurement rates, and robots that are not linked to the team.
+
+    ``duration`` is the length of the log in seconds, without its pauses.
+    """
     counts: dict[str, Counter[_Pair]] = defaultdict(Counter)
     per_second = Counter[tuple[str, _Pair, int]]()
     for m in log.measurements:
@@ -59,8 +62,10 @@ def _excess_rates(per_second: Counter[tuple[str, _Pair, int]]) -> Iterator[Findi
         busiest[kind] = max(busiest.get(kind, (0, pair)), (count, pair))
     for kind, (count, (a, b)) in busiest.items():
         if count > (limit := STORE.max_rate_per_pair):
-            what = f"{kind}: {a} measured {b} up to {count} times in a second, and a sample of {limit} is used"
-            yield note(AREA, what, "no action is needed, because such close measurements have correlated errors")
+            what = f"{kind}: {a} measured {b} up to {count} times in a second, but only {limit} per second are used"
+            yield note(
+                AREA, what, ("no action is needed, because measurements this close in time have correlated errors")
+            )
 
 
 def _missing_links(robots: list[str], links: set[_Pair]) -> Iterator[Finding]:

@@ -21,9 +21,9 @@ from dgorl.se2 import Array, wrap
 
 AREA = "log"
 _SHORTEST_S, _LONGEST_S = 1.0, 3.0
-"""The checks compare instants that are this far apart."""
+"""The angle checks use the change between two instants that are this many seconds apart."""
 _LEAST_TURN_RAD, _LEAST_TRAVEL_M = 0.3, 0.2
-"""An interval counts only if the robot turned or drove more than this."""
+"""A time interval is used for the angle checks only if the robot turned or drove more than this in it."""
 _BAD_RAD, _IMPROVEMENT, _LEAST_INTERVALS = 0.3, 2.0, 20
 """An error is reported if the median residual exceeds ``_BAD_RAD`` and a correction reduces it.
 
@@ -32,7 +32,7 @@ The reduction must exceed the factor ``_IMPROVEMENT``, and the test needs at lea
 
 _Heading = Callable[[Array], Array]
 _Diagnosis = tuple[str, str]
-"""What is wrong, and the advice."""
+"""A description of a convention error, and the advice that fixes it."""
 
 _HEADING_ERRORS: Mapping[_Diagnosis, _Heading] = {
     ("is in degrees", "record radians, or name the column `theta [deg]`"): np.radians,
@@ -67,7 +67,8 @@ def check_bearings(
     for observer, parts in changes.items():
         measured, own, other = np.concatenate(parts, axis=1)
         residuals = {
-            ("are clockwise, or the turn rates are", "make both positive counterclockwise"): measured - own,
+            ("are clockwise, or else the turn rates are clockwise", "make both positive counterclockwise"): measured
+            - own,
             ("are measured from a fixed direction", "subtract the robot's heading from them"): measured,
             ("were measured by the other robot", "`from` is the observer; swap `from` and `to`"): measured + other,
         }
@@ -97,7 +98,7 @@ def check_gyros(
             what = f"{robot}: the gyro turns {abs(ratio):.0f} times as much as the odometry"
             yield problem(AREA, what, "record rad/s, or name the column `yaw_rate [deg/s]`")
         if ratio < -0.2:
-            what = f"{robot}: the gyro turns the other way than the odometry"
+            what = f"{robot}: the gyro turns in the opposite direction to the odometry"
             yield problem(AREA, what, "yaw rates are positive counterclockwise; check whether the IMU's z axis is up")
 
 
@@ -150,14 +151,17 @@ def _truth_error(rows: Array, trajectory: Trajectory, scales: tuple[float, float
     turn, true_turn = scales[1] * trajectory.turn_between(stamps[first], stamps[last]), theta[last] - theta[first]
     turns = np.abs(turn) > _LEAST_TURN_RAD
     clockwise = (
-        "it turns the other way than the odometry",
+        "it turns in the opposite direction to the odometry",
         "turn rates are positive counterclockwise; change their sign",
     )
     return _best_explanation((true_turn - turn)[turns], {clockwise: (true_turn + turn)[turns]})
 
 
 def _best_explanation(recorded: Array, corrected: Mapping[_Diagnosis, Array]) -> _Diagnosis | None:
-    """Return the diagnosis whose correction removes large angular residuals, or None if there is none."""
+    """Return the convention error whose correction removes large angular residuals, or None if there is none.
+
+    ``recorded`` holds the residuals in radians without any correction, and ``corrected`` those after each correction.
+    """
     if len(recorded) < _LEAST_INTERVALS:
         return None
     medians = {diagnosis: float(np.median(np.abs(wrap(angles)))) for diagnosis, angles in corrected.items()}

@@ -7,7 +7,7 @@ from enum import StrEnum
 
 
 class Level(StrEnum):
-    """The severity of a finding, in increasing order."""
+    """The severity of a finding of ``dgorl doctor``, in increasing order."""
 
     OK = "ok"
     NOTE = "note"

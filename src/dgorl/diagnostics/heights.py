@@ -29,7 +29,7 @@ from dgorl.se2 import Array
 
 AREA = "log"
 _SAMPLE_PERIOD_S, _NEAREST_RANGE_S = 1.0, 1.0
-"""Ranges are interpolated every ``_SAMPLE_PERIOD_S``, if one lies within ``_NEAREST_RANGE_S`` before and after."""
+"""Ranges are interpolated every ``_SAMPLE_PERIOD_S``, where one lies within ``_NEAREST_RANGE_S`` on each side."""
 _MOST_QUADRUPLES = 35
 """At most this many sets of four robots are tested, which is all sets in a team of seven."""
 _MOST_CANDIDATES = 100_000
@@ -40,7 +40,7 @@ This bounds the search in a large team with few links.
 _RANGE_ERROR_M = 0.15
 """The smallest range error that is assumed, including the biases of individual links."""
 _LEAST_SCATTER = 1.5
-"""A height error is reported only if the third eigenvalue varies this many times as much as range errors explain."""
+"""A height error is reported only if the deviation from a plane varies this many times more than noise explains."""
 
 Pair = tuple[str, str]
 
@@ -76,7 +76,10 @@ def _height_error(log: Log, configuration: Configuration, heights: Mapping[str, 
 
 
 def _bias(raised: Array, by_bias: Array) -> Array:
-    """Return the common range bias in meters, with shape (1,), that best explains the raised eigenvalues."""
+    """Return the common range bias in meters (1,) that best explains the apparent deviations from a plane.
+
+    ``raised`` holds the third eigenvalues of the distance matrices, and ``by_bias`` their derivatives by the bias.
+    """
     return np.atleast_1d(by_bias @ raised / (by_bias @ by_bias))
 
 
@@ -102,10 +105,10 @@ def _planar_distances(
 
 
 def _third_eigenvalues(log: Log, planar: Mapping[Pair, tuple[Array, Array]]) -> Iterator[Array]:
-    """Yield an array of shape (N, 4) for each set of four robots.
+    """Yield an array (N, 4) for each set of four robots, which shows over time how far they are from lying in a plane.
 
-    Its columns are the time, the third eigenvalue in m², its derivative by a range bias in m, and its standard
-    deviation in m².
+    The columns are the time, the third eigenvalue of classical multidimensional scaling in m² (zero on a plane), its
+    derivative by a range bias in m, and its standard deviation in m².
     """
     if not planar:
         return

@@ -26,11 +26,11 @@ OPTIONAL = {
 DESCRIPTORS = 256
 """The number of open files that is sufficient for an agent."""
 TOLERANCE = 1e-3
-"""The largest accepted position error of the test problem in meters."""
+"""The largest accepted position error, in meters, in the small problem that tests the compiled core."""
 
 
 def installation() -> tuple[Finding, ...]:
-    """Return all findings about this installation."""
+    """Check the compiled core, the installed packages and the system limits, and return the findings."""
     return tuple(_all())
 
 
@@ -48,18 +48,20 @@ def _all() -> Iterator[Finding]:
 def _core(solve: Callable[[], float] | None = None) -> Finding:
     """Check the compiled core on two robots with known initial poses, one of which drives away from the other."""
     again = pip_install("--force-reinstall", "--no-deps", "--no-cache-dir", ".")
-    advice = f"install again, in the folder of its source: {again}"
+    advice = f"reinstall DGORL from its source folder: {again}"
     try:
         off = (solve or _solve)()
     except Exception as error:  # A broken compiled module can raise anything.
         return problem(AREA, f"the compiled core does not work: {type(error).__name__}: {error}", advice)
     if not off < TOLERANCE:
-        return problem(AREA, f"the compiled core solves wrongly: off by {off:.3g} m", advice)
+        return problem(
+            AREA, f"the compiled core gives a wrong result: the error in a test problem is {off:.3g} m", advice
+        )
     return ok(AREA, "the compiled core works: it solved a test problem with two robots")
 
 
 def _solve() -> float:
-    """Solve the test problem and return the position error in meters."""
+    """Localize two robots from exact measurements, and return the position error in meters."""
     team = dgorl.Localizer("r1")
     exact = (1e-6, 0.0, 0.0, 1e-6, 0.0, 1e-6)
     for robot, x in (("r1", 0.0), ("r2", 3.0)):
@@ -90,7 +92,7 @@ def _versions() -> Iterator[Finding]:
         yield problem(
             AREA,
             f"two versions of dgorl: {installed} is installed, {dgorl.__version__} is running",
-            "install again, and look for a second copy on PYTHONPATH",
+            "reinstall DGORL, and look for a second copy on PYTHONPATH",
         )
 
 
@@ -101,6 +103,10 @@ def _descriptors() -> Iterator[Finding]:
         return
     soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft != resource.RLIM_INFINITY and soft < DESCRIPTORS:
-        yield problem(AREA, f"a program may open {soft} files; a live robot may need {DESCRIPTORS}", "ulimit -n 1024")
+        yield problem(
+            AREA,
+            f"a process may open only {soft} files, but an agent may need {DESCRIPTORS}",
+            ("raise the limit with `ulimit -n 1024`"),
+        )
     else:
         yield ok(AREA, "limit on open files: " + ("any" if soft == resource.RLIM_INFINITY else str(soft)))

@@ -25,7 +25,7 @@ ROOM = 2 * LIMIT
 
 
 def journal_checkup(path: Path) -> tuple[Finding, ...]:
-    """Return all findings about a journal: its integrity, runs, bundles, ``-mark`` file and free disk space."""
+    """Check a robot's journal: its integrity, its content, its ``-mark`` file and the free disk space."""
     return tuple(_all(path))
 
 
@@ -44,19 +44,27 @@ def _all(path: Path) -> Iterator[Finding]:
         found = contents(path)
     except (sqlite3.Error, LogError) as error:
         what = str(error).removeprefix(f"{path}: ")
-        yield problem(AREA, f"{path}: damaged: {what}", "its agent sets it aside when it starts, and begins a new one")
+        yield problem(
+            AREA,
+            f"{path}: damaged: {what}",
+            ("the agent will move it aside at its next start, and begin a new journal"),
+        )
         return
     size = sum(_size(path.with_name(path.name + suffix)) for suffix in ("", "-wal"))
     used = "in use by an agent" if _locked(path) else "no agent has it open"
-    yield ok(AREA, f"{path}: of {found.robot} in team {found.team}, {size / 2**20:.1f} MiB, {used}")
+    yield ok(AREA, f"{path}: journal of {found.robot} in team {found.team}, {size / 2**20:.1f} MiB, {used}")
     yield from _ticks(found)
     yield from _bundles(found)
     if not path.with_name(path.name + "-mark").is_file():
-        what = f"{path}-mark is missing: its agent will begin a new epoch"
+        what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"
         yield warning(AREA, what, "copy it along with the journal")
     free = shutil.disk_usage(path.parent).free
     if free < ROOM:
-        yield problem(AREA, f"{free / 2**20:.0f} MiB are left on its disk", "free some space, or it cannot send")
+        yield problem(
+            AREA,
+            f"{free / 2**20:.0f} MiB are left on its disk",
+            ("free some space, because the agent cannot send data that it cannot store"),
+        )
 
 
 def _ticks(found: Contents) -> Iterator[Finding]:
@@ -64,11 +72,11 @@ def _ticks(found: Contents) -> Iterator[Finding]:
     ticks = [tick.now for story in found.stories for tick in story.ticks]
     if not ticks:
         what = f"its agent was started {runs} times and never produced an estimate"
-        yield problem(AREA, what, "its log says why; the journal holds nothing to replay")
+        yield problem(AREA, what, "the agent's log gives the reason; the journal holds nothing to replay")
         return
     yield ok(AREA, f"{len(ticks)} estimates in {runs} runs, from {ticks[0]:.1f} to {ticks[-1]:.1f} s of its clock")
     if found.dropped:
-        yield ok(AREA, f"{found.dropped} older entries were dropped to save room")
+        yield ok(AREA, f"{found.dropped} older entries were dropped to save disk space")
     back = [a for a, b in pairwise(ticks) if b < a]
     if back:
         what = f"its clock went back {len(back)} times, first at {back[0]:.1f} s"

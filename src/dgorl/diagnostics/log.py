@@ -30,7 +30,7 @@ from dgorl.times import HELD
 
 AREA = "log"
 _TRIAL_S = 60.0
-"""The estimator is tried on this much of the beginning of a log."""
+"""The number of seconds at the beginning of a log on which the estimator is run as a test."""
 
 
 def check_log(log: Log) -> tuple[Finding, ...]:
@@ -43,7 +43,10 @@ def check_log(log: Log) -> tuple[Finding, ...]:
 
 
 def _try_estimator(log: Log) -> Iterator[Finding]:
-    """Report if no peer is located, and sensors whose noise differs from the configured noise."""
+    """Run the estimator on the first minute of a log.
+
+    Report if it locates no peer, or finds unexpected sensor noise.
+    """
     until = min(map(known_at, log.measurements)) + _TRIAL_S
     beginning = replace(log, measurements=tuple(m for m in log.measurements if known_at(m) <= until))
     estimates = list(at_nodes(beginning))
@@ -148,7 +151,7 @@ def _check_against_odometry(
             f"odometry of {step.robot} and the ranges that involve {step.robot} disagree in time by "
             f"{step.length:.1f} s from t = {step.stamp:.12g} s: the ranges are off by {recorded:.2g} m, but by only "
             f"{corrected:.2g} m if the gap in the odometry is closed",
-            "its clock was set; correct its later timestamps",
+            "the robot's clock was changed during the recording; correct its later timestamps",
         )
     scales = configuration.motion.linear_scale, configuration.motion.angular_scale
     yield from check_bearings([m for m in log.measurements if isinstance(m, Bearing)], trajectories, scales[1])

@@ -20,23 +20,23 @@ AREA = "log"
 _PERCENTILE = 90.0
 """This percentile of a robot's speeds and turn rates counts as its usual value."""
 _EXCESS = 2.0
-"""A usual value that exceeds the configured limit by this factor points to another unit or a wrong limit."""
+"""If a robot's usual speed or turn rate exceeds the configured limit by this factor, a unit or the limit is wrong."""
 _JUMP_FACTOR, _SHORTEST_STEP_S = 5.0, 0.1
-"""The estimator drops a step that exceeds a limit by this factor, measured over at least this time."""
+"""The estimator drops an odometry step that exceeds a speed limit by this factor, over at least this many seconds."""
 _RANGE_RATE_FACTOR = 6.0
 """Ranges that usually change this many times faster than the speed limit are in another unit."""
 _RSSI_LIMITS_DBM = -130.0, 0.0
-"""Weaker signals are below a receiver's noise floor, and stronger ones would overload it."""
+"""The plausible range of RSSI. Weaker signals are below a receiver's noise floor, and stronger ones overload it."""
 _MOST_LISTED = 3
-"""At most this many impossible steps are listed for each robot."""
+"""At most this many impossibly fast odometry steps are listed for each robot."""
 _LONGEST_RANGE_M = 1000.0
-"""Ranging radios do not reach this far."""
+"""A median range above this many meters is implausible, because ranging radios do not reach so far."""
 _IMPOSSIBLE_SIGMA_M, _BEST_SIGMA_M = 1e-3, 5e-3
 """No radio measures ranges to 1 mm, so a smaller σ causes a warning. A σ below 5 mm is never suggested."""
 _WIDEST_BEARING_SIGMA = 0.5
 """A bearing with a larger standard deviation, in radians, is useless."""
 _RANGE_RATE_SHORTEST_S, _RANGE_RATE_LONGEST_S = 2.0, 10.0
-"""The rate of change of a range is taken from measurements that are this far apart."""
+"""The rate of change of a range is computed from measurements that are this many seconds apart."""
 
 
 def check_plausibility(log: Log, configuration: Configuration) -> Iterator[Finding]:
@@ -126,7 +126,10 @@ def _covariances(
     reach = np.array([motion.maximum_speed * (m.end - m.start) for m in stated])
     ratio = float(np.median(sigma / reach))
     if ratio > _EXCESS:
-        what = f"{robot}: the odometry gives σ = {np.median(sigma):.3g} m per row, {ratio:.0f} times the longest step"
+        what = (
+            f"{robot}: the odometry gives σ = {np.median(sigma):.3g} m per row, {ratio:.0f} times the longest "
+            "possible step"
+        )
         advice = "if these are information matrices, invert them or set `motion: {stated_covariance: false}`"
         yield problem(AREA, what, advice)
 

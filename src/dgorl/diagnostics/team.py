@@ -47,24 +47,30 @@ ADVICE = {
     Reason.SIGNATURE: "a sender signs with a key that is not in team.yaml; see `dgorl keys --show`",
     Reason.TEAM: "messages of another team arrive under this team's Zenoh keys",
     Reason.SENDER: "a sender uses another robot's name; check which machines are on this network",
-    Reason.OWN: "another machine runs under this robot's name: end one of the two",
+    Reason.OWN: "another machine runs under this robot's name; stop one of the two agents",
     Reason.UNKNOWN: "a robot that is not in team.yaml sends to this team",
     Reason.RATE: "a sender exceeds the rate limit; check which machines are on this network",
     Reason.TOO_LARGE: "a sender transmits invalid messages; check which machines are on this network",
     Reason.MALFORMED: "a sender transmits invalid messages; check which machines are on this network",
     Reason.CONFLICT: "a copy of a journal is in use; the robot starts a new epoch automatically",
-    Reason.ENDED: "another machine runs under its name, or did: it begins a new epoch once that one is silent",
+    Reason.ENDED: (
+        "another machine runs or ran under this robot's name; the robot starts a new epoch once that machine is silent"
+    ),
     "bad line": "its sensors write lines that the agent cannot read; its log quotes them",
     "journal": "its journal cannot be written; its log gives the reason",
 }
-"""Advice for each rejection reason that a healthy team never shows. Other reasons are normal on lossy networks."""
+"""Advice for each reason for rejecting a message that never occurs in a healthy team.
+
+Others are normal on lossy links.
+"""
 
 
 @dataclass(frozen=True)
 class Heard:
-    """The observations of a team after listening for ``seconds``, at ``now`` on the observer's clock.
+    """What ``dgorl doctor`` observed while it listened to a team's network for ``seconds``.
 
-    ``present`` are the names on the network, and ``nameless`` counts participants with invalid names.
+    ``now`` is the time on this machine's clock. ``present`` holds the names on the network, and ``nameless`` counts the
+    participants whose names are invalid.
     """
 
     team: TeamFile
@@ -76,23 +82,28 @@ class Heard:
 
 
 def diagnosis(heard: Heard, knock: Callable[[str], str] | None = None) -> tuple[Finding, ...]:
-    """Return all findings about a team. ``knock`` describes what happens when connecting to an endpoint."""
+    """Return all findings about a live team.
+
+    ``knock`` tries to connect to a network endpoint and describes the result.
+    """
     return tuple(_all(heard, knock or knocked))
 
 
 def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
     team, robots = heard.team, heard.watch.robots
     if team.insecure:
-        yield note(AREA, f"team {team.team} signs nothing: anyone on the network can inject data", "use keys")
+        yield note(
+            AREA, f"team {team.team} does not sign its messages, so anyone on the network can inject data", "use keys"
+        )
     there = [robot for robot in robots if robot in heard.present or robots[robot].epoch is not None]
     if not there:
         yield _nobody(heard)
     for robot, seen in robots.items():
         yield _here(heard, robot, seen) if robot in there else _missing(heard, robot, knock)
     for name in sorted({*heard.present, *heard.watch.strangers} - set(robots)):
-        yield problem(AREA, f"{name} is on the network but not in {team.path}", "add it to `robots`, or end its agent")
+        yield problem(AREA, f"{name} is on the network but not in {team.path}", "add it to `robots`, or stop its agent")
     if nameless := heard.nameless or int(heard.watch.nameless > 0):
-        what = f"{nameless} on the network under a name that no robot can have"
+        what = f"network participants whose names are not valid robot names: {nameless}"
         yield problem(AREA, what, "check which machines are on this network")
     for robot in there:
         yield from _message_problems(heard, robots[robot])
@@ -110,7 +121,7 @@ def _nobody(heard: Heard) -> Finding:
         advice = f"check that this network passes multicast ({network.group}) from the robots, or set `addresses`"
     else:
         advice = "check that this machine can reach the robots, and that the addresses in team.yaml are correct"
-    return problem(AREA, f"nobody of team {heard.team.team} is heard from here", advice)
+    return problem(AREA, f"this machine receives no messages from team {heard.team.team}", advice)
 
 
 def _here(heard: Heard, robot: str, seen: Seen) -> Finding:
@@ -119,12 +130,16 @@ def _here(heard: Heard, robot: str, seen: Seen) -> Finding:
         told = "" if bulletin is None else f", dgorl {bulletin.version}, {1e3 * bulletin.tick:.1f} ms per update"
         silent = heard.now - seen.heard
         if robot not in heard.present and silent > PRESENCE_DELAY_S:
-            what = f"{robot} has left the network; it was heard {silent:.1f} s ago"
-            return problem(AREA, what, "its agent ended or its link broke; see its log")
+            what = f"{robot} has left the network; its last message came {silent:.1f} s ago"
+            return problem(AREA, what, "its agent stopped or its link failed; see its log")
         return ok(AREA, f"{robot} is on the network{told}")
     if Reason.SIGNATURE in seen.rejected:
-        what = f"{robot} is on the network, but signs with another key than {heard.team.path} has for it"
-        return problem(AREA, what, f"compare with `dgorl keys --show --robot {robot} --out FILE` there")
+        what = f"{robot} is on the network, but signs with a key that differs from the one in {heard.team.path}"
+        return problem(
+            AREA,
+            what,
+            (f"compare that key with the output of `dgorl keys --show --robot {robot} --out FILE` on the robot"),
+        )
     if seen.rejected:
         reason = seen.rejected.most_common(1)[0][0]
         what = f"{robot} is on the network, but its messages are rejected: {seen.details[reason]}"
@@ -138,11 +153,11 @@ def _missing(heard: Heard, robot: str, knock: Callable[[str], str]) -> Finding:
         other for other, seen in heard.watch.robots.items() if seen.bulletin and robot in seen.bulletin.present
     )
     if seen_by:
-        what = f"{robot} is not heard here, but is on the network of {', '.join(seen_by)}"
+        what = f"this machine receives nothing from {robot}, but {robot} is connected to {', '.join(seen_by)}"
         return problem(AREA, what, "check the firewall and the route from it to this machine")
     address = heard.team.transport.addresses.get(robot)
     tried = f" ({knock(address)})" if address else ""
-    advice = f"check that `dgorl agent --robot {robot}` is running there, and read its log"
+    advice = f"check that `dgorl agent --robot {robot}` is running on that robot, and read its log"
     return problem(AREA, f"{robot} is not on the network{tried}", advice)
 
 
@@ -151,14 +166,14 @@ def knocked(endpoint: str) -> str:
     protocol, _, address = endpoint.partition("/")
     host, _, port = address.rpartition(":")
     if protocol not in ("tcp", "tls") or not port.isdigit():
-        return f"{endpoint} cannot be tried"
+        return f"{endpoint} cannot be tested, because it is not a TCP or TLS address"
     try:
         with socket.create_connection((host.strip("[]"), int(port)), CONNECT_TIMEOUT_S):
-            return f"{endpoint} answers: another team, other certificates, or a program that hangs"
+            return f"{endpoint} accepts connections, so it has another team or other certificates, or its agent hangs"
     except socket.gaierror:
-        return f"{endpoint}: no host of this name"
+        return f"{endpoint}: the host name is unknown"
     except TimeoutError:
-        return f"{endpoint} does not answer: machine off, or a firewall"
+        return f"{endpoint} does not answer; the machine may be off or behind a firewall"
     except ConnectionRefusedError:
         return f"{endpoint}: the machine answers, but no agent listens"
     except OSError as error:
@@ -192,14 +207,16 @@ def _files(heard: Heard) -> Iterator[Finding]:
     own = heard.team.configuration_hash
     others = {key: names for key, names in groups.items() if key != own}
     if groups and own not in groups and len(groups) == 1:
-        what = f"{heard.team.path} here is not that of the team ({', '.join(*groups.values())})"
+        what = f"{heard.team.path} on this machine differs from the team file of {', '.join(*groups.values())}"
         yield problem(AREA, what, "copy the robots' team file to this machine")
         return
     for key, names in sorted(others.items()):
-        what = f"{', '.join(names)}: another team.yaml (hash {key.hex()}, here {own.hex()})"
+        what = (
+            f"{', '.join(names)}: a different team.yaml is in use (hash {key.hex()}, but {own.hex()} on this machine)"
+        )
         yield problem(AREA, what, "copy one file to all robots, and send SIGHUP to their agents")
     if groups and not others:
-        yield ok(AREA, f"all robots that were received have this team.yaml (hash {own.hex()})")
+        yield ok(AREA, f"all robots that sent messages use this team.yaml (hash {own.hex()})")
     versions = {seen.bulletin.version for seen in heard.watch.robots.values() if seen.bulletin}
     if len(versions) > 1:
         yield warning(AREA, f"versions of dgorl differ: {', '.join(sorted(versions))}", "upgrade the older ones")
@@ -208,26 +225,28 @@ def _files(heard: Heard) -> Iterator[Finding]:
 def _message_problems(heard: Heard, seen: Seen) -> Iterator[Finding]:
     """Report invalid messages and repeated restarts of one robot."""
     if seen.twins:
-        what = f"two robots use the name {seen.robot}: they took turns {seen.turns} times in {heard.seconds:g} s"
-        yield problem(AREA, what, "end one of the two agents, or give it a name and a key of its own in team.yaml")
+        what = (
+            f"two robots use the name {seen.robot}: their messages alternated {seen.turns} times in {heard.seconds:g} s"
+        )
+        yield problem(AREA, what, "stop one of the two agents, or give it a name and a key of its own in team.yaml")
     elif seen.returns > 1:
         what = f"{seen.robot} started a new epoch {seen.returns} times in {heard.seconds:g} s"
         yield problem(AREA, what, "its agent keeps crashing; see its log")
     for reason, count in seen.rejected.items():
         if seen.epoch is not None and reason in ADVICE:
-            what = f"{count} messages as {seen.robot} rejected here: {seen.details[reason]}"
+            what = f"this machine rejected {count} messages sent under the name {seen.robot}: {seen.details[reason]}"
             yield problem(AREA, what, ADVICE[reason])
 
 
 def _own_reports(seen: Seen, team: Collection[str]) -> Iterator[Finding]:
-    """Report the rejections and link losses in a robot's own telemetry."""
+    """Report the rejected input and the lossy links that a robot lists in its own status messages."""
     bulletin = seen.bulletin
     if bulletin is None:
         return
     before = Counter(seen.earlier.rejected if seen.earlier else {})
     for reason, count in bulletin.rejected.items():
         grown = count - before[reason]
-        what = f"{seen.robot} rejected {count} since it started, {grown} while listening: {reason}"
+        what = f"{seen.robot} rejected {count} inputs since it started, {grown} of them during this check: {reason}"
         meaning = ADVICE.get(reason.partition(": ")[0])  # Some reasons end in a robot's name.
         if grown > 0 and meaning is not None:
             yield problem(AREA, what, meaning)
@@ -244,7 +263,7 @@ def _own_reports(seen: Seen, team: Collection[str]) -> Iterator[Finding]:
 
 
 def _lateness(heard: Heard, there: Collection[str]) -> Iterator[Finding]:
-    """Report the robots that are on the network but whose odometry is old at every peer."""
+    """Report the robots that are on the network but whose newest odometry is outdated at every peer."""
     ahead = clocks_ahead(heard.team, heard.watch, heard.now)
     for robot in there:
         if heard.team.configuration.clock == "shared" and robot in ahead and abs(ahead[robot][0]) > CLOCK_TOLERANCE_S:
@@ -261,7 +280,7 @@ def _lateness(heard: Heard, there: Collection[str]) -> Iterator[Finding]:
         if not ages or min(ages) < STALE_ODOMETRY_S:
             continue
         if median(grown) > 0.5:  # The age grows about as fast as time passes.
-            what = f"odometry of {robot} has stopped: the newest that others have is {median(ages):.0f} s old"
+            what = f"odometry of {robot} has stopped: the newest that its peers have is {median(ages):.0f} s old"
             yield problem(AREA, what, "check its sensors and the program that feeds its agent")
         else:
             what = f"odometry of {robot} is stamped about {min(ages):.0f} s in the past, according to all peers"

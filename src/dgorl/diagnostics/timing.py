@@ -16,9 +16,9 @@ from dgorl.times import HELD
 
 AREA = "log"
 _LONG_GAP_S = 3600.0
-"""A robot that records nothing for this long was switched off, or its clock was set."""
+"""If a robot records nothing for this many seconds, it was switched off or its clock was changed."""
 _TOLERANCE_S = 10.0
-"""Robots may begin and end their recordings this far apart without comment."""
+"""The recordings of different robots may begin or end this many seconds apart without being reported."""
 _LEAST_STAMPS = 10
 
 ByRobot = Mapping[str, Sequence[Measurement]]

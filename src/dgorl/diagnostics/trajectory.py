@@ -13,9 +13,9 @@ from dgorl.measurements import Movement, Odometry
 from dgorl.se2 import Array
 
 _LEAST_GAP_S = 1.0
-"""Shorter interruptions of the odometry are not gaps."""
+"""An interruption of the odometry counts as a gap only if it is longer than this many seconds."""
 _INITIAL_ANGLES = 12
-"""The fit starts from every combination of this many headings and this many directions."""
+"""The alignment of two trajectories is started from every combination of this many headings and directions."""
 _ITERATIONS = 25
 
 

@@ -19,7 +19,7 @@ from dgorl.measurements import Movement, Odometry, Range
 from dgorl.se2 import Array
 
 _WINDOW_S = 30.0
-"""Each fit covers only this time, because odometry drifts."""
+"""Each fit of two trajectories to their ranges covers only this many seconds, because odometry drifts."""
 _WINDOWS_PER_PAIR = 4
 _MOST_PAIRS = 6
 _LEAST_RANGES, _MOST_RANGES = 12, 40
@@ -59,7 +59,7 @@ def _turn_unit(factor: float, unit: str) -> UnitError:
 
 _NO_ERROR = UnitError("", "")
 _CLOCKWISE = UnitError(
-    "{} turns the other way: its ranges fit the mirror image of its odometry",
+    "{} turns in the opposite direction: its ranges fit the mirror image of its odometry",
     "turn rates are positive counterclockwise; change their sign for this robot",
     turns=(-1.0, 1.0),
 )
@@ -114,7 +114,7 @@ def find_unit_error(
 
 
 def _windows(ranges: Sequence[Range], configuration: Configuration) -> list[tuple[tuple[str, str], list[Distance]]]:
-    """Return windows that are spread over the log, each as a pair of robots and a sample of their ranges."""
+    """Return time windows that are spread over the log, each as a pair of robots and a sample of their ranges."""
     ranging = configuration.ranging
     pairs: dict[tuple[str, str], list[Distance]] = defaultdict(list)
     for m in ranges:
@@ -136,7 +136,7 @@ def _windows(ranges: Sequence[Range], configuration: Configuration) -> list[tupl
 def _misfit(
     a: Steps, b: Steps, distances: Sequence[Distance], error: UnitError, configuration: Configuration
 ) -> float | None:
-    """Return the range misfit of two robots after an error is corrected, or None if their odometry has a gap."""
+    """Return two robots' RMS range residual after correcting a unit error, or None if their odometry has a gap."""
     stamps, motion = np.array([m.stamp for m in distances]), configuration.motion
     first, last = float(stamps[0]), float(stamps[-1])
     positions: list[Array] = []

@@ -27,7 +27,7 @@ UNITS: Mapping[str, tuple[str, str, str]] = {"range": ("m", "long", "short"), "r
 
 
 def links(readings: Iterable[Edge]) -> list[dict[str, Any]]:
-    """Return one row of statistics for each link and kind of measurement.
+    """Return the residual statistics of each pair of robots and kind of measurement, as one dictionary each.
 
     ``unfit`` is the fraction of outliers, such as NLOS measurements, and ``unfit_error`` is their median error.
     ``error`` and ``sigma`` are the median and the standard deviation of the inliers. Errors are the reported minus the
@@ -52,7 +52,7 @@ def links(readings: Iterable[Edge]) -> list[dict[str, Any]]:
 
 
 def unfit(rows: Iterable[Mapping[str, Any]]) -> list[str]:
-    """Return a sentence for each row from :func:`links` that has many outliers."""
+    """Return a sentence for each pair of robots whose measurements have many outliers, given their statistics."""
     found = []
     for row in rows:
         if row["readings"] < FEWEST or row["unfit"] <= MANY:

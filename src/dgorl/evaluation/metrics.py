@@ -36,12 +36,12 @@ def heading_error(record: PairRecord) -> Array:
 
 
 def position_nees(record: PairRecord) -> Array:
-    """Return the NEES (T,) of the position. It is NaN where the estimate or the ground truth is missing."""
+    """Return the normalized estimation error squared (T,) of the position, or NaN without estimate or ground truth."""
     return _mahalanobis(position_error(record), record.covariance[:, :2, :2])
 
 
 def nees(record: PairRecord) -> Array:
-    """Return the NEES (T,) of the full pose. It is NaN where the estimate or the ground truth is missing."""
+    """Return the normalized estimation error squared (T,) of the pose, or NaN without estimate or ground truth."""
     error = np.column_stack([position_error(record), heading_error(record)])
     return _mahalanobis(error, record.covariance)
 
@@ -58,9 +58,10 @@ def bound_95(record: PairRecord) -> Array:
 
 
 def nees_per_tick(records: Sequence[PairRecord]) -> tuple[Array, Array, NDArray[np.int64]]:
-    """Return the timestamps, the mean pose NEES of the tracked pairs at each update, and the number of pairs.
+    """Return the update times, the mean pose NEES of the tracked pairs at each of them, and the number of those pairs.
 
-    Pairs of one team share errors, so the band from :func:`nees_band` for that number is too narrow.
+    NEES is the normalized estimation error squared. Pairs of one team share errors, so the band from :func:`nees_band`
+    for that number is too narrow.
     """
     stamps, values = _pool(records, lambda r: r.t, _tracked), _pool(records, nees, _tracked)
     t, tick, count = np.unique(stamps, return_inverse=True, return_counts=True)
@@ -130,7 +131,7 @@ def summarize(records: Records) -> dict[str, Any]:
 
 
 def figures(records: Sequence[PairRecord]) -> dict[str, float | None]:
-    """Return the metrics of the ``team`` entry of summary.json, pooled over pairs and updates."""
+    """Return error and consistency metrics, such as the position RMSE, pooled over these pairs and their updates."""
     located = _pool(records, _squared_position, _located)
     heading_squares = _pool(records, lambda r: heading_error(r) ** 2, _tracked)
     consistency = _pool(records, nees, _tracked)
@@ -151,7 +152,7 @@ def figures(records: Sequence[PairRecord]) -> dict[str, float | None]:
 
 
 def _final_status(record: PairRecord) -> dict[str, str]:
-    """Return the status, the reason and the advice at the last update."""
+    """Return a peer's status, the reason for it and the suggested remedy at the last update."""
     if not len(record.t):
         return {}
     return {"status": str(record.status[-1]), "reason": record.reason[-1], "resolve_by": record.resolve_by[-1]}

@@ -177,7 +177,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
 
 
 def graphs_of(estimates: Iterable[Estimate]) -> list[OptimizedGraph]:
-    """Return the optimized graph of each connected component once."""
+    """Return the distinct optimized graphs of the estimates. Robots that are connected share one graph."""
     graphs: list[OptimizedGraph] = []
     covered: set[str] = set()
     for estimate in estimates:

@@ -11,10 +11,10 @@ from dgorl.estimate import TeamCalibration
 from dgorl.kinds import BY_NAME
 
 NORMAL_NOISE_FACTORS = 0.5, 1.5
-"""Noise factors within this range are not reported."""
+"""A sensor's noise is not reported if its ratio to the configured noise lies within this range."""
 PLURALS = {"position": "odometry positions", "heading": "odometry headings", "rssi": "RSSI measurements"}
 NOISE = "_noise"
-"""The suffix of the parameters that are factors on a standard deviation."""
+"""The suffix of the calibration parameters that scale a sensor's configured standard deviation."""
 
 
 class Setting(NamedTuple):
@@ -38,11 +38,14 @@ SETTINGS: Mapping[str, Setting] = {
     "turn_scale": Setting("motion", "angular_scale", 0.25, "", mul),
     "bearing_offset": Setting("bearings", "offset", 0.4, " rad", sub),
 }
-"""Most thresholds are 3σ of the prior. Online calibration corrects larger errors slowly or only in part."""
+"""The setting that each calibration parameter corrects. Most thresholds are 3σ of the parameter's prior.
+
+Online calibration corrects larger errors slowly or only in part.
+"""
 
 
 def as_rows(calibration: TeamCalibration) -> list[dict[str, Any]]:
-    """Return one row per parameter. ``robot`` and ``peer`` are empty where they do not apply."""
+    """Return one dictionary per calibration parameter. ``robot`` and ``peer`` are empty where they do not apply."""
     return [
         {
             "robot": learned.robots[0] if learned.robots else "",
@@ -83,7 +86,7 @@ def unlike_assumed(rows: Iterable[Mapping[str, Any]]) -> list[str]:
 
 
 def far_off(rows: Iterable[Mapping[str, Any]], configuration: Mapping[str, Any]) -> list[str]:
-    """Return a sentence for each setting that is far from its median estimate over the robots or pairs.
+    """Return a sentence for each configured sensor setting that online calibration found to be far from the truth.
 
     ``rows`` come from :func:`as_rows`. ``configuration`` holds the settings of the run by section.
     """

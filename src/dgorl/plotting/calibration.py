@@ -17,13 +17,16 @@ if TYPE_CHECKING:
 PANEL_WIDTH_IN, PANEL_HEIGHT_IN = 4.4, 2.7
 """Size of one panel with its margins."""
 MAX_POINTS = 5000
-"""Panels with more points are subsampled evenly."""
+"""The largest number of points in one panel. More are subsampled evenly."""
 FIT_COLOR = "#1A1A1A"
 LEGEND = "The solid line is the fit. The dashed lines should enclose 95 % of the points."
 
 
 def plot_calibration(fits: Sequence[Fit], path: Path) -> None:
-    """Draw the panels of all fits. Raises MissingExtraError without matplotlib."""
+    """Draw the measurements, fitted models and residuals of a calibration.
+
+    Raises MissingExtraError without matplotlib.
+    """
     rows = [fit.panels for fit in fits if fit.panels]
     columns = max(len(panels) for panels in rows)
     with picture(path, columns * PANEL_WIDTH_IN, len(rows) * PANEL_HEIGHT_IN) as figure:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 COLUMNS = 4
 MAX_PEERS = 12
-"""More peers do not fit on one page."""
+"""The largest number of peers in the error figure. More do not fit on one page."""
 PANEL_HEIGHT_IN, PANEL_WIDTH_IN = 1.6, 3.0
 """Size of one panel with its margins. With fewer than three columns, the panels are wider."""
 LEFT, RIGHT, TOP, BOTTOM = 0.35, 0.15, 0.6, 1.0

@@ -19,12 +19,12 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 MAX_DURATION_S = 120.0
-"""Only this much of a run is drawn, because longer trajectories become unreadable."""
+"""The seconds at the end of a run that are drawn. Longer trajectories become unreadable."""
 
 
 @dataclass(frozen=True)
 class TeamView:
-    """One ego's estimates and the ground truth, in a common frame at the times ``t`` (T,).
+    """One robot's (the ego's) estimates and the ground truth, in a common frame at the times ``t`` (T,).
 
     ``ego_pose`` is T_frame_ego with shape (T, 3). ``estimates`` and ``truth`` map robots to (T, 3) poses that are NaN
     where unknown. While a peer is ambiguous, its best candidate pose is in ``candidates`` instead of ``estimates``.

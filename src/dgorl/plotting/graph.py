@@ -73,10 +73,10 @@ def draw_graph(figure: Figure, axes: Axes, estimate: Estimate, view: TeamView, c
 
 
 def _describe_formation(formation: TeamFormation) -> str:
-    """Summarize the result of graph formation in one line."""
+    """Describe in one line how many links of the measurement graph have a moving robot, and the observability rank."""
     kept = sum(edge.kept for edge in formation.edges)
-    links = f"ERPMG: {kept} of {len(formation.edges)} links"
-    return f"{links}, rank {formation.rank} of {formation.needed_rank}"
+    links = f"{kept} of {len(formation.edges)} links have a moving robot"
+    return f"{links}; observability rank {formation.rank} of {formation.needed_rank}"
 
 
 def _draw_robots(

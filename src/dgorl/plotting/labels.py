@@ -1,4 +1,4 @@
-"""Place robot names on a map where they cover the least."""
+"""Place robot names on a map where they hide the least of the drawing."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 _OFFSET_PT = 13.0
 """Distance from a robot to the center of its label, in points."""
 _OFFSET_FRACTION = 0.06
-"""Approximately the same distance, as a fraction of the map's extent."""
+"""Approximate distance from a robot to the center of its label, as a fraction of the map's extent."""
 
 _MAX_CENTERED_LENGTH = 6
 """Labels with more characters than this start or end beside the robot instead of being centered."""

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 MIN_EXTENT_M = 4.0
-"""Minimum width and height of the map."""
+"""Minimum width and height of the map, in meters."""
 
 
 def draw_live(axes: Axes, ego: str, peers: Mapping[str, PeerEstimate], team: Sequence[str], note: str) -> None:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 LINE_HEIGHT_IN = 0.17
 MAX_LINES = 8
-"""Further lines are replaced by their count."""
+"""The largest number of footnote lines. Any further lines are replaced by their count."""
 CHARACTERS_PER_INCH = 16.5
 
 

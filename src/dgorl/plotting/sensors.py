@@ -34,7 +34,7 @@ PANELS: Mapping[str, tuple[str, str, float | None]] = {
     "position_noise": ("odometry position noise", "estimated σ / configured σ", 1.0),
     "heading_noise": ("odometry heading noise", "estimated σ / configured σ", 1.0),
 }
-"""Title, unit and nominal value of each parameter. Other parameters get a title derived from their name."""
+"""Title, unit and nominal value of each calibration parameter. Others get a title derived from their name."""
 COLUMNS = 3
 PANEL_WIDTH_IN, PANEL_HEIGHT_IN = 3.6, 2.2
 """Size of one panel with its margins."""
@@ -49,7 +49,7 @@ LEGEND = "Bands show ±1σ. Pale lines are still uncertain. The dotted line is t
 
 
 def plot_sensors(calibrations: Sequence[TeamCalibration], ticks: Array, path: Path) -> None:
-    """Draw one panel per parameter, or no file if there are none. ``ticks`` are the run's update times in seconds."""
+    """Draw one panel per calibration parameter, or no file if there are none. ``ticks`` are the update times."""
     stamps = np.array([calibration.stamp - ticks[0] for calibration in calibrations])
     by_name = parameter_series(calibrations)
     names = list(by_name)
@@ -91,7 +91,7 @@ def parameter_series(calibrations: Sequence[TeamCalibration]) -> dict[str, dict[
 
 
 def panel_labels(name: str) -> tuple[str, str, float | None]:
-    """Return the title, unit and nominal value of a parameter."""
+    """Return the plot title, the unit and the nominal value of a calibration parameter."""
     if name in PANELS:
         return PANELS[name]
     title = name.replace("_", " ").replace("rssi", "RSSI")

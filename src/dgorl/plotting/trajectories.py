@@ -19,11 +19,11 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 MAX_LABELED_ROBOTS = 12
-"""In larger teams, robot names appear only in the graph."""
+"""The largest team whose robots are named on the trajectory map. In larger teams, names appear only in the graph."""
 
 
 def plot_trajectories(records: Records, path: Path) -> None:
-    """Draw the team as the first ego estimated it. A run without updates produces no file."""
+    """Draw the team's trajectories as the first robot estimated them. A run without updates produces no file."""
     if not records.egos:
         return
     view = team_view(records, records.egos[0])

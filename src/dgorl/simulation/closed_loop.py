@@ -25,7 +25,7 @@ Controller = Callable[[Estimate], Sequence[float]]
 
 @dataclass(frozen=True)
 class LoopStep:
-    """One step of a closed loop at the time ``stamp`` in seconds, with the values of each robot by name.
+    """One step of a closed-loop simulation at the time ``stamp`` in seconds, with the values of each robot by name.
 
     ``truth`` holds the true poses (3,) in the world frame. The controllers were given ``estimates`` and answered with
     ``commands``. The estimates are new if ``is_update``, and otherwise predicted from the latest update.
@@ -46,9 +46,10 @@ class LoopStep:
 
 @dataclass(frozen=True)
 class ClosedLoop:
-    """A team with odometry and UWB ranges that starts at a standstill. Invalid values raise ConfigurationError.
+    """A simulation in which each robot is steered by a controller that sees only that robot's estimate.
 
-    The estimator is not given the initial poses. All robots receive all measurements without delay.
+    The robots have odometry and UWB ranges, and start at rest. The estimator is not given the initial poses, and all
+    robots receive all measurements without delay. Invalid values raise ConfigurationError.
     """
 
     starts: Mapping[str, Sequence[float]]
@@ -66,7 +67,10 @@ class ClosedLoop:
     response_time: float = 0.15
     """Time constant with which a robot's velocity follows its command, in seconds."""
     execution_noise: float = 0.05
-    """Relative standard deviation of the executed speed and turn rate, both for each robot and in each step."""
+    """Relative standard deviation of the executed speed and turn rate.
+
+    It is drawn once per robot and again per step.
+    """
 
     def __post_init__(self) -> None:
         poses = self.starts.values()
@@ -87,7 +91,7 @@ class ClosedLoop:
         expect_leader(self.configuration.maneuvers.leader, self.starts)
 
     def run(self, controller: Controller, seconds: float = inf) -> Iterator[LoopStep]:
-        """Yield every step up to the time ``seconds``. The same loop and controller always give the same steps.
+        """Run the simulation and yield every step up to the time ``seconds``. The result is reproducible.
 
         ``controller`` is called for every robot at every step. Raises ValueError if it returns no finite (v, omega).
         """

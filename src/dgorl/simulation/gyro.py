@@ -13,7 +13,7 @@ from dgorl.simulation.bursts import burst_numbers
 from dgorl.simulation.scenario import Scenario
 
 DROPOUT_S = 2.0
-"""Mean duration of a dropout."""
+"""Mean duration of a period in which the gyro delivers no samples, in seconds."""
 
 
 def yaw_rates(scenario: Scenario, name: str, turns: Array, stamps: Array) -> Iterator[YawRate]:

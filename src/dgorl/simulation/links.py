@@ -11,7 +11,7 @@ from dgorl.simulation.bursts import burst_numbers
 from dgorl.simulation.scenario import RSSI_AT_1M_DBM, RSSI_LOSS_DB, Scenario
 
 BURST_SHAPE = 4.0
-"""Shape of the gamma distribution of a burst's strength. Its standard deviation is half of its mean."""
+"""Shape of the gamma distribution of an NLOS burst's error. Its standard deviation is half of its mean."""
 
 
 def radio_of(scenario: Scenario) -> Radio:

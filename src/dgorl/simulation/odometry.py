@@ -16,9 +16,9 @@ from dgorl.simulation.scenario import STANDING_SIGMA, Scenario
 
 @dataclass(frozen=True)
 class OdometryErrors:
-    """The errors of one odometry type. All values except ``turn_ratio`` are standard deviations.
+    """The sizes of the simulated errors of one odometry type. All values except ``turn_ratio`` are standard deviations.
 
-    The first four are drawn once per robot. The noise terms are drawn at every step.
+    The first four fields are drawn once per robot. The noise terms are drawn at every step.
     """
 
     speed_scale: float
@@ -48,7 +48,7 @@ ERRORS: Mapping[OdometryType, OdometryErrors] = {
     "gyro_aided": OdometryErrors(0.015, 0.01, 0.0, 2e-4, 0.015, 0.0, 0.0005, 0.002),
     "visual_inertial": OdometryErrors(0.012, 0.003, 0.0, 1.5e-4, 0.01, 0.01, 0.002, 0.003),
 }
-"""Plausible sizes for small indoor and field robots. They are chosen, not fitted to recordings."""
+"""The errors of each odometry type. They are plausible for small robots, but were not fitted to recordings."""
 
 
 def odometry(scenario: Scenario, name: str, twists: Array, stamps: Array) -> Iterator[Movement]:
@@ -70,12 +70,12 @@ def odometry(scenario: Scenario, name: str, twists: Array, stamps: Array) -> Ite
 
 
 def step_sigma(scenario: Scenario, start: float) -> tuple[float, float, float]:
-    """Return the standard deviation that the paper's odometry reports for the step that begins at ``start``."""
+    """Return the standard deviations (m, m, rad) of the paper's odometry for the step that begins at ``start``."""
     return STANDING_SIGMA if start < scenario.parked else scenario.odometry_sigma
 
 
 class OdometrySensor:
-    """The odometry of one robot, with steps of ``period`` seconds. ``noise`` is a factor on all its errors."""
+    """Simulates one robot's odometry, with steps of ``period`` seconds. ``noise`` is a factor on all its errors."""
 
     def __init__(
         self, name: str, odometry_type: OdometryType, period: float, random: np.random.Generator, noise: float = 1.0
@@ -86,7 +86,7 @@ class OdometrySensor:
         self._constant_errors = noise * constant * random.normal(size=4)
 
     def measure(self, twists: Array, stamps: Array) -> Iterator[Movement]:
-        """Yield the measurements of true twists (steps, 3) between the times ``stamps`` (steps + 1,) in seconds."""
+        """Yield the odometry measurements for true twists (steps, 3) between the times ``stamps`` (steps + 1,)."""
         intervals = zip(stamps[:-1].tolist(), stamps[1:].tolist(), strict=True)
         reported = self._add_errors(twists * self._period)
         if self._errors.lateral_noise:

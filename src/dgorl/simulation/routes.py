@@ -21,15 +21,15 @@ Segment = tuple[float, float, float, float]
 SPOT_TURN_RATE = 0.8
 """Turn rate of a warehouse robot that turns on the spot, in rad/s."""
 LONGEST_STOP_S = 5.0
-"""A warehouse robot waits at half of its stops, for up to this long."""
+"""A warehouse robot waits at half of its stops, for up to this many seconds."""
 LONGEST_LEG_AISLES = 3
 """A warehouse robot passes at most this many aisles between two stops."""
 CONVOY_LEG_M = (12.0, 30.0)
-"""Shortest and longest straight leg of a convoy."""
+"""Shortest and longest straight stretch of a convoy's route, in meters."""
 FORMATION_LEG_M = (25.0, 60.0)
-"""Shortest and longest straight leg of a formation."""
+"""Shortest and longest straight stretch of a formation's route, in meters."""
 BEND_RAD = (0.5, 1.6)
-"""Smallest and largest heading change between two legs."""
+"""Smallest and largest heading change between two straight stretches of a route."""
 BEND_RADIUS_M = 4.0
 """Turn radius of the innermost robot of a convoy or formation."""
 LANE_LENGTH_M, LANE_WIDTH_M = 20.0, 1.0

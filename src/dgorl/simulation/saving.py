@@ -21,7 +21,7 @@ SIMULATED = "Simulated by dgorl, which may replace this log with another."
 _OUTPUT_NAME = "simulated log"
 _LOG_FILES = ("team.yaml", *FILES)
 _SIMULATED_TEAM = re.compile(r"robots: \[r1,\s+r2(,\s+r\d+)*\]\nstart:\n.*^start_stamp: 0\.0$", re.DOTALL | re.M)
-"""The team.yaml that the simulator wrote before it marked its logs."""
+"""Matches the team.yaml of simulated logs from releases that did not mark them with a comment."""
 
 
 def check_replaceable(folder: Path) -> None:

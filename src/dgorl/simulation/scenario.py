@@ -30,7 +30,7 @@ MOVING_SIGMA = (0.1, 0.1, radians(0.5))
 STANDING_SIGMA = (1e-3, 1e-3, 1e-3)
 """Standard deviation that the paper's odometry reports while a robot is stationary (m, m, rad)."""
 CELLS_PER_TERRAIN_LENGTH = 10
-"""Map cells per correlation length of the terrain. Bilinear interpolation then errs by 0.2 % of the relief."""
+"""Elevation map cells per correlation length. Bilinear interpolation then errs by 0.2 % of the terrain's relief."""
 ROUTE_LENGTH_M = size_limits.Limit(1_000_000, "meters of route")
 
 _PREREQUISITES = {
@@ -45,7 +45,7 @@ _PREREQUISITES = {
         ("gyro_rate", "gyro_bias", "gyro_drift", "gyro_noise", "gyro_scale_error", "gyro_dropouts"), "gyro"
     ),
 }
-"""Each of these parameters has an effect only if the parameter that it maps to is set."""
+"""Maps a scenario parameter to the parameter that must also be set for it to have any effect."""
 _FRACTIONS = ("reciprocity", "nlos", "gyro_dropouts", "fading")
 _MAY_BE_ZERO = (
     *("speed", "shadowing_correlation", "wheel_lag", "parked", "nlos_burst", "range_bias", "rssi_offset_db"),
@@ -121,7 +121,7 @@ class Scenario:
     altimeter_sigma: float = 0.1
     """Standard deviation of the altimeter noise, in meters."""
     drones: int = 0
-    """Number of robots, counted from the last, that fly at 1 to 4 m and measure their height."""
+    """Number of robots that fly at 1 to 4 m and measure their height. These are the last robots of the team."""
     antennas: int = 1
     """Number of ranging antennas per robot. Several antennas are spaced evenly on a circle, starting at the left."""
     antenna_spacing: float = 0.4
@@ -278,7 +278,7 @@ class Scenario:
         return self.speed * (2 * self.period + self.wheel_lag) + 5 * self.odometry_noise * MOVING_SIGMA[0]
 
     def carried(self) -> Teleport | None:
-        """Parse ``teleport``. Raises ConfigurationError if it is invalid."""
+        """Return the kidnapping that the ``teleport`` parameter describes, or None. Raises ConfigurationError."""
         if self.teleport is None:
             return None
         match = re.fullmatch(r"([^@]+)@([^:]+):(.+)", self.teleport)
@@ -295,7 +295,10 @@ class Scenario:
         return teleport
 
     def generator(self, stream: str) -> np.random.Generator:
-        """Return the random generator of a named stream. Adding a sensor never changes another sensor's noise."""
+        """Return the random generator for the noise source named ``stream``.
+
+        Each source has its own generator, so adding a sensor never changes another sensor's noise.
+        """
         return np.random.default_rng([self.seed, *stream.encode()])
 
 

@@ -21,7 +21,7 @@ from dgorl.simulation.routes import route_poses
 from dgorl.simulation.scenario import Scenario
 
 TURN_RATE = 1.0
-"""Largest turn rate of a random walk away from the border, in rad/s."""
+"""Largest turn rate of a random walk in rad/s, except when it turns back at the border."""
 
 LOWEST, HIGHEST = 1.0, 4.0
 """Lowest and highest flight height of a drone, in meters."""
@@ -48,7 +48,7 @@ def move(scenario: Scenario) -> Trajectories:
 
 
 def _walk(scenario: Scenario) -> tuple[Array, Array, Array]:
-    """Return the poses, twists and turns of the paper's motion model."""
+    """Simulate the paper's motion model. Return the true poses, the reported twists and the true turn of each step."""
     lag = min(scenario.wheel_lag / scenario.period, scenario.steps)
     whole, part = floor(lag), lag - floor(lag)
     stationary = np.zeros((scenario.robots, 2))
@@ -74,7 +74,7 @@ def _walk(scenario: Scenario) -> tuple[Array, Array, Array]:
 
 
 def _drive_route(scenario: Scenario) -> tuple[Array, Array, Array]:
-    """Return the poses, twists and turns on a realistic route."""
+    """Simulate a realistic route. Return the true poses, the reported twists and the true turn of each step."""
     # The robots start at a step boundary, so that turns on the spot and straight legs fill whole steps.
     parked_steps = np.ceil(scenario.parked / scenario.period)
     times = (np.arange(scenario.steps + 1) - parked_steps) * scenario.period
@@ -120,7 +120,10 @@ def _start(scenario: Scenario) -> Array:
 
 
 def _command(scenario: Scenario, poses: Array, pending: list[Array], part: float, random: np.random.Generator) -> Array:
-    """Return the speed and turn rate (N, 2) to command now. They take effect after the ``pending`` commands."""
+    """Return the speed and turn rate (N, 2) to command for each robot in this step of the paper's motion model.
+
+    If the motion lags, they take effect after the ``pending`` commands and the fraction ``part`` of another step.
+    """
     twists = np.zeros((scenario.robots, 2))
     if scenario.motion == "static":
         return twists

@@ -135,7 +135,7 @@ def test_the_viewer_writes_a_png(dgorl: Dgorl, team: LiveTeam, tmp_path: Path) -
 
 def test_doctor_names_the_robot_with_another_team_file(dgorl: Dgorl, team: LiveTeam) -> None:
     arguments = ("doctor", "--team", team.file, "--journal", team.folder / "r1.journal", "--seconds", "3")
-    expected = ("r3: another team.yaml (hash", "r1 is on the network, dgorl", "in use by an agent")
+    expected = ("r3: a different team.yaml is in use (hash", "r1 is on the network, dgorl", "in use by an agent")
     done = retry(dgorl, arguments, lambda text: all(part in text for part in expected))
     assert done.returncode == 1
     assert all(part in done.stdout for part in expected), done.stdout
@@ -166,14 +166,16 @@ def test_invalid_names_on_the_network_are_counted_but_not_printed(dgorl: Dgorl, 
     settings = {"mode": "peer", "listen/endpoints": [endpoint], "scouting/multicast/enabled": False}
     with open_session(settings) as outsider:
         tokens = [outsider.liveliness().declare_token(f"dgorl/lab/{name}/alive") for name in names]
-        doctor = retry(dgorl, ("doctor", "--team", watched, "--seconds", "2"), lambda text: "3 on the network" in text)
-        seen = retry(dgorl, ("monitor", "--team", watched, "--once"), lambda text: "can have: 3" in text)
+        doctor = retry(
+            dgorl, ("doctor", "--team", watched, "--seconds", "2"), lambda text: "not valid robot names: 3" in text
+        )
+        seen = retry(dgorl, ("monitor", "--team", watched, "--once"), lambda text: "not valid robot names: 3" in text)
         for token in tokens:
             token.undeclare()
     output = doctor.stdout + doctor.stderr + seen.stdout + seen.stderr
     assert all(c.isprintable() or c == "\n" for c in output)
     assert not any(word in output for word in ("owned", "nobody to see", "1mz"))
-    assert "3 on the network under a name that no robot can have" in doctor.stdout
+    assert "whose names are not valid robot names: 3" in doctor.stdout
     assert "whose names are not valid robot names: 3" in seen.stdout
 
 

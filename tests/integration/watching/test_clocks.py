@@ -41,7 +41,7 @@ def test_stopped_odometry_is_not_reported_as_a_wrong_clock(lab: type) -> None:
     team.lags["r2"] = inf
     team.run(9.0)
     (what,) = (what for what in team.problems() if "odometry of r2" in what)
-    assert what.startswith("odometry of r2 has stopped: the newest that others have is 9 s old")
+    assert what.startswith("odometry of r2 has stopped: the newest that its peers have is 9 s old")
 
 
 def test_clocks_that_differ_are_named(lab: type) -> None:

@@ -23,7 +23,7 @@ def test_robot_with_another_key_is_reported_and_its_data_ignored(lab: type) -> N
     seen = team.watch.robots["r2"]
     assert (seen.bulletin, seen.digest, seen.epoch) == (None, None, None)
     assert seen.rejected[Reason.SIGNATURE] > 2
-    assert any(p.startswith("r2 is on the network, but signs with another key") for p in team.problems())
+    assert any(p.startswith("r2 is on the network, but signs with a key that differs") for p in team.problems())
 
 
 def test_a_non_member_is_reported(lab: type) -> None:
@@ -61,7 +61,7 @@ def test_two_machines_with_one_name_are_reported(lab: type) -> None:
     first.close()
     seen = team.watch.robots["r2"]
     assert (seen.returns, seen.turns) == (1, 4)  # five epoch changes, of which the first was to a new epoch
-    assert "two robots use the name r2: they took turns 4 times in 5 s" in team.problems()
+    assert "two robots use the name r2: their messages alternated 4 times in 5 s" in team.problems()
     assert not any("started a new epoch" in problem for problem in team.problems())
     warning = "two robots use this name, they took turns 4 times"
     assert warning in team.state()["robots"]["r2"]["lives_twice"]

@@ -58,7 +58,7 @@ def test_a_missing_robot_is_named_with_the_reason(lab: type) -> None:
     watch.take([message for message in team.heard if message.sender != "r3"])
     unseen = Heard(team.file, watch, team.present - {"r3"}, team.air.now, 5.0)
     (missing,) = (f for f in diagnosis(unseen) if f.level == Level.PROBLEM)
-    assert missing.what == "r3 is not heard here, but is on the network of r1, r2"
+    assert missing.what == "this machine receives nothing from r3, but r3 is connected to r1, r2"
 
 
 def test_a_departed_robot_is_named(lab: type) -> None:
@@ -68,7 +68,7 @@ def test_a_departed_robot_is_named(lab: type) -> None:
     assert team.problems() == []  # a new robot's messages can arrive before its presence is known
     team.run(3.0)
     (problem,) = team.problems()
-    assert problem.startswith("r2 has left the network; it was heard ")
+    assert problem.startswith("r2 has left the network; its last message came ")
 
 
 @pytest.mark.parametrize("gone", [False, True], ids=["its token stays", "its token goes"])
@@ -111,7 +111,7 @@ def test_an_empty_network_is_a_problem(lab: type) -> None:
     team = lab()
     team.run(1.0)
     first, *rest = team.problems()
-    assert first == "nobody of team lab is heard from here"
+    assert first == "this machine receives no messages from team lab"
     assert len(rest) == 3
     silent = Heard(team.file, team.watch, {"r2"}, team.air.now, 5.0)
     assert any("r2 is on the network, but was silent" in f.what for f in diagnosis(silent))
@@ -126,19 +126,20 @@ def test_another_team_file_is_named(lab: type) -> None:
     team.run(5.0)
     assert team.state()["robots"]["r3"]["same_team_file"] is False
     problems = team.problems()
-    named = f"r3: another team.yaml (hash {other.configuration_hash.hex()}, here {team.file.configuration_hash.hex()})"
+    theirs, ours = other.configuration_hash.hex(), team.file.configuration_hash.hex()
+    named = f"r3: a different team.yaml is in use (hash {theirs}, but {ours} on this machine)"
     assert named in problems
     assert any(p.startswith("r1 rejected") and p.endswith(": other configuration") for p in problems)
     # Seen with r3's own file, r1 and r2 differ.
     changed = team.problems(configuration=other.configuration)
-    assert any(p.startswith("r1, r2: another team.yaml") for p in changed)
+    assert any(p.startswith("r1, r2: a different team.yaml") for p in changed)
     # If no robot has the local team file, the local file is reported as the wrong one.
     team.stop("r3")
     alone = Observer(team.file.roster)
     alone.take([message for message in team.heard if message.sender != "r3"])
     outsider = replace(team.file, substep=1.0)
     what = [f.what for f in diagnosis(Heard(outsider, alone, {"r1", "r2"}, team.air.now, 5.0))]
-    assert "team.yaml here is not that of the team (r1, r2)" in what
+    assert "team.yaml on this machine differs from the team file of r1, r2" in what
 
 
 def test_an_insecure_team_gets_a_note(lab: type) -> None:
@@ -149,11 +150,11 @@ def test_an_insecure_team_gets_a_note(lab: type) -> None:
     started(team)
     assert team.problems() == []
     assert team.watch.robots["r1"].bulletin is not None
-    assert any(f.level == Level.NOTE and "signs nothing" in f.what for f in team.findings())
+    assert any(f.level == Level.NOTE and "does not sign its messages" in f.what for f in team.findings())
 
 
 def test_connection_attempts_are_described() -> None:
-    assert knocked("udp/127.0.0.1:1").endswith("cannot be tried")
+    assert knocked("udp/127.0.0.1:1").endswith("cannot be tested")
     assert knocked("tcp/127.0.0.1:1") == "tcp/127.0.0.1:1: the machine answers, but no agent listens"
 
 

@@ -59,7 +59,9 @@ def test_a_pause_of_the_team_is_not_a_clock_jump(pause: float) -> None:
     assert any(line.startswith("the recording has 1 pause") for line in texts(findings, Level.NOTE))
 
 
-@pytest.mark.parametrize(("rate", "expected"), [(0.3, []), (28.6, ["57 times as much"]), (-0.5, ["the other way"])])
+@pytest.mark.parametrize(
+    ("rate", "expected"), [(0.3, []), (28.6, ["57 times as much"]), (-0.5, ["the opposite direction"])]
+)
 def test_gyro_units_and_signs(rate: float, expected: list[str]) -> None:
     trajectories = {"r1": dead_reckon([Odometry("r1", 0.0, 20.0, 0.2, 0.5)])}
     findings = check_gyros([YawRate("r1", k / 10, rate) for k in range(200)], trajectories, 1.0)
@@ -82,7 +84,7 @@ def test_a_clean_log_is_only_described() -> None:
         (
             log(*MOVES, *READINGS, *(Rssi("r1", "r2", 3.0 + k / 80, -60.0 - k) for k in range(1, 80))),
             Level.NOTE,
-            "rssi: r2 measured r1 up to 80 times in a second, and a sample of 50 is used",
+            "rssi: r2 measured r1 up to 80 times in a second, but only 50 per second are used",
         ),
         (log(*driven("r1"), robots=("r1",)), Level.PROBLEM, "the log has only one robot"),
         (log(*MOVES), Level.PROBLEM, "the log has no measurements between robots"),
@@ -226,7 +228,7 @@ class TestInstallation:
         ]
         problems = texts(result, Level.PROBLEM)
         assert problems[0] == "not installed: no-such-package"
-        assert problems[1].startswith("a program may open")
+        assert problems[1].startswith("a process may open")
 
 
 class TestJournal:
@@ -279,7 +281,7 @@ class TestJournal:
         (tmp_path / "r1.journal-mark").unlink()
         notes = texts(journal_checkup(journal.path), Level.WARNING)
         assert notes[0] == "its clock went back 1 times, first at 5.5 s"
-        assert notes[1].endswith("-mark is missing: its agent will begin a new epoch")
+        assert notes[1].endswith("-mark is missing, so the agent cannot resume")
 
     def test_a_full_disk(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.written(tmp_path / "r1.journal").close()

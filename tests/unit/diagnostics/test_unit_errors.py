@@ -97,8 +97,16 @@ def test_the_suggested_settings_make_the_log_usable(team: Log, kind: type, chang
         (Bearing, lambda m: replace(m, bearing=-m.bearing), "bearings of r1, r2, r3 are clockwise"),
         (Bearing, lambda m: replace(m, observer=m.target, target=m.observer), "were measured by the other robot"),
         (Bearing, lambda m: replace(m, bearing=degrees(m.bearing)), "more than a full turn"),
-        (Odometry, lambda m: replace(m, omega=-m.omega), "ground truth of r1, r2, r3: it turns the other way"),
-        (Odometry, lambda m: replace(m, omega=-m.omega if m.robot == "r2" else m.omega), "r2 turns the other way"),
+        (
+            Odometry,
+            lambda m: replace(m, omega=-m.omega),
+            "ground truth of r1, r2, r3: it turns in the opposite direction",
+        ),
+        (
+            Odometry,
+            lambda m: replace(m, omega=-m.omega if m.robot == "r2" else m.omega),
+            "r2 turns in the opposite direction",
+        ),
         (Odometry, lambda m: replace(m, v=-m.v), "its heading points against the direction of travel"),
     ],
 )

@@ -27,12 +27,12 @@ class Belief:
 
     @property
     def covariance(self) -> Array:
-        """The total covariance (3, 3)."""
+        """The total covariance (3, 3) of the pose: the sum of its dependent and independent parts."""
         return self.dependent + self.independent
 
 
 def initial_belief(segment: Segment, stamp: float, T_w_r: Array, covariance: Array) -> Belief:
-    """Return the belief for a known initial pose at ``stamp``. Its error is treated as dependent."""
+    """Return a robot's belief for a known initial pose at ``stamp``. Its error may be correlated with other robots'."""
     keyframe, T_k_r = segment.core.locate(stamp)
     ad = se2.adjoint(T_k_r)
     pose = se2.compose(T_w_r, se2.inverse(T_k_r))
@@ -40,7 +40,7 @@ def initial_belief(segment: Segment, stamp: float, T_w_r: Array, covariance: Arr
 
 
 def advance(belief: Belief, keyframe: int) -> Belief:
-    """Propagate a belief to a later keyframe. The odometry noise is added to the independent part."""
+    """Propagate a belief to a later keyframe with odometry, whose noise is independent of all other robots."""
     if keyframe <= belief.keyframe:
         return belief
     deltas, information = _core.odometry([belief.segment.core], [belief.keyframe], [keyframe])
@@ -54,7 +54,7 @@ def advance(belief: Belief, keyframe: int) -> Belief:
 
 
 def after_broadcast(belief: Belief) -> Belief:
-    """Return the belief after a broadcast, which makes all of its error dependent."""
+    """Return a robot's belief after it was sent to its peers. All of its error may then be correlated with theirs."""
     return replace(belief, dependent=belief.covariance, independent=np.zeros((3, 3)))
 
 

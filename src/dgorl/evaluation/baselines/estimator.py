@@ -18,7 +18,7 @@ class TeamEstimator(Protocol):
         """Add a measurement of any robot. Measurements must be added in the order in which they become available."""
 
     def update(self, now: float) -> Any:
-        """Return the state of the team at time ``now``."""
+        """Process the measurements up to the time ``now``, and return the team's state for use with ``view``."""
 
     def view(self, robot: str, state: Any, now: float) -> Estimate:
         """Return the estimates of all peers in the body frame of ``robot``."""

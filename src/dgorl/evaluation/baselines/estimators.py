@@ -20,7 +20,7 @@ from dgorl.text import nearest
 
 Name = Literal["dgorl", "dead-reckoning", "naive", "ci", "split-ci", "trn", "gtsam-fixed-lag"]
 NAMES: tuple[Name, ...] = get_args(Name)
-"""The values of ``--estimator``."""
+"""The names of DGORL and its baselines, as ``--estimator`` accepts them."""
 
 
 def make(

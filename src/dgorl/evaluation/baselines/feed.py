@@ -1,4 +1,7 @@
-"""Delivers each stored measurement to a filter once, after thinning can no longer replace it."""
+"""Delivers each stored measurement to a baseline filter exactly once.
+
+Where only one measurement per time interval is kept (thinning), it is delivered after that interval has ended.
+"""
 
 from __future__ import annotations
 
@@ -40,12 +43,12 @@ class PairMeasurement:
 
     @property
     def keyframe(self) -> int:
-        """The later of the two keyframes."""
+        """The later of the two robots' keyframes to which the measurement is attached."""
         return max(self.keyframe_a, self.keyframe_b)
 
 
 class MeasurementFeed:
-    """Reads the measurement store in the order in which a filter may use it."""
+    """Supplies a baseline filter with the stored measurements between robots, in the order in which it may use them."""
 
     def __init__(self, history: MeasurementStore) -> None:
         self._history = history
@@ -85,7 +88,7 @@ class MeasurementFeed:
 
 
 def _end(stamp: float, thinning: float) -> float:
-    """Return the end of the thinning interval that contains ``stamp``, in seconds."""
+    """Return the end of the interval of ``thinning`` seconds that contains ``stamp``, or ``stamp`` without thinning."""
     return ceil(stamp / thinning) * thinning if thinning > 0 else stamp
 
 

@@ -55,7 +55,7 @@ class FilterTeam:
     def add(self, measurement: Measurement) -> None:
         """Add a measurement of any robot."""
         if isinstance(measurement, RelativePose) and measurement.reference != WORLD:
-            self.history.rejected["relative poses: this estimator has no use for them"] += 1
+            self.history.rejected["relative pose, which this estimator cannot use"] += 1
         else:
             self.history.add(measurement)
 

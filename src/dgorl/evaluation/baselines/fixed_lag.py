@@ -43,7 +43,7 @@ ITERATIONS = 20
 
 @dataclass(frozen=True, eq=False)
 class SmootherState:
-    """The poses of the robots in the smoother, predicted to ``stamp``. The last member is the world frame.
+    """The robots' poses from GTSAM's smoother, predicted to ``stamp``. The last of ``members`` is the world frame.
 
     ``poses`` is (n, 3), and ``covariance`` (3n, 3n) is for right perturbations. ``missing`` gives the reason for each
     robot that is absent. ``ages`` is the time since each robot's last odometry, in seconds.

@@ -29,7 +29,7 @@ from dgorl.times import LATE
 
 
 class MeasurementFactors:
-    """Adds the first measurement of each thinning interval to the smoother, once.
+    """Converts the stored measurements between robots to GTSAM factors, using one per link and thinning interval.
 
     ``callbacks`` lists the kinds that use Python factors. Kinds with one-sided kernels always do, because GTSAM lacks
     those kernels.
@@ -54,8 +54,8 @@ class MeasurementFactors:
                 self._native(scalars, chains, additions)
 
     def _unused_rows(self, kind: str, table: Table, additions: Additions, now: float) -> Rows:
-        """Return the rows in the window whose thinning interval is later than the last used one of their link."""
-        # The last entry is for rows without a trajectory segment.
+        """Return the measurements that the smoother has not used yet, at most one per link and thinning interval."""
+        # The last array element is for measurements that belong to no trajectory segment.
         size = len(self._history.numbers) + 1
         first, last, until = np.zeros(size, np.int64), np.full(size, -1), np.full(size, -np.inf)
         for chain in additions.chains.values():
@@ -79,7 +79,7 @@ class MeasurementFactors:
         return Rows(*(column[use] for column in rows))
 
     def _scalars(self, kind: str, rows: Rows, additions: Additions) -> tuple[Scalars, list[Place]]:
-        """Return the measurements, and the list of (chain, keyframe) that their indices refer to."""
+        """Return measurements as arrays, and the list of (trajectory, keyframe) to which their pose indices refer."""
         chains = {chain.core.number: chain for chain in additions.chains.values()}
         ends = np.concatenate([rows.segment_a, rows.segment_b]), np.concatenate([rows.keyframe_a, rows.keyframe_b])
         poses, place = np.unique(np.stack(ends, axis=1), axis=0, return_inverse=True)

@@ -34,13 +34,14 @@ class KeyframeChain:
 
 
 Place = tuple[KeyframeChain, int]
-"""A chain and one of its keyframes."""
+"""Identifies a pose in the smoother by its trajectory segment and its keyframe number."""
 
 
 class Additions:
-    """The initialized chains, and the factors and values for the next update.
+    """Collects the new factors and initial values for the next update of GTSAM's smoother.
 
-    Poses are in the world frame. ``lag`` is the window length in seconds.
+    ``chains`` holds the trajectory segments that are in the smoother. Poses are in the world frame. ``lag`` is the
+    window length in seconds.
     """
 
     def __init__(self, gtsam: Any, history: MeasurementStore, lag: float) -> None:
@@ -52,13 +53,13 @@ class Additions:
         self.clear()
 
     def clear(self) -> None:
-        """Start collecting the next update."""
+        """Discard the collected factors and values, and start collecting those for the next update."""
         self.factors, self.values = self._gtsam.NonlinearFactorGraph(), self._gtsam.Values()
         self.stamps: dict[int, float] = {}
         self._between: dict[tuple[float, ...], int] = {}
 
     def expire(self) -> None:
-        """Drop the keyframes that the smoother has marginalized, and chains that have none left."""
+        """Forget the keyframes that the smoother has marginalized, and the trajectory segments that have none left."""
         for chain in list(self.chains.values()):
             for keyframe in [k for k in chain.keys if _block(k) < self._newest - self._lag]:
                 del chain.keys[keyframe], chain.poses[keyframe]
@@ -66,7 +67,7 @@ class Additions:
                 del self.chains[chain.key]
 
     def grow(self, now: float) -> None:
-        """Start a chain for each segment with a known pose, and extend all chains with odometry up to ``now``."""
+        """Add each trajectory segment with a known pose to the smoother, and extend all with odometry up to ``now``."""
         cores = {segment.key: segment.core for segment in self._history.segments}
         self._used.intersection_update(self._history.poses)
         for chain in list(self.chains.values()):
@@ -81,7 +82,10 @@ class Additions:
                 self._used.add(pose)
 
     def at(self, place: Place, offset: Array) -> int:
-        """Return the key of the pose at ``offset`` (3,) from a keyframe. A nonzero offset adds a rigidly tied pose."""
+        """Return the GTSAM key of the pose at ``offset`` (3,) from a keyframe.
+
+        For a nonzero offset, a new pose is added and tied rigidly to the keyframe.
+        """
         chain, keyframe = place
         key = chain.keys[keyframe]
         if not offset.any():

@@ -17,17 +17,20 @@ from dgorl.se2 import Array
 Objective = Literal["det", "trace"]
 
 ROUNDS = 30
-"""The largest number of iterations in the search for the weights."""
+"""The largest number of iterations in the search for the covariance intersection weights."""
 
 TOLERANCE = 1e-3
-"""The search stops when no weight changes by more than this."""
+"""The search for the covariance intersection weights stops when no weight changes by more than this."""
 
 MIN_WEIGHT = 1e-6
-"""The smallest allowed weight."""
+"""The smallest allowed covariance intersection weight, which keeps the inflated covariances finite."""
 
 
 def bound(dependent: Array, independent: Array, omega: Array) -> Array:
-    """Return the block-diagonal joint covariance (n, 3, n, 3) with the blocks D_k/ω_k + I_k."""
+    """Return the split covariance intersection bound (n, 3, n, 3) on the joint covariance of n robots.
+
+    It is block-diagonal, and the block of robot k is ``dependent[k] / omega[k] + independent[k]``.
+    """
     n = len(omega)
     joint = np.zeros((n, 3, n, 3))
     k = np.arange(n)
@@ -86,7 +89,7 @@ def _gain(joint: Array, jacobian: Array, noise: Array, own: int) -> tuple[Array,
 
 
 def _innovation(joint: Array, jacobian: Array, noise: Array) -> tuple[Array, Array]:
-    """Return HP (M, 3n) and the innovation covariance (M, M)."""
+    """Return the Jacobian times the joint covariance, HP (M, 3n), and the innovation covariance HPHᵀ + R (M, M)."""
     size = 3 * len(joint)
     h = jacobian.reshape(-1, size)
     hp = h @ joint.reshape(size, size)

@@ -42,9 +42,9 @@ class GyroAided:
             self._estimator.add(fused)
 
     def update(self, now: float) -> Any:
-        """Return the state of the team at time ``now``."""
+        """Update the wrapped estimator to the time ``now``, and return its state for use with ``view``."""
         return self._estimator.update(now)
 
     def view(self, robot: str, state: Any, now: float) -> Estimate:
-        """Return the state of the team in the frame of ``robot``."""
+        """Return the estimates of all peers in the body frame of ``robot``."""
         return self._estimator.view(robot, state, now)

@@ -20,11 +20,14 @@ from dgorl.evaluation.baselines.linearization import MeasurementBatch, gather, l
 from dgorl.se2 import Array
 
 ITERATIONS = 1
-"""Linearizations per update. More iterations did not improve the accuracy in simulation."""
+"""The number of linearizations per filter update. More did not improve the accuracy in simulation."""
 
 
 class NaiveTeam(FilterTeam):
-    """Treats the peers' estimates as independent of the robot's own, which is false after the first exchange."""
+    """A cooperative Kalman filter that treats the peers' estimates as independent of the robot's own.
+
+    That assumption is false after the first exchange, so the filter becomes overconfident.
+    """
 
     def _exchange(self, keyframe: int, pair_measurements: Sequence[PairMeasurement]) -> None:
         names = sorted({track.key.robot for s in pair_measurements for track in (s.a, s.b)})
@@ -34,7 +37,10 @@ class NaiveTeam(FilterTeam):
             self._beliefs[name] = self._fuse(own, list(broadcast.values()), batch.of(own))
 
     def _fuse(self, own: int, broadcast: Sequence[Belief], batch: MeasurementBatch) -> Belief:
-        """Run an iterated extended Kalman update. The robust weights and ω are fixed after the first iteration."""
+        """Return the belief of robot ``own`` after an iterated extended Kalman update with its measurements.
+
+        The robust weights and the covariance intersection weights are fixed after the first iteration.
+        """
         involved = np.unique([batch.a, batch.b])
         if len(involved) == 0:
             return after_broadcast(broadcast[own])
@@ -58,11 +64,11 @@ class NaiveTeam(FilterTeam):
         return replace(broadcast[own], pose=pose, dependent=covariance, independent=np.zeros((3, 3)))
 
     def _parts(self, beliefs: Sequence[Belief]) -> tuple[Array, Array]:
-        """Return the dependent and the independent covariances (n, 3, 3)."""
+        """Return the parts (n, 3, 3) of the robots' covariances that may be correlated between robots, and the rest."""
         return np.array([b.dependent for b in beliefs]), np.array([b.independent for b in beliefs])
 
     def _weights(self, dependent: Array, independent: Array, jacobian: Array, noise: Array, own: int) -> Array:
-        """Return the weight ω (n,) of each robot."""
+        """Return the covariance intersection weight ω (n,) of each robot. Naive fusion uses 1 for all."""
         return np.ones(len(dependent))
 
 

@@ -19,10 +19,10 @@ from dgorl.logs.elevation import Altitude, Terrain
 from dgorl.se2 import Array
 
 EXTENT = 4.0
-"""The grid of point masses extends this many standard deviations from the mean."""
+"""The grid of the point-mass filter extends this many standard deviations from the mean position."""
 
 LINES = 33
-"""The number of grid points along each axis."""
+"""The number of points along each axis of the point-mass filter's grid."""
 
 
 class TerrainTeam(SplitIntersectionTeam):

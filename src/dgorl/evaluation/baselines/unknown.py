@@ -54,7 +54,7 @@ class AfterTracking:
             self._baseline.add(measurement)
 
     def update(self, now: float) -> Any:
-        """Return the baseline's state at time ``now``."""
+        """Update DGORL until it tracks the whole team, and return the baseline's state at the time ``now``."""
         if self._initializer is not None:
             estimated = self._initializer.view(self._robots[0], self._initializer.update(now), now)
             if all(peer in estimated and estimated[peer].status is Status.TRACKED for peer in self._robots[1:]):
@@ -77,7 +77,10 @@ def _isolated(age: float) -> PeerEstimate:
 
 
 def starts_of(estimated: Estimate, robots: Sequence[str], now: float) -> list[RelativePose]:
-    """Return pose priors in the body frame of ``robots[0]``. Correlations between the peers are dropped."""
+    """Convert DGORL's estimate into initial poses for a baseline, with ``robots[0]`` at the origin of the world frame.
+
+    Correlations between the peers are dropped.
+    """
     own = FRAME_SIGMA**2
     starts = [RelativePose(WORLD, robots[0], now, 0.0, 0.0, 0.0, (own, 0.0, 0.0, own, 0.0, own), prior=True)]
     for peer in robots[1:]:

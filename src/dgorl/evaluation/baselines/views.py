@@ -16,7 +16,7 @@ from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 
 SHARES = np.linspace(0.02, 0.98, 49)
-"""The values of ω that are searched for the tightest bound."""
+"""The covariance intersection weights ω that are tried in the search for the tightest bound."""
 
 
 def team_view(
@@ -59,10 +59,10 @@ def _known_peer(robot: str, result: Relative, age: float, configuration: Configu
 
 
 def relative(own: Belief, other: Belief, *, bounded: bool) -> Relative:
-    """Return T_own_other with its covariances.
+    """Return the pose of the robot ``other`` in the frame of ``own``, with its covariances.
 
-    With ``bounded``, the covariance is D_i/ω + D_j/(1 - ω) plus the independent parts, at the ω that minimizes the
-    determinant. Otherwise it is the plain sum.
+    With ``bounded``, the covariance allows for unknown correlation. The parts D that may be correlated are combined as
+    D_own/ω + D_other/(1 - ω), at the ω that minimizes the determinant. Otherwise all covariances are simply added.
     """
     poses = np.stack([own.pose, other.pose])
 
@@ -80,12 +80,15 @@ def relative(own: Belief, other: Belief, *, bounded: bool) -> Relative:
 
 
 def _relative_of(pose: Array, covariance: Array) -> Relative:
-    """Build the result from a pose and its first-order covariance (3, 3) in x, y and heading."""
+    """Return a relative pose with both of its covariances, given its first-order covariance (3, 3)."""
     return Relative(pose, with_second_order(pose, covariance), rotate_covariance(-pose[2], covariance))
 
 
 def tightest(a: Array, b: Array) -> Array:
-    """Return the a/ω + b/(1 - ω) with the smallest determinant. It bounds the covariance of any correlated sum."""
+    """Return a bound on the covariance of the sum of two errors with unknown correlation.
+
+    For their covariances ``a`` and ``b``, this is the a/ω + b/(1 - ω) with the smallest determinant.
+    """
     sums = a / SHARES[:, None, None] + b / (1.0 - SHARES)[:, None, None]
     return np.asarray(sums[int(np.argmin(np.linalg.det(sums)))])
 

@@ -18,7 +18,7 @@ from dgorl.evaluation.solvers.reference import Figure
 from dgorl.output_files import atomic_file
 
 Figures = Mapping[str, Mapping[str, Figure]]
-"""The measured cost by case name and then by seed."""
+"""Benchmark results (CPU time or instructions), by case name and then by random seed."""
 
 COMMITTED = Path(__file__).with_name("baseline.json")
 DEVIATIONS = 3.0
@@ -31,9 +31,10 @@ INSTRUCTIONS = "instructions "
 
 @dataclass(frozen=True)
 class Change:
-    """The current cost of a case, its ``ratio`` to the baseline, and the largest ratio that ``noise`` explains.
+    """How the cost of one benchmark case has changed against the stored baseline.
 
-    ``unit`` is "instructions", or "CPU time" in multiples of the reference calculation.
+    ``now`` is the current cost, ``ratio`` is that divided by the baseline, and ``noise`` is the largest ratio that
+    measurement noise explains. ``unit`` is "instructions", or "CPU time" in multiples of the reference calculation.
     """
 
     case: str
@@ -44,7 +45,7 @@ class Change:
 
     @property
     def worse(self) -> bool:
-        """Whether the change is a regression."""
+        """Whether the case has become slower by more than measurement noise explains."""
         return self.ratio > self.noise
 
     def __str__(self) -> str:
@@ -52,7 +53,7 @@ class Change:
 
 
 def write(figures: Figures, path: Path) -> None:
-    """Add figures to a baseline file, replacing those of the same cases."""
+    """Add benchmark results to a baseline file, replacing those of the same cases."""
     kept = {name: each for name, each in (read(path) if path.exists() else {}).items() if name not in figures}
     rows = {
         name: {graph: [float(f"{figure.value:.4g}"), round(figure.spread, 3)] for graph, figure in each.items()}

@@ -17,9 +17,9 @@ CASES: tuple[Case, ...] = get_args(Case)
 FULL_RANGE_M = 100.0
 """A radio range, in meters, that connects all robots in a 60 m square."""
 STEPS = 200
-"""The number of 0.5 s steps in a team's log. The last 60 s are measured."""
+"""The number of 0.5 s steps in the simulated log of a benchmark team. The last 60 s are measured."""
 MOST_TEAMS = {"tick-20-range": 2, "tick-20-sparse": 2}
-"""Limits on the number of teams in the slowest cases."""
+"""The largest number of simulated teams for each of the slowest benchmark cases."""
 LONG: tuple[Case, ...] = ("20x60", "50x20-dense", "tick-20-range", "tick-20-sparse")
 """The cases that ``--quick`` leaves out."""
 
@@ -34,7 +34,7 @@ GRAPHS: Mapping[str, Shape] = {
     # Each robot has eight neighbors on average.
     "50x20-sparse": Shape(50, 20, area=100.0, reach=25.0, connected=True),
 }
-"""The graph of each solver case. A name gives the number of robots and of keyframes."""
+"""The size of the factor graph in each solver benchmark. A name gives the number of robots and of keyframes."""
 
 TEAMS: Mapping[str, Scenario] = {
     "tick-5-rssi": Scenario(steps=STEPS, sensors=("rssi",)),

@@ -1,8 +1,8 @@
-"""The program that runs under callgrind to count the instructions of benchmark work.
+"""The program that runs under callgrind to count the CPU instructions of solver calls and updates.
 
-A forked child inherits its parent's count. Each piece of work therefore runs in one child, after another child that
-does nothing, and the difference between their counts belongs to the work. Counting is switched on only before the first
-piece, because it slows the program down considerably.
+A forked child inherits its parent's count. Each call therefore runs in one child, after another child that does
+nothing, and the difference between their counts belongs to the call. Counting is switched on only before the first
+call, because it slows the program down considerably.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Solving(NamedTuple):
     tolerance: float
 
     def work(self) -> Iterator[Work]:
-        """Yield the solve as one piece of work."""
+        """Yield one function, which solves the graph and whose instructions are to be counted."""
         # Solve once beforehand, so that one-time initialization is not counted.
         native.solve(*self)
         native.graph.cache_clear()
@@ -52,7 +52,7 @@ class Ticking(NamedTuple):
     counted: int
 
     def work(self) -> Iterator[Work]:
-        """Run the earlier updates, and then yield each counted update as one piece of work."""
+        """Run the earlier updates, and then yield a function for each update whose instructions are to be counted."""
         localizer, waiting = Localizer(self.robot, self.configuration), list(reversed(self.measurements))
 
         def tick(now: float) -> None:
@@ -69,7 +69,10 @@ class Ticking(NamedTuple):
 
 
 def main() -> None:
-    """Run the jobs in the given file, and print the process ids [idle, working] of each piece of work as JSON."""
+    """Run the pickled jobs in the file that the command line names, and print JSON.
+
+    For each counted call, the output has the IDs of an idle child process and of the child that made the call.
+    """
     jobs: list[Solving | Ticking] = pickle.loads(Path(sys.argv[1]).read_bytes())
     children: list[tuple[int, int]] = []
     for job in jobs:

@@ -27,7 +27,7 @@ COUNTED = re.compile(r"==(\d+)== Collected\s*:\s*(\d+)")
 
 @dataclass(frozen=True)
 class TickInstructions:
-    """Instructions of the median update, of an update with a checkpoint, and per second of robot time."""
+    """The CPU instructions of the median update, of an update with a checkpoint, and per second of log time."""
 
     tick: float
     node: float
@@ -52,7 +52,7 @@ def count_tick_instructions(ticking: Ticking) -> TickInstructions:
 
 
 def _count(jobs: Sequence[Solving | Ticking]) -> list[int]:
-    """Return the instruction count of every piece of work in the jobs."""
+    """Run the jobs under callgrind, and return the instruction count of each solver call or update in them."""
     valgrind = shutil.which("valgrind")
     if valgrind is None:
         raise MissingExtraError(

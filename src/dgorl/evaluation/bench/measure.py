@@ -19,7 +19,7 @@ from dgorl.evaluation.solvers.table import SolverRow, SolverSummary
 
 FIXED_ITERATIONS = "native, told"
 TICK_REPEATS = 2
-"""The largest number of repeats of a replay, which already has hundreds of updates."""
+"""The largest number of times that a replay is timed. One replay already has hundreds of updates."""
 COUNTED = 2
 """Instructions are counted for at most this many graphs per case, because the counts are not noisy."""
 
@@ -36,7 +36,7 @@ class Effort:
 
 @dataclass(frozen=True)
 class TickSummary:
-    """The updates of one estimator: CPU times as medians over the teams, and the pooled RMSE.
+    """The benchmark result of one estimator: CPU times per update as medians over the teams, and the pooled RMSE.
 
     ``cpu_ratio`` and ``rmse_ratio`` are the mean update time and the RMSE, relative to DGORL's.
     """
@@ -72,7 +72,7 @@ class Outcome:
 
 
 def measure(task: tuple[Case, Effort]) -> Outcome:
-    """Measure one case in this process."""
+    """Run one benchmark case in this process, and return its timings."""
     case, effort = task
     return _graph_case(case, effort) if case in GRAPHS else _tick_case(case, effort)
 

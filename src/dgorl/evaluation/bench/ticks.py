@@ -32,7 +32,7 @@ FULL = 40.0
 
 @dataclass(frozen=True)
 class TickRow:
-    """The CPU time of robot r1's updates and the RMSE of its peers, for one estimator on one team.
+    """The CPU time of robot r1's updates and the position RMSE of its peers, for one estimator on one simulated team.
 
     The mean includes the checkpoints every 5 s, so it reflects the processor load. ``references`` is the total time in
     multiples of the reference calculation.
@@ -57,10 +57,10 @@ class _Contender:
 def compare_ticks(
     scenario: Scenario, teams: int, repeats: int, smoother: bool = True
 ) -> tuple[list[TickRow], dict[str, str]]:
-    """Return the rows of ``teams`` simulated teams, and the reason if the smoother is unavailable.
+    """Time the updates of DGORL and of GTSAM's smoother on ``teams`` simulated teams.
 
-    Initial poses are known. The estimators take turns at every update, and errors are compared only where all of them
-    have a pose.
+    Returns one result per team and estimator, and the reason if the smoother is unavailable. Initial poses are known.
+    The estimators take turns at every update, and errors are compared only where all of them have a pose.
     """
     rows: list[TickRow] = []
     missing: dict[str, str] = {}
@@ -80,7 +80,7 @@ def compare_ticks(
 
 
 def counted_ticks(scenario: Scenario, full: float = FULL) -> Ticking:
-    """Return the job that counts r1's updates in the checkpoint interval that begins at time ``full``."""
+    """Return a job that counts the instructions of robot r1's updates in the 5 s from the time ``full`` on."""
     log = simulate(scenario)
     stamps = [stamp for stamp in log.truth[log.robots[0]][1:, 0].tolist() if stamp <= full + CHECKPOINT_INTERVAL]
     measurements = sorted([*known_starts(log), *log.measurements], key=known_at)
@@ -147,7 +147,7 @@ def _errors(log: Log, estimate: Estimate, k: int) -> list[float]:
 
 
 def _rows(seed: int, runs: Sequence[tuple[dict[str, Array], dict[str, Array], Array]]) -> list[TickRow]:
-    """Return one row per estimator, combining the repeated runs."""
+    """Return the CPU time and the RMSE of each estimator on one team, combined over the repeated runs."""
     rows = []
     # The estimates are identical in every repeat.
     errors = runs[0][1]

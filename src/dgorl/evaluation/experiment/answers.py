@@ -117,7 +117,7 @@ def _baseline_advantage(estimator: str) -> str:
 
 
 def _paired_sums(ours: TrialRows, theirs: TrialRows, what: str = "posed_square") -> Array:
-    """Return per-trial sums of DGORL's column ``what`` and of the baseline's squared errors.
+    """Return, for each trial, the sums of DGORL's column ``what`` and of a baseline's squared position errors.
 
     Only updates in which both have a pose for every peer count. With unknown initial poses, DGORL must also have
     located every peer.
@@ -249,5 +249,5 @@ def _solver(rows: Sequence[Mapping[str, Any]]) -> list[Claim]:
 
 
 def not_measured(what: Mapping[str, str]) -> list[Claim]:
-    """Return a row with the reason for each measurement that could not be made."""
+    """Return a row of the claims table for each measurement that could not be made, with the reason as its note."""
     return [Claim(name, "–", None, "", note=f"not measured: {why}") for name, why in sorted(what.items())]

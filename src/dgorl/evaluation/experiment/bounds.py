@@ -29,7 +29,10 @@ from dgorl.se2 import Array
 from dgorl.times import KEYFRAMES_PER_SECOND
 
 VAGUE_SIGMA = (1e3, 1e3, 30.0)
-"""A very weak prior on the first pose of each segment, which keeps the information matrix invertible."""
+"""The standard deviations (m, m, rad) of a very weak prior on the first pose of each trajectory segment.
+
+It keeps the information matrix invertible.
+"""
 
 UNBOUNDED = (100.0, np.pi)
 """Above these standard deviations of position and heading, in meters and radians, the bound counts as infinite."""
@@ -38,7 +41,7 @@ UNBOUNDED = (100.0, np.pi)
 def bound(
     log: Log, configuration: Configuration, starts: list[Measurement], stamps: Array
 ) -> Mapping[tuple[str, str], Array]:
-    """Return the bound (T, 3, 3) on the covariance of T_ego_peer at ``stamps`` (T,), for each (ego, peer).
+    """Return the Cramér–Rao bound (T, 3, 3) of each peer's relative pose at ``stamps`` (T,), by (ego, peer).
 
     The covariance is of x, y and heading in the true frame of the ego robot. It is NaN where the bound is infinite.
     Pairs that are never connected are left out. ``starts`` holds the priors of known initial poses, if any. Raises
@@ -66,7 +69,10 @@ def bound(
 
 
 def link(history: MeasurementStore, components: list[Component], limit: float) -> list[Component]:
-    """Merge the components that measurements up to the time ``limit`` connect. Their relative pose is arbitrary."""
+    """Merge the groups of robots that measurements up to the time ``limit`` connect.
+
+    The relative poses of the merged groups are arbitrary, because the bound is evaluated at the ground truth.
+    """
     home = {history.numbers[key]: k for k, unit in enumerate(components) for key in unit.segments}
     units: list[Component | None] = list(components)
     for table in history.tables.values():

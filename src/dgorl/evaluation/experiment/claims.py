@@ -1,4 +1,4 @@
-"""The rows of the claims table, and helpers that compute them from the trials."""
+"""The rows of the table that compares the paper's claims with measurements, and helpers that compute them."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from dgorl.evaluation.experiment.trials import Columns
 from dgorl.se2 import Array
 
 FIRST = 10
-"""The first step that is scored. Earlier steps only reflect the prior on the initial poses."""
+"""The first simulation step that is scored. Earlier steps only reflect the prior on the initial poses."""
 
 Mask = NDArray[np.bool_]
 
 
 @dataclass(frozen=True)
 class Claim:
-    """One row of the claims table.
+    """One claim of the paper, or one target of this project, together with the measured result.
 
     ``paper`` is the paper's figure, and ``value`` is the measured one in ``unit``. ``low`` and ``high`` form an
     interval of the type that ``spread`` names. ``ratio`` is the value divided by the figure that ``against`` names.
@@ -45,7 +45,7 @@ class Claim:
 
 
 class TrialRows:
-    """The table rows of one estimator in the paper's scenario, for known or unknown initial poses."""
+    """The results of one estimator in all trials of the paper's scenario, for known or unknown initial poses."""
 
     def __init__(self, columns: Columns, initial: str, estimator: str = "dgorl") -> None:
         chosen = (columns["scenario"] == "paper") & (columns["initial"] == initial)
@@ -63,14 +63,20 @@ class TrialRows:
         return values
 
     def sums(self, *values: Array, where: Mask | None = None) -> Array:
-        """Return the sum (trials, K) of each value over the rows of each trial. The default is the scored steps."""
+        """Sum each of K columns within each trial, and return an array (trials, K).
+
+        ``where`` selects the rows to include. By default, these are the steps from ``FIRST`` on.
+        """
         counted = self.late if where is None else where
         trial = np.searchsorted(self.seeds, self["seed"][counted])
         return np.column_stack([np.bincount(trial, value[counted], len(self.seeds)) for value in values])
 
 
 def figure(sums: Array, statistic: Statistic, scale: float = 1.0) -> dict[str, Any]:
-    """Return the ``value``, ``low``, ``high`` and ``trials`` of a statistic of per-trial sums (N, K)."""
+    """Evaluate a statistic of per-trial sums (N, K), and multiply it by ``scale``.
+
+    Returns its ``value``, the ends ``low`` and ``high`` of its 95 % bootstrap interval, and the number of ``trials``.
+    """
     with np.errstate(invalid="ignore", divide="ignore"):
         value = scale * float(statistic(sums.sum(axis=0)))
     low, high = (scale * end for end in bootstrap(sums, statistic))
@@ -79,12 +85,15 @@ def figure(sums: Array, statistic: Statistic, scale: float = 1.0) -> dict[str, A
 
 
 def relative_to_paper(estimate: dict[str, Any], papers: float) -> dict[str, Any]:
-    """Return the ratio of a measured figure to the paper's."""
+    """Return the ``ratio`` and ``against`` fields of a Claim that compare a measured value with the paper's value."""
     return {"ratio": None if estimate["value"] is None else estimate["value"] / papers, "against": "the paper's figure"}
 
 
 def compare(claim: dict[str, Any], limit: str, is_met: Callable[[float], bool]) -> dict[str, Any]:
-    """Return the target and whether it is met, with a note if the confidence interval includes the limit."""
+    """Return the fields of a Claim that say whether a measured value meets the target that ``limit`` describes.
+
+    A note is added if the confidence interval includes the limit.
+    """
     value, low, high = claim["value"], claim.get("low"), claim.get("high")
     if value is None:
         return {"asked": limit, "met": False, "note": "not measured"}

@@ -21,7 +21,7 @@ LONGER = 2
 UNKNOWN = ("dgorl", "split-ci", "gtsam-fixed-lag")
 """The estimators that are run with unknown initial poses."""
 MODULES = {"gtsam-fixed-lag": "gtsam"}
-"""The optional package that an estimator needs."""
+"""The optional package that each estimator needs, if it needs one."""
 
 SWEEPS: dict[str, tuple[float, ...]] = {
     "shadowing_db": (0.5, 1.0, 2.0, 4.0, 6.0),
@@ -33,13 +33,13 @@ SWEEPS: dict[str, tuple[float, ...]] = {
 }
 """The values of each parameter in the sweeps. One parameter is varied at a time."""
 SWEEP_TRIALS = 4
-"""The largest number of trials for each value of a sweep."""
+"""The largest number of trials for each parameter value in a sweep."""
 SWEEP_BOUND_EVERY = 5
 
 
 @dataclass(frozen=True)
 class Paper:
-    """The size of the experiment, and whether it includes the parameter sweeps."""
+    """The size of the paper's experiment (trials and steps), and whether it includes the parameter sweeps."""
 
     trials: int = 10
     seed: int = 0

@@ -18,7 +18,7 @@ from dgorl.evaluation.solvers.compiled import g2o_library
 from dgorl.simulation.scenario import Scenario
 
 ROBOTS = 10
-"""The largest number of robot processes. They mostly sleep, so they run at the same time as the trials."""
+"""The largest number of robot processes whose CPU use is measured. They mostly sleep, so they run beside the trials."""
 GRAPHS = 10
 PEERS = ("g2o",)
 

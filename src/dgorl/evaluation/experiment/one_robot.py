@@ -45,7 +45,7 @@ class Cost:
 
 @contextmanager
 def processes(scenarios: Sequence[Scenario], initial: str, pace: float = 1.0) -> Iterator[list[subprocess.Popen[str]]]:
-    """Start one process per scenario. They end when their log ends, or with the context."""
+    """Start one process per scenario that measures a robot's CPU use. Each ends with its log, or with the context."""
     command = [sys.executable, "-m", "dgorl.evaluation.experiment.one_robot"]
     running: list[subprocess.Popen[str]] = []
     try:
@@ -64,7 +64,7 @@ def processes(scenarios: Sequence[Scenario], initial: str, pace: float = 1.0) ->
 
 
 def cost(process: subprocess.Popen[str]) -> Cost:
-    """Wait for a process and return its measurement. Raises DgorlError if the process failed."""
+    """Wait for a process from :func:`processes`, and return its CPU use. Raises DgorlError if the process failed."""
     out, errors = process.communicate()
     if process.returncode != 0:
         last = errors.strip().splitlines()[-1] if errors.strip() else f"exit code {process.returncode}"

@@ -28,7 +28,7 @@ says otherwise. The targets are this project's own. CPU times were measured on t
 
 
 def write_claims(claims: Sequence[Claim], setting: Mapping[str, Any], folder: Path) -> dict[str, Any]:
-    """Write both files and return the contents of claims.json. ``setting`` describes the experiment."""
+    """Write claims.md and claims.json, and return the contents of the latter. ``setting`` describes the experiment."""
     found = {"setting": dict(setting), "claims": [asdict(claim) for claim in claims]}
     write_text(json.dumps(found, indent=2, ensure_ascii=False, allow_nan=False) + "\n", folder / "claims.json")
     write_text(markdown(claims, setting), folder / "claims.md")

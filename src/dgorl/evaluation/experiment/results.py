@@ -22,13 +22,13 @@ from dgorl.evaluation.experiment.trials import Columns, Outcome, Trial, stacked
 from dgorl.output_files import atomic_file, reporting_write_errors
 
 _UNRELATED_PACKAGES = ("cli", "diagnostics", "live", "plotting")
-"""Packages that cannot affect the result of a trial."""
+"""The packages of DGORL that cannot affect the result of a trial, so that editing them keeps the cache valid."""
 ERRORS, TIMINGS = "errors", "timings"
 
 
 @cache
 def program() -> str:
-    """Return the package version, a hash of its sources and core, and the NumPy version."""
+    """Identify this build by the DGORL version, a hash of its sources and core, and the NumPy version."""
     package = Path(dgorl.__file__).parent
     core = Path(dgorl._core.__file__ or "")
     digest = sha256(core.read_bytes())
@@ -57,7 +57,7 @@ class FinishedTrials:
             folder.mkdir(parents=True, exist_ok=True)
 
     def holds(self, trial: Trial) -> bool:
-        """Return whether the cache has a complete result of this trial from this program."""
+        """Return whether the cache has a complete result of this trial, computed by this build of DGORL."""
         try:
             schema = parquet().read_schema(self._path(trial, ERRORS))
             parquet().read_schema(self._path(trial, TIMINGS))
@@ -79,7 +79,7 @@ class FinishedTrials:
         return Outcome(stacked(errors), stacked(timings))
 
     def path_of(self, name: str, **about: Any) -> Path:
-        """Return the cache path of another measurement, given its name and everything that it depends on."""
+        """Return the cache path for a result other than a trial, given its name and everything that it depends on."""
         text = json.dumps({"program": program(), "what": name, **about}, sort_keys=True)
         return self.folder / f"{sha256(text.encode()).hexdigest()[:24]}.{name}.json"
 

@@ -49,7 +49,10 @@ NO_MARGINALS = np.zeros(0, np.int64)
 
 @dataclass(frozen=True)
 class Setting:
-    """One trial. The network is a ring or a random geometric graph, and ``way`` names the method."""
+    """One trial of distributed optimization.
+
+    The network is a ring or a random geometric graph. ``way`` names the method: gossip, gbp or consensus.
+    """
 
     robots: int
     ring: bool
@@ -73,20 +76,23 @@ def settings(trials: int, seed: int = 0) -> list[Setting]:
 
 @dataclass(frozen=True)
 class Curve:
-    """The relative cost gap and the mean bytes sent per robot, before the first round and after each round."""
+    """The convergence of distributed optimization, with one value before the first round and one after each round.
+
+    ``gap`` is the fraction by which the cost exceeds the optimum, and ``sent`` is the mean total bytes sent per robot.
+    """
 
     gap: tuple[float, ...]
     sent: tuple[float, ...]
 
     def reached(self, share: float) -> tuple[int, float] | None:
-        """Return the rounds and bytes after which the gap stays within ``share``, or None if it never does."""
+        """Return the rounds and bytes after which the cost stays within a fraction of the optimum, or None."""
         beyond = np.flatnonzero(~(np.abs(self.gap) <= share))
         first = int(beyond[-1]) + 1 if len(beyond) else 0
         return None if first == len(self.gap) else (first, self.sent[first])
 
 
 def measure(setting: Setting) -> Curve:
-    """Run one trial and return its convergence curve."""
+    """Run one method of distributed optimization on a simulated network, and return its convergence curve."""
     log, links = _simulate_network(setting)
     window = uncertain_window(log, setting.seed)
     problem, owner = window.problem, owners(window, log.robots)
@@ -117,7 +123,7 @@ class GossipTeam:
         self._own = own_poses(owner, problem.fixed)
         self._held = np.eye(len(links), dtype=bool)
         self._announced = np.zeros((len(links), *links.shape), dtype=bool)
-        """Entry [i, j] holds what robot j had when robot i last received a message from it."""
+        """Element [i, j, k] is whether robot j had k's measurements when robot i last received a message from j."""
         self._solved: dict[bytes, Array] = {}
         self.sent = np.zeros(len(links))
 
@@ -195,7 +201,7 @@ def bundle_sizes(log: Log) -> Array:
 
 
 def uncertain_window(log: Log, seed: int) -> Window:
-    """Return the window of a short log whose initial poses have errors and priors of ``START_SIGMA``."""
+    """Return the factor graph of a short log, with initial poses that are perturbed by ``START_SIGMA``."""
     history = MeasurementStore(merge(Configuration(), log.configuration, "the simulated log"))
     for measurement in [*known_starts(log), *log.measurements]:
         history.add(measurement)

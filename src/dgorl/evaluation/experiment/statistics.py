@@ -33,10 +33,10 @@ def bootstrap(sums: Array, statistic: Statistic, draws: int = DRAWS, seed: int =
 
 
 def root_ratio(sums: Array) -> Array:
-    """Return √(first / second). This is an RMSE for squared errors and a count, or a ratio of two RMSE values."""
+    """Return √(first sum / second sum), such as an RMSE from the sum of squared errors and their count."""
     return np.asarray(np.sqrt(sums[..., 0] / sums[..., 1]))
 
 
 def ratio(sums: Array) -> Array:
-    """Return first / second, such as a mean or a share."""
+    """Return the first sum divided by the second, such as a mean from a total and a count."""
     return np.asarray(sums[..., 0] / sums[..., 1])

@@ -72,7 +72,7 @@ def run(trial: Trial) -> Outcome:
 
 
 def stacked(tables: Sequence[Columns]) -> Columns:
-    """Concatenate tables that have the same columns. Shorter list values are padded with NaN."""
+    """Concatenate tables that have the same columns. In columns that hold lists, shorter lists are padded with NaN."""
     return {name: np.concatenate(_equally_wide([table[name] for table in tables])) for name in tables[0]}
 
 
@@ -84,7 +84,7 @@ def _equally_wide(arrays: list[NDArray[Any]]) -> list[NDArray[Any]]:
 
 
 def _key(trial: Trial, estimator: str, robot: str, t: Array) -> Columns:
-    """Return the columns that identify each row, including the parameters that the sweeps vary."""
+    """Return the columns that identify each row of a trial's results, including the parameters that the sweeps vary."""
     scenario, n = trial.scenario, len(t)
     words = {"scenario": trial.name, "initial": trial.initial, "estimator": estimator, "robot": robot}
     numbers = {"seed": scenario.seed, "robots": scenario.robots}
@@ -149,7 +149,10 @@ def _errors(records: Records, bounds: Mapping[tuple[str, str], Array], log: Log,
 
 
 def _sums(name: str, counts: NDArray[np.bool_], **values: Array) -> Columns:
-    """Return the number of selected peers and the sum of each value over them. The inputs are (peers, T)."""
+    """Return columns with the number of peers that ``counts`` selects at each update, and each value's sum over them.
+
+    The inputs have the shape (peers, T), and the column names begin with ``name``.
+    """
     sums = {f"{name}_{of}": np.where(counts, value, 0.0).sum(axis=0) for of, value in values.items()}
     return {name: counts.sum(axis=0).astype(np.int64), **sums}
 
@@ -194,7 +197,7 @@ def _timings(records: Records, robot: str, stages: Array | None) -> Columns:
 
 
 def _unobserved(ego: str, peer: str, t: Array, log: Log) -> PairRecord:
-    """Return the record of a peer that was never observed."""
+    """Return the estimates for a peer that was never observed: isolated and without a pose at every update."""
     n = len(t)
     truth = between(truth_at(log.truth, ego, t), truth_at(log.truth, peer, t))
     pose, covariance = np.full((n, 3), np.nan), np.full((n, 3, 3), np.nan)

@@ -17,7 +17,10 @@ A = TypeVar("A")
 B = TypeVar("B")
 
 THREADS = ("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "MKL_NUM_THREADS")
-"""Each worker uses one thread. The matrices are small, and threading would change the last digits of sums."""
+"""The environment variables that limit each worker to one thread.
+
+The matrices are small, and threading would change the last digits of sums.
+"""
 
 
 def on_processes(run: Callable[[A], B], tasks: Sequence[A], workers: int) -> Generator[tuple[A, B], None, None]:

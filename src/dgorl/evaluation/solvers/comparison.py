@@ -24,7 +24,10 @@ Peer = Callable[[SolverGraph, int], SolverRun]
 
 
 def _native(graph: SolverGraph, iterations: int = OPTIMIZATION.max_iterations) -> SolverRun:
-    """Run the core as an update does. It solves and computes marginals in one call, so optimization is timed again."""
+    """Solve a graph with DGORL's core as an update does, and time the steps.
+
+    The core optimizes and computes marginals in one call, so the optimization is run again to time it separately.
+    """
     problem = graph.problem
     began = time.process_time()
     built = native.build(problem)
@@ -43,7 +46,7 @@ PEERS: Mapping[str, Peer] = {
     "gtsam": lambda graph, iterations: python_gtsam.optimize(graph.problem, graph.newest, iterations),
 }
 SLOW, SLOW_REPEATS = ("gtsam",), 3
-"""These solvers take up to seconds per graph, so they are repeated less often."""
+"""The solvers that take up to seconds per graph, and the smaller number of repeats that they get."""
 MOST_ITERATIONS = 40
 """A solver that has not reached the optimum after this many iterations is in another local minimum."""
 
@@ -101,7 +104,7 @@ def _iterations_needed(graph: SolverGraph, peer: Peer, best: float) -> int:
 def _rows(
     graph: SolverGraph, contenders: Mapping[str, tuple[Peer, int]], best: float, repeats: int
 ) -> Iterator[SolverRow]:
-    """Time all solvers on one graph. Each round starts with the reference calculation."""
+    """Time all solvers on one graph. Each repeat also times a fixed reference calculation, to gauge the machine."""
     runs: dict[str, list[SolverRun]] = {name: [] for name in contenders}
     references = []
     for repeat in range(repeats):

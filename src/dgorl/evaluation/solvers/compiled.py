@@ -22,7 +22,7 @@ from dgorl.resources import supervised_process
 SOURCE = Path(__file__).with_name("edges.cpp")
 LIBRARIES = ("g2o_types_slam2d", "g2o_core", "g2o_stuff")
 FLAGS = ("-std=c++17", "-O3", "-DNDEBUG", "-fPIC", "-shared")
-"""There is no -march flag, because Eigen's alignment must match that of the static libraries."""
+"""The compiler flags. There is no -march, because Eigen's alignment must match that of g2o's static libraries."""
 
 
 def cache_folder() -> Path:
@@ -32,7 +32,7 @@ def cache_folder() -> Path:
 
 @cache
 def g2o_library(folder: Path | None = None) -> ctypes.CDLL:
-    """Load the library, compiling it into ``folder`` or the cache folder first if necessary.
+    """Load the g2o wrapper library, after compiling it into ``folder`` or the cache folder if necessary.
 
     Raises MissingExtraError if the compiler, Eigen or g2opy is missing, or if compilation fails.
     """

@@ -23,7 +23,7 @@ from dgorl.simulation.scenario import Scenario
 Sensor = Literal["rssi", "range"]
 Start = Literal["tracking", "dead reckoning"]
 KEYFRAMES = 60
-"""Keyframes per robot. They span 29.5 s, the longest window before marginalization begins."""
+"""The number of keyframes per robot. They span 29.5 s, the longest window before marginalization begins."""
 
 
 @dataclass(frozen=True)
@@ -57,7 +57,7 @@ class SolverGraph:
 
 
 def team_graphs(count: int, seed: int, sensor: Sensor, shape: Shape) -> Iterator[tuple[SolverGraph, ...]]:
-    """Yield the :func:`solver_graphs` of ``count`` teams, with consecutive seeds from ``seed``."""
+    """Yield the factor graphs of ``count`` simulated teams, with consecutive random seeds from ``seed``."""
     drawn = (solver_graphs(k, sensor, shape) for k in itertools.count(seed))
     return itertools.islice((graphs for graphs in drawn if not shape.connected or _connected(graphs[0])), count)
 

@@ -32,7 +32,7 @@ class SolverRun:
 
 @dataclass(frozen=True)
 class Bare:
-    """The factors of a graph as C-contiguous arrays.
+    """The factors of a graph as C-contiguous arrays, for passing them to g2o or GTSAM.
 
     Relative poses run from ``start`` to ``end``, with odometry first. Scalar measurements connect ``i`` and ``j``.
     """

@@ -25,7 +25,7 @@ def median(values: Array) -> float:
 
 @dataclass(frozen=True)
 class Bars:
-    """K ranges, as bars between the rigid trajectories of n robots.
+    """K ranges between n robots, modeled as in rigidity theory: each range is a bar between two rigid trajectories.
 
     ``i`` and ``j`` (K,) are the robots, and ``a`` and ``b`` (K, 2) are the ends of the bars in a common frame.
     ``weight`` is the inverse variance, and ``height`` is the height difference of the ends. ``origin`` (n, 2) holds the
@@ -42,16 +42,17 @@ class Bars:
 
     @property
     def distance(self) -> Array:
-        """The length (K,) of each bar, in meters."""
+        """The length (K,) of each range between the two trajectories, in meters."""
         return np.asarray(np.sqrt(((self.a - self.b) ** 2).sum(axis=1) + self.height**2))
 
     @property
     def scale(self) -> float:
-        """The median range, in meters. One radian of heading counts as this length."""
+        """The median range in meters. Headings are multiplied by it, to make them comparable with positions."""
         return median(self.distance) if len(self.i) else 1.0
 
     def rows(self) -> tuple[Array, Array]:
-        """Return the Jacobians (K, 3) of the bar lengths with respect to the motion of bodies i and j.
+        """Return the Jacobians (K, 3) of the ranges with respect to the rigid motion of the trajectories ``i`` and
+        ``j``.
 
         Headings are multiplied by ``scale``.
         """
@@ -64,7 +65,10 @@ class Bars:
 
 
 def bars(problem: Problem, poses: Array, current: Indices) -> Bars:
-    """Return the ranges and RSSI of a window as bars at ``poses`` (N, 3). ``current`` indexes the newest poses."""
+    """Return the range and RSSI factors of a graph as bars between rigid trajectories, evaluated at ``poses`` (N, 3).
+
+    ``current`` holds the index of each robot's newest pose.
+    """
     body = bodies(problem, current)
     parts = [
         (body[s.i], body[s.j], *_ends(s, poses), _weight(s, poses, problem), s.height)
@@ -103,7 +107,7 @@ def _weight(s: Scalars, poses: Array, problem: Problem) -> Array:
 
 
 def edge_information(b: Bars, pair: tuple[int, int]) -> Array:
-    """Return the information (3, 3) about the second body's pose while the first is held fixed."""
+    """Return the information (3, 3) that a pair's ranges give about the second robot's pose, with the first fixed."""
     return _edge_information(b, pair, *b.rows())
 
 
@@ -126,7 +130,7 @@ def rank_of(information: Array, tolerance: float = EXACT) -> int:
 
 
 def edge_ranks(b: Bars, tolerance: float = EXACT) -> dict[tuple[int, int], int]:
-    """Return the rank, from 0 to 3, of the information of every pair (i < j) of bodies that has a bar."""
+    """Return the rank, from 0 to 3, of the range information between every pair of robots (i < j) that has a range."""
     pairs = sorted({(min(i, j), max(i, j)) for i, j in zip(b.i.tolist(), b.j.tolist(), strict=True)})
     rows = b.rows()
     return {pair: rank_of(_edge_information(b, pair, *rows), tolerance) for pair in pairs}

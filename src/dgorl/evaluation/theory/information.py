@@ -37,7 +37,7 @@ STIFF = 1e6
 
 @dataclass(frozen=True)
 class Weakness:
-    """A motion of the team that its measurements do not resolve.
+    """A motion of the team that its measurements cannot detect.
 
     ``information`` is the debiased information along that motion. ``motion`` gives each robot's twist (3,) in its body
     frame, with lengths in median ranges. The twists have unit norm together, and the reference robot is fixed.
@@ -48,7 +48,7 @@ class Weakness:
 
     @property
     def robots(self) -> tuple[str, ...]:
-        """The robots that take part in the motion, starting with the one that moves most."""
+        """The robots that take part in the undetectable motion, starting with the one that moves most."""
         size = {name: float(np.linalg.norm(v)) for name, v in self.motion.items()}
         taking = [name for name in size if size[name] >= 0.3 * max(size.values())]
         return tuple(sorted(taking, key=lambda name: (-round(size[name], 6), name)))
@@ -58,9 +58,10 @@ class Weakness:
 class Excitation:
     """How well the measurements of a window determine the relative poses.
 
-    ``information`` is the debiased S of all robots relative to ``names[0]``, for right perturbations and with lengths
-    in units of ``scale`` meters. ``smallest`` is its smallest eigenvalue. ``margin`` is the fraction of the weakest
-    information that is not caused by noise, for measurements as precise as odometry. The two can differ in sign.
+    ``information`` is the Fisher information, corrected for odometry noise, about all robots relative to ``names[0]``,
+    for right perturbations and with lengths in units of ``scale`` meters. ``smallest`` is its smallest eigenvalue.
+    ``margin`` is the fraction of the weakest information that is not caused by noise, for measurements as precise as
+    odometry. The two can differ in sign.
     """
 
     names: tuple[str, ...]
@@ -85,7 +86,7 @@ def excited(
     seed: int | Sequence[int] = 0,
     resamples: int = RESAMPLES,
 ) -> Excitation:
-    """Compute the debiased information 2 S(X) - mean S(resampled X), and the motions that it leaves unresolved.
+    """Test whether a factor graph's measurements determine the relative poses, allowing for odometry noise.
 
     ``poses`` (N, 3) is the solution X. ``current`` (n,) indexes each robot's newest pose, and the first robot is the
     reference. ``seed`` makes the resampling reproducible. Priors, factors on the world frame and robust kernels are
@@ -115,7 +116,10 @@ def excited(
 
 
 def _debiased(head: Heads, poses: Array, drawn: Sequence[Array], units: Array) -> tuple[Array, Array]:
-    """Return the debiased information and the mean information of the resampled trajectories."""
+    """Return the Fisher information without the part that odometry noise causes, and its mean over the samples.
+
+    The first is twice the information at ``poses`` minus its mean over the sampled trajectories ``drawn``.
+    """
     mean = np.mean([head.information(x) for x in drawn], axis=0)
     return (2 * head.information(poses) - mean) * units, mean * units
 

@@ -12,7 +12,7 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class Structure:
-    """Whether the graph is certainly ``rigid``, and whether it is rigid for ``generic`` geometry."""
+    """Whether a measurement graph is certainly ``rigid``, and whether it is rigid for ``generic`` robot positions."""
 
     rigid: bool
     generic: bool

@@ -31,7 +31,7 @@ ESTIMATORS = {
 }
 """Label and color of each estimator, in legend order."""
 MARKERS, MARKERS_PER_LINE = "osD^vPX", 6
-"""Marker shapes of the estimators, and the number of markers on each line."""
+"""The marker shape of each estimator, and the number of markers on each line."""
 INITIAL_POSES = {"known": "known initial poses", "unknown": "unknown initial poses"}
 BOUND_COLOR = "#1A1A1A"
 STAGE_COLORS = dict(zip((*STAGES, "status and output"), ("#56B4E9", "#E69F00", "#0072B2", "#C9C9C9"), strict=True))
@@ -171,7 +171,7 @@ def _pooled(axes: Axes, shown: dict[str, TrialRows], initial: str) -> None:
     axes.invert_yaxis()
     axes.grid(axis="y", visible=False)
     axes.margins(x=0.15)
-    caption = "steps from 10 on" if initial == "known" else "updates that all cover"
+    caption = "steps from 10 on" if initial == "known" else "updates that all estimators cover"
     axes.set(xlabel="RMSE [m], 95 % interval", title=f"pooled, {caption}")
 
 

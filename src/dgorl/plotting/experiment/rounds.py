@@ -22,13 +22,13 @@ METHODS = {
 }
 """Label, color and marker of each distribution method."""
 MIN_GAP = 1e-5
-"""Smaller cost gaps are drawn at this value, because the logarithmic axis cannot show zero."""
+"""A relative excess cost below this is drawn at this value, because the logarithmic axis cannot show zero."""
 MARKED_GAPS = (0.01, 0.0001)
-"""Cost gaps that are marked by horizontal lines."""
+"""The values of the relative excess cost that are marked by horizontal lines."""
 
 
 def plot_rounds(curves: Sequence[tuple[Setting, Curve]], path: Path) -> None:
-    """Draw the cost gap over rounds (top) and over bytes (bottom), with one column per network.
+    """Draw the cost above the optimum over rounds (top) and over bytes sent (bottom), with one column per network.
 
     Pale lines are single trials, and bold lines are their medians.
     """

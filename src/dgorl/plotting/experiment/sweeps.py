@@ -27,7 +27,7 @@ COLORS = {"known": "#0072B2", "unknown": "#D55E00"}
 
 
 def plot_sweeps(errors: Columns, path: Path) -> None:
-    """Draw RMSE divided by the bound (top) and the percentage of tracked peers (bottom), one column per setting."""
+    """Draw RMSE divided by the Cramér–Rao bound (top) and the percentage of tracked peers (bottom) for each sweep."""
     names = [str(name) for name in dict.fromkeys(errors["scenario"].tolist())]
     fields = [field for field in LABELS if any(name.startswith(f"{field}=") for name in names)]
     with saved_figure(path, 1.0 + 2.1 * len(fields), 4.6) as figure:
@@ -58,7 +58,7 @@ def _line(
 
 
 def _sweep_point(errors: Columns, name: str, initial: str, tracked: bool) -> tuple[float, float, float]:
-    """Return one point of a sweep and its bootstrap interval.
+    """Return the plotted value for one parameter value of a sweep, and the two ends of its bootstrap interval.
 
     With unknown initial poses, the RMSE covers only located peers.
     """

@@ -25,9 +25,9 @@ MAX_SAMPLES = 100_000
 MAX_CANDIDATES = 5
 """Number of candidate poses shown for an ambiguous peer."""
 MAX_SERIES = 40
-"""Number of lines drawn for one calibration parameter. More could not be told apart."""
+"""The largest number of lines that are drawn for one calibration parameter. More could not be told apart."""
 MAX_SILENCE_S = 3.0
-"""If a live robot reports nothing for longer than this, its peers are shown as isolated."""
+"""If a live robot reports nothing for more than this many seconds, its peers are shown as isolated."""
 SILENCE_MESSAGE = "The selected robot reported no estimate at this time.", ""
 STATUS_DIGITS = {status: str(digit) for digit, status in enumerate(Status)}
 
@@ -225,7 +225,7 @@ def _link_style(state: LinkState | None, edges: Sequence[Edge]) -> str:
 
 
 def _encode_calibration(records: Records, start: float) -> dict[str, Any]:
-    """Encode each calibration parameter with its labels and one time series per robot, pair or team."""
+    """Encode each calibration parameter for the report, with its labels and one time series per robot, pair or team."""
     parameters = {}
     for name, series in parameter_series(records.calibrations).items():
         title, unit, nominal = panel_labels(name)

@@ -43,7 +43,7 @@ class LivePage:
         """Number of open browser sessions."""
 
     def show(self, snapshot: Mapping[str, Any]) -> None:
-        """Replace the displayed snapshot. Open browsers receive it within ``POLL_INTERVAL_MS``."""
+        """Replace the data that the page displays. Open browsers receive it within ``POLL_INTERVAL_MS``."""
         self._text = json.dumps(snapshot, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
         self._number += 1
 

@@ -15,7 +15,7 @@ from dgorl.plotting.style import has_heading
 from dgorl.se2 import inverse
 
 LATE_AFTER_S = 3.0
-"""Estimates and peer odometry older than this are drawn pale."""
+"""Estimates and peer odometry that are more than this many seconds old are drawn pale."""
 
 
 @dataclass(frozen=True)
