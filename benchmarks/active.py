@@ -1,4 +1,4 @@
-"""Active localization in a closed loop: the time to a first fix, and a formation that holds its fix."""
+"""Measures active localization in a closed loop: the time until a team is first located, and how a formation holds."""
 
 from __future__ import annotations
 
@@ -16,14 +16,17 @@ from dgorl.simulation.closed_loop import Controller
 
 SEEDS = 30
 LONGEST_START_S = 90.0
-"""A team that is not tracked by then counts with this time."""
+"""A team that is not tracked after this many seconds is scored with this time."""
 RANDOM_TURN_S = 2.5
-"""A robot that drives at random draws a new turn rate this often."""
+"""The seconds after which a robot that drives at random draws a new turn rate."""
 ROUTE_M = 90.0
 DECLARED = Configuration(odometry={"default": "differential"})
 ODOMETRY = (("declared", DECLARED), ("not declared", Configuration()))
 DELAYS = (("first update", 0.0), ("any time", 0.5))
-"""A fix arrives with a checkpoint. With delays of 0.5 s, ten seeds cover the time between two checkpoints evenly."""
+"""When the robots start to drive, as a label and the added delay per seed in seconds.
+
+Robots are located only at checkpoints, which are 5 s apart. Ten seeds with delays of 0.5 s cover that time evenly.
+"""
 
 
 @dataclass(frozen=True)
@@ -36,7 +39,10 @@ class Start:
 
 @dataclass(frozen=True)
 class Journey:
-    """One run of the formation, from its first fix on. A run without a fix counts as never located."""
+    """The scores of one formation run, from the time at which all robots first track each other.
+
+    A run in which that never happens counts as never located.
+    """
 
     located: float
     assembly_s: float
@@ -46,21 +52,21 @@ class Journey:
 
 
 class WithoutWeaves(Formation):
-    """Follows the maneuvers only until the first fix."""
+    """A formation controller that follows the suggested maneuvers only until the robot first tracks all its peers."""
 
     def command(self, estimate: Estimate) -> tuple[float, float]:
-        """Return the command for an estimate."""
+        """Return the speed and turn rate for a robot, ignoring maneuvers once it has started to drive in formation."""
         return super().command(replace(estimate, maneuvers={}) if estimate.robot in self._started else estimate)
 
 
 def measure(options: Options) -> str:
-    """Return the tables of both tasks."""
+    """Return the Markdown tables for starting from rest and for driving in formation."""
     seeds = options.seed_range(SEEDS)
     return f"{_starts(seeds, options.seconds)}\n\n{_journeys(seeds, options.seconds)}\n\n{describe_seeds(seeds)}"
 
 
 def follow_maneuvers(estimate: Estimate) -> tuple[float, float]:
-    """Apply the latest maneuver, or stand still."""
+    """Return the speed and turn rate of the robot's suggested maneuver, or zero if there is none."""
     maneuver = estimate.maneuvers.get(estimate.robot)
     return (0.0, 0.0) if maneuver is None else (maneuver.v, maneuver.omega)
 
@@ -92,7 +98,7 @@ def start(loop: ClosedLoop, controller: Controller, seconds: float, wait: float 
 
 
 def journey(loop: ClosedLoop, controller: Formation, seconds: float = inf) -> Journey:
-    """Run the formation of the example. Slot errors count from the moment at which it is assembled."""
+    """Run and score the formation of examples/formation.py. Position errors count from when it is assembled."""
     fix, assembled, closest, located, errors, weaving = nan, nan, inf, [], [], []
     for step, driven in drive(loop, ROUTE_M, controller):
         closest = min(closest, step.closest)

@@ -20,22 +20,22 @@ ONSET = 1 / 3
 
 
 def kidnapped(scenario: Scenario) -> Log:
-    """Move the robot without its odometry noticing."""
+    """Simulate a log in which one robot is moved without its odometry noticing."""
     return simulate(replace(scenario, teleport=f"{ROBOT}@{ONSET * scenario.duration}:{KIDNAPPING_M}"))
 
 
 def long_ranges(scenario: Scenario) -> Log:
-    """Lengthen every range that the robot measures."""
+    """Simulate a log in which every range that one robot measures becomes too long."""
     return _with_fault(scenario, lambda m, _: replace(m, range=m.range + RANGE_OFFSET_M) if isinstance(m, Range) else m)
 
 
 def frozen_odometry(scenario: Scenario) -> Log:
-    """Let the robot report no motion while it keeps driving."""
+    """Simulate a log in which one robot's odometry stops reporting motion while it keeps driving."""
     return _with_fault(scenario, lambda m, _: replace(m, v=0.0, omega=0.0) if isinstance(m, Odometry) else m)
 
 
 def outage(scenario: Scenario) -> Log:
-    """Remove all of the robot's own measurements for a while."""
+    """Simulate a log in which all of one robot's own measurements are missing for ``OUTAGE_S`` seconds."""
     return _with_fault(scenario, lambda m, elapsed: m if elapsed > OUTAGE_S else None)
 
 
@@ -66,14 +66,17 @@ def measure(options: Options) -> str:
 
 
 def reaction_times(pair: PairRecord, onset: float) -> tuple[float, float]:
-    """Return the time from the onset until the pair is not located, and until it is located correctly again."""
+    """Return the seconds from a fault's onset until the peer is no longer located, and until it is correct again."""
     detected = pair.t[(pair.t >= onset) & ~pair.located].min(initial=inf)
     relocalized = pair.t[(pair.t > detected) & pair.located & ~is_wrong(pair)].min(initial=inf)
     return detected - onset, relocalized - onset
 
 
 def _with_fault(scenario: Scenario, change: Callable[[Measurement, float], Measurement | None]) -> Log:
-    """Apply ``change`` to each of the robot's measurements after the onset. It also receives the time since then."""
+    """Simulate a log, and apply ``change`` to the faulty robot's odometry and ranges after the fault's onset.
+
+    ``change`` also receives the seconds since the onset, and may return None to drop the measurement.
+    """
     log = simulate(scenario)
 
     def changed() -> Iterator[Measurement | None]:

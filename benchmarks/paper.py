@@ -21,9 +21,9 @@ SEEDS = 10
 KNOWN = Scenario(terrain=True)
 UNKNOWN = replace(KNOWN, steps=200, terrain=False)
 FIRST_SCORED_S = 5.0
-"""Earlier updates only reflect the prior on the initial poses."""
+"""The time in seconds from which updates are scored. Earlier ones only reflect the prior on the initial poses."""
 BOUND_INTERVAL = 5
-"""The bound is expensive, so it is evaluated at every fifth update."""
+"""The Cramér–Rao bound is expensive, so it is evaluated only once in this many updates."""
 
 Bound = Mapping[tuple[str, str], Array]
 
@@ -57,7 +57,10 @@ def _bound(log: Log, records: Records, initial: str) -> Bound:
 
 
 def _error_and_bound(records: Records, limit: Bound, initial: str) -> Array:
-    """Return the summed squared error and the summed bound. With unknown initial poses only located updates count."""
+    """Return the summed squared position error and the summed Cramér–Rao bound.
+
+    With unknown initial poses, only updates in which the peer is located count.
+    """
     sums = np.zeros(2)
     for pair in records.between_robots():
         if (pair.ego, pair.peer) in limit:

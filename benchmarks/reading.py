@@ -46,7 +46,7 @@ def write_tables(source: Path, folder: Path, repetitions: int) -> int:
 
 
 def measure(options: Options) -> str:
-    """Return the table of reading costs. Each size is read in a fresh process."""
+    """Return the table of the CPU time and memory for reading a log. Each size is read in a fresh process."""
     assert options.data is not None
     rows = []
     for repetitions in REPETITIONS if options.seconds == inf else REPETITIONS[:1]:

@@ -13,7 +13,10 @@ from dgorl.measurements import known_at
 
 @dataclass(frozen=True)
 class Recording:
-    """One row of the table. Paths are relative to the data folder."""
+    """A recording and the way it is replayed, for one row of the results table.
+
+    Paths are relative to the data folder.
+    """
 
     title: str
     path: str

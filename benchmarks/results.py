@@ -37,7 +37,7 @@ NEEDS_DATA = {"recordings", "fleet", "reading"}
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Measure the selected sections and write them into the page."""
+    """Measure the selected sections of the results page, and write them into it."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.results", description=__doc__)
     parser.add_argument("--data", type=Path, help="Folder of recordings. Sections that need it are skipped otherwise.")
     parser.add_argument("--only", nargs="+", choices=list(SECTIONS), help="Measure only these sections.")

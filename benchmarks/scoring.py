@@ -30,7 +30,7 @@ class Options:
     seconds: float = inf
 
     def seed_range(self, default_count: int) -> range:
-        """Return the seeds to use, given the section's default number of seeds."""
+        """Return the random seeds for one benchmark. ``default_count`` applies unless ``--seeds`` was given."""
         return range(self.first_seed, self.first_seed + (self.seeds or default_count))
 
     def scenario(self, scenario: Scenario, seed: int) -> Scenario:

@@ -38,7 +38,7 @@ TEAMS = (
 
 
 def measure(options: Options) -> str:
-    """Return the table of solvers and the table of updates."""
+    """Return the Markdown tables that compare the solvers and the cost of one robot's updates."""
     seeds, missing = options.seed_range(SEEDS), dict[str, str]()
     header = (
         "Robots x keyframes",
@@ -100,7 +100,7 @@ def _update_rows(options: Options, seeds: range) -> Iterator[list[str]]:
 
 
 def _measure_updates(task: tuple[list[Scenario], str, str]) -> list[str]:
-    """Return the table cells for the updates of robot r1."""
+    """Replay simulated teams, and return table cells with the CPU time, memory and accuracy of robot r1's updates."""
     scenarios, initial, estimator = task
     runs = [run(simulate(scenarios[0]), initial, estimator, egos=["r1"])]
     memory = peak_rss_mb()  # The results of further seeds would add to the peak.

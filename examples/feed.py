@@ -19,12 +19,12 @@ PERIOD = 0.1
 
 
 def drive(start: float, end: float) -> dict[str, object]:
-    """Return an odometry line. This placeholder drives in a circle."""
+    """Return an odometry measurement in the agent's JSON format. This placeholder drives in a circle."""
     return {"type": "odometry", "start": start, "end": end, "v": 0.3, "omega": 0.2}
 
 
 def hear(stamp: float, peer: str) -> dict[str, object]:
-    """Return a range line, as a UWB module would provide it. This placeholder is constant."""
+    """Return a range measurement in the agent's JSON format, as from a UWB module. This placeholder is constant."""
     return {"type": "range", "stamp": stamp, "peer": peer, "range": 2.0, "sigma": 0.1}
 
 

@@ -18,17 +18,18 @@ from math import atan2, hypot, inf
 from typing import Any
 
 POSE_TIMEOUT_S = 1.5
-"""After this time without a pose, the peer is no longer located and the robot stops."""
+"""After this many seconds without a pose, the peer counts as not located and the robot stops."""
 LARGEST_SIGMA_M = 0.5
 RECONNECT_AFTER_S = 10.0
 COMMAND_PERIOD_S = 0.1
-"""Most robots stop by themselves unless they receive commands several times per second."""
+"""The seconds between commands. Most robots stop by themselves unless they receive several per second."""
 
 
 def velocity_toward(pose: Any, distance: float, fastest: float) -> tuple[float, float]:
     """Return the speed in m/s and the turn rate in rad/s that bring the robot to ``distance`` meters from the peer."""
     covariance, position = pose.pose.covariance, pose.pose.pose.position
-    if not all(0 <= variance <= LARGEST_SIGMA_M**2 for variance in (covariance[0], covariance[7])):  # x and y
+    # These are the variances of x and y.
+    if not all(0 <= variance <= LARGEST_SIGMA_M**2 for variance in (covariance[0], covariance[7])):
         return 0.0, 0.0
     gap, bearing = hypot(position.x, position.y) - distance, atan2(position.y, position.x)
     speed = min(max(0.5 * gap, 0.0), fastest) if abs(bearing) < 1 else 0.0  # Turn toward the peer first.

@@ -18,7 +18,7 @@ from dgorl import ClosedLoop, Configuration, Estimate, LoopStep, PeerEstimate, S
 
 LEADER = "r1"
 SLOTS = {"r2": -2 + 3j, "r3": -2 - 3j}
-"""Where the followers belong in the leader's frame, in meters. Positions are complex numbers x + iy."""
+"""The slot (assigned position) of each follower in the leader's frame, in meters, as a complex number x + iy."""
 
 CRUISE_M_S, FASTEST_M_S, FASTEST_TURN_RAD_S = 0.5, 0.9, 1.5
 POSITION_GAIN, HEADING_GAIN = 0.6, 2.5
@@ -26,7 +26,7 @@ AVOIDANCE_M = 2.0
 """A follower steers away from robots that are closer than this."""
 
 ASSEMBLED_M = 0.5
-"""The formation is assembled when every follower is this close to its slot."""
+"""The formation is assembled when every follower is within this many meters of its assigned position."""
 
 LOCATED = (Status.POSITION, Status.TRACKED)
 
@@ -51,14 +51,15 @@ class Formation:
 
 
 def follow(estimate: Estimate) -> tuple[float, float]:
-    """Steer a follower to its slot. All vectors are in the follower's own frame."""
+    """Return the speed and turn rate that steer a follower to its slot. All vectors are in the follower's own frame."""
     x, y, theta = estimate[LEADER].pose
     to_slot = complex(x, y) + rect(1.0, theta) * SLOTS[estimate.robot]
     correction = POSITION_GAIN * to_slot / max(abs(to_slot), 1.0)
     wanted = ground_velocity(estimate, estimate[LEADER]) + correction
     for peer in estimate.values():
         if peer.status in LOCATED and 0 < abs(position := complex(*peer.pose[:2])) < AVOIDANCE_M:
-            wanted -= rect(1.5 * (AVOIDANCE_M - abs(position)), phase(position) + 0.4)  # Away, and around it.
+            # Steer away from the peer, and around it.
+            wanted -= rect(1.5 * (AVOIDANCE_M - abs(position)), phase(position) + 0.4)
     turn_rate = HEADING_GAIN * phase(wanted) * min(abs(wanted) / CRUISE_M_S, 1.0)
     return min(max(wanted.real, 0.0), FASTEST_M_S), min(max(turn_rate, -FASTEST_TURN_RAD_S), FASTEST_TURN_RAD_S)
 
@@ -84,7 +85,10 @@ def slot_error(step: LoopStep) -> float:
 
 
 def drive(loop: ClosedLoop, meters: float, controller: Formation) -> Iterator[tuple[LoopStep, float | None]]:
-    """Yield each step with the leader's distance since the formation was assembled, or None before that."""
+    """Run the simulation until the formation has driven ``meters``.
+
+    Yields each step with the leader's distance since the formation was assembled, or with None before that.
+    """
     driven = None
     for before, step in pairwise(loop.run(controller.command, seconds=120.0 + 2 * meters / CRUISE_M_S)):
         if driven is not None:

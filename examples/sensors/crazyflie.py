@@ -30,7 +30,7 @@ VARIABLES_PER_BLOCK = LogConfig.MAX_LEN // 4
 METERS_PER_UNIT = {"m": 1.0, "cm": 0.01, "mm": 0.001}
 
 Sample = tuple[int, dict[str, float], LogConfig]
-"""The milliseconds since the drone started, the values of one log block, and that block."""
+"""A Crazyflie log sample: the milliseconds since the drone started, the values of one log block, and that block."""
 
 
 def log_blocks(range_variables: list[str]) -> list[LogConfig]:

@@ -23,16 +23,16 @@ if TYPE_CHECKING:
     from serial import Serial
 
 SILENCE_S = 3.0
-"""After this time without a range, the recipe assumes that the output is switched off."""
+"""After this many seconds without a range, the module's output is assumed to be switched off."""
 SHELL_START_S = 1.0
 POLL_PERIOD_S = 0.1
-"""The firmware measures at most ten times per second."""
+"""The seconds between requests for ranges. The firmware measures at most ten times per second."""
 
 SHELL_ANCHOR = re.compile(r"AN\d+,([0-9A-Fa-f]{4})(?:,[^,]*){3},(\d+\.\d+)")
 LOCATION_REQUEST = b"\x0c\x00"
 STATUS, RANGES_OF_ANCHOR, RANGES_OF_TAG = 0x40, 0x48, 0x49
 TLV_ANCHOR = struct.Struct("<HI14x")
-"""The address, the range in millimeters, and then the quality and the anchor's position, which are not used."""
+"""One anchor's record: its address, the range in millimeters, and then its quality and position, which are unused."""
 
 
 def shell_measurements(port: Serial, peers: Mapping[str, str]) -> Iterator[Line]:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 FRAMES_PER_SESSION = 16
 SESSION_TIMEOUT_S = 12.0
-"""Long enough for a scan of all channels, followed by the firmware's own session timeout."""
+"""The seconds to wait for a ranging session: enough for a scan of all channels and the firmware's own timeout."""
 
 ESCAPE_CODE = re.compile(r"\x1b\[[0-9;]*[A-Za-z]")
 RSSI = re.compile(r"FTM session ends .*Avg RSSI: (-?\d+)")
@@ -32,7 +32,7 @@ FAILURE = re.compile(r"FTM procedure .*(failed|timed out)|No matching AP|Failed 
 
 
 def measurements(port: Serial, peers: Mapping[str, str]) -> Iterator[Line]:
-    """Run FTM sessions with the peers in turn, forever."""
+    """Yield ranges and RSSI from fine timing measurement (FTM) sessions with each peer in turn, forever."""
     reader = LineReader(port)
     for ssid in cycle(peers):
         quoted = ssid.replace("\\", "\\\\").replace('"', '\\"')

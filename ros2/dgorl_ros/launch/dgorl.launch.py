@@ -14,7 +14,7 @@ from launch_ros.actions import Node
 REQUIRED = {
     "robot": "The name of this robot in the team file.",
     "team": "The team file.",
-    "map": "The map that assigns topics to sensors.",
+    "map": "The YAML file that assigns topics to sensors.",
 }
 OPTIONAL = {
     "key": "This robot's signing key.",
@@ -29,7 +29,7 @@ SWITCHES = {
 
 
 def create_nodes(context: LaunchContext) -> list[Node]:
-    """Return the nodes. Launch arguments that are not empty override the parameter file."""
+    """Return the agent's ROS node, and RViz if requested. Launch arguments that are set override the parameter file."""
     arguments, share = context.launch_configurations, Path(get_package_share_directory("dgorl_ros"))
     parameters = {name: arguments[name] for name in (*REQUIRED, *OPTIONAL) if arguments[name]}
     parameters.update({name: arguments[name].lower() == "true" for name in SWITCHES if arguments[name]})

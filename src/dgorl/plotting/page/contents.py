@@ -157,10 +157,11 @@ def _encode_view(records: Records, ego: str, rows: Rows) -> dict[str, Any]:
 
 
 def _encode_pair(record: PairRecord, rows: Rows, messages: dict[tuple[str, str], int]) -> dict[str, Any]:
-    """Encode one pair as columns, and add its (reason, advice) texts to the shared index ``messages``.
+    """Encode one robot's estimates of one peer as columns for the report.
 
-    ``status`` and ``has_heading`` are strings with one digit per update. ``message_changes`` holds a pair of update
-    index and message index for every change of the message.
+    Its (reason, advice) texts are added to the shared index ``messages``. ``status`` and ``has_heading`` are strings
+    with one digit per update. ``message_changes`` holds a pair of update index and message index for every change of
+    the message.
     """
     message_changes: list[list[int]] = []
     for k, row in enumerate(rows):
