@@ -16,9 +16,9 @@ from dgorl import ConfigurationError
 from dgorl.live.transport.network import Network
 from dgorl.live.transport.transport import GOSSIPED, WATCHED, Received, Traffic
 
-AWAY = 6.0  # A robot counts as absent after this many seconds without a message.
-LARGEST = 65_507  # The largest UDP payload in bytes.
-AT_ONCE = 1000  # The largest number of messages per poll.
+ABSENT_AFTER_S = 6.0  # A robot counts as absent after this many seconds without a message.
+MAX_DATAGRAM_BYTES = 65_507  # The largest UDP payload in bytes.
+MESSAGES_PER_POLL = 1000  # The largest number of messages per poll.
 
 
 class Datagrams:
@@ -69,9 +69,9 @@ class Datagrams:
 
     def poll(self) -> list[Received]:
         messages: list[Received] = []
-        for _ in range(AT_ONCE if self.socket is not None else 0):
+        for _ in range(MESSAGES_PER_POLL if self.socket is not None else 0):
             try:
-                head, _, payload = self.socket.recv(LARGEST).partition(b"\0")
+                head, _, payload = self.socket.recv(MAX_DATAGRAM_BYTES).partition(b"\0")
             except OSError:  # No more datagrams are waiting.
                 break
             team, _, rest = head.decode(errors="replace").partition("/")
@@ -83,7 +83,7 @@ class Datagrams:
         return messages
 
     def present(self) -> frozenset[str]:
-        return frozenset(name for name, at in self.heard.items() if self.clock() - at < AWAY)
+        return frozenset(name for name, at in self.heard.items() if self.clock() - at < ABSENT_AFTER_S)
 
     @property
     def traffic(self) -> Traffic:

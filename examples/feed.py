@@ -3,8 +3,8 @@
     dgorl agent --robot r1 --team team.yaml --key r1.key --local tcp/127.0.0.1:7448 &
     python examples/feed.py --robot r1 --seconds 10
 
-Replace `drive` and `hear` with your own sensors. Any language with a Zenoh binding works. Without Zenoh, write the
-same lines to the agent's stdin (`--stdin`).
+Replace `measure_odometry` and `measure_range` with your own sensors. Any language with a Zenoh binding works.
+Without Zenoh, write the same lines to the agent's stdin (`--stdin`).
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ import zenoh
 PERIOD = 0.1
 
 
-def drive(start: float, end: float) -> dict[str, object]:
+def measure_odometry(start: float, end: float) -> dict[str, object]:
     """Return an odometry measurement in the agent's JSON format. This placeholder drives in a circle."""
     return {"type": "odometry", "start": start, "end": end, "v": 0.3, "omega": 0.2}
 
 
-def hear(stamp: float, peer: str) -> dict[str, object]:
+def measure_range(stamp: float, peer: str) -> dict[str, object]:
     """Return a range measurement in the agent's JSON format, as from a UWB module. This placeholder is constant."""
     return {"type": "range", "stamp": stamp, "peer": peer, "range": 2.0, "sigma": 0.1}
 
@@ -52,7 +52,7 @@ def main() -> None:
         while last < until:
             time.sleep(PERIOD)
             now = time.time()
-            lines = [drive(last, now), hear(now, arguments.peer)]
+            lines = [measure_odometry(last, now), measure_range(now, arguments.peer)]
             measurements.put("\n".join(json.dumps(line) for line in lines))
             last = now
 

@@ -15,7 +15,7 @@ from typing import Any, Literal
 
 from dgorl.errors import ConfigurationError
 from dgorl.size_limits import CANDIDATES
-from dgorl.text import NAME, Metres, as_dict, brief, coerced, hints_of, nearest, of_type, words_of_type
+from dgorl.text import NAME, Metres, as_dict, brief, coerced, describe_type, hints_of, nearest, of_type
 from dgorl.yaml_files import PlainYamlError, plain_yaml
 
 Kernel = Literal["none", "huber", "cauchy", "huber_negative", "cauchy_negative"]
@@ -399,7 +399,7 @@ def _convert(value: Any, hint: Any, name: str) -> Any:
     try:
         return of_type(value, hint)
     except TypeError:
-        raise ConfigurationError(f"`{name}` must be {words_of_type(hint)}, got {brief(repr(value))}") from None
+        raise ConfigurationError(f"`{name}` must be {describe_type(hint)}, got {brief(repr(value))}") from None
 
 
 def _named(key: Any, section: str) -> str:

@@ -23,7 +23,7 @@ def expect(value: object, kind: Any, wanted: str) -> None:
         raise TypeError(f"{wanted}, not {type(value).__name__}")
 
 
-def expect_apart(robots: Iterable[str], beacons: Iterable[str], where: str = "") -> None:
+def expect_distinct_names(robots: Iterable[str], beacons: Iterable[str], where: str = "") -> None:
     """Raise ConfigurationError if a robot and a beacon have the same name. The message starts with ``where``."""
     for name in sorted({*robots} & {*beacons}):
         raise ConfigurationError(f"{where}`{name}` is both a robot and a beacon: give the beacon another name")

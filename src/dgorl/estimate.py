@@ -132,7 +132,7 @@ class PeerEstimate:
 
 
 NO_DATA = "no data has been received from this robot yet"
-UNHEARD = PeerEstimate(None, None, Status.ISOLATED, 0.0, inf, NO_DATA, reason_code=ReasonCode.NO_DATA)
+NO_DATA_ESTIMATE = PeerEstimate(None, None, Status.ISOLATED, 0.0, inf, NO_DATA, reason_code=ReasonCode.NO_DATA)
 """The estimate that is reported for a team member from which no data has been received."""
 
 
@@ -328,7 +328,7 @@ class Estimate(Mapping[str, PeerEstimate]):
 
     def of_team(self, robots: Iterable[str]) -> Estimate:
         """Return an estimate that lists all of ``robots`` as peers. Robots without data get the status ``isolated``."""
-        unheard = {name: UNHEARD for name in sorted(robots) if name != self.robot and name not in self.peers}
+        unheard = {name: NO_DATA_ESTIMATE for name in sorted(robots) if name != self.robot and name not in self.peers}
         return replace(self, peers={**self.peers, **unheard}) if unheard else self
 
     def to_dict(self) -> dict[str, Any]:

@@ -20,7 +20,7 @@ from warnings import warn
 import numpy as np
 
 from dgorl.configuration import Configuration
-from dgorl.errors import expect, expect_apart
+from dgorl.errors import expect, expect_distinct_names
 from dgorl.estimate import Estimate
 from dgorl.estimator.arrivals import Arrivals
 from dgorl.estimator.checkpoint import Checkpoint
@@ -246,7 +246,7 @@ class Localizer:
             expect(name, str, "a robot has a name, as Localizer('r1')")
         self.team = team or Team(config, around=robot)
         self._latest: Estimate | None = None
-        expect_apart({robot, *self.robots}, self.team.configuration.beacons)
+        expect_distinct_names({robot, *self.robots}, self.team.configuration.beacons)
 
     __reduce__ = _refuse_copy
 

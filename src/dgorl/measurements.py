@@ -14,11 +14,11 @@ from math import inf
 from numbers import Integral, Real
 
 from dgorl.errors import MeasurementError
-from dgorl.text import FARTHEST, NAME, brief, unit_asked, unit_of_stamp
+from dgorl.text import MAX_COORDINATE_M, NAME, brief, time_unit_hint, timestamp_unit_hint
 
 WORLD = "world"
 
-LARGEST = FARTHEST
+LARGEST = MAX_COORDINATE_M
 """The largest accepted timestamp, distance or rate. A larger value is certainly in the wrong unit."""
 
 LONGEST = 60.0
@@ -36,7 +36,7 @@ def _require(condition: bool, what: str) -> None:
         raise MeasurementError(what)
 
 
-def _finite(**values: float) -> None:
+def _check_finite(**values: float) -> None:
     """Raise MeasurementError unless all values are finite numbers of a plausible size."""
     for name, value in values.items():
         if value.__class__ is not float and (not isinstance(value, Real) or isinstance(value, bool | Fraction)):
@@ -45,44 +45,44 @@ def _finite(**values: float) -> None:
             continue
         if value != value or abs(value) == inf:
             raise MeasurementError(f"{name} must be finite, got {value}")
-        asked = unit_of_stamp(value) if name in ("start", "end", "stamp") else ""
+        asked = timestamp_unit_hint(value) if name in ("start", "end", "stamp") else ""
         raise MeasurementError(f"{name} must be within ±{LARGEST:.0e}, got {value}; units are s, m, rad, dBm{asked}")
 
 
-def _whole(value: object) -> bool:
+def _is_integer(value: object) -> bool:
     return isinstance(value, Integral) and not isinstance(value, bool)
 
 
-def _pair(a: str, b: str) -> None:
+def _check_pair(a: str, b: str) -> None:
     if not (isinstance(a, str) and isinstance(b, str) and a and b):
         raise MeasurementError(f"robot names must be non-empty strings such as 'r1', got {a!r} and {b!r}")
     _require(a != b, f"a robot cannot measure itself: {a}")
 
 
-def _named(robot: str) -> None:
+def _check_robot(robot: str) -> None:
     _require(isinstance(robot, str) and robot not in ("", WORLD), f"not a robot's name: {robot!r}")
 
 
-def _spread(sigma: float | None) -> None:
+def _check_sigma(sigma: float | None) -> None:
     if sigma is not None:
-        _finite(sigma=sigma)
+        _check_finite(sigma=sigma)
         _require(sigma >= SMALLEST_SIGMA, f"sigma must be at least {SMALLEST_SIGMA}, got {sigma}")
 
 
-def _interval(robot: str, start: float, end: float, epoch: int) -> None:
+def _check_interval(robot: str, start: float, end: float, epoch: int) -> None:
     usual = epoch.__class__ is int and 0 <= epoch < 2**53 and 0 < end - start <= LONGEST
     if usual and isinstance(robot, str) and robot and robot != WORLD:
         return
-    if not _whole(epoch) or not 0 <= epoch < 2**53:
+    if not _is_integer(epoch) or not 0 <= epoch < 2**53:
         raise MeasurementError(f"epoch must be a whole number from 0 to 2^53, got {epoch!r}")
     if not end > start:
         raise MeasurementError(f"odometry must end after it starts, got {start} to {end}")
     if end - start > LONGEST:
         raise MeasurementError(
             f"one odometry measurement spans {end - start:.0f} s; give it in steps of at most {LONGEST:.0f} "
-            f"s{unit_asked((end - start) / LONGEST)}"
+            f"s{time_unit_hint((end - start) / LONGEST)}"
         )
-    _named(robot)
+    _check_robot(robot)
 
 
 def check_covariance(values: Covariance) -> None:
@@ -90,7 +90,7 @@ def check_covariance(values: Covariance) -> None:
     if not (isinstance(values, tuple) and len(values) == 6):
         raise MeasurementError(f"covariance needs 6 values in a tuple: (xx, xy, xt, yy, yt, tt), got {values!r:.80}")
     xx, xy, xt, yy, yt, tt = values
-    _finite(xx=xx, xy=xy, xt=xt, yy=yy, yt=yt, tt=tt)
+    _check_finite(xx=xx, xy=xy, xt=xt, yy=yy, yt=yt, tt=tt)
     determinant = xx * (yy * tt - yt * yt) - xy * (xy * tt - yt * xt) + xt * (xy * yt - yy * xt)
     _require(xx > 0 and xx * yy - xy * xy > 0 and determinant > 0, "covariance must be positive definite")
     if min(xx, yy, tt) < SMALLEST_SIGMA**2:
@@ -119,8 +119,8 @@ class Odometry:
         if (
             not usual or not abs(start) + abs(end) + abs(v) + abs(omega) <= LARGEST
         ):  # This is a fast path, because a log has millions of odometry measurements.
-            _finite(start=start, end=end, v=v, omega=omega)
-        _interval(self.robot, self.start, self.end, self.epoch)
+            _check_finite(start=start, end=end, v=v, omega=omega)
+        _check_interval(self.robot, self.start, self.end, self.epoch)
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,8 +142,8 @@ class Displacement:
     gyro_aided: bool = False
 
     def __post_init__(self) -> None:
-        _finite(start=self.start, end=self.end, dx=self.dx, dy=self.dy, dtheta=self.dtheta)
-        _interval(self.robot, self.start, self.end, self.epoch)
+        _check_finite(start=self.start, end=self.end, dx=self.dx, dy=self.dy, dtheta=self.dtheta)
+        _check_interval(self.robot, self.start, self.end, self.epoch)
         if self.covariance is not None:
             check_covariance(self.covariance)
 
@@ -161,8 +161,8 @@ class YawRate:
     yaw_rate: float
 
     def __post_init__(self) -> None:
-        _named(self.robot)
-        _finite(stamp=self.stamp, yaw_rate=self.yaw_rate)
+        _check_robot(self.robot)
+        _check_finite(stamp=self.stamp, yaw_rate=self.yaw_rate)
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,8 +175,8 @@ class Rssi:
     dbm: float
 
     def __post_init__(self) -> None:
-        _pair(self.transmitter, self.receiver)
-        _finite(stamp=self.stamp, dbm=self.dbm)
+        _check_pair(self.transmitter, self.receiver)
+        _check_finite(stamp=self.stamp, dbm=self.dbm)
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,14 +198,14 @@ class Range:
     to_antenna: str | None = None
 
     def __post_init__(self) -> None:
-        _pair(self.robot, self.peer)
-        _finite(stamp=self.stamp, range=self.range)
+        _check_pair(self.robot, self.peer)
+        _check_finite(stamp=self.stamp, range=self.range)
         for name in (self.from_antenna, self.to_antenna):
             _require(name is None or valid_name(name), f"not an antenna's name: {name!r}")
-        if self.exchange is not None and not _whole(self.exchange):
+        if self.exchange is not None and not _is_integer(self.exchange):
             raise MeasurementError(f"exchange must be a whole number, got {self.exchange!r}")
         _require(self.range >= 0, f"range must not be negative, got {self.range}")
-        _spread(self.sigma)
+        _check_sigma(self.sigma)
 
 
 @dataclass(frozen=True, slots=True)
@@ -219,9 +219,9 @@ class Bearing:
     sigma: float | None = None
 
     def __post_init__(self) -> None:
-        _pair(self.observer, self.target)
-        _finite(stamp=self.stamp, bearing=self.bearing)
-        _spread(self.sigma)
+        _check_pair(self.observer, self.target)
+        _check_finite(stamp=self.stamp, bearing=self.bearing)
+        _check_sigma(self.sigma)
 
 
 @dataclass(frozen=True, slots=True)
@@ -237,9 +237,9 @@ class Height:
     sigma: float | None = None
 
     def __post_init__(self) -> None:
-        _named(self.robot)
-        _finite(stamp=self.stamp, z=self.z)
-        _spread(self.sigma)
+        _check_robot(self.robot)
+        _check_finite(stamp=self.stamp, z=self.z)
+        _check_sigma(self.sigma)
 
 
 @dataclass(frozen=True, slots=True)
@@ -260,10 +260,10 @@ class RelativePose:
     prior: bool = False
 
     def __post_init__(self) -> None:
-        _pair(self.reference, self.robot)
+        _check_pair(self.reference, self.robot)
         _require(self.robot != WORLD, "the world has no pose of its own; name it as the reference")
         _require(self.prior or self.reference != WORLD, "only a prior may refer to the world")
-        _finite(stamp=self.stamp, x=self.x, y=self.y, theta=self.theta)
+        _check_finite(stamp=self.stamp, x=self.x, y=self.y, theta=self.theta)
         check_covariance(self.covariance)
 
 
@@ -287,10 +287,10 @@ class ClockReading:
     received: float
 
     def __post_init__(self) -> None:
-        _pair(self.robot, self.peer)
-        _finite(sent=self.sent, received=self.received)
+        _check_pair(self.robot, self.peer)
+        _check_finite(sent=self.sent, received=self.received)
         for epoch in (self.epoch, self.peer_epoch):
-            possible = _whole(epoch) and 0 <= epoch < 2**64
+            possible = _is_integer(epoch) and 0 <= epoch < 2**64
             _require(possible, f"a clock's epoch must be a whole number from 0 to 2^64, got {epoch!r}")
 
 
@@ -324,7 +324,7 @@ class Start:
     def __post_init__(self) -> None:
         whole = isinstance(self.pose, tuple) and len(self.pose) == 3
         _require(whole, f"an initial pose must be a tuple (x, y, theta) in m and rad, got {brief(repr(self.pose))}")
-        _finite(stamp=self.stamp, **dict(zip(("x", "y", "theta"), self.pose, strict=True)))
+        _check_finite(stamp=self.stamp, **dict(zip(("x", "y", "theta"), self.pose, strict=True)))
 
 
 START_SIGMA = (0.05, 0.05, 0.017453292519943295)

@@ -12,7 +12,7 @@ from typing import Any, Literal, NoReturn, cast
 
 from dgorl import size_limits
 from dgorl.configuration import Configuration
-from dgorl.errors import DgorlError, expect, expect_apart, expect_leader
+from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_leader
 from dgorl.estimate import Estimate
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.output.team_now import TeamNow
@@ -240,7 +240,7 @@ def replay(
     for ego in chosen:
         if ego not in log.robots:
             raise DgorlError(f"{log.path}: no robot named `{ego}`; the log has {', '.join(log.robots)}")
-    expect_apart(log.robots, configuration.beacons, f"{log.path}: ")
+    expect_distinct_names(log.robots, configuration.beacons, f"{log.path}: ")
     if log.live is None:  # A journal lists only the robots whose data arrived, not the whole team.
         expect_leader(configuration.maneuvers.leader, log.robots, f"{log.path}: ")
     if log.live and configuration.clock == "estimated" and estimator != "dgorl":

@@ -74,30 +74,30 @@ def nearest(word: str, known: Iterable[str]) -> str:
     return f"; did you mean `{match[0]}`?" if match else ""
 
 
-FARTHEST = 1e10
+MAX_COORDINATE_M = 1e10
 """The largest accepted coordinate, in meters. A larger one is in another unit or is a typing error."""
 
 Metres = NewType("Metres", float)
-"""The type of a setting that is a coordinate. Its magnitude is at most ``FARTHEST``."""
+"""The type of a setting that is a coordinate. Its magnitude is at most ``MAX_COORDINATE_M``."""
 
 hints_of = cache(get_type_hints)
 """Returns the type of each field of a dataclass, and caches the result."""
 
 
-def words_of_type(hint: Any) -> str:
+def describe_type(hint: Any) -> str:
     """Describe the values that a setting of this type accepts, for an error message."""
     origin, inner = get_origin(hint), get_args(hint)
     if origin in (Union, UnionType):
-        return " or ".join(words_of_type(option) for option in inner)
+        return " or ".join(describe_type(option) for option in inner)
     if origin is Literal:
         return " or ".join(str(option) for option in inner)
     if origin is tuple:
         if Ellipsis in inner:
-            return f"a list of {words_of_type(inner[0])}"
-        number = f"numbers within ±{FARTHEST:.0e}" if Metres in inner else "numbers"
+            return f"a list of {describe_type(inner[0])}"
+        number = f"numbers within ±{MAX_COORDINATE_M:.0e}" if Metres in inner else "numbers"
         return f"a list of {len(inner)} {number} like {list(range(1, len(inner) + 1))}"
     words = {float: "a number", bool: "true or false", int: "a whole number", str: "text", type(None): "null"}
-    return f"a number within ±{FARTHEST:.0e}" if hint is Metres else words.get(hint, "a mapping")
+    return f"a number within ±{MAX_COORDINATE_M:.0e}" if hint is Metres else words.get(hint, "a mapping")
 
 
 def of_type(value: Any, hint: Any) -> Any:
@@ -110,7 +110,7 @@ def of_type(value: Any, hint: Any) -> Any:
             if isinstance(value, Real) and not isinstance(value, bool) and isfinite(value):
                 return float(value)
     elif hint is Metres:
-        if abs(metres := of_type(value, float)) <= FARTHEST:
+        if abs(metres := of_type(value, float)) <= MAX_COORDINATE_M:
             return metres
     elif hint is int:
         if isinstance(value, Integral) and not isinstance(value, bool):
@@ -192,7 +192,7 @@ UNITS = ((1e3, "ms"), (1e6, "µs"), (1e9, "ns"))
 """The time units that are often mistaken for seconds, each as (units per second, symbol)."""
 
 
-def unit_asked(excess: float) -> str:
+def time_unit_hint(excess: float) -> str:
     """Return the end of an error message that asks whether timestamps are in ms, µs or ns instead of seconds.
 
     ``excess`` is the factor by which the differences between the timestamps are too large.
@@ -201,7 +201,7 @@ def unit_asked(excess: float) -> str:
     return f"; are the timestamps in {unit}? Then divide them by {factor:.0e}"
 
 
-def unit_of_stamp(stamp: float) -> str:
+def timestamp_unit_hint(stamp: float) -> str:
     """Return the end of an error message that suggests the unit of a timestamp that is too large to be in seconds."""
     likely = [(f, u) for f, u in UNITS if 0.5e9 < abs(stamp) / f < 4e9] or UNITS[1:]
     units, factors = " or ".join(u for _, u in likely), " or ".join(f"{f:.0e}" for f, _ in likely)

@@ -14,7 +14,7 @@ from dgorl.configuration import Configuration
 KEYFRAMES_PER_SECOND = 2
 """Keyframes lie at multiples of 0.5 s."""
 
-HELD = 1.0
+MAX_ODOMETRY_GAP_S = 1.0
 """A gap in the odometry of more than this many seconds ends a trajectory segment."""
 
 CHECKPOINT_INTERVAL = 5.0
@@ -28,13 +28,13 @@ LATE = 10.0
 recomputations.
 """
 
-AT_ONCE = 6
+IMMEDIATE_RECOMPUTATIONS = 6
 """The number of times that late data is processed immediately after a period without any, as when a network heals."""
 
-RETAINED = 10.0
+RETENTION_MARGIN_S = 10.0
 """Measurements, bundles and journal entries are kept this many seconds longer than any computation needs them."""
 
-UNBOUNDED = 30.0
+UNLIMITED_WINDOW_JOURNAL_S = 30.0
 """With ``window: all``, a journal keeps as much data as for a sliding window of this many seconds."""
 
 
@@ -55,7 +55,7 @@ def checkpoint_settled(now: float, history: float) -> float:
 
 def checkpoints_from(now: float, history: float) -> float:
     """Return the time before which no checkpoint is needed any more."""
-    return now - history - RETAINED - CHECKPOINT_INTERVAL
+    return now - history - RETENTION_MARGIN_S - CHECKPOINT_INTERVAL
 
 
 def measurements_from(now: float, history: float, looked_back: float) -> float:
@@ -64,10 +64,10 @@ def measurements_from(now: float, history: float, looked_back: float) -> float:
     ``history`` is how late data may arrive, and ``looked_back`` is how far before its own time a checkpoint uses
     measurements. Both are in seconds.
     """
-    return now - history - looked_back - RETAINED - 2 * CHECKPOINT_INTERVAL
+    return now - history - looked_back - RETENTION_MARGIN_S - 2 * CHECKPOINT_INTERVAL
 
 
 def journal_length(configuration: Configuration) -> float:
     """Return how many seconds a journal keeps its entries, which is enough to restore the estimate after a restart."""
-    window = UNBOUNDED if configuration.window == "all" else float(configuration.window)
-    return configuration.history + window + RETAINED
+    window = UNLIMITED_WINDOW_JOURNAL_S if configuration.window == "all" else float(configuration.window)
+    return configuration.history + window + RETENTION_MARGIN_S

@@ -21,7 +21,7 @@ from dgorl.estimator.store.segments import Trajectory
 from dgorl.evaluation.theory.information import RESAMPLES, Excitation, excited
 from dgorl.measurements import Covariance, Displacement
 from dgorl.se2 import Array
-from dgorl.simulation.scenario import MOVING_SIGMA, STANDING_SIGMA, START_SIGMA
+from dgorl.simulation.scenario import MOVING_SIGMA, START_SIGMA, STATIONARY_SIGMA
 
 Noise = Literal["wheels", "paper"]
 
@@ -100,7 +100,7 @@ def certainty(setting: Setting, steps: Array) -> Array:
 def _stated(setting: Setting, step: Sequence[float]) -> Covariance | None:
     if setting.noise == "wheels":
         return None
-    x, y, theta = (s * s for s in (MOVING_SIGMA if any(step) else STANDING_SIGMA))
+    x, y, theta = (s * s for s in (MOVING_SIGMA if any(step) else STATIONARY_SIGMA))
     return x, 0.0, 0.0, y, 0.0, theta
 
 

@@ -14,12 +14,12 @@ from dgorl.se2 import Array
 class Panel:
     """One scatter plot of N points, with the model's expected value and standard deviation at each point.
 
-    ``across`` and ``upward`` are the labels of the x and y axes. ``groups`` optionally labels each point.
+    ``x_label`` and ``y_label`` are the labels of the x and y axes. ``groups`` optionally labels each point.
     """
 
     title: str
-    across: str
-    upward: str
+    x_label: str
+    y_label: str
     x: Array
     y: Array
     expected: Array

@@ -27,7 +27,7 @@ Z_95 = 1.96
 """Half the width of a 95 % interval, in standard deviations."""
 
 
-def at_nodes(log: Log, initial: str = "unknown") -> Iterator[Estimate]:
+def checkpoint_estimates(log: Log, initial: str = "unknown") -> Iterator[Estimate]:
     """Yield every robot's estimate at each checkpoint. ``initial`` is "known" or "unknown", as in ``dgorl run``."""
     configuration = merge(Configuration(), log.configuration, str(log.path))
     for tick in replay(log, merge(configuration, {"period": CHECKPOINT_INTERVAL}, "calibration"), initial=initial):
@@ -48,10 +48,10 @@ def fit_estimated(log: Log) -> tuple[Fit, ...]:
 
     Raises LogError if the log does not determine any setting.
     """
-    calibration = last_calibration(at_nodes(log))
+    calibration = last_calibration(checkpoint_estimates(log))
     if calibration is None and log.live is None and log.starts.keys() >= set(log.robots):
         # Large sensor errors can prevent initialization, so retry with the known initial poses.
-        calibration = last_calibration(at_nodes(log, "known"))
+        calibration = last_calibration(checkpoint_estimates(log, "known"))
     rows = Counter(
         _section_and_robots(m) for m in log.measurements if not isinstance(m, Height | RelativePose | YawRate)
     )

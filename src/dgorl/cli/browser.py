@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Any
 
-from dgorl.cli.watch_table import clock_words, heard, number, remarks
+from dgorl.cli.watch_table import describe_reporting, format_clock, number, remarks
 from dgorl.cli.watcher import Watcher
 from dgorl.live.telemetry.report import estimates_of
 from dgorl.plotting.page.server import served
@@ -50,13 +50,15 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
         if seen.bulletin is not None:
             telemetry = state["robots"][name]["says"]
             facts = {
-                "clock [s]": clock_words(state["robots"][name]["clock"]),
+                "clock [s]": format_clock(state["robots"][name]["clock"]),
                 "sent [B/s]": number(telemetry["sent_bytes_per_s"], 0),
                 "update [ms]": number(telemetry["tick_ms"], 1),
                 "version": telemetry["version"],
             }
             views[name] = RobotView(estimates_of(seen.bulletin.peers), telemetry["s_ago"], facts, seen.bulletin.losses)
-    return snapshot(f"Team {state['team']}", list(watcher.team.robots), views, heard(state["robots"]), remarks(state))
+    return snapshot(
+        f"Team {state['team']}", list(watcher.team.robots), views, describe_reporting(state["robots"]), remarks(state)
+    )
 
 
 @contextmanager

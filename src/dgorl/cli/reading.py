@@ -36,10 +36,10 @@ def bag_options(path: Path, bag_map: Path | None, msgs: Path | None) -> BagOptio
     """
     errors = terminal(stderr=True)
     options = formats.options_for(path, bag_map, msgs)
-    return replace(options, watch=lambda messages, count: watched(messages, count, errors))
+    return replace(options, watch=lambda messages, count: with_progress(messages, count, errors))
 
 
-def watched(items: Iterable[T], count: int | None, errors: Console, doing: str = "reading") -> Iterator[T]:
+def with_progress(items: Iterable[T], count: int | None, errors: Console, doing: str = "reading") -> Iterator[T]:
     """Yield the items, and show a progress bar if the console is a terminal. ``count`` is None if it is unknown."""
     if not errors.is_terminal:
         yield from items

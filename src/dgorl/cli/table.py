@@ -11,8 +11,8 @@ from rich.table import Table
 from rich.text import Text
 
 from dgorl.cli.terminal import plain_text, print_line
-from dgorl.evaluation.links import unfit
-from dgorl.evaluation.sensors import far_off, unlike_assumed
+from dgorl.evaluation.links import describe_outlier_links
+from dgorl.evaluation.sensors import describe_unexpected_noise, describe_wrong_settings
 
 LOCATED = ("position", "tracked")
 MAX_ROWS = 12
@@ -50,11 +50,11 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         count = "1 pause" if len(pauses) == 1 else f"{len(pauses)} pauses"
         print_line(console, f"Skipped {count} without measurements ({total_s:,.0f} s in total).")
     calibration = summary.get("calibration", ())
-    for line in unlike_assumed(calibration):
+    for line in describe_unexpected_noise(calibration):
         print_line(console, f"{line[0].upper()}{line[1:]}.")
-    for line in unfit(summary.get("links", ())):
+    for line in describe_outlier_links(summary.get("links", ())):
         print_line(console, f"{line}.")
-    for line in far_off(calibration, summary.get("configuration", {})):
+    for line in describe_wrong_settings(calibration, summary.get("configuration", {})):
         print_line(console, f"{line}.")
     if "distribution" in summary:
         print_line(console, _describe_distribution(summary["distribution"]))

@@ -25,7 +25,7 @@ COLUMNS = (
     "clock\n[s]", "sent\n[B/s]", "peer", "status", "x\n[m]", "y\n[m]", "θ\n[°]", "1σ\n[m]", "1σ\n[°]", "age\n[s]",
     "loss\n[%]",
 )  # fmt: skip
-WORDS = ("peer", "status")
+TEXT_COLUMNS = ("peer", "status")
 LEFT_OUT: Sequence[Collection[int]] = ((), (0, 1), (0, 1, 10), (0, 1, 8, 9, 10), (0, 1, 6, 8, 9, 10))
 """The column indices to omit, for successively narrower terminals."""
 WIDTH = 100
@@ -39,7 +39,7 @@ def tables(state: Mapping[str, Any], ego: str | None) -> RenderableType:
     """
     robots = state["robots"]
     reporting = {name: r for name, r in robots.items() if r["says"] is not None and ego in (None, name)}
-    parts: list[RenderableType] = [plain_text(f"Team {state['team']}: {heard(robots)}", style="bold")]
+    parts: list[RenderableType] = [plain_text(f"Team {state['team']}: {describe_reporting(robots)}", style="bold")]
     if reporting:
         parts.append(_Fitted(reporting))
     if ego is not None and reporting:
@@ -69,7 +69,7 @@ class _Fitted:
         kept = [k for k in range(len(COLUMNS)) if k not in left_out]
         for name in (COLUMNS[k] for k in kept):
             wraps = name == "peer"
-            justify: Literal["left", "right"] = "left" if name in WORDS else "right"
+            justify: Literal["left", "right"] = "left" if name in TEXT_COLUMNS else "right"
             table.add_column(Text(name), justify=justify, no_wrap=not wraps, overflow="fold" if wraps else "ellipsis")
         for name, robot in self.reporting.items():
             for first, cells, style in _rows(name, robot):
@@ -118,7 +118,7 @@ def _describe_calibration(parameter: str, value: float) -> str:
     return f"it {does} {100 * abs(value - 1):.0f} % {'more' if value > 1 else 'less'} than its odometry reports"
 
 
-def heard(robots: Mapping[str, Any]) -> str:
+def describe_reporting(robots: Mapping[str, Any]) -> str:
     """Return a sentence that says how many robots are reporting."""
     there = sum(robot["present"] and _is_reporting(robot) for robot in robots.values())
     if not there:
@@ -135,7 +135,7 @@ def _rows(name: str, robot: Mapping[str, Any]) -> Iterator[tuple[str, list[Rende
     """Yield one table row per peer of a robot, as (robot name, cells, style). Only the first row carries the name."""
     says = robot["says"]
     silent = says["s_ago"] >= STALE_S
-    head: list[RenderableType] = [clock_words(robot["clock"]), number(says["sent_bytes_per_s"], 0)]
+    head: list[RenderableType] = [format_clock(robot["clock"]), number(says["sent_bytes_per_s"], 0)]
     if not says["peers"]:
         yield name, [*head, "none"], GRAY if silent else ""
     for peer, seen in says["peers"].items():
@@ -166,7 +166,7 @@ def _reasons(peers: Mapping[str, Any]) -> list[RenderableType]:
     return lines
 
 
-def clock_words(clock: Mapping[str, Any]) -> str:
+def format_clock(clock: Mapping[str, Any]) -> str:
     """Format a clock's offset in seconds, with its standard deviation if there is one."""
     if clock["ahead_s"] is None:
         return "–"

@@ -20,11 +20,11 @@ from dgorl.protocol.journal.read import Contents, contents
 from dgorl.protocol.journal.schema import connect, hexadecimal, is_journal
 
 AREA = "journal"
-ROOM = 2 * LIMIT
+MIN_FREE_BYTES = 2 * LIMIT
 """Less free disk space than this many bytes is reported as a problem."""
 
 
-def journal_checkup(path: Path) -> tuple[Finding, ...]:
+def check_journal(path: Path) -> tuple[Finding, ...]:
     """Check a robot's journal: its integrity, its content, its ``-mark`` file and the free disk space."""
     return tuple(_all(path))
 
@@ -53,13 +53,13 @@ def _all(path: Path) -> Iterator[Finding]:
     size = sum(_size(path.with_name(path.name + suffix)) for suffix in ("", "-wal"))
     used = "in use by an agent" if _locked(path) else "no agent has it open"
     yield ok(AREA, f"{path}: journal of {found.robot} in team {found.team}, {size / 2**20:.1f} MiB, {used}")
-    yield from _ticks(found)
+    yield from _updates(found)
     yield from _bundles(found)
     if not path.with_name(path.name + "-mark").is_file():
         what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"
         yield warning(AREA, what, "copy it along with the journal")
     free = shutil.disk_usage(path.parent).free
-    if free < ROOM:
+    if free < MIN_FREE_BYTES:
         yield problem(
             AREA,
             f"{free / 2**20:.0f} MiB are left on its disk",
@@ -67,7 +67,7 @@ def _all(path: Path) -> Iterator[Finding]:
         )
 
 
-def _ticks(found: Contents) -> Iterator[Finding]:
+def _updates(found: Contents) -> Iterator[Finding]:
     runs = len(found.stories)
     ticks = [tick.now for story in found.stories for tick in story.ticks]
     if not ticks:

@@ -8,7 +8,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from dgorl.calibration.learned import at_nodes, last_calibration
+from dgorl.calibration.learned import checkpoint_estimates, last_calibration
 from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.beacons import check_beacons, coincident_beacons
 from dgorl.diagnostics.clock_steps import clock_steps
@@ -20,13 +20,13 @@ from dgorl.diagnostics.plausibility import check_plausibility
 from dgorl.diagnostics.timing import check_clocks, check_time_units
 from dgorl.diagnostics.trajectory import dead_reckon
 from dgorl.evaluation.records import LOCATED
-from dgorl.evaluation.sensors import as_rows, unlike_assumed
+from dgorl.evaluation.sensors import as_rows, describe_unexpected_noise
 from dgorl.kinds import robots_of
 from dgorl.logs.account import account_of
 from dgorl.logs.log import Log
 from dgorl.logs.stamps import Span, active_spans
 from dgorl.measurements import Bearing, Measurement, Movement, Range, YawRate, known_at
-from dgorl.times import HELD
+from dgorl.times import MAX_ODOMETRY_GAP_S
 
 AREA = "log"
 _TRIAL_S = 60.0
@@ -49,11 +49,11 @@ def _try_estimator(log: Log) -> Iterator[Finding]:
     """
     until = min(map(known_at, log.measurements)) + _TRIAL_S
     beginning = replace(log, measurements=tuple(m for m in log.measurements if known_at(m) <= until))
-    estimates = list(at_nodes(beginning))
+    estimates = list(checkpoint_estimates(beginning))
     peers, calibration = [peer for estimate in estimates for peer in estimate.values()], last_calibration(estimates)
     if peers and len(beginning.measurements) < len(log.measurements) and all(p.status not in LOCATED for p in peers):
         yield note(AREA, f"no peer is located in the first minute: {peers[-1].reason}", peers[-1].resolve_by)
-    for what in unlike_assumed(as_rows(calibration) if calibration is not None else ()):
+    for what in describe_unexpected_noise(as_rows(calibration) if calibration is not None else ()):
         yield note(AREA, what, f"the estimator adapts to this; `dgorl calibrate {log.path}` writes matching settings")
 
 
@@ -115,7 +115,7 @@ def _odometry(robot: str, steps: Sequence[Movement], row_count: int, pauses: Seq
     gaps: list[tuple[float, float]] = []
     end, paused = steps[0].end, 0.0
     for step in steps[1:]:
-        if (length := step.start - end) > HELD:
+        if (length := step.start - end) > MAX_ODOMETRY_GAP_S:
             in_pause = sum(max(min(step.start, b) - max(end, a), 0.0) for a, b in pauses)
             paused += in_pause
             if in_pause < length / 2:
@@ -124,7 +124,7 @@ def _odometry(robot: str, steps: Sequence[Movement], row_count: int, pauses: Seq
     yield ok(AREA, f"{robot}: {row_count} rows of odometry at {row_count / (end - steps[0].start - paused):.1f} Hz")
     if gaps:
         length, start = max(gaps)
-        what = f"{robot}: the odometry has {_count(len(gaps), 'gap')} of more than {HELD:g} s"
+        what = f"{robot}: the odometry has {_count(len(gaps), 'gap')} of more than {MAX_ODOMETRY_GAP_S:g} s"
         longest = f"the longest lasts {length:.1f} s from t = {start:.12g} s"
         yield warning(AREA, f"{what}; {longest}", "the robot has to be relocalized after each gap")
 

@@ -86,7 +86,7 @@ def diagnosis(heard: Heard, knock: Callable[[str], str] | None = None) -> tuple[
 
     ``knock`` tries to connect to a network endpoint and describes the result.
     """
-    return tuple(_all(heard, knock or knocked))
+    return tuple(_all(heard, knock or probe_endpoint))
 
 
 def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
@@ -97,9 +97,9 @@ def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
         )
     there = [robot for robot in robots if robot in heard.present or robots[robot].epoch is not None]
     if not there:
-        yield _nobody(heard)
+        yield _team_unreachable(heard)
     for robot, seen in robots.items():
-        yield _here(heard, robot, seen) if robot in there else _missing(heard, robot, knock)
+        yield _describe_present(heard, robot, seen) if robot in there else _missing(heard, robot, knock)
     for name in sorted({*heard.present, *heard.watch.strangers} - set(robots)):
         yield problem(AREA, f"{name} is on the network but not in {team.path}", "add it to `robots`, or stop its agent")
     if nameless := heard.nameless or int(heard.watch.nameless > 0):
@@ -115,7 +115,7 @@ def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
     yield from _clocks(heard)
 
 
-def _nobody(heard: Heard) -> Finding:
+def _team_unreachable(heard: Heard) -> Finding:
     network = heard.team.transport
     if network.multicast:
         advice = f"check that this network passes multicast ({network.group}) from the robots, or set `addresses`"
@@ -124,7 +124,7 @@ def _nobody(heard: Heard) -> Finding:
     return problem(AREA, f"this machine receives no messages from team {heard.team.team}", advice)
 
 
-def _here(heard: Heard, robot: str, seen: Seen) -> Finding:
+def _describe_present(heard: Heard, robot: str, seen: Seen) -> Finding:
     if seen.epoch is not None:
         bulletin = seen.bulletin
         told = "" if bulletin is None else f", dgorl {bulletin.version}, {1e3 * bulletin.tick:.1f} ms per update"
@@ -161,7 +161,7 @@ def _missing(heard: Heard, robot: str, knock: Callable[[str], str]) -> Finding:
     return problem(AREA, f"{robot} is not on the network{tried}", advice)
 
 
-def knocked(endpoint: str) -> str:
+def probe_endpoint(endpoint: str) -> str:
     """Try to connect to an endpoint such as ``tcp/10.0.0.1:7451``, and describe the result."""
     protocol, _, address = endpoint.partition("/")
     host, _, port = address.rpartition(":")

@@ -12,7 +12,7 @@ from dgorl.kinds import robots_of
 from dgorl.logs.log import Log
 from dgorl.measurements import Measurement, Movement, RelativePose, Scalar, known_at
 from dgorl.text import UNITS
-from dgorl.times import HELD
+from dgorl.times import MAX_ODOMETRY_GAP_S
 
 AREA = "log"
 _LONG_GAP_S = 3600.0
@@ -118,11 +118,11 @@ def _odometry_offsets(measured: ByRobot, odometry: Mapping[str, Sequence[Movemen
         if not involved[robot]:
             continue
         begin, end = min(involved[robot]), max(involved[robot])
-        if begin <= last + HELD and end >= first - HELD:
+        if begin <= last + MAX_ODOMETRY_GAP_S and end >= first - MAX_ODOMETRY_GAP_S:
             continue
         others = [span for name, span in spans.items() if name != robot] or [(begin, end)]
         offset = (first + last - median(a for a, _ in others) - median(b for _, b in others)) / 2
-        if abs(offset) < HELD:  # The odometry of all robots is on another clock than the measurements.
+        if abs(offset) < MAX_ODOMETRY_GAP_S:  # The odometry of all robots is on another clock than the measurements.
             offset = first - begin
         what = (
             f"odometry of {robot} ({first:.12g} to {last:.12g} s) and the measurements that involve {robot} "

@@ -8,16 +8,16 @@ from typing import Any
 import numpy as np
 
 from dgorl.estimate import Edge
-from dgorl.evaluation.sensors import called
+from dgorl.evaluation.sensors import plural_name
 from dgorl.kinds import BY_NAME
 
-UNFIT = 4.0
+OUTLIER_SIGMAS = 4.0
 """A measurement is an outlier if its residual exceeds this many standard deviations."""
 
-MANY = 0.15
+REPORTED_OUTLIER_FRACTION = 0.15
 """A link is reported to the user if its fraction of outliers exceeds this."""
 
-FEWEST = 20
+MIN_MEASUREMENTS = 20
 """A link with fewer measurements than this is not reported."""
 
 FROM_MAD = 1.4826
@@ -40,7 +40,7 @@ def links(readings: Iterable[Edge]) -> list[dict[str, Any]]:
     rows = []
     for (kind, robot, peer), edges in sorted(found.items()):
         error = np.array([edge.error for edge in edges.values()])
-        is_inlier = np.array([abs(edge.residual) <= UNFIT for edge in edges.values()])
+        is_inlier = np.array([abs(edge.residual) <= OUTLIER_SIGMAS for edge in edges.values()])
         median = float(np.median(error[is_inlier])) if is_inlier.any() else None
         spread = None if median is None else FROM_MAD * float(np.median(np.abs(error[is_inlier] - median)))
         outlier_error = None if is_inlier.all() else float(np.median(error[~is_inlier]))
@@ -51,13 +51,13 @@ def links(readings: Iterable[Edge]) -> list[dict[str, Any]]:
     return rows
 
 
-def unfit(rows: Iterable[Mapping[str, Any]]) -> list[str]:
+def describe_outlier_links(rows: Iterable[Mapping[str, Any]]) -> list[str]:
     """Return a sentence for each pair of robots whose measurements have many outliers, given their statistics."""
     found = []
     for row in rows:
-        if row["readings"] < FEWEST or row["unfit"] <= MANY:
+        if row["readings"] < MIN_MEASUREMENTS or row["unfit"] <= REPORTED_OUTLIER_FRACTION:
             continue
-        subject = f"{called(row['kind'])} between {row['robot']} and {row['peer']}"
+        subject = f"{plural_name(row['kind'])} between {row['robot']} and {row['peer']}"
         sentence = f"{100 * row['unfit']:.0f} % of the {subject} are outliers"
         if row["kind"] in UNITS:
             unit, more, less = UNITS[row["kind"]]

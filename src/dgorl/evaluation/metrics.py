@@ -21,7 +21,7 @@ from dgorl.se2 import Array, wrap
 
 CHI2_95_2DOF = 5.991464547107979
 """The 95 % quantile of the chi-squared distribution with two degrees of freedom."""
-WRONG = 1.5
+WRONG_ERROR_M = 1.5
 """A located peer counts as wrong if its position error exceeds this many meters."""
 
 
@@ -143,7 +143,7 @@ def figures(records: Sequence[PairRecord]) -> dict[str, float | None]:
         "all_ticks_position_rmse_m": _root_mean(_pool(records, _squared_position, _any)),
         "all_ticks_heading_rmse_deg": _degrees(_root_mean(_pool(records, lambda r: heading_error(r) ** 2, _any))),
         "tracked_fraction": _mean(share),
-        "wrong_fraction": _mean(located > WRONG**2),
+        "wrong_fraction": _mean(located > WRONG_ERROR_M**2),
         "coverage_95": _mean(_pool(records, position_nees, _located) <= CHI2_95_2DOF),
         "nees_mean": _mean(consistency),
         "nees_median": _median(consistency),

@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.estimate import (
-    UNHEARD,
+    NO_DATA_ESTIMATE,
     Edge,
     Estimate,
     LinkState,
@@ -156,7 +156,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
                 rows.setdefault((ego, peer), {})[len(stamps) - 1] = peer_estimate
     t = np.array(stamps)
     pairs = {
-        (a, b): _record(a, b, t, [estimates.get(k, UNHEARD) for k in range(len(t))], truth)
+        (a, b): _record(a, b, t, [estimates.get(k, NO_DATA_ESTIMATE) for k in range(len(t))], truth)
         for (a, b), estimates in sorted(rows.items())
     }
     cpu = {ego: np.array(seconds) for ego, seconds in sorted(tick_s.items())}

@@ -59,12 +59,12 @@ def as_rows(calibration: TeamCalibration) -> list[dict[str, Any]]:
     ]
 
 
-def called(kind: str) -> str:
+def plural_name(kind: str) -> str:
     """Return the plural name of a kind of measurement or an odometry axis, for use in a sentence."""
     return PLURALS.get(kind) or BY_NAME[kind].plural
 
 
-def unlike_assumed(rows: Iterable[Mapping[str, Any]]) -> list[str]:
+def describe_unexpected_noise(rows: Iterable[Mapping[str, Any]]) -> list[str]:
     """Return a sentence for each sensor whose noise is much higher or lower than configured.
 
     ``rows`` come from :func:`as_rows`. The median factor of each kind is used if it differs significantly from 1.
@@ -79,13 +79,13 @@ def unlike_assumed(rows: Iterable[Mapping[str, Any]]) -> list[str]:
     }
     low, high = NORMAL_NOISE_FACTORS
     return [
-        f"the noise of {called(kind)} is {factor:.1f} times the configured value"
+        f"the noise of {plural_name(kind)} is {factor:.1f} times the configured value"
         for kind, factor in found.items()
         if kind in significant and not low <= factor <= high
     ]
 
 
-def far_off(rows: Iterable[Mapping[str, Any]], configuration: Mapping[str, Any]) -> list[str]:
+def describe_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Mapping[str, Any]) -> list[str]:
     """Return a sentence for each configured sensor setting that online calibration found to be far from the truth.
 
     ``rows`` come from :func:`as_rows`. ``configuration`` holds the settings of the run by section.

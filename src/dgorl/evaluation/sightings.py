@@ -9,7 +9,7 @@ import numpy as np
 from dgorl.errors import DgorlError
 from dgorl.evaluation.records import Records
 from dgorl.logs.columns import Column, Layout
-from dgorl.logs.convert.views import Sighting
+from dgorl.logs.convert.views import PeerSeries
 from dgorl.logs.table import read_table
 
 COVARIANCE = ("var_xx", "var_xy", "var_xt", "var_xy", "var_yy", "var_yt", "var_xt", "var_yt", "var_tt")
@@ -19,15 +19,15 @@ _COLUMNS = (*_NUMBERS, Column("status", type="text"), Column("reason", type="tex
 _LAYOUT = Layout(",".join(column.name for column in _COLUMNS), _COLUMNS)
 
 
-def of_records(records: Records) -> list[Sighting]:
+def of_records(records: Records) -> list[PeerSeries]:
     """Return the estimates of every ego robot for each of its peers."""
     return [
-        Sighting(r.ego, r.peer, r.t, r.pose, r.covariance, tuple(map(str, r.status)), r.reason)
+        PeerSeries(r.ego, r.peer, r.t, r.pose, r.covariance, tuple(map(str, r.status)), r.reason)
         for r in records.between_robots()
     ]
 
 
-def of_folder(folder: Path) -> list[Sighting]:
+def of_folder(folder: Path) -> list[PeerSeries]:
     """Read the files ``relative/EGO/PEER.csv``. Raises DgorlError if there are none or if one is damaged."""
     files = sorted(folder.glob("relative/*/*.csv"))
     if not files:
@@ -35,10 +35,12 @@ def of_folder(folder: Path) -> list[Sighting]:
     return [_read(file) for file in files if file.stem != "world"]
 
 
-def _read(path: Path) -> Sighting:
+def _read(path: Path) -> PeerSeries:
     table = read_table(path, [_LAYOUT])
     pose, covariance = (
         np.column_stack([table.numbers[name] for name in names]) for names in (("x", "y", "theta"), COVARIANCE)
     )
     status, reason = (tuple(table.texts[name]) for name in ("status", "reason"))
-    return Sighting(path.parent.name, path.stem, table.numbers["t"], pose, covariance.reshape(-1, 3, 3), status, reason)
+    return PeerSeries(
+        path.parent.name, path.stem, table.numbers["t"], pose, covariance.reshape(-1, 3, 3), status, reason
+    )

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from dgorl.kinds import base_class
 from dgorl.logs.log import Log
-from dgorl.logs.text import located
+from dgorl.logs.text import with_location
 from dgorl.measurements import Bearing, Displacement, Height, Odometry, Range, RelativePose, Rssi, YawRate
 
 _LABELS: Mapping[type, str] = {
@@ -61,7 +61,7 @@ class ReadReport:
         """The number of rows left out for each reason. A reason ends with the location of its first row."""
         skipped = Counter[str]()
         for (reason, path), (line, count) in self._left_out.items():
-            skipped[located(reason, path, line, count)] += count
+            skipped[with_location(reason, path, line, count)] += count
         return skipped
 
 

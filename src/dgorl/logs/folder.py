@@ -117,7 +117,7 @@ class _FolderReader:
                 yield from steps
                 continue
             for step in steps:
-                if self._team.carried_within(robot, step.start, step.end):
+                if self._team.is_kidnapped_within(robot, step.start, step.end):
                     line = self._team.lines[f"epochs.{robot}"]
                     self._report.leave_out("odometry while the robot was kidnapped", self._team_path, line)
                 else:

@@ -11,7 +11,7 @@ from types import MappingProxyType
 from typing import Any
 
 from dgorl.configuration import Configuration, merge
-from dgorl.errors import LogError, expect_apart, expect_leader
+from dgorl.errors import LogError, expect_distinct_names, expect_leader
 from dgorl.estimate import same
 from dgorl.kinds import BY_NAME, KINDS, kind_of, robots_of, values_of
 from dgorl.logs.elevation import Altitude, Terrain
@@ -115,7 +115,7 @@ class Log:
             found, source = Configuration.load(over, found), str(over)
         elif over:
             found, source = merge(found, over, "settings"), "settings"
-        expect_apart(self.robots, found.beacons, f"{source}: ")
+        expect_distinct_names(self.robots, found.beacons, f"{source}: ")
         if self.live is None:  # A journal lists only the robots whose data arrived, not the whole team.
             expect_leader(found.maneuvers.leader, self.robots, f"{source}: ")
         return found
@@ -126,7 +126,7 @@ class Log:
         return (*self.robots, *self.configuration.get("beacons", ()))
 
 
-def of_robots(measurement: Scalar, beacons: Collection[str]) -> Scalar:
+def attribute_to_robot(measurement: Scalar, beacons: Collection[str]) -> Scalar:
     """Return a range or an RSSI value that a beacon measured as if the robot at the other end had measured it.
 
     All other measurements are returned unchanged.
@@ -167,10 +167,12 @@ def select(log: Log, kinds: Collection[str]) -> Log:
             has = ", ".join(sorted(present)) or "none between robots"
             raise LogError(log.path, None, f"has no {kind} measurements; it has {has}")
     unwanted = tuple(kind.measurement for kind in KINDS if kind.name not in kinds)
-    return altered(log, lambda measurements: tuple(m for m in measurements if not isinstance(m, unwanted)))
+    return transform_measurements(
+        log, lambda measurements: tuple(m for m in measurements if not isinstance(m, unwanted))
+    )
 
 
-def altered(log: Log, change: Callable[[tuple[Measurement, ...]], tuple[Measurement, ...]]) -> Log:
+def transform_measurements(log: Log, change: Callable[[tuple[Measurement, ...]], tuple[Measurement, ...]]) -> Log:
     """Return the log with a function applied to its measurements, including those in a live robot's updates."""
     live = log.live
     if live is not None:

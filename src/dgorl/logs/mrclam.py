@@ -18,8 +18,16 @@ import numpy as np
 from dgorl.errors import LogError
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.stamps import LogStamps, Span, check_overlap, odometry_span
-from dgorl.logs.text import Columns, Forward, Twist, dat_rows, held, located, once
-from dgorl.logs.truth import first_odometry, fixed_truth, rising, starts_from
+from dgorl.logs.text import (
+    Columns,
+    TimeOrderCheck,
+    Twist,
+    dat_rows,
+    twists_to_odometry,
+    with_location,
+    without_duplicates,
+)
+from dgorl.logs.truth import first_odometry, fixed_truth, starts_from, unique_by_time
 from dgorl.measurements import Bearing, Measurement, Odometry, Range
 from dgorl.screening import invalid_value
 from dgorl.se2 import Array
@@ -53,7 +61,7 @@ def read_mrclam(path: Path, landmarks: bool = False) -> Log:
     for number, robot in robots.items():
         twists = list(_twists(path / f"Robot{number}_Odometry.dat", stamps, skipped))
         rows[robot] = len(twists)
-        odometry += held(robot, twists)
+        odometry += twists_to_odometry(robot, twists)
     beacons = {number: f"L{number}" for number in sorted(set(subjects.values()) - set(numbers)) if landmarks}
     measurements: list[Measurement] = [*odometry]
     for number in robots:
@@ -112,7 +120,7 @@ def _twists(path: Path, stamps: LogStamps, skipped: Counter[str]) -> Iterator[Tw
     if last is not None:
         yield last
     if late_lines:
-        skipped[located("odometry row out of order", path, late_lines[0], len(late_lines))] += len(late_lines)
+        skipped[with_location("odometry row out of order", path, late_lines[0], len(late_lines))] += len(late_lines)
 
 
 def _sightings(
@@ -124,7 +132,7 @@ def _sightings(
     skipped: Counter[str],
 ) -> Iterator[Range | Bearing]:
     robot = members[observer]
-    for row in once(dat_rows(path, _MEASUREMENT), skipped):
+    for row in without_duplicates(dat_rows(path, _MEASUREMENT), skipped):
         stamp, depth, bearing = row.number(0), row.number(2), row.number(3)
         stamps.add_row(row, stamp, "measurements")
         subject = subjects.get(row.whole(1))
@@ -144,7 +152,7 @@ def _sightings(
 
 
 def _truth(path: Path, span: Span) -> Array:
-    forward = Forward()
+    forward = TimeOrderCheck()
     rows, lines = [], []
     for row in dat_rows(path, _GROUNDTRUTH):
         forward.check(row, row.number(0))
@@ -153,4 +161,4 @@ def _truth(path: Path, span: Span) -> Array:
     if not rows:
         raise LogError(path, None, "holds no ground truth; remove the file if there is none")
     check_overlap(path, lines, np.array(rows)[:, 0], span)
-    return rising(rows)
+    return unique_by_time(rows)

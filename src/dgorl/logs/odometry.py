@@ -14,7 +14,7 @@ from dgorl.logs import layouts
 from dgorl.logs.account import ReadReport
 from dgorl.logs.pose_tables import planar_poses, with_checked_headings
 from dgorl.logs.table import HeaderError, Table, read_table
-from dgorl.logs.text import HOLD, Row, Twist, held, rounding
+from dgorl.logs.text import MAX_TWIST_HOLD_S, Row, Twist, rounding, twists_to_odometry
 from dgorl.measurements import LONGEST, Covariance, Displacement, Movement, Odometry, check_covariance
 from dgorl.screening import PoseScreen, PoseVerdict
 
@@ -117,7 +117,7 @@ def _rows(table: Table) -> Iterator[Row]:
 
 def _from_held_twists(robot: str, table: Table) -> Iterator[Odometry]:
     columns = (table.numbers[name].tolist() for name in ("t", "v", "omega"))
-    return held(robot, list(map(Twist, _rows(table), *columns)))
+    return twists_to_odometry(robot, list(map(Twist, _rows(table), *columns)))
 
 
 def _with_intervals(table: Table) -> Table:
@@ -125,7 +125,7 @@ def _with_intervals(table: Table) -> Table:
     ends = table.numbers["t"]
     usual = min(float(np.median(np.diff(ends))), LONGEST) if len(ends) > 1 else 0.1
     previous = np.append(-np.inf, ends[:-1])
-    starts = np.where(ends - previous <= min(max(HOLD, 2 * usual), LONGEST), previous, ends - usual)
+    starts = np.where(ends - previous <= min(max(MAX_TWIST_HOLD_S, 2 * usual), LONGEST), previous, ends - usual)
     return replace(table, numbers={**table.numbers, "start": starts, "end": ends})
 
 

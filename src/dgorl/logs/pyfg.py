@@ -26,8 +26,8 @@ from dgorl.logs.account import ReadReport
 from dgorl.logs.cells import is_missing
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.stamps import LogStamps
-from dgorl.logs.text import Columns, Forward, Row, lines_of, once
-from dgorl.logs.truth import first_odometry, fixed_truth, rising, starts_from
+from dgorl.logs.text import Columns, Row, TimeOrderCheck, lines_of, without_duplicates
+from dgorl.logs.truth import first_odometry, fixed_truth, starts_from, unique_by_time
 from dgorl.measurements import LONGEST, Bearing, Covariance, Displacement, Measurement, Range, RelativePose, Start
 from dgorl.screening import invalid_value, screen
 from dgorl.size_limits import BEACONS, ROBOTS
@@ -68,7 +68,7 @@ def read_pyfg(path: Path) -> Log:
     """Read a PyFG file. Raises LogError with the line of anything that is corrupt, and for a 3D graph."""
     skipped, report = Counter[str](), ReadReport()
     records: dict[str, list[Row]] = defaultdict(list)
-    for row in once(_rows(path, report), skipped, stamp=1):
+    for row in without_duplicates(_rows(path, report), skipped, stamp=1):
         records[row.fields[0]].append(row)
     stamps = _checked_stamps(records)
     chains, landmarks = _chains(records["VERTEX_SE2"]), _landmarks(records["VERTEX_XY"])
@@ -83,7 +83,9 @@ def read_pyfg(path: Path) -> Log:
     measurements += _relative_poses(other_edges, chains, members, report)
     measurements += _ranges(records["EDGE_RANGE"], members, beacons, report)
     measurements += _sightings(records["EDGE_SE2_XY"], members, beacons)
-    truth = {robot: rising([(v.stamp, *v.pose) for v in chain.vertices.values()]) for robot, chain in chains.items()}
+    truth = {
+        robot: unique_by_time([(v.stamp, *v.pose) for v in chain.vertices.values()]) for robot, chain in chains.items()
+    }
     if repeated := sum(len(chain.vertices) - len(truth[robot]) for robot, chain in chains.items()):
         skipped["ground truth pose with a repeated timestamp"] += repeated
     truth |= fixed_truth({name: landmarks[symbol] for symbol, name in beacons.items()}, np.array(stamps))
@@ -139,7 +141,7 @@ def _letters(row: Row, index: int) -> str:
 
 def _chains(rows: Sequence[Row]) -> dict[str, _Chain]:
     chains: dict[str, _Chain] = defaultdict(_Chain)
-    forward = Forward()
+    forward = TimeOrderCheck()
     for row in rows:
         robot, symbol, stamp = _letters(row, 2), row.fields[2], row.number(1)
         forward.check(row, stamp, robot)

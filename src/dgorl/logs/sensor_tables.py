@@ -16,7 +16,7 @@ from dgorl.logs import layouts
 from dgorl.logs.account import ReadReport
 from dgorl.logs.cells import is_missing
 from dgorl.logs.elevation import Altitude
-from dgorl.logs.log import of_robots
+from dgorl.logs.log import attribute_to_robot
 from dgorl.logs.odometry import covariance_of
 from dgorl.logs.pose_tables import quaternion_yaw
 from dgorl.logs.table import Table
@@ -62,7 +62,7 @@ def between_robots(kind: Kind, table: Table, settings: Mapping[str, Any], report
             _antenna(row, peer_antenna, target, antennas),
         )
         measurement = row.make(construct, source, target, stamp, value, *optional[: len(kind.optional)])
-        yield of_robots(measurement, beacons) if source in beacons else measurement
+        yield attribute_to_robot(measurement, beacons) if source in beacons else measurement
 
 
 def relative_poses(table: Table, report: ReadReport) -> Iterator[Measurement]:

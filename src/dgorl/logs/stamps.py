@@ -15,17 +15,17 @@ from dgorl.logs.table import Table
 from dgorl.logs.text import Row
 from dgorl.measurements import LONGEST, Measurement, Movement
 from dgorl.se2 import Array
-from dgorl.text import UNITS, unit_asked
+from dgorl.text import UNITS, time_unit_hint
 
 Span = tuple[float, float]
 """The first and the last time of a period, in seconds."""
 
-APART = 86_400.0
+OTHER_CLOCK_S = 86_400.0
 """Rows that are more than this many seconds from all other rows count as being on another clock.
 
 The exception is a whole recording session, which has both odometry and other measurements.
 """
-FEW = 20
+TOO_FEW_TIMESTAMPS = 20
 """The unit of time cannot be judged from this many timestamps or fewer."""
 PAUSE = 60.0
 """A log counts as paused if it has no rows for this many seconds."""
@@ -82,7 +82,7 @@ class LogStamps:
         if (spacing := typical_spacing(stamps)) > LONGEST and not has_strays:
             file = max(files, key=lambda file: typical_spacing(np.frombuffer(file.stamps)))
             what = f"the rows are {spacing:.4g} s apart, but one row of odometry may cover at most {LONGEST:g} s"
-            raise LogError(file.path, file.lines[0], what + unit_asked(spacing / LONGEST))
+            raise LogError(file.path, file.lines[0], what + time_unit_hint(spacing / LONGEST))
         main = int(group[np.argmax(counts[group])])  # The largest group, or the first of equally large ones.
         belongs = group == main
         if len(counts) > 1:
@@ -96,12 +96,12 @@ class LogStamps:
         for file in files:
             if file.holds_twists and (spacing := typical_spacing(np.frombuffer(file.stamps))) > _SPARSE_TWISTS_S:
                 what = f"the rows of odometry are {spacing:.4g} s apart, but a twist is held for at most 1 s"
-                raise LogError(file.path, file.lines[0], what + unit_asked(spacing / _SPARSE_TWISTS_S))
+                raise LogError(file.path, file.lines[0], what + time_unit_hint(spacing / _SPARSE_TWISTS_S))
 
 
 def check_within(path: Path, line: int | None, name: str, stamp: float, span: Span) -> None:
     """Raise LogError if a single timestamp, called ``name`` in the message, is far from the odometry's ``span``."""
-    if not span[0] - APART <= stamp <= span[1] + APART:
+    if not span[0] - OTHER_CLOCK_S <= stamp <= span[1] + OTHER_CLOCK_S:
         what = f"{_distance_text(name, stamp, span)} from the odometry ({_span_text(span)})"
         raise LogError(path, line, f"{what}: {_ADVICE}{_unit_hint(stamp, span)}")
 
@@ -137,7 +137,7 @@ def active_spans(stamps: Array) -> list[Span]:
 def typical_spacing(stamps: Array) -> float:
     """Return the median time between distinct timestamps, or 0 if there are too few timestamps."""
     differences = np.diff(np.unique(stamps))
-    return float(np.median(differences)) if len(differences) >= FEW else 0.0
+    return float(np.median(differences)) if len(differences) >= TOO_FEW_TIMESTAMPS else 0.0
 
 
 def _other_clock(files: list[_File], stamps: Array, belongs: NDArray[np.bool_]) -> LogError:
@@ -156,15 +156,15 @@ def _unit_hint(stamp: float, span: Span) -> str:
     margin = 0.5 * (span[1] - span[0]) + _TRUTH_MARGIN_S
     for factor, _ in UNITS:
         if span[0] - margin <= stamp / factor <= span[1] + margin and abs(stamp) > factor:
-            return unit_asked(factor / 2)
+            return time_unit_hint(factor / 2)
     return ""
 
 
 def _groups(stamps: Array) -> NDArray[np.int_]:
-    """Return a group number for each timestamp. Different groups are more than ``APART`` from each other."""
+    """Return a group number for each timestamp. Different groups are more than ``OTHER_CLOCK_S`` from each other."""
     order = np.argsort(stamps, kind="stable")
     group = np.empty(len(stamps), dtype=int)
-    group[order] = np.cumsum(np.append(0, np.diff(stamps[order]) > APART))
+    group[order] = np.cumsum(np.append(0, np.diff(stamps[order]) > OTHER_CLOCK_S))
     return group
 
 

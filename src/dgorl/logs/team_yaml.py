@@ -50,7 +50,7 @@ class TeamYaml:
         """
         return bisect_right(self.epochs.get(robot, ()), start)
 
-    def carried_within(self, robot: str, start: float, end: float) -> bool:
+    def is_kidnapped_within(self, robot: str, start: float, end: float) -> bool:
         """Return whether the robot was kidnapped between two times, which makes the odometry between them invalid."""
         return any(start < stamp < end for stamp in self.epochs.get(robot, ()))
 

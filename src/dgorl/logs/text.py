@@ -153,7 +153,7 @@ def rounding(stamp: float) -> float:
     return max(1e-6, 4 * ulp(stamp))
 
 
-class Forward:
+class TimeOrderCheck:
     """Checks that time does not run backwards, in a whole file or in each of several series."""
 
     def __init__(self) -> None:
@@ -180,7 +180,7 @@ def dat_rows(path: Path, columns: Columns) -> Iterator[Row]:
         yield Row(path, number, columns, fields)
 
 
-def once(rows: Iterable[Row], skipped: Counter[str], stamp: int = 0) -> Iterator[Row]:
+def without_duplicates(rows: Iterable[Row], skipped: Counter[str], stamp: int = 0) -> Iterator[Row]:
     """Yield the rows without duplicates, which are counted in ``skipped``.
 
     ``stamp`` is the index of the time column. Only consecutive rows with the same timestamp are compared.
@@ -196,17 +196,17 @@ def once(rows: Iterable[Row], skipped: Counter[str], stamp: int = 0) -> Iterator
             seen.add(fields)
             yield row
     if first is not None:
-        skipped[located("duplicate row", first.path, first.line, count)] += count
+        skipped[with_location("duplicate row", first.path, first.line, count)] += count
 
 
-def located(reason: str, path: Path, line: int, count: int) -> str:
+def with_location(reason: str, path: Path, line: int, count: int) -> str:
     """Return a reason for leaving out ``count`` rows, followed by the location of the first one."""
     return f"{reason} ({'first at ' if count > 1 else ''}{path.name}:{line})"
 
 
-HOLD = 1.1
+MAX_TWIST_HOLD_S = 1.1
 """A twist (speed and turn rate) applies until the robot's next row if that row follows within this many seconds."""
-REPORT = 0.1
+MAX_STEP_S = 0.1
 """A twist that lasts longer than this many seconds is split into steps of at most this length.
 
 A replay receives a step only when it ends, so one long step would deliver the motion late.
@@ -222,21 +222,23 @@ class Twist(NamedTuple):
     omega: float
 
 
-def held(robot: str, twists: Sequence[Twist], epoch: Callable[[float], int] = lambda _: 0) -> Iterator[Odometry]:
+def twists_to_odometry(
+    robot: str, twists: Sequence[Twist], epoch: Callable[[float], int] = lambda _: 0
+) -> Iterator[Odometry]:
     """Turn a robot's twists, sorted by time, into odometry intervals. The last twist only ends the one before it.
 
-    If the next twist comes later than ``HOLD``, a twist lasts only as long as the robot's twists usually do, and the
-    rest of the time is a gap. ``epoch`` returns the odometry epoch at a given time.
+    If the next twist comes later than ``MAX_TWIST_HOLD_S``, a twist lasts only as long as the robot's twists usually
+    do, and the rest of the time is a gap. ``epoch`` returns the odometry epoch at a given time.
     """
     if len(twists) < 2:
         return
-    usual = min(max(median(b.stamp - a.stamp for a, b in pairwise(twists)), REPORT), HOLD)
+    usual = min(max(median(b.stamp - a.stamp for a, b in pairwise(twists)), MAX_STEP_S), MAX_TWIST_HOLD_S)
     for (row, start, v, omega), (_, following, _, _) in pairwise(twists):
-        end = following if following - start <= HOLD else start + usual
-        if end - start <= REPORT:
+        end = following if following - start <= MAX_TWIST_HOLD_S else start + usual
+        if end - start <= MAX_STEP_S:
             yield row.make(Odometry, robot, start, end, v, omega, epoch(start))
             continue
-        count = max(ceil((end - start - rounding(start)) / REPORT), 1)
-        stamps = [start + k * REPORT for k in range(count)] + [end]
+        count = max(ceil((end - start - rounding(start)) / MAX_STEP_S), 1)
+        stamps = [start + k * MAX_STEP_S for k in range(count)] + [end]
         for begin, stop in pairwise(stamps):
             yield row.make(Odometry, robot, begin, stop, v, omega, epoch(begin))

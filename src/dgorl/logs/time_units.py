@@ -8,7 +8,7 @@ import numpy as np
 
 from dgorl.errors import LogError
 from dgorl.logs.account import ReadReport
-from dgorl.logs.stamps import FEW, Span, typical_spacing
+from dgorl.logs.stamps import TOO_FEW_TIMESTAMPS, Span, typical_spacing
 from dgorl.logs.table import Table
 from dgorl.measurements import LONGEST
 from dgorl.se2 import Array
@@ -88,7 +88,7 @@ class Timebase:
             for ticks in _NAMES
         }
         best = max(overlaps, key=overlaps.__getitem__)
-        if overlaps[best] > _GOOD_OVERLAP and len(np.unique(stamps)) > FEW:
+        if overlaps[best] > _GOOD_OVERLAP and len(np.unique(stamps)) > TOO_FEW_TIMESTAMPS:
             return best
         return self._ticks_per_second if overlaps[self._ticks_per_second] >= 0 else unix or self._ticks_per_second
 
@@ -125,7 +125,7 @@ def _prepared(table: Table) -> Table:
         numbers["t"], units = (stamps * 1e6 + np.rint(nanoseconds / 1e3)) / 1e6, {**units, "t": 1.0}
     elif "time of day" in table.dates and np.diff(np.sort(stamps)).max(initial=0.0) > _DAY_S / 2:
         numbers["t"] = np.where(stamps < _DAY_S / 2, stamps + _DAY_S, stamps)
-    if len(table) > 5 * FEW and np.ptp(numbers["t"]) == 0:
+    if len(table) > 5 * TOO_FEW_TIMESTAMPS and np.ptp(numbers["t"]) == 0:
         raise LogError(
             table.path,
             int(table.lines[0]),
@@ -160,7 +160,7 @@ def _odometry_unit(table: Table) -> int:
 def _may_be_slow(robot: Table, spacing: float) -> bool:
     """Return whether one robot's odometry is plausible if its rows really are ``spacing`` seconds apart."""
     if "v" in robot:  # A short script of constant twists is plausible, but a recording of them is not.
-        return "end" in robot and len(robot) <= 5 * FEW
+        return "end" in robot and len(robot) <= 5 * TOO_FEW_TIMESTAMPS
     if "dx" in robot:
         steps = np.hypot(robot.numbers["dx"], robot.numbers["dy"])
     else:

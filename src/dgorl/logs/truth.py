@@ -62,16 +62,16 @@ def truth_of(tables: Sequence[Table], span: Span | None, report: ReadReport) -> 
                     check_overlap(own.path, own.lines.tolist(), own.numbers["t"], span, robot)
                 parts.setdefault(robot, []).append(rows[~is_invalid])
     joined = {robot: np.concatenate(own) for robot, own in sorted(parts.items())}
-    return {robot: rising(rows[np.argsort(rows[:, 0], kind="stable")]) for robot, rows in joined.items()}
+    return {robot: unique_by_time(rows[np.argsort(rows[:, 0], kind="stable")]) for robot, rows in joined.items()}
 
 
-def rising(rows: Sequence[Sequence[float]] | Array) -> Array:
+def unique_by_time(rows: Sequence[Sequence[float]] | Array) -> Array:
     """Return time-sorted rows as an array with strictly increasing timestamps. Of equal ones, the last row is kept."""
     values = np.array(rows, dtype=float)
     return np.asarray(values[np.append(values[1:, 0] > values[:-1, 0], True)])
 
 
-def standing(place: tuple[float, float], first: float, last: float) -> Array:
+def stationary_truth(place: tuple[float, float], first: float, last: float) -> Array:
     """Return ground truth for a fixed position from ``first`` to ``last``, with a row every 0.5 s and heading 0."""
     stamps = np.append(np.arange(first, last, 0.5), last)
     return np.column_stack([stamps, *(np.full(len(stamps), value) for value in (*place, 0.0))])
@@ -80,7 +80,7 @@ def standing(place: tuple[float, float], first: float, last: float) -> Array:
 def fixed_truth(positions: Mapping[str, tuple[float, float]], stamps: Array) -> dict[str, Array]:
     """Return ground truth for fixed positions that covers a log with these timestamps, except for its pauses."""
     spans = active_spans(stamps) if positions else []
-    return {name: np.concatenate([standing(at, *span) for span in spans]) for name, at in positions.items()}
+    return {name: np.concatenate([stationary_truth(at, *span) for span in spans]) for name, at in positions.items()}
 
 
 def first_odometry(measurements: Iterable[Measurement], beacons: Iterable[str] = ()) -> dict[str, float]:

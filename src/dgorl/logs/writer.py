@@ -60,7 +60,7 @@ def _team(log: Log, path: Path) -> TeamYaml:
     team = TeamYaml(log.robots, _epochs(log), start, stamps, log.configuration)
     for m in log.measurements:
         if isinstance(m, Movement) and (
-            team.epoch(m.robot, m.start) != m.epoch or team.carried_within(m.robot, m.start, m.end)
+            team.epoch(m.robot, m.start) != m.epoch or team.is_kidnapped_within(m.robot, m.start, m.end)
         ):
             raise LogError(path, None, f"the epochs of {m.robot} must follow one another in time (see {m.start!r})")
     return team

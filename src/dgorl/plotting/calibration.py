@@ -63,7 +63,7 @@ def _draw(axes: Axes, panel: Panel) -> None:
             f"{outside} points are off the scale", (1, 1), xycoords="axes fraction", ha="right", color=GREY, fontsize=7
         )
     axes.locator_params(axis="x", nbins=7)
-    axes.set_xlabel(panel.across)
-    axes.set_ylabel(panel.upward)
+    axes.set_xlabel(panel.x_label)
+    axes.set_ylabel(panel.y_label)
     if 1 < len(names) <= len(ROBOTS):
         axes.legend(fontsize=7, markerscale=2.5)

@@ -11,7 +11,7 @@ from dgorl import se2
 from dgorl.configuration import OdometryType
 from dgorl.measurements import Displacement, Movement, Odometry
 from dgorl.se2 import Array
-from dgorl.simulation.scenario import STANDING_SIGMA, Scenario
+from dgorl.simulation.scenario import STATIONARY_SIGMA, Scenario
 
 
 @dataclass(frozen=True)
@@ -71,7 +71,7 @@ def odometry(scenario: Scenario, name: str, twists: Array, stamps: Array) -> Ite
 
 def step_sigma(scenario: Scenario, start: float) -> tuple[float, float, float]:
     """Return the standard deviations (m, m, rad) of the paper's odometry for the step that begins at ``start``."""
-    return STANDING_SIGMA if start < scenario.parked else scenario.odometry_sigma
+    return STATIONARY_SIGMA if start < scenario.parked else scenario.odometry_sigma
 
 
 class OdometrySensor:

@@ -12,8 +12,8 @@ import numpy as np
 
 from dgorl.errors import expect
 from dgorl.kinds import robots_of
-from dgorl.logs.log import Log, in_order, of_robots
-from dgorl.logs.truth import standing
+from dgorl.logs.log import Log, attribute_to_robot, in_order
+from dgorl.logs.truth import stationary_truth
 from dgorl.measurements import Height, Measurement, Range, Start
 from dgorl.se2 import Array, wrap
 from dgorl.simulation.gyro import yaw_rates
@@ -47,7 +47,7 @@ def simulate(scenario: Scenario) -> Log:
     measurements += _heights(scenario, team, stamps)
     truth = {name: np.column_stack([stamps, team.poses[:, k]]) for k, name in enumerate(scenario.names)}
     for beacon, position in scenario.places.items():
-        truth[beacon] = standing(position, 0.0, float(stamps[-1]))
+        truth[beacon] = stationary_truth(position, 0.0, float(stamps[-1]))
         measurements += _beacon_measurements(scenario, beacon, team, stamps[1:])
     starts = {name: _known_start(scenario, name, team.poses[0, k]) for k, name in enumerate(scenario.names)}
     name = Path(f"simulation-{scenario.seed}")
@@ -66,7 +66,7 @@ def _beacon_measurements(scenario: Scenario, beacon: str, team: Trajectories, st
         heights = np.stack([team.heights[1:, k], np.zeros(len(stamps))], axis=1)
         for measurement in scalar_measurements(scenario, name, beacon, poses, heights, stamps):
             if isinstance(measurement, Range):
-                yield of_robots(measurement, scenario.places)
+                yield attribute_to_robot(measurement, scenario.places)
             elif robots_of(measurement)[0] == name:
                 yield measurement
 

@@ -27,7 +27,7 @@ START_SIGMA = (0.05, 0.05, radians(1.0))
 """Standard deviation of a known initial pose (m, m, rad). It equals the estimator's prior for that pose."""
 MOVING_SIGMA = (0.1, 0.1, radians(0.5))
 """Standard deviation of the motion noise per step in the paper (m, m, rad)."""
-STANDING_SIGMA = (1e-3, 1e-3, 1e-3)
+STATIONARY_SIGMA = (1e-3, 1e-3, 1e-3)
 """Standard deviation that the paper's odometry reports while a robot is stationary (m, m, rad)."""
 CELLS_PER_TERRAIN_LENGTH = 10
 """Elevation map cells per correlation length. Bilinear interpolation then errs by 0.2 % of the terrain's relief."""
@@ -268,7 +268,7 @@ class Scenario:
     def odometry_sigma(self) -> tuple[float, float, float]:
         """The standard deviation of one step in the paper's noise model (m, m, rad)."""
         if self.motion == "static":
-            return STANDING_SIGMA
+            return STATIONARY_SIGMA
         x, y, heading = (self.odometry_noise * sigma for sigma in MOVING_SIGMA)
         return x, y, heading
 

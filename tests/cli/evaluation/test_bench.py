@@ -12,8 +12,8 @@ from rich.console import Console
 from dgorl.cli.commands import bench
 from dgorl.evaluation.bench.baseline import Change, read, write
 from dgorl.evaluation.bench.cases import CASES, GRAPHS, TEAMS
-from dgorl.evaluation.bench.instructions import TickInstructions
-from dgorl.evaluation.bench.measure import Outcome, TickSummary
+from dgorl.evaluation.bench.instructions import UpdateInstructions
+from dgorl.evaluation.bench.measure import Outcome, UpdateSummary
 from dgorl.evaluation.solvers.reference import Figure
 from dgorl.evaluation.solvers.table import SolverSummary
 from tests.support.commandline import ENVIRONMENT, Dgorl, Help, command, error_line
@@ -81,11 +81,11 @@ def test_tables_fit_a_terminal(capsys: pytest.CaptureFixture[str]) -> None:
         SolverSummary("range", "tracking", name, 10, *(1234.5,) * 8, 40, 40, 10, 1e-9, 1234.5, 1234.5)
         for name in ("native", "native, told", "g2o", "gtsam")
     ]
-    estimators = [TickSummary(name, 10, *(1234.5,) * 5) for name in ("dgorl", "calibration: false", "gtsam")]
+    estimators = [UpdateSummary(name, 10, *(1234.5,) * 5) for name in ("dgorl", "calibration: false", "gtsam")]
     outcomes = {case: Outcome(tuple(solvers), ()) for case in GRAPHS}
     outcomes |= {case: Outcome((), tuple(estimators)) for case in TEAMS}
     changes = [Change(case, unit, 1e9, 10.0, 10.0) for case in CASES for unit in ("CPU time", "instructions")]
-    instructions = {case: TickInstructions(1.2e10, 1.2e10, 1.2e10) for case in TEAMS}
+    instructions = {case: UpdateInstructions(1.2e10, 1.2e10, 1.2e10) for case in TEAMS}
     bench.show(outcomes, instructions, changes, Console(width=80, force_terminal=False))
     lines = capsys.readouterr().out.splitlines()
     assert max(map(len, lines)) <= 80

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from dgorl import Localizer, RelativePose, Rssi, Team, se2
 from dgorl.measurements import WORLD, known_at
-from dgorl.times import AT_ONCE
+from dgorl.times import IMMEDIATE_RECOMPUTATIONS
 from tests.support.teams import causal, everything, flat, settings, simulated, team_of, ticks
 
 
@@ -214,7 +214,7 @@ def test_repeatedly_late_data_is_deferred_to_the_next_checkpoint():
         if measurement not in missing:
             team.add(measurement)
     flat(localizers, 36.5)
-    now, first, rest = 36.6, missing[: 2 * AT_ONCE], missing[2 * AT_ONCE :]
+    now, first, rest = 36.6, missing[: 2 * IMMEDIATE_RECOMPUTATIONS], missing[2 * IMMEDIATE_RECOMPUTATIONS :]
     assert rest
     for two in zip(first[::2], first[1::2], strict=True):
         before = flat(localizers, now)

@@ -11,7 +11,7 @@ from rich.console import Console
 
 from dgorl.cli.watch_table import tables
 from dgorl.diagnostics.findings import Level
-from dgorl.diagnostics.team import Heard, diagnosis, knocked
+from dgorl.diagnostics.team import Heard, diagnosis, probe_endpoint
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.transport.faults import Faults
 from dgorl.live.transport.network import Network
@@ -154,8 +154,8 @@ def test_an_insecure_team_gets_a_note(lab: type) -> None:
 
 
 def test_connection_attempts_are_described() -> None:
-    assert knocked("udp/127.0.0.1:1").endswith("cannot be tested")
-    assert knocked("tcp/127.0.0.1:1") == "tcp/127.0.0.1:1: the machine answers, but no agent listens"
+    assert probe_endpoint("udp/127.0.0.1:1").endswith("cannot be tested")
+    assert probe_endpoint("tcp/127.0.0.1:1") == "tcp/127.0.0.1:1: the machine answers, but no agent listens"
 
 
 def test_a_peer_name_that_looks_like_markup_is_shown_literally() -> None:

@@ -11,7 +11,7 @@ import pytest
 from dgorl.diagnostics import installation
 from dgorl.diagnostics.conventions import check_gyros
 from dgorl.diagnostics.findings import Finding, Level
-from dgorl.diagnostics.journal import journal_checkup
+from dgorl.diagnostics.journal import check_journal
 from dgorl.diagnostics.log import check_log
 from dgorl.diagnostics.trajectory import dead_reckon
 from dgorl.logs import formats
@@ -247,9 +247,9 @@ class TestJournal:
 
     def test_an_intact_journal_is_described_while_open_and_after_closing(self, tmp_path: Path) -> None:
         journal = self.written(tmp_path / "r1.journal")
-        during = journal_checkup(journal.path)
+        during = check_journal(journal.path)
         journal.close()
-        after = journal_checkup(journal.path)
+        after = check_journal(journal.path)
         assert texts(during, Level.PROBLEM) == texts(during, Level.NOTE) == []
         assert during[0].what.endswith("in use by an agent")
         assert after[0].what.endswith("no agent has it open")
@@ -263,7 +263,7 @@ class TestJournal:
         data = bytearray(journal.path.read_bytes())
         data[4096:8192] = b"\x55" * 4096
         journal.path.write_bytes(data)
-        (finding,) = journal_checkup(journal.path)
+        (finding,) = check_journal(journal.path)
         assert finding.level == Level.PROBLEM
         assert "damaged" in finding.what
         assert journal.path.read_bytes() == data
@@ -271,22 +271,22 @@ class TestJournal:
     def test_a_missing_file_and_a_file_that_is_not_a_journal_are_reported(self, tmp_path: Path) -> None:
         other = tmp_path / "notes.txt"
         other.write_text("hello")
-        assert texts(journal_checkup(tmp_path / "gone"), Level.PROBLEM) == [f"{tmp_path / 'gone'}: no such file"]
-        assert texts(journal_checkup(other), Level.PROBLEM) == [f"{other}: not a journal"]
+        assert texts(check_journal(tmp_path / "gone"), Level.PROBLEM) == [f"{tmp_path / 'gone'}: no such file"]
+        assert texts(check_journal(other), Level.PROBLEM) == [f"{other}: not a journal"]
 
     def test_a_missing_mark_file_and_a_backward_clock_step_are_reported(self, tmp_path: Path) -> None:
         journal = self.written(tmp_path / "r1.journal", ticks=(5.0, 5.5))
         journal.tick(2.0, [])
         journal.close()
         (tmp_path / "r1.journal-mark").unlink()
-        notes = texts(journal_checkup(journal.path), Level.WARNING)
+        notes = texts(check_journal(journal.path), Level.WARNING)
         assert notes[0] == "its clock went back 1 times, first at 5.5 s"
         assert notes[1].endswith("-mark is missing, so the agent cannot resume")
 
     def test_a_full_disk(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.written(tmp_path / "r1.journal").close()
-        monkeypatch.setattr("dgorl.diagnostics.journal.ROOM", 2**80)
-        assert "MiB are left on its disk" in texts(journal_checkup(tmp_path / "r1.journal"), Level.PROBLEM)[0]
+        monkeypatch.setattr("dgorl.diagnostics.journal.MIN_FREE_BYTES", 2**80)
+        assert "MiB are left on its disk" in texts(check_journal(tmp_path / "r1.journal"), Level.PROBLEM)[0]
 
 
 def test_the_reason_is_given_if_no_peer_is_localized() -> None:

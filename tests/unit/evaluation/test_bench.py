@@ -15,7 +15,7 @@ from dgorl.estimator.optimization.problem import Problem
 from dgorl.evaluation.bench import baseline, ticks
 from dgorl.evaluation.bench.baseline import COMMITTED, INSTRUCTIONS, Figures, changes, read, write
 from dgorl.evaluation.bench.cases import CASES, GRAPHS
-from dgorl.evaluation.bench.instructions import count_instructions, count_tick_instructions
+from dgorl.evaluation.bench.instructions import count_instructions, count_update_instructions
 from dgorl.evaluation.bench.measure import Effort, measure
 from dgorl.evaluation.records import collect
 from dgorl.evaluation.solvers.graphs import Shape, solver_graphs, team_graphs
@@ -102,7 +102,7 @@ def test_graphs_have_the_connectivity_of_their_case() -> None:
 
 def test_benchmark_errors_match_a_replay() -> None:
     scenario = Scenario(robots=3, steps=100, sensors=("range",), area=20.0)
-    rows, missing = ticks.compare_ticks(scenario, teams=1, repeats=1, smoother=False)
+    rows, missing = ticks.compare_updates(scenario, teams=1, repeats=1, smoother=False)
     assert not missing
     assert [row.estimator for row in rows] == [ticks.OURS, ticks.UNCALIBRATED]
     log = simulate(scenario)
@@ -111,7 +111,7 @@ def test_benchmark_errors_match_a_replay() -> None:
         configuration = merge(merge(Configuration(), log.configuration, "log"), settings, "here")
         records = collect(replay(log, configuration, initial="known", egos=["r1"]), log.truth)
         seen = [pair for (_, peer), pair in records.pairs.items() if peer in log.robots]
-        off = np.concatenate([(pair.pose - pair.truth)[pair.t > ticks.FULL, :2] for pair in seen])
+        off = np.concatenate([(pair.pose - pair.truth)[pair.t > ticks.WARM_UP_S, :2] for pair in seen])
         assert len(off) == 2 * 20
         assert row.rmse_m == pytest.approx(np.sqrt(np.mean(np.sum(off**2, axis=1))))
         assert row.mean_ms > 0
@@ -129,8 +129,8 @@ def test_only_the_solvers_instructions_are_counted() -> None:
 @pytest.mark.long
 @pytest.mark.skipif(shutil.which("valgrind") is None, reason="valgrind is not installed")
 def test_a_checkpoint_takes_more_instructions_than_an_update() -> None:
-    ticking = ticks.counted_ticks(Scenario(robots=3, steps=40, sensors=("range",)), full=10.0)
+    ticking = ticks.update_job(Scenario(robots=3, steps=40, sensors=("range",)), full=10.0)
     assert (len(ticking.stamps), ticking.counted) == (30, 10)
-    counted = count_tick_instructions(ticking)
+    counted = count_update_instructions(ticking)
     assert 1e6 < counted.tick < counted.node
     assert counted.node + 8 * counted.tick < 5 * counted.second < counted.node + 13 * counted.tick

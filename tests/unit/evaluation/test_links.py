@@ -8,7 +8,7 @@ import pytest
 from dgorl import Configuration
 from dgorl.configuration import merge
 from dgorl.estimate import Edge
-from dgorl.evaluation.links import links, unfit
+from dgorl.evaluation.links import describe_outlier_links, links
 from dgorl.evaluation.records import collect
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
@@ -30,15 +30,15 @@ def test_inliers_and_outliers_of_a_link_are_separated() -> None:
     assert row["unfit_error"] == pytest.approx(4.0, abs=0.3)
     assert row["error"] == pytest.approx(0.05, abs=0.03)
     assert row["sigma"] == pytest.approx(0.1, abs=0.02)
-    (sentence,) = unfit([row])
+    (sentence,) = describe_outlier_links([row])
     assert sentence.startswith("20 % of the ranges between r1 and r2 are outliers: 4.")
     assert sentence.endswith("m too long")
 
 
 def test_healthy_and_rarely_measured_links_are_not_reported() -> None:
     calm = 0.1 * np.random.default_rng(1).normal(size=100)
-    assert unfit(links(edges(calm))) == []
-    assert unfit(links(edges(np.full(10, 5.0)))) == []
+    assert describe_outlier_links(links(edges(calm))) == []
+    assert describe_outlier_links(links(edges(np.full(10, 5.0)))) == []
     (row,) = links(edges(np.full(10, 5.0)))
     assert row["unfit"] == 1.0
     assert row["error"] is None

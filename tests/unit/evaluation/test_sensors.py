@@ -10,7 +10,7 @@ import pytest
 from dgorl.configuration import Configuration, merge
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.evaluation.output import calibration_lines
-from dgorl.evaluation.sensors import as_rows, far_off, unlike_assumed
+from dgorl.evaluation.sensors import as_rows, describe_unexpected_noise, describe_wrong_settings
 from dgorl.text import as_dict
 
 
@@ -48,7 +48,7 @@ def test_there_is_one_row_per_checkpoint_and_parameter() -> None:
     ],
 )
 def test_unexpected_noise_is_reported_once_per_sensor(rows: tuple[LearnedParameter, ...], expected: list[str]) -> None:
-    assert unlike_assumed(as_rows(TeamCalibration(5.0, (), rows))) == expected
+    assert describe_unexpected_noise(as_rows(TeamCalibration(5.0, (), rows))) == expected
 
 
 @pytest.mark.parametrize(
@@ -70,7 +70,7 @@ def test_settings_far_from_their_estimates_are_reported(
     changes = {"ranging": {"offset": 0.1}, "motion": {"linear_scale": 0.5}}
     configuration = as_dict(merge(Configuration(), changes, "the test"))
     estimated = tuple(LearnedParameter(name, ("r1", f"r{k}"), value, 0.1, True) for k, value in enumerate(values))
-    lines = far_off(as_rows(TeamCalibration(5.0, estimated, ())), configuration)
+    lines = describe_wrong_settings(as_rows(TeamCalibration(5.0, estimated, ())), configuration)
     assert lines == [f"{line}; set it in the configuration" for line in expected]
     uncertain = tuple(replace(parameter, released=False) for parameter in estimated)
-    assert not far_off(as_rows(TeamCalibration(5.0, uncertain, ())), configuration)
+    assert not describe_wrong_settings(as_rows(TeamCalibration(5.0, uncertain, ())), configuration)

@@ -17,7 +17,7 @@ from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Odometry, Range
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
-from dgorl.times import HELD
+from dgorl.times import MAX_ODOMETRY_GAP_S
 
 RANGES = "t,from,to,range,sigma\n0.5,a,b,3,0.1\n"
 NOTHING = "t,from,to,range,sigma\n"
@@ -32,7 +32,7 @@ def read(odometry: str, ranges: str = RANGES) -> Log:
 
 def gaps(log: Log, robot: str = "a") -> list[tuple[float, float]]:
     own = sorted((m.start, m.end) for m in log.measurements if isinstance(m, Odometry) and m.robot == robot)
-    return [(end, start) for (_, end), (start, _) in pairwise(own) if start - end > HELD]
+    return [(end, start) for (_, end), (start, _) in pairwise(own) if start - end > MAX_ODOMETRY_GAP_S]
 
 
 @settings(max_examples=25, deadline=None, derandomize=True)

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from dgorl.errors import LogError, OutputError
 from dgorl.logs import formats
 from dgorl.logs.log import Log, in_order
-from dgorl.logs.stamps import FEW
+from dgorl.logs.stamps import TOO_FEW_TIMESTAMPS
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import Bearing, Displacement, Height, Measurement, Odometry, Range, RelativePose, Rssi, Start
 from dgorl.simulation.recording import simulate
@@ -78,7 +78,10 @@ def small_logs(draw: st.DrawFn) -> Log:
     height = st.builds(Height, st.sampled_from(robots), stamps, signed, sigma)
     measurements += draw(st.lists(height, max_size=4))
     # More timestamps that are this far apart would be taken for another unit.
-    assume(len({t for m in measurements for t in ((m.start, m.end) if hasattr(m, "end") else (m.stamp,))}) <= FEW)
+    assume(
+        len({t for m in measurements for t in ((m.start, m.end) if hasattr(m, "end") else (m.stamp,))})
+        <= TOO_FEW_TIMESTAMPS
+    )
     truth: dict[str, Any] = {}
     for robot in draw(st.sets(st.sampled_from(robots))):
         times = sorted({measurements[0].start, *draw(st.lists(stamps, max_size=4))})

@@ -9,7 +9,7 @@ import pytest
 
 from dgorl.errors import LogError
 from dgorl.logs import formats
-from dgorl.logs.stamps import APART
+from dgorl.logs.stamps import OTHER_CLOCK_S
 from dgorl.logs.truth import read_truth
 from dgorl.measurements import Displacement, Odometry
 from dgorl.text import QUOTED
@@ -42,7 +42,7 @@ def test_a_log_entirely_in_unix_time_is_read(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["odometry.csv", "rssi.csv", "ranges.csv", "bearings.csv", "altitude.csv"])
-@pytest.mark.parametrize("stamp", [0.0, 12.5, UNIX - 1.01 * APART, -5e8])
+@pytest.mark.parametrize("stamp", [0.0, 12.5, UNIX - 1.01 * OTHER_CLOCK_S, -5e8])
 @pytest.mark.parametrize("odometry", [FOLDER["odometry.csv"], TWISTS, STEPS], ids=["held", "twists", "steps"])
 def test_one_row_on_another_clock_is_refused(tmp_path: Path, name: str, stamp: float, odometry: str) -> None:
     files = on_unix_time({**WHOLE, "odometry.csv": odometry})
@@ -56,7 +56,7 @@ def test_one_row_on_another_clock_is_refused(tmp_path: Path, name: str, stamp: f
 
 
 @pytest.mark.parametrize("name", ["rssi.csv", "ranges.csv", "bearings.csv", "altitude.csv"])
-@pytest.mark.parametrize("by", [UNIX, 1.5 * APART, -1e6])
+@pytest.mark.parametrize("by", [UNIX, 1.5 * OTHER_CLOCK_S, -1e6])
 def test_a_whole_file_on_another_clock_is_refused(tmp_path: Path, name: str, by: float) -> None:
     make(tmp_path, WHOLE | {name: later(WHOLE[name], by)})
     refused(tmp_path, f"{name}:2: t {0.5 + by!r} lies ", "from the rest (odometry 0 to 1)")

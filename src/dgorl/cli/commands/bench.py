@@ -27,8 +27,8 @@ from dgorl.errors import ConfigurationError, DgorlError, MissingExtraError
 from dgorl.evaluation.bench import baseline
 from dgorl.evaluation.bench.baseline import Change
 from dgorl.evaluation.bench.cases import CASES, LONG, Case
-from dgorl.evaluation.bench.instructions import TickInstructions
-from dgorl.evaluation.bench.measure import Effort, Outcome, TickSummary, measure, measure_instructions
+from dgorl.evaluation.bench.instructions import UpdateInstructions
+from dgorl.evaluation.bench.measure import Effort, Outcome, UpdateSummary, measure, measure_instructions
 from dgorl.evaluation.experiment.workers import on_processes
 from dgorl.evaluation.solvers.graphs import Sensor
 from dgorl.evaluation.solvers.table import SolverSummary
@@ -206,7 +206,7 @@ def _as_json(
 
 def show(
     outcomes: Mapping[Case, Outcome],
-    instructions: Mapping[Case, TickInstructions],
+    instructions: Mapping[Case, UpdateInstructions],
     changes: Sequence[Change],
     console: Console,
 ) -> None:
@@ -251,7 +251,7 @@ def _solver_table(cases: Mapping[Case, Sequence[SolverSummary]]) -> Table:
     return table
 
 
-def _tick_table(cases: Mapping[Case, Sequence[TickSummary]]) -> Table:
+def _tick_table(cases: Mapping[Case, Sequence[UpdateSummary]]) -> Table:
     """Return the table of each estimator's CPU time and accuracy."""
     names = ("\nteam", "\nestimator", "median\n[ms]", "mean\n[ms]", "÷\ndgorl", "RMSE\n[m]", "÷\ndgorl", "\nteams")
     table = _table("Update: total CPU time of one robot", names)
@@ -263,7 +263,7 @@ def _tick_table(cases: Mapping[Case, Sequence[TickSummary]]) -> Table:
     return table
 
 
-def _small_computer_table(cases: Mapping[Case, TickInstructions]) -> Table:
+def _small_computer_table(cases: Mapping[Case, UpdateInstructions]) -> Table:
     """Return the table of estimated update times on a 1 GHz core such as a Cortex-A53."""
     names = ("\nteam", "\ninstructions", "update\n[ms]", "checkpoint\n[ms]", "core\nload")
     table = _table("Estimated update time on a 1 GHz Cortex-A53", names)

@@ -14,13 +14,13 @@ from typing import Annotated
 from tyro.conf import Positional, arg
 
 from dgorl.cli.parsing import File, Folder, LogArgument, Names, one_of
-from dgorl.cli.reading import read, watched
+from dgorl.cli.reading import read, with_progress
 from dgorl.cli.session import localize_log
 from dgorl.cli.terminal import print_line, terminal
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import DgorlError
 from dgorl.evaluation.sightings import of_folder, of_records
-from dgorl.logs.convert.targets import REMEDY, TARGETS, held, target_of, write
+from dgorl.logs.convert.targets import REMEDY, TARGETS, prepare_for_format, target_of, write
 from dgorl.output_files import check_new
 from dgorl.text import json_line, printable
 
@@ -56,7 +56,7 @@ def main(options: Options) -> None:
         raise DgorlError(f"{options.estimates}: --estimates requires MCAP output without `--drop estimates`")
     check_new(options.out, remedy=REMEDY)
     original, errors = read(options.log, options.map, options.msgs), terminal(stderr=True)
-    log = held(original, target, options.drop)
+    log = prepare_for_format(original, target, options.drop)
     losses = [f"Left out: {reason} ({count})." for reason, count in original.skipped.items()]
     losses += [f"Not read: {name}: {reason}." for name, reason in original.unread.items()]
     for line in (*losses, *log.notes[len(original.notes) :]):
@@ -71,7 +71,11 @@ def main(options: Options) -> None:
         else:
             seen = of_records(localize_log(log, merge(Configuration(), log.configuration, str(log.path)), errors))
         write(
-            log, options.out, target, estimates=seen, watch=lambda messages: watched(messages, None, errors, "writing")
+            log,
+            options.out,
+            target,
+            estimates=seen,
+            watch=lambda messages: with_progress(messages, None, errors, "writing"),
         )
     count = len(log.measurements)
     if options.json:

@@ -105,9 +105,9 @@ def examine(options: Options) -> Iterator[Finding]:
     if options.log is not None:
         yield from _log(options.log, options)
     if options.journal is not None:
-        from dgorl.diagnostics.journal import journal_checkup
+        from dgorl.diagnostics.journal import check_journal
 
-        yield from journal_checkup(options.journal)
+        yield from check_journal(options.journal)
     if options.team is not None:
         yield from _network(options.team, options)
 

@@ -19,7 +19,7 @@ from rich.table import Table
 from tyro.conf import Positional, arg
 
 from dgorl.cli.parsing import File, Folder, LogArgument
-from dgorl.cli.reading import watched
+from dgorl.cli.reading import with_progress
 from dgorl.cli.terminal import plain_text, print_line, terminal
 from dgorl.errors import DgorlError
 from dgorl.logs import formats
@@ -27,7 +27,7 @@ from dgorl.logs.bags.bag import open_bag
 from dgorl.logs.bags.guess import Guess, guess
 from dgorl.logs.bags.mapping import map_text, uses
 from dgorl.logs.contents import Series, contents
-from dgorl.logs.convert.recorded import is_recorded, taken_for
+from dgorl.logs.convert.recorded import is_exported_log, topic_uses
 from dgorl.output_files import check_new, new_path
 from dgorl.text import json_line, printable
 
@@ -98,11 +98,11 @@ def _bag(options: Options) -> _Contents:
     with open_bag(options.log, options.msgs, options.more_logs) as bag:
         guessed = guess(bag)
         taken = uses(guessed.map, bag.topics)
-        if is_recorded(bag):
-            guessed, taken = dataclasses.replace(guessed, open=(), passed_over={}), taken_for(bag)
+        if is_exported_log(bag):
+            guessed, taken = dataclasses.replace(guessed, open=(), passed_over={}), topic_uses(bag)
         series = {name: Series(name, topic.type, taken.get(name, "")) for name, topic in bag.topics.items()}
         count = sum(topic.count for topic in bag.topics.values())
-        for topic, stamp, _ in watched(bag.messages(bag.topics), count, terminal(stderr=True)):
+        for topic, stamp, _ in with_progress(bag.messages(bag.topics), count, terminal(stderr=True)):
             series[topic].take(stamp * 1e-9)
         return _Contents(list(series.values()), tuple(bag.notes), {**bag.unread, **guessed.passed_over}, guessed)
 

@@ -23,7 +23,7 @@ from dgorl.estimator.graph.marginalization import split_poses
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.optimization.residuals import measures_distance
 from dgorl.estimator.store.segments import Segment, odometry
-from dgorl.times import HELD, KEYFRAMES_PER_SECOND
+from dgorl.times import KEYFRAMES_PER_SECOND, MAX_ODOMETRY_GAP_S
 
 
 def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Group]) -> HypothesisSet | None:
@@ -59,7 +59,7 @@ def has_no_motion(segment: Segment, since: float, now: float) -> bool:
     """Return whether a robot's odometry is current and reports neither motion nor a turn between two times."""
     core = segment.core
     known, last = core.covered_until(now), core.newest(now)
-    if known < now - HELD:
+    if known < now - MAX_ODOMETRY_GAP_S:
         return False
     delta, _ = odometry([segment], [min(max(core.first, floor(since * KEYFRAMES_PER_SECOND)), last)], [last])
     return bool(np.abs(delta.sum(axis=0) + core.locate(known)[1]).max() < SEARCH.idle_motion)

@@ -10,13 +10,13 @@ from dgorl.estimator.output.reasons import Discontinuity, Reason, because
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import Segment
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.times import HELD
+from dgorl.times import MAX_ODOMETRY_GAP_S
 
 
 def rejected_odometry(store: MeasurementStore, robot: str, since: float = -inf) -> Reason | None:
     """Return the reason to report if a robot's odometry after ``since`` seconds exceeded the speed limits, or None."""
     trajectory = store.trajectories.get(robot)
-    if trajectory is None or not trajectory.jumps or store.driven[robot][1] <= since + HELD:
+    if trajectory is None or not trajectory.jumps or store.driven[robot][1] <= since + MAX_ODOMETRY_GAP_S:
         return None
     motion = store.configuration.motion
     return because(ReasonCode.ODOMETRY_TOO_FAST, robot=robot, speed=motion.maximum_speed, turn=motion.maximum_turn_rate)
@@ -52,5 +52,9 @@ def last_discontinuity(store: MeasurementStore, segments: Sequence[Segment], now
         last = next((t for t in reversed(store.trajectories[key.robot].segments) if t.key.begin < key.begin), None)
         if last is not None and last.key.epoch == key.epoch and last.end >= oldest:
             gap = key.begin - last.end
-            return Discontinuity(key.robot, key.begin, gap) if gap > HELD else Discontinuity(key.robot, last.end, None)
+            return (
+                Discontinuity(key.robot, key.begin, gap)
+                if gap > MAX_ODOMETRY_GAP_S
+                else Discontinuity(key.robot, last.end, None)
+            )
     return None

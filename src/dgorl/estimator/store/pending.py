@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from dgorl.measurements import Measurement, Movement, known_at
-from dgorl.times import AT_ONCE, LATE
+from dgorl.times import IMMEDIATE_RECOMPUTATIONS, LATE
 
 
 class Ready(NamedTuple):
@@ -33,7 +33,7 @@ class PendingQueue:
         self._history, self._rejected = history, rejected
         self._items: list[tuple[float, int, Measurement]] = []
         self._count = 0
-        self._at_once = AT_ONCE
+        self._at_once = IMMEDIATE_RECOMPUTATIONS
 
     def __len__(self) -> int:
         return len(self._items)
@@ -79,13 +79,13 @@ class PendingQueue:
     def note_rewind(self, checkpoint_due: bool, late: bool) -> None:
         """Record whether late measurements caused a rewind in this update.
 
-        After a checkpoint without late measurements, ``AT_ONCE`` rewinds may happen immediately. Further ones wait for
-        the next checkpoint.
+        After a checkpoint without late measurements, ``IMMEDIATE_RECOMPUTATIONS`` rewinds may happen immediately.
+        Further ones wait for the next checkpoint.
         """
         if late:
             self._at_once -= not checkpoint_due
         elif checkpoint_due:
-            self._at_once = AT_ONCE
+            self._at_once = IMMEDIATE_RECOMPUTATIONS
 
     def forget_after(self, since: float) -> None:
         """Drop the measurements with a timestamp after ``since`` seconds."""

@@ -22,7 +22,7 @@ from dgorl.estimator.graph.propagation import Relative, relative_to
 from dgorl.estimator.output.status import joined_status
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.evaluation.baselines.fixed_lag_factors import MeasurementFactors
-from dgorl.evaluation.baselines.fixed_lag_graph import Additions, KeyframeChain
+from dgorl.evaluation.baselines.fixed_lag_graph import KeyframeChain, SmootherInput
 from dgorl.measurements import LARGEST, WORLD, Measurement
 from dgorl.se2 import Array
 from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, LATE
@@ -93,7 +93,7 @@ class FixedLagTeam:
         self._lag, self._relinearize = lag, relinearize
         self._smoother: Any = None
         self._last_cleanup = -np.inf
-        self._additions = Additions(gtsam, self.history, lag)
+        self._additions = SmootherInput(gtsam, self.history, lag)
         self._factors = MeasurementFactors(gtsam, self.history, frozenset({"rssi"} if rssi == "callback" else ()))
 
     def add(self, measurement: Measurement) -> None:
@@ -152,7 +152,7 @@ class FixedLagTeam:
         oldest = min((c.last / KEYFRAMES_PER_SECOND for c in self._additions.chains.values()), default=np.inf)
         self.history.forget(np.floor(min(oldest, now - 3 * LATE) * KEYFRAMES_PER_SECOND) / KEYFRAMES_PER_SECOND)
 
-    def _smooth(self, additions: Additions) -> None:
+    def _smooth(self, additions: SmootherInput) -> None:
         if not additions.chains:
             return
         if self._smoother is None:

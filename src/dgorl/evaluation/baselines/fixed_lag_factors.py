@@ -21,7 +21,7 @@ from dgorl.estimator.optimization.problem import Loss, Problem, Scalars
 from dgorl.estimator.optimization.residuals import MODELS, measures_distance
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tables import Rows, Table
-from dgorl.evaluation.baselines.fixed_lag_graph import Additions, Place
+from dgorl.evaluation.baselines.fixed_lag_graph import KeyframeRef, SmootherInput
 from dgorl.kinds import BY_NAME, KINDS
 from dgorl.radio import MINIMUM_DISTANCE
 from dgorl.se2 import Array
@@ -41,7 +41,7 @@ class MeasurementFactors:
         self._callbacks = callbacks | {kind for kind, s in sensors.items() if s.kernel.endswith("negative")}
         self._used: dict[str, dict[tuple[int, int], float]] = {kind: {} for kind in sensors}
 
-    def add(self, additions: Additions, now: float) -> None:
+    def add(self, additions: SmootherInput, now: float) -> None:
         """Add the measurements up to ``now`` for which the odometry of both robots is available."""
         for kind, table in self._history.tables.items():
             rows = self._unused_rows(kind, table, additions, now) if len(table) else None
@@ -53,7 +53,7 @@ class MeasurementFactors:
             else:
                 self._native(scalars, chains, additions)
 
-    def _unused_rows(self, kind: str, table: Table, additions: Additions, now: float) -> Rows:
+    def _unused_rows(self, kind: str, table: Table, additions: SmootherInput, now: float) -> Rows:
         """Return the measurements that the smoother has not used yet, at most one per link and thinning interval."""
         # The last array element is for measurements that belong to no trajectory segment.
         size = len(self._history.numbers) + 1
@@ -78,7 +78,7 @@ class MeasurementFactors:
             latest[i, j] = max(latest.get((i, j), -np.inf), found)
         return Rows(*(column[use] for column in rows))
 
-    def _scalars(self, kind: str, rows: Rows, additions: Additions) -> tuple[Scalars, list[Place]]:
+    def _scalars(self, kind: str, rows: Rows, additions: SmootherInput) -> tuple[Scalars, list[KeyframeRef]]:
         """Return measurements as arrays, and the list of (trajectory, keyframe) to which their pose indices refer."""
         chains = {chain.core.number: chain for chain in additions.chains.values()}
         ends = np.concatenate([rows.segment_a, rows.segment_b]), np.concatenate([rows.keyframe_a, rows.keyframe_b])
@@ -91,7 +91,7 @@ class MeasurementFactors:
             scalars = _merge_directions(scalars, rows.stamp)
         return scalars, [(chains[number], keyframe) for number, keyframe in poses.tolist()]
 
-    def _native(self, s: Scalars, chains: Sequence[Place], additions: Additions) -> None:
+    def _native(self, s: Scalars, chains: Sequence[KeyframeRef], additions: SmootherInput) -> None:
         gtsam = self._gtsam
         value, sigma = s.value, s.sigma
         if measures_distance(s.kind):
@@ -120,7 +120,7 @@ class MeasurementFactors:
         kernel = noise.mEstimator.Huber if loss.kernel == "huber" else noise.mEstimator.Cauchy
         return noise.Robust.Create(kernel.Create(loss.width), model)
 
-    def _callback(self, s: Scalars, chains: Sequence[Place], additions: Additions) -> None:
+    def _callback(self, s: Scalars, chains: Sequence[KeyframeRef], additions: SmootherInput) -> None:
         radio = self._history.configuration.radio
         keys = [chain.keys[keyframe] for chain, keyframe in chains]
         error = callback(s, keys, (radio.rssi_at_1m_dbm, radio.path_loss_exponent))

@@ -33,11 +33,11 @@ class KeyframeChain:
     poses: dict[int, Array]
 
 
-Place = tuple[KeyframeChain, int]
+KeyframeRef = tuple[KeyframeChain, int]
 """Identifies a pose in the smoother by its trajectory segment and its keyframe number."""
 
 
-class Additions:
+class SmootherInput:
     """Collects the new factors and initial values for the next update of GTSAM's smoother.
 
     ``chains`` holds the trajectory segments that are in the smoother. Poses are in the world frame. ``lag`` is the
@@ -81,7 +81,7 @@ class Additions:
             if attachment is not None and self._add_pose_factor(pose, *attachment, cores, now):
                 self._used.add(pose)
 
-    def at(self, place: Place, offset: Array) -> int:
+    def at(self, place: KeyframeRef, offset: Array) -> int:
         """Return the GTSAM key of the pose at ``offset`` (3,) from a keyframe.
 
         For a nonzero offset, a new pose is added and tied rigidly to the keyframe.

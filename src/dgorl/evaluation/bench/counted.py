@@ -27,7 +27,7 @@ from dgorl.measurements import Measurement, known_at
 Work = Callable[[], object]
 
 
-class Solving(NamedTuple):
+class SolveJob(NamedTuple):
     """A job that solves one graph with the native core."""
 
     problem: Problem
@@ -42,7 +42,7 @@ class Solving(NamedTuple):
         yield lambda: native.solve(*self)
 
 
-class Ticking(NamedTuple):
+class UpdateJob(NamedTuple):
     """A job that runs a robot's updates at ``stamps``. Only the last ``counted`` updates are counted."""
 
     robot: str
@@ -73,7 +73,7 @@ def main() -> None:
 
     For each counted call, the output has the IDs of an idle child process and of the child that made the call.
     """
-    jobs: list[Solving | Ticking] = pickle.loads(Path(sys.argv[1]).read_bytes())
+    jobs: list[SolveJob | UpdateJob] = pickle.loads(Path(sys.argv[1]).read_bytes())
     children: list[tuple[int, int]] = []
     for job in jobs:
         for work in job.work():

@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 
 from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.evaluation.bench.counted import Solving, Ticking
+from dgorl.evaluation.bench.counted import SolveJob, UpdateJob
 from dgorl.evaluation.solvers.graphs import SolverGraph
 from dgorl.resources import supervised_process
 from dgorl.times import CHECKPOINT_INTERVAL
@@ -26,7 +26,7 @@ COUNTED = re.compile(r"==(\d+)== Collected\s*:\s*(\d+)")
 
 
 @dataclass(frozen=True)
-class TickInstructions:
+class UpdateInstructions:
     """The CPU instructions of the median update, of an update with a checkpoint, and per second of log time."""
 
     tick: float
@@ -39,19 +39,19 @@ def count_instructions(graphs: Sequence[SolverGraph]) -> list[int]:
 
     Raises MissingExtraError if valgrind is not installed, and DgorlError if it fails.
     """
-    return _count([Solving(graph.problem, graph.newest, GRAPH.update_tolerance) for graph in graphs])
+    return _count([SolveJob(graph.problem, graph.newest, GRAPH.update_tolerance) for graph in graphs])
 
 
-def count_tick_instructions(ticking: Ticking) -> TickInstructions:
+def count_update_instructions(ticking: UpdateJob) -> UpdateInstructions:
     """Count the instructions of the updates in one checkpoint interval.
 
     Raises the same errors as :func:`count_instructions`.
     """
     each = _count([ticking])
-    return TickInstructions(median(each), max(each), sum(each) / CHECKPOINT_INTERVAL)
+    return UpdateInstructions(median(each), max(each), sum(each) / CHECKPOINT_INTERVAL)
 
 
-def _count(jobs: Sequence[Solving | Ticking]) -> list[int]:
+def _count(jobs: Sequence[SolveJob | UpdateJob]) -> list[int]:
     """Run the jobs under callgrind, and return the instruction count of each solver call or update in them."""
     valgrind = shutil.which("valgrind")
     if valgrind is None:

@@ -10,15 +10,15 @@ from typing import Any
 
 from dgorl.evaluation.bench.baseline import INSTRUCTIONS, Figures
 from dgorl.evaluation.bench.cases import GRAPHS, MOST_TEAMS, TEAMS, Case
-from dgorl.evaluation.bench.instructions import TickInstructions, count_instructions, count_tick_instructions
-from dgorl.evaluation.bench.ticks import OURS, SMOOTHER, TickRow, compare_ticks, counted_ticks
+from dgorl.evaluation.bench.instructions import UpdateInstructions, count_instructions, count_update_instructions
+from dgorl.evaluation.bench.ticks import OURS, SMOOTHER, UpdateRow, compare_updates, update_job
 from dgorl.evaluation.solvers.comparison import compare_solvers
 from dgorl.evaluation.solvers.graphs import Sensor, team_graphs
 from dgorl.evaluation.solvers.reference import Figure
 from dgorl.evaluation.solvers.table import SolverRow, SolverSummary
 
 FIXED_ITERATIONS = "native, told"
-TICK_REPEATS = 2
+UPDATE_REPEATS = 2
 """The largest number of times that a replay is timed. One replay already has hundreds of updates."""
 COUNTED = 2
 """Instructions are counted for at most this many graphs per case, because the counts are not noisy."""
@@ -35,7 +35,7 @@ class Effort:
 
 
 @dataclass(frozen=True)
-class TickSummary:
+class UpdateSummary:
     """The benchmark result of one estimator: CPU times per update as medians over the teams, and the pooled RMSE.
 
     ``cpu_ratio`` and ``rmse_ratio`` are the mean update time and the RMSE, relative to DGORL's.
@@ -59,11 +59,11 @@ class Outcome:
     """
 
     solvers: tuple[SolverSummary, ...]
-    ticks: tuple[TickSummary, ...]
-    rows: tuple[SolverRow | TickRow, ...] = ()
+    ticks: tuple[UpdateSummary, ...]
+    rows: tuple[SolverRow | UpdateRow, ...] = ()
     missing: Mapping[str, str] = field(default_factory=dict)
     figures: Figures = field(default_factory=dict)
-    instructions: Mapping[Case, TickInstructions] = field(default_factory=dict)
+    instructions: Mapping[Case, UpdateInstructions] = field(default_factory=dict)
 
     def as_dict(self) -> dict[str, Any]:
         """Return the outcome as plain data for JSON."""
@@ -74,7 +74,7 @@ class Outcome:
 def measure(task: tuple[Case, Effort]) -> Outcome:
     """Run one benchmark case in this process, and return its timings."""
     case, effort = task
-    return _graph_case(case, effort) if case in GRAPHS else _tick_case(case, effort)
+    return _graph_case(case, effort) if case in GRAPHS else _update_case(case, effort)
 
 
 def measure_instructions(task: tuple[tuple[Case, ...], Effort]) -> Outcome:
@@ -90,7 +90,7 @@ def measure_instructions(task: tuple[tuple[Case, ...], Effort]) -> Outcome:
     for (case, graph), counted in zip(drawn, count_instructions([graph for _, graph in drawn]), strict=True):
         name = f"{INSTRUCTIONS}{_name(case, effort)}"
         figures.setdefault(name, {})[str(graph.seed)] = Figure(float(counted), 0.0)
-    ticks = {case: count_tick_instructions(counted_ticks(TEAMS[case])) for case in cases if case in TEAMS}
+    ticks = {case: count_update_instructions(update_job(TEAMS[case])) for case in cases if case in TEAMS}
     return Outcome((), (), figures=figures, instructions=ticks)
 
 
@@ -107,18 +107,18 @@ def _graph_case(case: Case, effort: Effort) -> Outcome:
     return Outcome(table.summary(), (), table.rows, table.missing, {_name(case, effort): figures})
 
 
-def _tick_case(case: Case, effort: Effort) -> Outcome:
-    teams, repeats = min(effort.graphs, MOST_TEAMS.get(case, effort.graphs)), min(effort.repeats, TICK_REPEATS)
-    rows, missing = compare_ticks(TEAMS[case], teams, repeats, smoother=SMOOTHER in effort.peers)
+def _update_case(case: Case, effort: Effort) -> Outcome:
+    teams, repeats = min(effort.graphs, MOST_TEAMS.get(case, effort.graphs)), min(effort.repeats, UPDATE_REPEATS)
+    rows, missing = compare_updates(TEAMS[case], teams, repeats, smoother=SMOOTHER in effort.peers)
     figures = {str(row.team): row.references for row in rows if row.estimator == OURS}
     return Outcome((), tuple(_summaries(rows)), tuple(rows), missing, {case: figures})
 
 
-def _summaries(rows: Sequence[TickRow]) -> Iterator[TickSummary]:
+def _summaries(rows: Sequence[UpdateRow]) -> Iterator[UpdateSummary]:
     ours = [row for row in rows if row.estimator == OURS]
     for name in dict.fromkeys(row.estimator for row in rows):
         theirs = [row for row in rows if row.estimator == name]
-        yield TickSummary(
+        yield UpdateSummary(
             estimator=name,
             teams=len(theirs),
             median_ms=median(row.median_ms for row in theirs),
@@ -129,5 +129,5 @@ def _summaries(rows: Sequence[TickRow]) -> Iterator[TickSummary]:
         )
 
 
-def _pooled(rows: Sequence[TickRow]) -> float:
+def _pooled(rows: Sequence[UpdateRow]) -> float:
     return sqrt(mean(row.rmse_m**2 for row in rows))

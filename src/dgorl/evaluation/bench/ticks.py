@@ -13,7 +13,7 @@ from dgorl.configuration import Configuration, merge
 from dgorl.errors import MissingExtraError
 from dgorl.estimate import Estimate
 from dgorl.evaluation.baselines.fixed_lag import FixedLagTeam
-from dgorl.evaluation.bench.counted import Ticking
+from dgorl.evaluation.bench.counted import UpdateJob
 from dgorl.evaluation.solvers.reference import Figure, reference_ms
 from dgorl.localizer import Localizer
 from dgorl.logs.log import Log
@@ -26,12 +26,12 @@ from dgorl.times import CHECKPOINT_INTERVAL
 
 OURS, UNCALIBRATED, SMOOTHER = "dgorl", "calibration: false", "gtsam"
 """The names of the estimators. The second is DGORL without online calibration, which the smoother also lacks."""
-FULL = 40.0
+WARM_UP_S = 40.0
 """Updates before this time, in seconds, are not measured because the sliding window is still filling."""
 
 
 @dataclass(frozen=True)
-class TickRow:
+class UpdateRow:
     """The CPU time of robot r1's updates and the position RMSE of its peers, for one estimator on one simulated team.
 
     The mean includes the checkpoints every 5 s, so it reflects the processor load. ``references`` is the total time in
@@ -47,22 +47,22 @@ class TickRow:
 
 
 @dataclass(frozen=True)
-class _Contender:
+class _Estimator:
     """An estimator's functions for adding a measurement and for returning r1's estimate at a given time."""
 
     add: Callable[[Measurement], None]
     update: Callable[[float], Estimate]
 
 
-def compare_ticks(
+def compare_updates(
     scenario: Scenario, teams: int, repeats: int, smoother: bool = True
-) -> tuple[list[TickRow], dict[str, str]]:
+) -> tuple[list[UpdateRow], dict[str, str]]:
     """Time the updates of DGORL and of GTSAM's smoother on ``teams`` simulated teams.
 
     Returns one result per team and estimator, and the reason if the smoother is unavailable. Initial poses are known.
     The estimators take turns at every update, and errors are compared only where all of them have a pose.
     """
-    rows: list[TickRow] = []
+    rows: list[UpdateRow] = []
     missing: dict[str, str] = {}
     for seed in range(scenario.seed, scenario.seed + teams):
         log = simulate(replace(scenario, seed=seed))
@@ -79,23 +79,23 @@ def compare_ticks(
     return rows, missing
 
 
-def counted_ticks(scenario: Scenario, full: float = FULL) -> Ticking:
+def update_job(scenario: Scenario, full: float = WARM_UP_S) -> UpdateJob:
     """Return a job that counts the instructions of robot r1's updates in the 5 s from the time ``full`` on."""
     log = simulate(scenario)
     stamps = [stamp for stamp in log.truth[log.robots[0]][1:, 0].tolist() if stamp <= full + CHECKPOINT_INTERVAL]
     measurements = sorted([*known_starts(log), *log.measurements], key=known_at)
     count = sum(stamp > full for stamp in stamps)
-    return Ticking(log.robots[0], _configuration(log), measurements, stamps, count)
+    return UpdateJob(log.robots[0], _configuration(log), measurements, stamps, count)
 
 
-def _ours(log: Log, calibration: bool) -> _Contender:
+def _ours(log: Log, calibration: bool) -> _Estimator:
     localizer = Localizer(log.robots[0], _configuration(log, calibration=calibration))
-    return _Contender(localizer.add, localizer.update)
+    return _Estimator(localizer.add, localizer.update)
 
 
-def _smoother(log: Log) -> _Contender:
+def _smoother(log: Log) -> _Estimator:
     team = FixedLagTeam(_configuration(log))
-    return _Contender(team.add, lambda now: team.view(log.robots[0], team.update(now), now))
+    return _Estimator(team.add, lambda now: team.view(log.robots[0], team.update(now), now))
 
 
 def _configuration(log: Log, **changes: object) -> Configuration:
@@ -104,7 +104,7 @@ def _configuration(log: Log, **changes: object) -> Configuration:
     return merge(declared, {"ranging": {"offset": 0.0}, **changes}, "the benchmark")
 
 
-def _replay(log: Log, contenders: Mapping[str, _Contender]) -> tuple[dict[str, Array], dict[str, Array], Array]:
+def _replay(log: Log, contenders: Mapping[str, _Estimator]) -> tuple[dict[str, Array], dict[str, Array], Array]:
     """Return each estimator's CPU times (T,) and errors (T, peers), and the times (T,) of the reference calculation."""
     measurements = sorted([*known_starts(log), *log.measurements], key=known_at)
     stamps = log.truth[log.robots[0]][:, 0]
@@ -118,7 +118,7 @@ def _replay(log: Log, contenders: Mapping[str, _Contender]) -> tuple[dict[str, A
         upto = taken
         while upto < len(measurements) and known_at(measurements[upto]) <= now:
             upto += 1
-        if now > FULL:
+        if now > WARM_UP_S:
             references.append(reference_ms())
         for name, contender in contenders.items():
             began = time.process_time()
@@ -126,7 +126,7 @@ def _replay(log: Log, contenders: Mapping[str, _Contender]) -> tuple[dict[str, A
                 contender.add(measurement)
             estimate = contender.update(now)
             took = 1e3 * (time.process_time() - began)
-            if now > FULL:
+            if now > WARM_UP_S:
                 spent[name].append(took)
                 errors[name].append(_errors(log, estimate, k))
         taken = upto
@@ -146,7 +146,7 @@ def _errors(log: Log, estimate: Estimate, k: int) -> list[float]:
     return found
 
 
-def _rows(seed: int, runs: Sequence[tuple[dict[str, Array], dict[str, Array], Array]]) -> list[TickRow]:
+def _rows(seed: int, runs: Sequence[tuple[dict[str, Array], dict[str, Array], Array]]) -> list[UpdateRow]:
     """Return the CPU time and the RMSE of each estimator on one team, combined over the repeated runs."""
     rows = []
     # The estimates are identical in every repeat.
@@ -155,7 +155,7 @@ def _rows(seed: int, runs: Sequence[tuple[dict[str, Array], dict[str, Array], Ar
     for name, squares in ((name, each[has_pose] ** 2) for name, each in errors.items()):
         times = [spent[name] for spent, _, _ in runs]
         rows.append(
-            TickRow(
+            UpdateRow(
                 team=seed,
                 estimator=name,
                 median_ms=float(np.median([np.median(each) for each in times])),

@@ -9,7 +9,7 @@ import numpy as np
 
 from dgorl.estimator.optimization.problem import Indices, Problem
 from dgorl.evaluation.solvers.compiled import g2o_library
-from dgorl.evaluation.solvers.run import SolverRun, bare
+from dgorl.evaluation.solvers.run import SolverRun, factor_arrays
 
 _FAILED = {-1: "failed to optimize the graph", -2: "failed to compute the marginals"}
 
@@ -31,7 +31,7 @@ def optimize(problem: Problem, newest: Indices, iterations: int) -> SolverRun:
     Raises MissingExtraError if the library cannot be compiled, and RuntimeError if g2o fails.
     """
     library = g2o_library()
-    graph = bare(problem)
+    graph = factor_arrays(problem)
     initial, fixed = np.ascontiguousarray(problem.initial), np.ascontiguousarray(problem.fixed, dtype=np.uint8)
     # Order the vertices by time, which is the core's elimination order.
     ids = np.argsort(np.argsort(problem.slots, kind="stable"), kind="stable")

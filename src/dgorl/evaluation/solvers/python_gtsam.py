@@ -10,7 +10,7 @@ import numpy as np
 
 from dgorl.errors import MissingExtraError, pip_install
 from dgorl.estimator.optimization.problem import Indices, Problem
-from dgorl.evaluation.solvers.run import Bare, SolverRun, bare
+from dgorl.evaluation.solvers.run import FactorArrays, SolverRun, factor_arrays
 from dgorl.radio import MINIMUM_DISTANCE
 
 
@@ -25,7 +25,7 @@ def optimize(problem: Problem, newest: Indices, iterations: int) -> SolverRun:
         raise MissingExtraError(f"GTSAM from Python needs gtsam: {pip_install('gtsam')}") from error
     if problem.initial[problem.fixed].any():
         raise ValueError("solvers are compared with the world fixed at the origin")
-    graph = bare(problem)
+    graph = factor_arrays(problem)
     began = time.process_time()
     factors, values = gtsam.NonlinearFactorGraph(), gtsam.Values()
     for k in np.flatnonzero(~problem.fixed).tolist():
@@ -59,7 +59,7 @@ def optimize(problem: Problem, newest: Indices, iterations: int) -> SolverRun:
     return SolverRun(poses, *times, optimizer.iterations(), covariance)
 
 
-def _add_measurements(gtsam: Any, factors: Any, graph: Bare, radio: tuple[float, float]) -> None:
+def _add_measurements(gtsam: Any, factors: Any, graph: FactorArrays, radio: tuple[float, float]) -> None:
     at_1m, loss = radio[0], 10 * radio[1] / log(10)
     for i, j, value, sigma in zip(
         graph.i.tolist(), graph.j.tolist(), graph.value.tolist(), graph.sigma.tolist(), strict=True

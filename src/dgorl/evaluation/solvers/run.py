@@ -31,7 +31,7 @@ class SolverRun:
 
 
 @dataclass(frozen=True)
-class Bare:
+class FactorArrays:
     """The factors of a graph as C-contiguous arrays, for passing them to g2o or GTSAM.
 
     Relative poses run from ``start`` to ``end``, with odometry first. Scalar measurements connect ``i`` and ``j``.
@@ -48,7 +48,7 @@ class Bare:
     sigma: Array
 
 
-def bare(problem: Problem) -> Bare:
+def factor_arrays(problem: Problem) -> FactorArrays:
     """Extract the factors of a problem. Raises ValueError if it has sensor offsets, robust kernels or dense priors."""
     relative = problem.relative_poses
     if problem.priors or relative is None or relative.at_i.any() or relative.at_j.any() or len(problem.scalars) != 1:
@@ -57,7 +57,7 @@ def bare(problem: Problem) -> Bare:
     if readings.at_i.any() or readings.at_j.any() or readings.height.any() or readings.loss.kernel != "none":
         raise ValueError("a solver comparison needs measurements at keyframes, without offsets, heights or kernels")
     i, j, delta, information = problem.odometry
-    return Bare(
+    return FactorArrays(
         start=_flat(np.concatenate([i, relative.i])),
         end=_flat(np.concatenate([j, relative.j])),
         delta=np.concatenate([delta, relative.delta]),

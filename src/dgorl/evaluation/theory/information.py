@@ -36,7 +36,7 @@ STIFF = 1e6
 
 
 @dataclass(frozen=True)
-class Weakness:
+class UnobservableMotion:
     """A motion of the team that its measurements cannot detect.
 
     ``information`` is the debiased information along that motion. ``motion`` gives each robot's twist (3,) in its body
@@ -69,7 +69,7 @@ class Excitation:
     scale: float
     smallest: float
     margin: float
-    weak: tuple[Weakness, ...]
+    weak: tuple[UnobservableMotion, ...]
 
     @property
     def excited(self) -> bool:
@@ -99,8 +99,8 @@ def excited(
         return Excitation(tuple(names), np.zeros((0, 0)), 1.0, np.inf, 1.0, ())
     ranges = bars(free, poses, current)
     units = np.tile([ranges.scale, ranges.scale, 1.0], len(current) - 1)
-    heads = Heads(free, current), Heads(free, current, sharper(free, ranges))
-    chains = Chains(free, poses, current, np.random.default_rng(seed))
+    heads = NewestPoseInformation(free, current), NewestPoseInformation(free, current, sharper(free, ranges))
+    chains = TrajectorySampler(free, poses, current, np.random.default_rng(seed))
     drawn = [chains.draw() for _ in range(resamples)]
     (debiased, _), (sharp, noisy) = (_debiased(head, poses, drawn, np.outer(units, units)) for head in heads)
     values, vectors = np.linalg.eigh(debiased)
@@ -108,14 +108,14 @@ def excited(
     unit = axes / np.sqrt(np.maximum(total, 0.0) + FLOOR + ROUNDING * total[-1])
     margin = float(np.linalg.eigvalsh(unit.T @ sharp @ unit)[0])
     weak = tuple(
-        Weakness(float(values[k]), dict(zip(names[1:], vectors[:, k].reshape(-1, 3), strict=True)))
+        UnobservableMotion(float(values[k]), dict(zip(names[1:], vectors[:, k].reshape(-1, 3), strict=True)))
         for k in range(count)
         if values[k] <= FLOOR
     )
     return Excitation(tuple(names), debiased, ranges.scale, float(values[0]), margin, weak)
 
 
-def _debiased(head: Heads, poses: Array, drawn: Sequence[Array], units: Array) -> tuple[Array, Array]:
+def _debiased(head: NewestPoseInformation, poses: Array, drawn: Sequence[Array], units: Array) -> tuple[Array, Array]:
     """Return the Fisher information without the part that odometry noise causes, and its mean over the samples.
 
     The first is twice the information at ``poses`` minus its mean over the sampled trajectories ``drawn``.
@@ -144,7 +144,7 @@ def measured(problem: Problem) -> Problem:
     return replace(problem, scalars=scalars, relative_poses=poses, priors=())
 
 
-class Heads:
+class NewestPoseInformation:
     """Computes the information about the newest poses by marginalizing the rest of the window.
 
     Each newest pose is copied to a common final time slot. ``sharper`` multiplies the information of the measurements.
@@ -192,7 +192,7 @@ class Heads:
         return (information + information.T) / 2
 
 
-class Chains:
+class TrajectorySampler:
     """Samples trajectories around a solution from the odometry noise. The newest poses stay fixed."""
 
     def __init__(self, problem: Problem, poses: Array, current: Indices, rng: np.random.Generator) -> None:

@@ -17,7 +17,7 @@ from dgorl.protocol.bundles.bundle import Name, Ranges, Sealed
 from dgorl.protocol.bundles.envelope import Reason, Rejected, verify, version_of
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.wire import PURPOSE, Body, SizeLimits, content, open_sealed, peek, unwrap_bundle
-from dgorl.times import RETAINED
+from dgorl.times import RETENTION_MARGIN_S
 
 EPOCH_BYTES = 4_000_000
 """The largest number of bundle bytes that are kept for one epoch."""
@@ -139,8 +139,8 @@ class BundleStore:
         self.duplicates = 0
         self._recently_kept: dict[bytes, Name] = {}
         self.roster, self._limits = roster, limits
-        self._live_for = history + RETAINED
-        self._retention = self._live_for if self.vicinity.whole else min(history, RECENT_S) + RETAINED
+        self._live_for = history + RETENTION_MARGIN_S
+        self._retention = self._live_for if self.vicinity.whole else min(history, RECENT_S) + RETENTION_MARGIN_S
         self.epoch_stores[own] = EpochStore(self._retention)
 
     def open(self, data: bytes, sender: Key, now: float) -> tuple[Name, Sealed | None]:

@@ -13,8 +13,8 @@ from pathlib import Path
 
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.logs.bags.map_file import read_map
-from dgorl.logs.bags.mapping import SECTIONS, BagMap, PoseSource, Reading, Robot
-from dgorl.logs.bags.readings import Names
+from dgorl.logs.bags.mapping import SECTIONS, BagMap, MeasurementRule, PoseSource, Robot
+from dgorl.logs.bags.readings import RadioNames
 from dgorl.text import nearest, quoted
 
 ABSOLUTE_NAME = re.compile(r"(/[A-Za-z_]\w*)+", re.ASCII)
@@ -93,18 +93,18 @@ def likely_odometry_type(source: PoseSource) -> str:
     return TRANSFORMS if source.topic.endswith("/tf") else "nav_msgs/msg/Odometry"
 
 
-def _rules_of(bag_map: BagMap, topic: str) -> list[Reading]:
+def _rules_of(bag_map: BagMap, topic: str) -> list[MeasurementRule]:
     return [rule for rule in bag_map.readings if rule.pattern.fullmatch(topic)]
 
 
-def _measuring_end(rule: Reading) -> int:
+def _measuring_end(rule: MeasurementRule) -> int:
     """Return 0 if the robot named by ``from`` makes the measurement, and 1 if ``to`` does, as with RSSI."""
     return SECTIONS[rule.section].author if rule.section in SECTIONS else 0
 
 
-def _measuring_robot(bag_map: BagMap, rule: Reading, topic: str) -> str | None:
+def _measuring_robot(bag_map: BagMap, rule: MeasurementRule, topic: str) -> str | None:
     """Return the robot that makes a topic's measurements, or None if only the messages reveal it."""
     match = rule.pattern.fullmatch(topic)
     groups = match.groupdict() if match else {}
     ends = groups.get("of") or rule.of, groups.get("to") or rule.to
-    return Names(bag_map, Counter(), topic).robot(ends[_measuring_end(rule)])
+    return RadioNames(bag_map, Counter(), topic).robot(ends[_measuring_end(rule)])

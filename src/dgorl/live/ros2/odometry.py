@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from dgorl.logs.bags.poses import Poses, is_fast, spaced, steps
-from dgorl.logs.text import Twist, held
+from dgorl.logs.bags.poses import Poses, downsampled_indices, is_fast, steps
+from dgorl.logs.text import Twist, twists_to_odometry
 from dgorl.measurements import Displacement, Odometry
 
 RATE_SAMPLES = 10
@@ -46,7 +46,7 @@ class PoseSteps:
             self._is_summed = is_fast(stamps)
         values, kept = np.array(self._pending.values).reshape(-1, 3), np.arange(len(stamps))
         if self._is_summed and len(stamps):  # A NaN pose marks lost tracking, and no sum may skip over it.
-            kept = np.union1d(spaced(stamps), np.flatnonzero(np.isnan(values[:, 0])))
+            kept = np.union1d(downsampled_indices(stamps), np.flatnonzero(np.isnan(values[:, 0])))
         if len(kept) < 2:
             return
         del self._pending.stamps[: kept[-1]], self._pending.values[: 3 * kept[-1]]
@@ -66,6 +66,6 @@ class TwistSteps:
             if self._last is not None and twist.stamp <= self._last.stamp:
                 continue
             if self._last is not None:
-                yield from held(self._robot, [self._last, twist])
+                yield from twists_to_odometry(self._robot, [self._last, twist])
             self._last = twist
         twists.clear()

@@ -16,7 +16,7 @@ from dgorl.live.ros2.live_map import IMU
 from dgorl.live.ros2.odometry import PoseSteps, TwistSteps
 from dgorl.logs.bags.bag import Topic
 from dgorl.logs.bags.fields import Definitions
-from dgorl.logs.bags.harvest import Harvest, Take, takers
+from dgorl.logs.bags.harvest import ExtractedData, MessageCallback, message_callbacks
 from dgorl.logs.bags.imu import GyroReader
 from dgorl.logs.bags.mapping import BagMap, Robot
 from dgorl.logs.bags.message_types import TWISTS
@@ -54,12 +54,12 @@ class TopicReader:
         layouts: Sequence[Typestore],
         skipped: Counter[str] | None = None,
     ) -> None:
-        self.harvest = Harvest(skipped=Counter() if skipped is None else skipped)
+        self.harvest = ExtractedData(skipped=Counter() if skipped is None else skipped)
         self.delays: list[float] = []
         self.uses_arrival_time = False
         self._map, self._topic, self._type, self._layouts = bag_map, topic, message_type, list(layouts)
         self._layout: Typestore | None = None
-        self._takers: list[Take] = []
+        self._takers: list[MessageCallback] = []
 
     def read(self, raw: bytes, arrival_ns: int) -> tuple[Any, int]:
         """Process a CDR message, and return the decoded message and its timestamp in nanoseconds.
@@ -95,7 +95,7 @@ class TopicReader:
 
     def _bind(self, layout: Typestore) -> None:
         source = _LiveSource(Path(self._topic), {self._topic: Topic(self._topic, self._type, 1)}, layout.fielddefs)
-        self._takers = takers(source, self._map, self.harvest).get(self._topic, [])
+        self._takers = message_callbacks(source, self._map, self.harvest).get(self._topic, [])
         self._stamp_of = None if self._map.stamps == "log" else header_stamp(source, self._topic)
         self._layout, self.uses_arrival_time = layout, self._stamp_of is None
 

@@ -19,24 +19,24 @@ import numpy as np
 from dgorl.logs.bags import axes
 from dgorl.logs.bags.bag import Source
 from dgorl.logs.bags.fields import FieldError, fields_of, number
-from dgorl.logs.bags.mapping import POSES, BagMap, PoseSource, Reading
+from dgorl.logs.bags.mapping import POSES, BagMap, MeasurementRule, PoseSource
 from dgorl.logs.bags.message_types import TF, TWISTS
 from dgorl.logs.bags.pose_messages import PoseSample, is_selected, source_reader
 from dgorl.logs.bags.poses import SHORTEST, Poses, seconds
-from dgorl.logs.bags.readings import taker
-from dgorl.logs.bags.relative import relative_taker
+from dgorl.logs.bags.readings import measurement_converter
+from dgorl.logs.bags.relative import relative_pose_converter
 from dgorl.logs.bags.transforms import rotations_of
 from dgorl.logs.text import Row, Twist
 from dgorl.measurements import Measurement
 from dgorl.screening import PoseScreen, PoseVerdict
 from dgorl.text import nearest
 
-Take = Callable[[Any, int], None]
+MessageCallback = Callable[[Any, int], None]
 """A callback that receives a ROS message and its timestamp in nanoseconds."""
 
 
 @dataclass
-class Harvest:
+class ExtractedData:
     """Collects the data that was extracted from ROS messages: odometry poses and twists by robot, and measurements."""
 
     odometry: dict[str, Poses] = field(default_factory=dict)
@@ -45,12 +45,12 @@ class Harvest:
     skipped: Counter[str] = field(default_factory=Counter)
 
 
-def takers(bag: Source, bag_map: BagMap, harvest: Harvest) -> dict[str, list[Take]]:
+def message_callbacks(bag: Source, bag_map: BagMap, harvest: ExtractedData) -> dict[str, list[MessageCallback]]:
     """Return, for each topic, the callbacks that add its odometry and measurements to ``harvest``.
 
     Raises LogError if the topic map does not fit the available topics.
     """
-    found: dict[str, list[Take]] = {}
+    found: dict[str, list[MessageCallback]] = {}
     for name, robot in bag_map.robots.items():
         if (source := robot.odometry) is None:
             continue
@@ -58,25 +58,25 @@ def takers(bag: Source, bag_map: BagMap, harvest: Harvest) -> dict[str, list[Tak
         require_topic(bag, bag_map, key, source.topic)
         try:
             if source.v is not None:
-                take = twist_taker(bag, source, harvest.twists.setdefault(name, []), harvest.skipped)
+                take = twist_callback(bag, source, harvest.twists.setdefault(name, []), harvest.skipped)
             else:
                 poses = harvest.odometry.setdefault(name, Poses())
-                take = _PoseTaker(bag, source, poses, harvest.skipped, uses_headers=bag_map.stamps != "log")
+                take = _PoseCallback(bag, source, poses, harvest.skipped, uses_headers=bag_map.stamps != "log")
         except FieldError as error:
             raise bag_map.error(key, str(error)) from error
         found.setdefault(source.topic, []).append(take)
-    for topic, consumers in measurement_takers(bag, bag_map, harvest).items():
+    for topic, consumers in measurement_callbacks(bag, bag_map, harvest).items():
         found.setdefault(topic, []).extend(consumers)
     return found
 
 
-def measurement_takers(bag: Source, bag_map: BagMap, harvest: Harvest) -> dict[str, list[Take]]:
+def measurement_callbacks(bag: Source, bag_map: BagMap, harvest: ExtractedData) -> dict[str, list[MessageCallback]]:
     """Return, for each topic, the callbacks that add its measurements, but no odometry, to ``harvest``."""
-    found: dict[str, list[Take]] = {}
+    found: dict[str, list[MessageCallback]] = {}
     for rule in bag_map.readings:
         for topic in rule.topics(bag.topics) or [rule.topic]:
             require_topic(bag, bag_map, f"{rule.section}.{rule.topic}", topic)
-            found.setdefault(topic, []).append(_measurement_taker(bag, topic, rule, bag_map, harvest))
+            found.setdefault(topic, []).append(_measurement_callback(bag, topic, rule, bag_map, harvest))
     return found
 
 
@@ -91,7 +91,7 @@ def require_topic(bag: Source, bag_map: BagMap, key: str, topic: str) -> None:
         raise bag_map.error(key, str(error)) from error
 
 
-def twist_taker(bag: Source, source: PoseSource, into: list[Twist], skipped: Counter[str]) -> Take:
+def twist_callback(bag: Source, source: PoseSource, into: list[Twist], skipped: Counter[str]) -> MessageCallback:
     """Return a callback that appends each message's twist to ``into``.
 
     The twist is read from the fields that ``source.v`` and ``source.omega`` name. Raises FieldError for a wrong field.
@@ -115,7 +115,7 @@ def twist_taker(bag: Source, source: PoseSource, into: list[Twist], skipped: Cou
     return take
 
 
-class _PoseTaker:
+class _PoseCallback:
     """A callback that converts incoming odometry poses to the plane of REP 103, and stores NaN poses during gaps."""
 
     def __init__(
@@ -157,8 +157,10 @@ class _PoseTaker:
         return axes.projection_for(axes.infer_body(pose[:, :3], rotation, sample.frame, sample.child_frame), rotation)
 
 
-def _measurement_taker(bag: Source, topic: str, rule: Reading, bag_map: BagMap, harvest: Harvest) -> Take:
-    taker_of = relative_taker if rule.section == POSES else taker
+def _measurement_callback(
+    bag: Source, topic: str, rule: MeasurementRule, bag_map: BagMap, harvest: ExtractedData
+) -> MessageCallback:
+    taker_of = relative_pose_converter if rule.section == POSES else measurement_converter
     convert = taker_of(bag.definitions, bag.topics[topic].type, topic, rule, bag_map, harvest.skipped)
     readings = harvest.readings
 

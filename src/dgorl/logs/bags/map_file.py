@@ -19,8 +19,8 @@ from dgorl.logs.bags.mapping import (
     Antenna,
     BagMap,
     ImuSource,
+    MeasurementRule,
     PoseSource,
-    Reading,
     Robot,
     Stamps,
     Vector,
@@ -184,7 +184,7 @@ class _Reader:
         x, y, z = (self._number(key, number) for number in value)
         return x, y, z
 
-    def _reading(self, section: str, topic: str, value: Any) -> Reading:
+    def _reading(self, section: str, topic: str, value: Any) -> MeasurementRule:
         key = f"{section}.{topic}"
         data = dict(self._mapping(key, value, KNOWN.get(section, READING)))
         valid = {str(path): self._bounds(f"{key}.valid", b) for path, b in self._named("valid", data).items()}
@@ -204,7 +204,7 @@ class _Reader:
         units = UNITS.get(section, {})
         if "unit" in text and text["unit"] not in units:
             raise self._error(f"{key}.unit", f"must be {' or '.join(units) or 'left out'}, got {quoted(text['unit'])}")
-        return Reading(section, topic, of=text.pop("from", None), sigma=sigma, valid=valid, **text)
+        return MeasurementRule(section, topic, of=text.pop("from", None), sigma=sigma, valid=valid, **text)
 
     def _bounds(self, key: str, value: Any) -> tuple[float | str, float | str]:
         both = value if isinstance(value, list) else [value, value]

@@ -93,7 +93,7 @@ class Robot:
 
 
 @dataclass(frozen=True)
-class Reading:
+class MeasurementRule:
     """A rule that reads measurements from the topics matching ``topic``, where ``{from}`` and ``{to}`` match IDs.
 
     ``value``, ``variance``, ``sigma`` and ``exchange`` are field paths, and ``sigma`` may also be a number. ``of`` and
@@ -139,7 +139,7 @@ class BagMap:
 
     path: Path
     robots: Mapping[str, Robot]
-    readings: tuple[Reading, ...]
+    readings: tuple[MeasurementRule, ...]
     stamps: Stamps | None = None
     lines: Mapping[str, int] = field(default_factory=dict, compare=False)
 
@@ -186,7 +186,7 @@ def _source(source: PoseSource | ImuSource) -> Any:
     return source.topic if len(keys) == 1 else keys
 
 
-def _reading(reading: Reading) -> dict[str, Any]:
+def _reading(reading: MeasurementRule) -> dict[str, Any]:
     names = {"value": "value", "of": "from", "to": "to"}
     names |= {name: name for name in ("unit", "sigma", "variance", "exchange", "from_role", "to_role")}
     data = {key: getattr(reading, name) for name, key in names.items() if getattr(reading, name) is not None}

@@ -33,7 +33,7 @@ class Poses:
     stamps: array[int] = field(default_factory=lambda: array("q"))
     values: array[float] = field(default_factory=lambda: array("d"))
 
-    def rising(self) -> tuple[NDArray[np.int64], Array]:
+    def in_time_order(self) -> tuple[NDArray[np.int64], Array]:
         """Return the timestamps (N,) and poses (N, 3), sorted as in :func:`sort_by_time`."""
         return sort_by_time(np.array(self.stamps, dtype=np.int64), np.array(self.values).reshape(-1, 3))
 
@@ -56,7 +56,7 @@ def displacements(robot: str, poses: Poses, skipped: Counter[str], *, even: bool
     If ``even`` is set or the rate exceeds ``FAST``, the poses are first downsampled to be at least ``SHORTEST`` apart.
     The steps have no covariance, because the covariance in an odometry message accumulates from the start.
     """
-    yield from steps_between(robot, *poses.rising(), skipped, even=even)
+    yield from steps_between(robot, *poses.in_time_order(), skipped, even=even)
 
 
 def steps_between(
@@ -67,7 +67,7 @@ def steps_between(
         return
     summed = even or is_fast(stamps)
     if summed:
-        kept = np.union1d(spaced(stamps), np.flatnonzero(np.isnan(values[:, 0])))
+        kept = np.union1d(downsampled_indices(stamps), np.flatnonzero(np.isnan(values[:, 0])))
         stamps, values = stamps[kept], values[kept]
     yield from steps(robot, stamps, values, skipped, summed=summed)
 
@@ -95,7 +95,7 @@ def steps(
             yield Displacement(robot, start, end, dx, dy, dtheta)
 
 
-def spaced(stamps: NDArray[np.int64]) -> Sequence[int]:
+def downsampled_indices(stamps: NDArray[np.int64]) -> Sequence[int]:
     """Return the indices of a subset of the timestamps (in nanoseconds) that are at least ``SHORTEST`` apart."""
     kept, last = [0], int(stamps[0])
     for k, stamp in enumerate(stamps.tolist()):
@@ -109,5 +109,5 @@ def truth(stamps: NDArray[np.int64], values: Array) -> Array:
     """Return ground truth as rows of t, x, y and yaw (T, 4), at no more than 20 Hz."""
     if not len(stamps):
         return np.empty((0, 4))
-    kept = spaced(stamps)
+    kept = downsampled_indices(stamps)
     return np.column_stack([[seconds(stamp) for stamp in stamps[kept].tolist()], values[kept]])

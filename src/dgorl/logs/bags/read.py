@@ -16,12 +16,12 @@ from dgorl.logs.bags import message_types
 from dgorl.logs.bags.bag import Bag, open_bag
 from dgorl.logs.bags.clocks import Clocks, Pairs, StreamTimes, align_clocks
 from dgorl.logs.bags.guess import guess
-from dgorl.logs.bags.harvest import Harvest, Take, measurement_takers
+from dgorl.logs.bags.harvest import ExtractedData, MessageCallback, measurement_callbacks
 from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import Antenna, BagMap, uses
 from dgorl.logs.bags.naming import robot_in_topic
 from dgorl.logs.bags.robot_motion import WRITE_A_MAP, Account, RobotMotion, Stream, whole_messages
-from dgorl.logs.convert.recorded import is_recorded, read_recorded
+from dgorl.logs.convert.recorded import is_exported_log, read_exported_log
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.truth import first_odometry, starts_from
 from dgorl.measurements import Measurement, Movement
@@ -58,8 +58,8 @@ def read_bag(path: Path, options: BagOptions = GUESSED) -> Log:
     """
     bag_map = None if options.map is None else read_map(options.map)
     with open_bag(path, options.msgs, options.more) as bag:
-        if bag_map is None and is_recorded(bag):
-            return read_recorded(bag, options.watch)
+        if bag_map is None and is_exported_log(bag):
+            return read_exported_log(bag, options.watch)
         account = Account(unread=dict(bag.unread), notes=list(bag.notes))
         if bag_map is None:
             guessed = guess(bag)
@@ -77,9 +77,9 @@ def _apply(bag: Bag, bag_map: BagMap, account: Account, watch: Watch) -> Log:
     wanted = (t for t in bag.topics.values() if t.name in used or t.type in message_types.TF)
     bag.sample(topic.name for topic in wanted if topic.type in bag.definitions)
     robots = {name: RobotMotion(bag, bag_map, name, account) for name in bag_map.robots}
-    harvest = Harvest(skipped=account.skipped)
+    harvest = ExtractedData(skipped=account.skipped)
     streams = [stream for robot in robots.values() for stream in robot.streams]
-    for topic, takers in measurement_takers(bag, bag_map, harvest).items():
+    for topic, takers in measurement_callbacks(bag, bag_map, harvest).items():
         sender = robot_in_topic(topic, bag_map.robots)
         streams.append(Stream(topic, topic, sender, whole_messages(bag, topic), _all_of(takers)))
     clocks = _clocks(bag, bag_map, streams, account)
@@ -103,7 +103,7 @@ def _apply(bag: Bag, bag_map: BagMap, account: Account, watch: Watch) -> Log:
     )  # fmt: skip
 
 
-def _all_of(takers: Sequence[Take]) -> Take:
+def _all_of(takers: Sequence[MessageCallback]) -> MessageCallback:
     def take(message: Any, stamp: int) -> None:
         for one in takers:
             one(message, stamp)

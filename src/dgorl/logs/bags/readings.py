@@ -9,13 +9,13 @@ from typing import Any
 
 from dgorl.errors import MeasurementError
 from dgorl.logs.bags.fields import Definitions, Field, FieldError, field, fields_of, number
-from dgorl.logs.bags.mapping import HEIGHTS, SECTIONS, UNITS, BagMap, Reading
+from dgorl.logs.bags.mapping import HEIGHTS, SECTIONS, UNITS, BagMap, MeasurementRule
 from dgorl.measurements import SMALLEST_SIGMA, Height, Scalar, valid_name
 from dgorl.screening import invalid_value
 from dgorl.text import brief, nearest
 
 Rows = Callable[[Any], Iterator[tuple[Any, ...]]]
-Take = Callable[[Any, float], Iterator[Scalar | Height]]
+Converter = Callable[[Any, float], Iterator[Scalar | Height]]
 """A function that converts a ROS message and its timestamp in seconds to measurements."""
 
 ANCHOR = "anchor"
@@ -37,7 +37,7 @@ def is_anchor(role: object) -> bool:
     return str(role).lower() in _ANCHOR_ROLES
 
 
-class Names:
+class RadioNames:
     """Finds the robots that own the radio IDs on one topic, and counts the measurements with unknown IDs."""
 
     def __init__(self, bag: BagMap, skipped: Counter[str], topic: str) -> None:
@@ -73,7 +73,9 @@ class Names:
         return None
 
 
-def taker(definitions: Definitions, kind: str, topic: str, rule: Reading, bag: BagMap, skipped: Counter[str]) -> Take:
+def measurement_converter(
+    definitions: Definitions, kind: str, topic: str, rule: MeasurementRule, bag: BagMap, skipped: Counter[str]
+) -> Converter:
     """Return a function that converts a message to measurements. Raises LogError for a field that does not exist."""
     key = f"{rule.section}.{rule.topic}"
 
@@ -84,20 +86,22 @@ def taker(definitions: Definitions, kind: str, topic: str, rule: Reading, bag: B
             raise bag.error(f"{key}.{name}", str(error)) from error
 
     spread = rule.variance or rule.sigma
-    columns: list[Field | Any] = [*ends_of(definitions, kind, topic, rule, bag), get("value", rule.value)]
+    columns: list[Field | Any] = [*id_sources(definitions, kind, topic, rule, bag), get("value", rule.value)]
     columns.append(get("variance" if rule.variance else "sigma", spread) if isinstance(spread, str) else spread)
     columns.append(get("exchange", rule.exchange) if rule.exchange else None)
     for path, bounds in rule.valid.items():
         columns += [get("valid", path), *(get("valid", b) if isinstance(b, str) else b for b in bounds)]
-    make = _height_taker if rule.section == HEIGHTS else _taker
-    return make(rule, rows(columns), Names(bag, skipped, rule.topic), skipped)
+    make = _height_converter if rule.section == HEIGHTS else _scalar_converter
+    return make(rule, rows(columns), RadioNames(bag, skipped, rule.topic), skipped)
 
 
-def ends_of(definitions: Definitions, kind: str, topic: str, rule: Reading, bag: BagMap) -> list[Field | str]:
+def id_sources(
+    definitions: Definitions, kind: str, topic: str, rule: MeasurementRule, bag: BagMap
+) -> list[Field | str]:
     """Return where the IDs of the measuring and the measured radio come from: a message field, or a fixed ID."""
     match = rule.pattern.fullmatch(topic)
     named = match.groupdict() if match else {}
-    names = Names(bag, Counter(), topic)
+    names = RadioNames(bag, Counter(), topic)
     found: list[Field | str] = []
     for group, name, given in (("of", "from", rule.of or ""), ("to", "to", rule.to or "")):
         if group in named or (rule.section == HEIGHTS and name == "to"):
@@ -154,7 +158,7 @@ def rows(columns: Sequence[Field | Any]) -> Rows:
     return each if any(listed) else one
 
 
-def _taker(rule: Reading, each: Rows, names: Names, skipped: Counter[str]) -> Take:
+def _scalar_converter(rule: MeasurementRule, each: Rows, names: RadioNames, skipped: Counter[str]) -> Converter:
     kind = SECTIONS[rule.section]
     scale = UNITS.get(rule.section, {}).get(rule.unit or "", 1.0)
     loose = [all(isinstance(bound, str) for bound in bounds) for bounds in rule.valid.values()]
@@ -179,7 +183,7 @@ def _taker(rule: Reading, each: Rows, names: Names, skipped: Counter[str]) -> Ta
     return take
 
 
-def _height_taker(rule: Reading, each: Rows, names: Names, skipped: Counter[str]) -> Take:
+def _height_converter(rule: MeasurementRule, each: Rows, names: RadioNames, skipped: Counter[str]) -> Converter:
     scale = UNITS[rule.section].get(rule.unit or "", 1.0)
     loose = [all(isinstance(bound, str) for bound in bounds) for bounds in rule.valid.values()]
 

@@ -10,17 +10,17 @@ from typing import Any
 from dgorl.errors import MeasurementError
 from dgorl.logs.bags.axes import REP_103
 from dgorl.logs.bags.fields import Definitions, FieldError, field
-from dgorl.logs.bags.mapping import BagMap, Reading
+from dgorl.logs.bags.mapping import BagMap, MeasurementRule
 from dgorl.logs.bags.pose_messages import spatial_pose_getter
-from dgorl.logs.bags.readings import Names, ends_of, rows
+from dgorl.logs.bags.readings import RadioNames, id_sources, rows
 from dgorl.measurements import Covariance, RelativePose
 
 ROS = (0, 1, 5, 7, 11, 35)
 """The indices of xx, xy, xθ, yy, yθ and θθ in a row-major 6 × 6 ROS covariance."""
 
 
-def relative_taker(
-    definitions: Definitions, kind: str, topic: str, rule: Reading, bag: BagMap, skipped: Counter[str]
+def relative_pose_converter(
+    definitions: Definitions, kind: str, topic: str, rule: MeasurementRule, bag: BagMap, skipped: Counter[str]
 ) -> Any:
     """Return a function that converts a message to relative poses. Raises LogError for a field that does not exist."""
     key = f"{rule.section}.{rule.topic}"
@@ -33,8 +33,8 @@ def relative_taker(
     stated = rule.sigma if isinstance(rule.sigma, tuple) else None
     if (spread is None) == (stated is None):
         raise bag.error(key, "needs either `variance` (a field with a ROS covariance) or `sigma: [x, y, yaw]`")
-    each = rows([*ends_of(definitions, kind, topic, rule, bag), place, spread])
-    names = Names(bag, skipped, rule.topic)
+    each = rows([*id_sources(definitions, kind, topic, rule, bag), place, spread])
+    names = RadioNames(bag, skipped, rule.topic)
 
     def take(message: Any, stamp: float) -> Iterator[RelativePose]:
         for of, to, seen, covariance in each(message):

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from dgorl.errors import LogError
 from dgorl.logs.bags.bag import Bag
 from dgorl.logs.bags.fields import FieldError
-from dgorl.logs.bags.harvest import require_topic, twist_taker
+from dgorl.logs.bags.harvest import require_topic, twist_callback
 from dgorl.logs.bags.imu import GyroReader, averaged, turn_ratio
 from dgorl.logs.bags.mapping import BagMap, ImuSource, PoseSource
 from dgorl.logs.bags.message_types import IMU, TF
@@ -21,7 +21,7 @@ from dgorl.logs.bags.poses import seconds
 from dgorl.logs.bags.stamps import header_stamp
 from dgorl.logs.bags.trajectory import Trajectory, TrajectoryError
 from dgorl.logs.bags.transforms import TransformTree, is_odometry_frame
-from dgorl.logs.text import Twist, held
+from dgorl.logs.text import Twist, twists_to_odometry
 from dgorl.measurements import Movement, YawRate
 from dgorl.se2 import Array
 
@@ -90,7 +90,7 @@ class RobotMotion:
         trajectory = self._trajectories.get("odometry")
         if trajectory is None:
             latest = {twist.stamp: twist for twist in self._twists}
-            steps: list[Movement] = list(held(self._name, [latest[stamp] for stamp in sorted(latest)]))
+            steps: list[Movement] = list(twists_to_odometry(self._name, [latest[stamp] for stamp in sorted(latest)]))
         else:
             if not len(trajectory) and source != PoseSource(source.topic, type=source.type, axes=source.axes):
                 raise self._error("odometry", f"no message on {source.topic} has the given frames or publisher")
@@ -171,7 +171,7 @@ class RobotMotion:
         name, robot = f"the {key} of {self._name} ({topic})", self._name if key == "odometry" else None
         try:
             if source.v is not None:
-                take = twist_taker(bag, source, self._twists, self._account.skipped)
+                take = twist_callback(bag, source, self._twists, self._account.skipped)
                 return Stream(name, topic, robot, whole_messages(bag, topic, source.publisher), take, is_odometry=True)
             read = source_reader(bag.definitions, bag.topics[topic].type, source)
         except FieldError as error:

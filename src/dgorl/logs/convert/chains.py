@@ -38,7 +38,7 @@ class Chain:
         """The indices of the poses that a step connects to their predecessor."""
         return np.flatnonzero(np.isfinite(self.steps[:, 0]))
 
-    def reckoned(self, start: Sequence[float]) -> Array:
+    def dead_reckon(self, start: Sequence[float]) -> Array:
         """Return the dead-reckoned poses (N, 3) from ``start``. The robot does not move during gaps."""
         return np.asarray(_core.chain(np.asarray(start, dtype=float), np.nan_to_num(self.steps[1:])))
 

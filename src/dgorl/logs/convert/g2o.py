@@ -42,7 +42,7 @@ COLUMNS: Mapping[str, Columns] = {
 }
 
 
-def lacks(log: Log) -> dict[str, str]:
+def unsupported_data(log: Log) -> dict[str, str]:
     """Return the robots that a g2o file cannot hold because they have no odometry, each with that reason."""
     driven = first_odometry(log.measurements)
     return {robot: "a robot without odometry" for robot in log.robots if robot not in driven}
@@ -57,7 +57,9 @@ def write_g2o(log: Log, path: Path) -> None:
     with path.open("w", encoding="utf-8", newline="\n") as file:
         for robot, chain in by_robot.items():
             start = log.starts.get(robot)
-            for k, pose in enumerate(chain.reckoned(start.pose if start else (0.0, 0.0, 0.0)).tolist(), first[robot]):
+            for k, pose in enumerate(
+                chain.dead_reckon(start.pose if start else (0.0, 0.0, 0.0)).tolist(), first[robot]
+            ):
                 file.write(_line("VERTEX_SE2", k, *pose))
         for robot, chain in by_robot.items():
             for k in chain.joined.tolist():

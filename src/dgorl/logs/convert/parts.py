@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, get_args
 from dgorl.configuration import Configuration
 from dgorl.errors import LogError
 from dgorl.kinds import KINDS, robots_of
-from dgorl.logs.log import Log, altered
+from dgorl.logs.log import Log, transform_measurements
 from dgorl.logs.team_yaml import SECTIONS
 from dgorl.logs.truth import first_odometry, starts_from
 from dgorl.measurements import Displacement, Measurement, Odometry, Range
@@ -22,7 +22,7 @@ from dgorl.text import as_dict, nearest, quoted
 
 ODOMETRY, YAW_RATE = "odometry", "yaw-rate"
 ANTENNAS = ("from_antenna", "to_antenna")
-UNHELD = ("names", "silences", "places", "estimates")
+ACCEPTED_LOSSES = ("names", "silences", "places", "estimates")
 """Names that ``--drop`` accepts to allow a loss of information in the conversion. They remove nothing from the log."""
 
 
@@ -55,7 +55,7 @@ def without(log: Log, names: Iterable[str]) -> Log:
     for name in names:
         if name in PARTS:
             log = PARTS[name].without(log)
-        elif name in UNHELD:
+        elif name in ACCEPTED_LOSSES:
             continue
         elif name in (present := parts(log)):
             log = _keep(log, partial(_is_other, name))
@@ -85,11 +85,11 @@ def _is_other(name: str, measurement: Measurement) -> bool:
 
 
 def _keep(log: Log, wanted: Callable[[Any], bool]) -> Log:
-    return altered(log, lambda measurements: tuple(m for m in measurements if wanted(m)))
+    return transform_measurements(log, lambda measurements: tuple(m for m in measurements if wanted(m)))
 
 
 def _each(log: Log, change: Callable[[Any], Any]) -> Log:
-    return altered(log, lambda measurements: tuple(change(m) for m in measurements))
+    return transform_measurements(log, lambda measurements: tuple(change(m) for m in measurements))
 
 
 def _without_member(log: Log, name: str) -> Log:

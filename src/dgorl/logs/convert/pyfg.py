@@ -33,9 +33,9 @@ The vertices then keep the timestamps of the ground truth instead of being inter
 """
 
 
-def lacks(log: Log) -> dict[str, str]:
+def unsupported_data(log: Log) -> dict[str, str]:
     """Return the reasons why a log cannot be written as PyFG. Each key is the name to pass to ``--drop``."""
-    driven, places = first_odometry(log.measurements), _places(log)
+    driven, places = first_odometry(log.measurements), _beacon_positions(log)
     found = {robot: "a robot without odometry" for robot in log.robots if robot not in driven}
     if any(not len(log.truth.get(robot, ())) for robot in log.robots):
         found["truth"] = "the log lacks it, so the vertices would be dead reckoned"
@@ -60,7 +60,7 @@ def write_pyfg(log: Log, path: Path) -> None:
     derived = starts_from(log.truth, first_odometry(log.measurements))
     priors = {robot: start for robot, start in log.starts.items() if robot in derived and start != derived[robot]}
     by_robot = {robot: _Vertices(log, poses) for robot, poses in chains(log).items()}
-    landmarks = sorted(_places(log), key=lambda name: int(names[name][1:]))
+    landmarks = sorted(_beacon_positions(log), key=lambda name: int(names[name][1:]))
     lines = together(
         *(poses.vertices(names[robot]) for robot, poses in by_robot.items()),
         (_line("VERTEX_XY", names[name], *_position(log, name)) for name in landmarks),
@@ -72,7 +72,7 @@ def write_pyfg(log: Log, path: Path) -> None:
         file.writelines(f"{line}\n" for line in lines)
 
 
-def _places(log: Log) -> Mapping[str, Any]:
+def _beacon_positions(log: Log) -> Mapping[str, Any]:
     """Return the position of each beacon in meters, which is None if it is unknown."""
     places: Mapping[str, Any] = log.configuration.get("beacons", {})
     return places
@@ -80,7 +80,7 @@ def _places(log: Log) -> Mapping[str, Any]:
 
 def _position(log: Log, beacon: str) -> tuple[float, float]:
     truth = log.truth.get(beacon)
-    x, y = truth[0, 1:3] if truth is not None and len(truth) else _places(log)[beacon] or (0.0, 0.0)
+    x, y = truth[0, 1:3] if truth is not None and len(truth) else _beacon_positions(log)[beacon] or (0.0, 0.0)
     return float(x), float(y)
 
 
@@ -89,8 +89,8 @@ def _letters(log: Log) -> Mapping[str, str]:
     robots = dict(zip(log.robots, LETTERS, strict=False))
     if all(len(robot) == 1 and robot in LETTERS for robot in log.robots):
         robots = {robot: robot for robot in log.robots}
-    keeps_beacons = all(re.fullmatch(r"L(0|[1-9]\d*)", beacon) for beacon in _places(log))
-    return robots | {beacon: beacon if keeps_beacons else f"L{k}" for k, beacon in enumerate(_places(log))}
+    keeps_beacons = all(re.fullmatch(r"L(0|[1-9]\d*)", beacon) for beacon in _beacon_positions(log))
+    return robots | {beacon: beacon if keeps_beacons else f"L{k}" for k, beacon in enumerate(_beacon_positions(log))}
 
 
 class _Vertices:
@@ -102,7 +102,7 @@ class _Vertices:
         if truth is not None and len(truth):
             self.stamps, self.poses = _sampled(chain.stamps, truth)
         else:
-            self.stamps, self.poses = chain.stamps, chain.reckoned(start.pose if start else (0.0, 0.0, 0.0))
+            self.stamps, self.poses = chain.stamps, chain.dead_reckon(start.pose if start else (0.0, 0.0, 0.0))
 
     def symbol(self, name: str, stamp: float) -> str:
         """Return the name of the robot's vertex that is nearest in time to ``stamp``, such as ``A12``."""

@@ -17,7 +17,7 @@ from dgorl.logs.convert.messages import CLASSES, TICK, message_of
 from dgorl.logs.convert.parts import changed_settings, name_of
 from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
-from dgorl.logs.truth import rising
+from dgorl.logs.truth import unique_by_time
 from dgorl.measurements import WORLD, ClockReading, Measurement, RelativePose, Start, valid_name
 from dgorl.text import brief
 
@@ -33,12 +33,12 @@ class _Versioned(msgspec.Struct):
     version: int = 1
 
 
-def is_recorded(bag: Bag) -> bool:
+def is_exported_log(bag: Bag) -> bool:
     """Return whether ``dgorl convert`` wrote this bag."""
     return ABOUT in bag.topics
 
 
-def taken_for(bag: Bag) -> dict[str, str]:
+def topic_uses(bag: Bag) -> dict[str, str]:
     """Return a description of what each topic is used for, for a bag that ``dgorl convert`` wrote."""
     names = {message_of(kind).name: name_of(kind) for kind in CLASSES}
     words = {ABOUT: "robots, initial poses, settings", TICKS: "updates of a live robot"}
@@ -47,7 +47,7 @@ def taken_for(bag: Bag) -> dict[str, str]:
     return found | {name: what for name, what in words.items() if name in bag.topics}
 
 
-def read_recorded(bag: Bag, watch: Watch) -> Log:
+def read_exported_log(bag: Bag, watch: Watch) -> Log:
     """Restore a log from the MCAP file that ``dgorl convert`` wrote. Raises LogError if it is invalid or too new."""
     about = _about(bag)
     takes: dict[str, Callable[[Any], None]] = {}
@@ -71,7 +71,8 @@ def read_recorded(bag: Bag, watch: Watch) -> Log:
     if live is not None:  # A restarted agent receives measurements again, and its initial poses are stored as priors.
         restored = {m for m in restored if not (isinstance(m, RelativePose) and m.prior)}
     return Log(
-        bag.path, about.robots, in_order(restored), {robot: rising(rows) for robot, rows in truth.items() if rows},
+        bag.path, about.robots, in_order(restored),
+        {robot: unique_by_time(rows) for robot, rows in truth.items() if rows},
         {robot: Start(stamp, pose) for robot, (stamp, pose) in about.starts.items()}, about.configuration, live=live,
         unread=bag.unread,
     )  # fmt: skip

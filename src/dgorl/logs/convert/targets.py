@@ -42,12 +42,12 @@ TARGETS: Mapping[str, Target] = {
         ".pyfg",
         frozenset([ODOMETRY, "range", "truth", "starts", "beacons"]),
         pyfg.write_pyfg,
-        pyfg.lacks,
+        pyfg.unsupported_data,
         pyfg.with_naming_note,
     ),
-    "g2o": Target(".g2o", frozenset([ODOMETRY, "relative-pose", "starts"]), g2o.write_g2o, g2o.lacks),
+    "g2o": Target(".g2o", frozenset([ODOMETRY, "relative-pose", "starts"]), g2o.write_g2o, g2o.unsupported_data),
     "mcap": Target(".mcap", EVERYTHING - {"terrain"}, write_mcap),
-    "tum": Target(".tum", frozenset([ODOMETRY, "truth", "starts"]), tum.write_tum, tum.lacks),
+    "tum": Target(".tum", frozenset([ODOMETRY, "truth", "starts"]), tum.write_tum, tum.unsupported_data),
 }
 """The output formats, by the name that ``--to`` takes."""
 TUMS = Target("", TARGETS["tum"].holds, tum.write_tums, tum.gaps)
@@ -67,7 +67,7 @@ def target_of(path: Path, to: str | None = None) -> Target:
     return TARGETS["dgorl"]
 
 
-def held(log: Log, target: Target, drop: Collection[str] = ()) -> Log:
+def prepare_for_format(log: Log, target: Target, drop: Collection[str] = ()) -> Log:
     """Return the log as the output format ``target`` will store it, without the data named in ``drop``.
 
     The log's notes describe any changes. Raises LogError, which lists all other data that the format cannot hold.

@@ -14,8 +14,8 @@ from dgorl import se2
 from dgorl.errors import LogError
 from dgorl.logs.convert.chains import chains
 from dgorl.logs.log import Log, in_order
-from dgorl.logs.text import Columns, Forward, dat_rows, text_of
-from dgorl.logs.truth import first_odometry, rising, starts_from
+from dgorl.logs.text import Columns, TimeOrderCheck, dat_rows, text_of
+from dgorl.logs.truth import first_odometry, starts_from, unique_by_time
 from dgorl.measurements import LONGEST, Displacement, Measurement, valid_name
 from dgorl.se2 import Array
 
@@ -31,7 +31,7 @@ def gaps(log: Log) -> dict[str, str]:
     return {"silences": f"{count} odometry gaps, during which the robots would appear stationary"} if count else {}
 
 
-def lacks(log: Log) -> dict[str, str]:
+def unsupported_data(log: Log) -> dict[str, str]:
     """Return the reasons why a log does not fit into one TUM file. Each key is the name to pass to ``--drop``."""
     driven, true = first_odometry(log.measurements), [robot for robot, rows in log.truth.items() if len(rows)]
     found = dict.fromkeys(log.robots[1:], "one file holds only one robot")
@@ -59,7 +59,7 @@ def _trajectories(log: Log) -> dict[str, str]:
     for robot, chain in chains(log).items():
         start = log.starts.get(robot)
         header = GYRO_AIDED if 2 * sum(chain.gyro_aided) > len(chain.joined) else ""
-        found[robot] = header + _lines(chain.stamps, chain.reckoned(start.pose if start else (0.0, 0.0, 0.0)))
+        found[robot] = header + _lines(chain.stamps, chain.dead_reckon(start.pose if start else (0.0, 0.0, 0.0)))
     true = {f"{robot}{TRUTH}": _lines(rows[:, 0], rows[:, 1:]) for robot, rows in log.truth.items() if len(rows)}
     if not found and not true:
         raise LogError(log.path, None, "there is no trajectory to write: the log has no odometry or ground truth")
@@ -99,7 +99,7 @@ def read_tum(path: Path) -> Log:
 
 def _read(path: Path) -> Array:
     """Return the rows of a file as t, x, y and yaw (T, 4)."""
-    forward, rows = Forward(), []
+    forward, rows = TimeOrderCheck(), []
     for row in dat_rows(path, COLUMNS):
         t, x, y, _, a, b, c, w = row.numbers(0, 8)
         forward.check(row, t)
@@ -108,7 +108,7 @@ def _read(path: Path) -> Array:
         rows.append([t, x, y, float(np.arctan2(2 * (w * c + a * b), w * w + a * a - b * b - c * c))])
     if not rows:
         raise LogError(path, None, "the file contains no poses")
-    return rising(rows)
+    return unique_by_time(rows)
 
 
 def _odometry(robot: str, rows: Array, *, gyro_aided: bool) -> list[Measurement]:

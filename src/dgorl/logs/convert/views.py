@@ -13,7 +13,7 @@ from typing import Any
 
 import numpy as np
 
-from dgorl.logs.bags.poses import spaced
+from dgorl.logs.bags.poses import downsampled_indices
 from dgorl.logs.convert.chains import chains
 from dgorl.logs.convert.messages import MessageFactory, TimedMessage, nanoseconds
 from dgorl.logs.log import Log
@@ -28,7 +28,7 @@ ERROR = 2
 
 
 @dataclass(frozen=True, eq=False)
-class Sighting:
+class PeerSeries:
     """The estimates that ``ego`` made of ``peer``, with one row per update.
 
     ``t`` (T,) is in seconds. ``pose`` (T, 3) and ``covariance`` (T, 3, 3) are in the ego's body frame, and are NaN
@@ -44,7 +44,7 @@ class Sighting:
     reason: Sequence[str]
 
 
-def views(log: Log, make: MessageFactory, estimates: Iterable[Sighting]) -> list[Iterator[TimedMessage]]:
+def views(log: Log, make: MessageFactory, estimates: Iterable[PeerSeries]) -> list[Iterator[TimedMessage]]:
     """Return the ROS messages that viewers draw: odometry, ground truth and estimates.
 
     Each returned iterator is in time order. Trajectories are downsampled to 20 Hz.
@@ -53,7 +53,7 @@ def views(log: Log, make: MessageFactory, estimates: Iterable[Sighting]) -> list
     for robot, chain in chains(log).items():
         start = log.starts.get(robot)
         known = len(log.truth.get(robot, ())) > 0
-        poses = chain.reckoned((0.0, 0.0, 0.0))
+        poses = chain.dead_reckon((0.0, 0.0, 0.0))
         found.append(_odometry(make, robot, chain.stamps, poses, publishes_tf=not known))
         if known and start is not None:
             at = nanoseconds(chain.stamps[0])
@@ -77,7 +77,7 @@ def _odometry(
     times = np.array([nanoseconds(stamp) for stamp in stamps.tolist()])
     none, still = np.zeros(36), make("geometry_msgs/msg/Vector3", 0.0, 0.0, 0.0)
     twist = make("geometry_msgs/msg/TwistWithCovariance", make("geometry_msgs/msg/Twist", still, still), none)
-    for k in spaced(times):
+    for k in downsampled_indices(times):
         at, pose = int(times[k]), poses[k].tolist()
         placed = make("geometry_msgs/msg/PoseWithCovariance", _pose(make, pose), none)
         header = make.header(at, f"{robot}/odom")
@@ -94,7 +94,7 @@ def _truth(make: MessageFactory, robot: str, rows: Array) -> Iterator[TimedMessa
     No pose is omitted, because the log is restored from them.
     """
     times = np.array([nanoseconds(stamp) for stamp in rows[:, 0].tolist()])
-    drawn = set(spaced(times))
+    drawn = set(downsampled_indices(times))
     for k, (at, pose) in enumerate(zip(times.tolist(), rows[:, 1:].tolist(), strict=True)):
         message = make("geometry_msgs/msg/PoseStamped", make.header(at, WORLD), _pose(make, pose))
         yield TimedMessage(at, f"/{robot}/truth", message)
@@ -102,7 +102,7 @@ def _truth(make: MessageFactory, robot: str, rows: Array) -> Iterator[TimedMessa
             yield TimedMessage(at, "/tf", _tf(make, _transform(make, at, WORLD, f"{robot}/base_link", pose)))
 
 
-def _estimates(make: MessageFactory, one: Sighting) -> Iterator[TimedMessage]:
+def _estimates(make: MessageFactory, one: PeerSeries) -> Iterator[TimedMessage]:
     """Yield the pose of a located peer, as a message with covariance and as a TF frame."""
     frame = f"{one.ego}/base_link"
     for k, stamp in enumerate(one.t.tolist()):
@@ -116,7 +116,7 @@ def _estimates(make: MessageFactory, one: Sighting) -> Iterator[TimedMessage]:
         yield TimedMessage(at, "/tf", _tf(make, _transform(make, at, frame, f"{one.ego}/sees/{one.peer}", pose)))
 
 
-def _statuses(make: MessageFactory, seen: Sequence[Sighting]) -> Iterator[TimedMessage]:
+def _statuses(make: MessageFactory, seen: Sequence[PeerSeries]) -> Iterator[TimedMessage]:
     """Yield the status of all of one robot's peers at each update."""
     for k, stamp in enumerate(seen[0].t.tolist()):
         at = nanoseconds(stamp)

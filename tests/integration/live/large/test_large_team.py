@@ -13,7 +13,7 @@ from dgorl.live.gossip.gossip import CLEANUP_INTERVAL_S
 from dgorl.live.gossip.neighbors import CATCH_UP, HOPS, LINGER_S, LINK_TIMEOUT_S, RECENT_S
 from dgorl.live.transport.faults import Faults, topology
 from dgorl.protocol.journal.schema import read_data_column
-from dgorl.times import RETAINED
+from dgorl.times import RETENTION_MARGIN_S
 from tests.support.team_network import Disk, Network, Robot, lossy
 from tests.support.teams import simulated
 
@@ -93,7 +93,7 @@ def test_a_moving_robot_keeps_only_nearby_data() -> None:
             assert len(road.created_since(name, since) - driver.known) <= 1, "only the newest bundle may be in transit"
             assert road.created_since("r1", since) & road.robots[name].known
         kept = sum(numbers.count() for numbers in driver.gossip.holds().values())
-        assert kept <= len(road.near("r1")) * 2 * (RECENT_S + RETAINED + 1)
+        assert kept <= len(road.near("r1")) * 2 * (RECENT_S + RETENTION_MARGIN_S + 1)
     assert driver.gossip.rejected.keys() <= {"epoch not live"}, "only new neighbors relay data before they are admitted"
 
 
@@ -146,7 +146,7 @@ def test_a_conflict_seen_two_hops_away_ends_the_epoch() -> None:
     road.run(3.0)
     for name in ("r1", "r2", "r4"):
         road.stop(name)
-    road.run(RECENT_S + RETAINED)
+    road.run(RECENT_S + RETENTION_MARGIN_S)
     road.stop("r3")
     road.start("r3", journal=old)
     road.start("r1", "r2", "r4")

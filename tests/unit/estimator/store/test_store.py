@@ -19,7 +19,7 @@ from dgorl.estimator.sensors.height import rise
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import Measurement
-from dgorl.times import AT_ONCE
+from dgorl.times import IMMEDIATE_RECOMPUTATIONS
 
 COVARIANCE = (0.01, 0.0, 0.0, 0.01, 0.0, 0.001)
 MEASUREMENTS: tuple[Measurement, ...] = (
@@ -132,7 +132,7 @@ def test_repeating_a_discarded_measurement_causes_no_rewind(
     measurement: Measurement, changes: dict[str, object]
 ) -> None:
     history = admitted([Range("a", "b", 1.5, 2.0), Range("a", "b", 1.0, 2.0, None, 7), measurement], (), changes)
-    for _ in range(2 * AT_ONCE):
+    for _ in range(2 * IMMEDIATE_RECOMPUTATIONS):
         history.add(measurement)
         assert history.accept(20.0, checkpoint_due=False) == inf
     assert history.takes_late(checkpoint_due=False)

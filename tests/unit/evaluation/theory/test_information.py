@@ -12,7 +12,14 @@ from dgorl.configuration import Motion
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import DensePrior, Problem, RelativePoses
 from dgorl.evaluation.theory.geometry import bars
-from dgorl.evaluation.theory.information import Chains, Excitation, Heads, excited, measured, sharper
+from dgorl.evaluation.theory.information import (
+    Excitation,
+    NewestPoseInformation,
+    TrajectorySampler,
+    excited,
+    measured,
+    sharper,
+)
 from tests.support import excitation
 
 Array = np.ndarray
@@ -30,7 +37,10 @@ def by_dense_schur(problem: Problem, poses: Array, current: Array) -> Array:
 
 def test_information_matches_the_dense_hessian() -> None:
     problem, poses, current, _ = team("random")
-    result, wanted = Heads(measured(problem), current).information(poses), by_dense_schur(problem, poses, current)
+    result, wanted = (
+        NewestPoseInformation(measured(problem), current).information(poses),
+        by_dense_schur(problem, poses, current),
+    )
     np.testing.assert_allclose(result, wanted, rtol=0, atol=1e-3 * np.abs(wanted).max())
 
 
@@ -38,7 +48,10 @@ def test_weakening_odometry_equals_strengthening_measurements() -> None:
     problem, poses, current, _ = team("random")
     (s,) = problem.scalars
     sharp = replace(problem, scalars=(replace(s, sigma=s.sigma / 5),))
-    result, wanted = Heads(measured(problem), current, 25.0).information(poses), by_dense_schur(sharp, poses, current)
+    result, wanted = (
+        NewestPoseInformation(measured(problem), current, 25.0).information(poses),
+        by_dense_schur(sharp, poses, current),
+    )
     wanted = np.linalg.inv(wanted)
     np.testing.assert_allclose(np.linalg.inv(result), wanted, rtol=0, atol=1e-3 * wanted.max())
 
@@ -81,7 +94,7 @@ def test_a_robot_with_late_data_uses_its_last_pose() -> None:
         scalars=(type(s)(s.kind, *(row[kept] for row in rows), s.loss),),
     )
     newest = np.array([*current[:2], current[2] - 4])
-    result = Heads(measured(late), newest).information(poses[keep])
+    result = NewestPoseInformation(measured(late), newest).information(poses[keep])
     wanted = by_dense_schur(late, poses[keep], newest)
     np.testing.assert_allclose(result, wanted, rtol=0, atol=1e-3 * np.abs(wanted).max())
 
@@ -93,7 +106,7 @@ def test_debiasing_subtracts_the_information_from_resampling() -> None:
     units = np.tile([result.scale, result.scale, 1.0], 2)
     once = by_dense_schur(problem, poses, current) * np.outer(units, units)
     assert np.linalg.eigvalsh(once)[0] == pytest.approx(0.0, abs=1e-6)
-    chains = Chains(measured(problem), poses, current, np.random.default_rng(9))
+    chains = TrajectorySampler(measured(problem), poses, current, np.random.default_rng(9))
     drawn = [by_dense_schur(problem, chains.draw(), current) * np.outer(units, units) for _ in range(6)]
     assert np.linalg.eigvalsh(np.mean(drawn, axis=0))[0] > 1.0  # false information
     wanted = 2 * once - np.mean(drawn, axis=0)
@@ -107,7 +120,7 @@ def test_debiasing_subtracts_the_information_from_resampling() -> None:
 
 def test_resampled_trajectories_have_the_odometry_noise_and_keep_their_final_poses() -> None:
     problem, poses, current, _ = team("random")
-    chains = Chains(problem, poses, current, np.random.default_rng(0))
+    chains = TrajectorySampler(problem, poses, current, np.random.default_rng(0))
     i, j, delta, information = problem.odometry
     drawn = [chains.draw() for _ in range(200)]
     for trajectory in drawn:

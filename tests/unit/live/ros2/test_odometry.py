@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from dgorl.live.ros2.odometry import RATE_SAMPLES, PoseSteps, TwistSteps
 from dgorl.logs.bags.poses import Poses, displacements
-from dgorl.logs.text import Row, Twist, held
+from dgorl.logs.text import Row, Twist, twists_to_odometry
 
 START = 1_700_000_000_000_000_000
 MS = 1_000_000
@@ -54,4 +54,4 @@ def test_a_twist_is_held_until_the_next_one() -> None:
     rows = [Twist(Row("odom", k + 1, ("v",), []), 0.05 * k, 0.1 * k, 0.2) for k in range(10)]
     live = TwistSteps("r1")
     result = [step for twist in rows for step in live.consume([twist])]
-    assert result == list(held("r1", rows))
+    assert result == list(twists_to_odometry("r1", rows))

@@ -12,7 +12,7 @@ from scipy.spatial.transform import Rotation
 from dgorl import se2
 from dgorl.errors import LogError
 from dgorl.logs.bags.bag import open_bag
-from dgorl.logs.bags.harvest import Harvest, takers
+from dgorl.logs.bags.harvest import ExtractedData, message_callbacks
 from dgorl.logs.bags.mapping import BagMap, PoseSource, Robot
 from dgorl.logs.bags.poses import displacements
 from dgorl.logs.log import Log
@@ -78,9 +78,11 @@ def test_messages_that_arrive_one_at_a_time_are_converted_and_screened(tmp_path:
     def values(k: int) -> dict[str, float]:
         return {} if 30 <= k < 40 else spatial(pose(k if k < 30 else k - 39.5), FRD, FRD)
 
-    messages, options = odometry(["ugv1"], values, frames=("odom_ned", "base_link_frd")), Harvest()
+    messages, options = odometry(["ugv1"], values, frames=("odom_ned", "base_link_frd")), ExtractedData()
     with open_bag(write(tmp_path / "bag", messages)) as bag:
-        (take,) = takers(bag, BagMap(tmp_path, {"ugv1": Robot(PoseSource("/ugv1/odom"))}, ()), options)["/ugv1/odom"]
+        (take,) = message_callbacks(bag, BagMap(tmp_path, {"ugv1": Robot(PoseSource("/ugv1/odom"))}, ()), options)[
+            "/ugv1/odom"
+        ]
     for one in messages:
         take(one.message, one.log)
     steps = tuple(displacements("ugv1", options.odometry["ugv1"], options.skipped, even=False))

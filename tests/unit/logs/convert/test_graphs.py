@@ -12,7 +12,7 @@ import pytest
 from dgorl import se2
 from dgorl.logs import formats
 from dgorl.logs.convert.chains import chains
-from dgorl.logs.convert.targets import TARGETS, TUMS, held, write
+from dgorl.logs.convert.targets import TARGETS, TUMS, prepare_for_format, write
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import Displacement, Odometry, Range, RelativePose, Start
@@ -48,7 +48,7 @@ def test_pyfg_round_trip_through_a_log_folder(tmp_path: Path, name: str) -> None
     """Every record survives: timestamps, true poses, steps, covariances, and ranges with their vertices."""
     whole = recording(name)
     write_folder(formats.read(whole), tmp_path / "log")
-    write(held(formats.read(tmp_path / "log"), TARGETS["pyfg"]), tmp_path / "back.pyfg", TARGETS["pyfg"])
+    write(prepare_for_format(formats.read(tmp_path / "log"), TARGETS["pyfg"]), tmp_path / "back.pyfg", TARGETS["pyfg"])
     for before, after in zip(records(whole), records(tmp_path / "back.pyfg"), strict=True):
         assert [v for v in after if isinstance(v, str)] == [v for v in before if isinstance(v, str)]
         numbers = [[v for v in line if isinstance(v, float)] for line in (before, after)]
@@ -57,7 +57,7 @@ def test_pyfg_round_trip_through_a_log_folder(tmp_path: Path, name: str) -> None
 
 def test_pyfg_export_renames_robots_and_keeps_initial_poses(tmp_path: Path) -> None:
     log = simulate(Scenario(robots=3, steps=20, sensors=("range",)))
-    write(held(log, TARGETS["pyfg"], ["names"]), tmp_path / "log.pyfg", TARGETS["pyfg"])
+    write(prepare_for_format(log, TARGETS["pyfg"], ["names"]), tmp_path / "log.pyfg", TARGETS["pyfg"])
     back = formats.read(tmp_path / "log.pyfg")
     assert back.robots == ("A", "B", "C")
     assert [(s.stamp, s.pose) for s in back.starts.values()] == [(s.stamp, s.pose) for s in log.starts.values()]
@@ -75,7 +75,7 @@ def graph() -> Log:
     log = Log(Path("made"), ("r1", "r2"), in_order(moved), starts=starts)
     trajectories = chains(log)
     there = [
-        trajectory.reckoned(starts[robot].pose)[np.argmin(abs(trajectory.stamps - 3.2))]
+        trajectory.dead_reckon(starts[robot].pose)[np.argmin(abs(trajectory.stamps - 3.2))]
         for robot, trajectory in trajectories.items()
     ]
     x, y, theta = np.add(se2.between(*there), [0.01, -0.02, 0.005]).tolist()
@@ -84,7 +84,7 @@ def graph() -> Log:
 
 
 def test_g2o_round_trip(tmp_path: Path, graph: Log) -> None:
-    write(held(graph, TARGETS["g2o"]), tmp_path / "log.g2o", TARGETS["g2o"])
+    write(prepare_for_format(graph, TARGETS["g2o"]), tmp_path / "log.g2o", TARGETS["g2o"])
     back = formats.read(tmp_path / "log.g2o")
     assert (back.robots, back.starts) == (graph.robots, graph.starts)
     assert len(back.measurements) == len(graph.measurements)
@@ -98,7 +98,7 @@ def test_g2o_round_trip(tmp_path: Path, graph: Log) -> None:
 def test_g2o_and_gtsam_read_the_exported_graph(tmp_path: Path, graph: Log) -> None:
     """Both see all poses and edges, and only the relative pose has a residual at the initial guess."""
     g2opy, gtsam = pytest.importorskip("g2opy"), pytest.importorskip("gtsam")
-    write(held(graph, TARGETS["g2o"]), tmp_path / "log.g2o", TARGETS["g2o"])
+    write(prepare_for_format(graph, TARGETS["g2o"]), tmp_path / "log.g2o", TARGETS["g2o"])
     optimizer = g2opy.SparseOptimizer()
     assert optimizer.load(str(tmp_path / "log.g2o"))
     factors, values = gtsam.readG2o(str(tmp_path / "log.g2o"), False)
@@ -117,7 +117,7 @@ def _chi2(edge: object) -> float:
 
 def test_trajectories_round_trip(tmp_path: Path) -> None:
     log = simulate(Scenario(robots=2, steps=20, sensors=("range",)))
-    write(held(log, TUMS, ["range"]), tmp_path / "ways", TUMS)
+    write(prepare_for_format(log, TUMS, ["range"]), tmp_path / "ways", TUMS)
     back = formats.read(tmp_path / "ways")
     assert back.robots == log.robots
     for robot, rows in log.truth.items():
@@ -134,7 +134,7 @@ def test_dropped_sensor_settings_still_set_the_covariances(tmp_path: Path) -> No
     truth = {name: np.array([[0.0, 0.0, k, 1.0], [1.0, 1.0, k, 1.0]]) for k, name in enumerate("AB")}
     other = dataclasses.replace(measurements[0], robot="B")
     log = Log(Path("made"), ("A", "B"), (*measurements, other), truth, configuration=settings)
-    write(held(log, TARGETS["pyfg"], ["sensors"]), tmp_path / "log.pyfg", TARGETS["pyfg"])
+    write(prepare_for_format(log, TARGETS["pyfg"], ["sensors"]), tmp_path / "log.pyfg", TARGETS["pyfg"])
     lines = [line.split() for line in (tmp_path / "log.pyfg").read_text().splitlines()]
     assert [float(line[7]) for line in lines if line[0] == "EDGE_SE2"] == [0.25, 0.25]
     assert [float(line[5]) for line in lines if line[0] == "EDGE_RANGE"] == [pytest.approx(0.49)]
@@ -156,7 +156,7 @@ def test_pyfg_names_are_those_that_the_reference_reader_accepts(tmp_path: Path) 
     robots, beacons = ("alpha", "Bravo", "L"), {"door": (1.0, 2.0), "L7": (3.0, 4.0)}
     measurements = [*(Displacement(robot, 0.0, 1.0, 1.0, 0.0, 0.0) for robot in robots), Range("L", "door", 1.0, 3.0)]
     log = Log(Path("made"), robots, in_order(measurements), configuration={"beacons": beacons})
-    log = held(log, TARGETS["pyfg"], ["truth", "places"])
+    log = prepare_for_format(log, TARGETS["pyfg"], ["truth", "places"])
     write(log, tmp_path / "log.pyfg", TARGETS["pyfg"])
     names = re.findall(r" ([A-Za-z]+\d+)", (tmp_path / "log.pyfg").read_text())
     assert names[:8] == ["A0", "A1", "B0", "B1", "C0", "C1", "L0", "L1"]

@@ -10,7 +10,7 @@ import pytest
 
 from dgorl.errors import DgorlError
 from dgorl.logs import formats
-from dgorl.logs.convert.targets import TARGETS, held, write
+from dgorl.logs.convert.targets import TARGETS, prepare_for_format, write
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Displacement, Odometry, YawRate
 
@@ -22,7 +22,7 @@ LOG = Log(Path("made"), ("r1",), in_order([*ODOMETRY, *GYRO]), configuration={"o
 def converted(log: Log, folder: Path, name: str, *drop: str) -> tuple[Log, Log]:
     """Return the log as it was prepared for a format, and as it is read back."""
     target = TARGETS[name]
-    prepared = held(log, target, drop)
+    prepared = prepare_for_format(log, target, drop)
     write(prepared, folder / f"r1{target.suffix}", target)
     return prepared, formats.read(folder / f"r1{target.suffix}")
 

@@ -18,7 +18,7 @@ from dgorl.errors import LogError
 from dgorl.logs import formats
 from dgorl.logs.convert.mcap import write_mcap
 from dgorl.logs.convert.messages import nanoseconds
-from dgorl.logs.convert.views import Sighting
+from dgorl.logs.convert.views import PeerSeries
 from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.measurements import ClockReading, Odometry, Range, RelativePose, known_at
@@ -76,7 +76,7 @@ def test_the_foxglove_reader_opens_the_exported_file(tmp_path: Path) -> None:
     t = np.array([1.0, 1.5])
     pose = np.array([[np.nan] * 3, [1.0, 2.0, np.pi / 2]])
     covariance = np.array([np.diag([1.0, 4.0, 9.0])] * 2)
-    seen = Sighting("r1", "r2", t, pose, covariance, ("isolated", "tracked"), ("nothing heard yet", ""))
+    seen = PeerSeries("r1", "r2", t, pose, covariance, ("isolated", "tracked"), ("nothing heard yet", ""))
     write_mcap(log, tmp_path / "log.mcap", [seen])
     with (tmp_path / "log.mcap").open("rb") as file:
         messages = list(

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from dgorl.logs.bags.bag import Bag
 from dgorl.logs.bags.guess.motion import MOTION_TYPES, guess_robots
 from dgorl.logs.bags.guess.ranges import guess_ranges
-from dgorl.logs.bags.guess.shapes import shape_of
+from dgorl.logs.bags.guess.shapes import rule_for_type
 from dgorl.logs.bags.mapping import BagMap
 
 
@@ -27,7 +27,7 @@ class Guess:
 def guess(bag: Bag) -> Guess:
     """Infer which topics of a bag hold which measurements. Only topics of types that DGORL can use are decoded."""
     defined = [topic for topic in bag.topics.values() if topic.count and topic.type in bag.definitions]
-    shapes = {topic.name: shape for topic in defined if (shape := shape_of(bag.definitions, topic.type))}
+    shapes = {topic.name: shape for topic in defined if (shape := rule_for_type(bag.definitions, topic.type))}
     motion = [topic for topic in defined if topic.type in MOTION_TYPES]
     bag.sample([*shapes, *(topic.name for topic in motion)])
     questions, passed_over = list(bag.questions), dict[str, str]()

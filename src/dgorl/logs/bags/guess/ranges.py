@@ -9,7 +9,7 @@ from typing import Any
 
 from dgorl.logs.bags.bag import Bag
 from dgorl.logs.bags.guess.tags import assign_tags, id_pairs
-from dgorl.logs.bags.mapping import Reading
+from dgorl.logs.bags.mapping import MeasurementRule
 from dgorl.logs.bags.message_types import RANGE
 from dgorl.logs.bags.naming import robot_in_topic, robots_by_number
 from dgorl.logs.bags.readings import ANCHOR, plain_id
@@ -27,14 +27,18 @@ LONGEST_OBSTACLE_RANGE_M = 8.0
 
 
 def guess_ranges(
-    bag: Bag, shapes: Mapping[str, Reading], robots: Sequence[str], questions: list[str], passed_over: dict[str, str]
-) -> tuple[list[Reading], Mapping[str, tuple[str, ...]]]:
+    bag: Bag,
+    shapes: Mapping[str, MeasurementRule],
+    robots: Sequence[str],
+    questions: list[str],
+    passed_over: dict[str, str],
+) -> tuple[list[MeasurementRule], Mapping[str, tuple[str, ...]]]:
     """Infer which topics hold ranges between robots. Return the rules that read them, and each robot's radio IDs.
 
     ``shapes`` holds a rule for each topic whose message type may contain ranges. Ambiguities that the user must settle
     are added to ``questions``, and unused topics are added to ``passed_over`` with the reason.
     """
-    rules: dict[str, Reading] = {}
+    rules: dict[str, MeasurementRule] = {}
     for topic, shape in shapes.items():
         rule, sender = replace(shape, topic=topic), robot_in_topic(topic, robots)
         if bag.topics[topic].type == RANGE:
@@ -57,7 +61,7 @@ def guess_ranges(
             f"(robots without an ID: {', '.join(tags.robots_without_id)}); list them under `tags`"
         )
     known = {*map(plain_id, robots), *(tag for own in tags.robots.values() for tag in own)}
-    final: dict[str, Reading] = {}
+    final: dict[str, MeasurementRule] = {}
     for topic, rule in rules.items():
         # A pattern must not catch other topics, or topics whose radios have other roles.
         if all(rules.get(other) == rule for other in rule.topics(bag.topics)):
@@ -95,7 +99,7 @@ def _id_spans(topic: str, robots: Collection[str]) -> list[tuple[int, int]]:
     return [match.span() for match in (named if len({match[0] for match in named}) > 1 else matches)[-2:]]
 
 
-def _with_ends(rule: Reading, messages: Sequence[Any], robots: Collection[str]) -> Reading:
+def _with_ends(rule: MeasurementRule, messages: Sequence[Any], robots: Collection[str]) -> MeasurementRule:
     """Return the rule with the sources of the `from` and `to` IDs of a ``sensor_msgs/Range`` topic filled in.
 
     The IDs come from the topic's name, or from its namespace and the frames of its messages.
@@ -110,7 +114,7 @@ def _with_ends(rule: Reading, messages: Sequence[Any], robots: Collection[str]) 
     return replace(rule, topic=f"{topic[:a]}{{from}}{topic[b:c]}{{to}}{topic[d:]}")
 
 
-def _without_sensor_arrays(rules: Mapping[str, Reading], robots: Collection[str]) -> dict[str, Reading]:
+def _without_sensor_arrays(rules: Mapping[str, MeasurementRule], robots: Collection[str]) -> dict[str, MeasurementRule]:
     """Drop topic patterns such as ``/{from}/range_{to}`` if they would make a robot measure itself.
 
     In such topics, the number identifies one of the robot's own sensors and not another robot.
@@ -123,16 +127,16 @@ def _without_sensor_arrays(rules: Mapping[str, Reading], robots: Collection[str]
     return {topic: rule for topic, rule in rules.items() if rule.topic not in arrays}
 
 
-def _with_anchor_roles(bag: Bag, rules: Mapping[str, Reading]) -> dict[str, Reading]:
+def _with_anchor_roles(bag: Bag, rules: Mapping[str, MeasurementRule]) -> dict[str, MeasurementRule]:
     """Mark which radio of each rule is an anchor, if anchors and tags are numbered separately.
 
     A range from an ID to the same ID reveals such numbering.
     """
 
-    def is_numbered_separately(topic: str, rule: Reading) -> bool:
+    def is_numbered_separately(topic: str, rule: MeasurementRule) -> bool:
         return any(a == b or [b] == list(robots_by_number([a])) for a, b in id_pairs(bag, topic, rule))
 
-    def role(field: str | None, placeholder: str, rule: Reading) -> str | None:
+    def role(field: str | None, placeholder: str, rule: MeasurementRule) -> str | None:
         is_named = ANCHOR in (field or "").rpartition(".")[2].lower()
         return ANCHOR if is_named or re.search(rf"anc(hor)?s?[_/]?{placeholder}", rule.topic, re.IGNORECASE) else None
 

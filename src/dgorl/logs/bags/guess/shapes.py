@@ -10,36 +10,36 @@ from dataclasses import replace
 from typing import Any
 
 from dgorl.logs.bags.fields import Definitions, FieldError, field, fields_of
-from dgorl.logs.bags.mapping import Reading
+from dgorl.logs.bags.mapping import MeasurementRule
 from dgorl.logs.bags.message_types import RANGE
 
-SHAPES = (
+DRIVER_RULES = (
     # Nooploop LinktrackNodeframe2 and 3: a node and the nodes that it receives
-    Reading("ranges", "", "nodes[].dis", "id", "nodes[].id", from_role="role", to_role="nodes[].role"),
-    Reading("ranges", "", "nodes[].dis", "id", "nodes[].id"),
+    MeasurementRule("ranges", "", "nodes[].dis", "id", "nodes[].id", from_role="role", to_role="nodes[].role"),
+    MeasurementRule("ranges", "", "nodes[].dis", "id", "nodes[].id"),
     # MILUV RangeStamped
-    Reading("ranges", "", "range", "from_id", "to_id", variance="covariance"),
+    MeasurementRule("ranges", "", "range", "from_id", "to_id", variance="covariance"),
     # aau-cns TwoWayRangeStamped; its corrected range is 0 until the radios are calibrated
-    Reading("ranges", "", "range_raw", "uwb_id1", "uwb_id2", variance="rr"),
-    Reading("ranges", "", "range_raw", "uwb_id1", "uwb_id2", variance="r"),
+    MeasurementRule("ranges", "", "range_raw", "uwb_id1", "uwb_id2", variance="rr"),
+    MeasurementRule("ranges", "", "range_raw", "uwb_id1", "uwb_id2", variance="r"),
     # eliko DistancesList
-    Reading(
+    MeasurementRule(
         "ranges", "", "anchor_distances[].distance", "anchor_distances[].tag_sn", "anchor_distances[].anchor_sn", "cm"
     ),
     # GTEC Ranging
-    Reading("ranges", "", "range", "tag_id", "anchor_id"),
+    MeasurementRule("ranges", "", "range", "tag_id", "anchor_id"),
     # mrs_msgs RangeWithCovarianceArrayStamped: the topic's namespace names the measuring robot
-    Reading("ranges", "", "ranges[].range.range", None, "ranges[].id", variance="ranges[].variance"),
+    MeasurementRule("ranges", "", "ranges[].range.range", None, "ranges[].id", variance="ranges[].variance"),
 )
 """The rule that reads the range messages of each known UWB driver. The topic is filled in later."""
 
 
-def shape_of(definitions: Definitions, kind: str) -> Reading | None:
+def rule_for_type(definitions: Definitions, kind: str) -> MeasurementRule | None:
     """Return the rule that reads ranges from a message type, or None if the type is not recognized."""
     if kind == RANGE:
         variance = "variance" if "variance" in fields_of(definitions, kind) else None  # Added after ROS 2 Humble.
-        return Reading("ranges", "", "range", variance=variance, valid={"range": ("min_range", "max_range")})
-    for shape in SHAPES:
+        return MeasurementRule("ranges", "", "range", variance=variance, valid={"range": ("min_range", "max_range")})
+    for shape in DRIVER_RULES:
         names = ("value", "of", "to", "variance", "from_role", "to_role")
         paths = {name: path for name in names if (path := getattr(shape, name)) is not None}
         spelled: dict[str, Any] = {name: _spelled(definitions, kind, path) for name, path in paths.items()}

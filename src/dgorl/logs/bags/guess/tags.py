@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from dgorl.logs.bags.bag import Bag
 from dgorl.logs.bags.fields import Field, field, fields_of
-from dgorl.logs.bags.mapping import Reading
+from dgorl.logs.bags.mapping import MeasurementRule
 from dgorl.logs.bags.naming import robot_in_topic, robots_by_number
 from dgorl.logs.bags.readings import ANCHOR, plain_id, rows, with_role
 
@@ -21,7 +21,7 @@ class Tags(NamedTuple):
     robots_without_id: tuple[str, ...]
 
 
-def assign_tags(bag: Bag, rules: Mapping[str, Reading], robots: Sequence[str]) -> Tags:
+def assign_tags(bag: Bag, rules: Mapping[str, MeasurementRule], robots: Sequence[str]) -> Tags:
     """Assign the radio IDs in each topic's measurements to robots, where the bag shows which robot owns an ID."""
     senders: dict[str, set[str]] = defaultdict(set)
     for topic, rule in rules.items():
@@ -42,7 +42,7 @@ def assign_tags(bag: Bag, rules: Mapping[str, Reading], robots: Sequence[str]) -
     return Tags(by_robot, tuple(rest), tuple(robot for robot in without_id if plain_id(robot) not in senders))
 
 
-def id_pairs(bag: Bag, topic: str, rule: Reading) -> set[tuple[str, str]]:
+def id_pairs(bag: Bag, topic: str, rule: MeasurementRule) -> set[tuple[str, str]]:
     """Return the pairs (measuring radio ID, measured radio ID) in a topic's name or in a sample of its messages."""
     kind, match = bag.topics[topic].type, rule.pattern.fullmatch(topic)
     named = match.groupdict() if match else {}
