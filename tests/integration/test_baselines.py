@@ -94,26 +94,26 @@ def test_baselines_are_deterministic(name: str) -> None:
 @pytest.mark.parametrize("name", ["dead-reckoning", "split-ci"])
 def test_baselines_start_from_the_first_tracked_poses(name: str) -> None:
     log = team(sensors=("range", "bearing"))
-    ours, theirs = run("dgorl", log, "unknown"), run(name, log, "unknown")
-    tracked = np.all([ours.pairs["r1", peer].having(Status.TRACKED) for peer in ("r2", "r3", "r4")], axis=0)
+    dgorl_records, baseline_records = run("dgorl", log, "unknown"), run(name, log, "unknown")
+    tracked = np.all([dgorl_records.pairs["r1", peer].having(Status.TRACKED) for peer in ("r2", "r3", "r4")], axis=0)
     first = int(np.argmax(tracked))
     assert tracked[first]
     assert 0 < first < len(tracked) - 5
-    assert "world" not in theirs.of("r1")
-    assert ("r1", "world") not in theirs.pairs
+    assert "world" not in baseline_records.of("r1")
+    assert ("r1", "world") not in baseline_records.pairs
     for peer in ("r2", "r3", "r4"):
-        record = theirs.pairs["r1", peer]
+        record = baseline_records.pairs["r1", peer]
         assert set(record.reason[:first]) == {REASON}
         assert record.having(Status.ISOLATED)[:first].all()
-        np.testing.assert_allclose(record.pose[first], ours.pairs["r1", peer].pose[first], atol=1e-6)
+        np.testing.assert_allclose(record.pose[first], dgorl_records.pairs["r1", peer].pose[first], atol=1e-6)
         assert np.isfinite(record.pose[first:]).all()
 
 
 def test_initial_covariances_are_taken_from_dgorl() -> None:
     """The only addition is the 1 mm prior that fixes the frame."""
     log = team(sensors=("range", "bearing"))
-    ours, theirs = run("dgorl", log, "unknown"), run("dead-reckoning", log, "unknown")
-    record, start = theirs.pairs["r1", "r3"], ours.pairs["r1", "r3"]
+    dgorl_records, baseline_records = run("dgorl", log, "unknown"), run("dead-reckoning", log, "unknown")
+    record, start = baseline_records.pairs["r1", "r3"], dgorl_records.pairs["r1", "r3"]
     first = int(np.argmax(np.isfinite(record.pose[:, 0])))
     np.testing.assert_allclose(record.covariance[first], start.covariance[first], rtol=0.02, atol=1e-3)
 
@@ -172,7 +172,7 @@ def test_missing_inputs_are_explained() -> None:
 
 def test_dgorl_does_not_use_the_terrain() -> None:
     log = team(steps=20)
-    bare = replace(log, terrain=None, altitudes=())
-    with_it, without = run("dgorl", log), run("dgorl", bare)
-    for pair, record in with_it.pairs.items():
+    no_terrain = replace(log, terrain=None, altitudes=())
+    with_terrain, without = run("dgorl", log), run("dgorl", no_terrain)
+    for pair, record in with_terrain.pairs.items():
         np.testing.assert_array_equal(record.pose, without.pairs[pair].pose)

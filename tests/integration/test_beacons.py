@@ -18,7 +18,7 @@ from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
-SEEN = Scenario(robots=2, area=12, beacons=4, sensors=("range", "bearing"), steps=40, comm_range=30, seed=3)
+SCENARIO = Scenario(robots=2, area=12, beacons=4, sensors=("range", "bearing"), steps=40, comm_range=30, seed=3)
 
 
 def settings(log: Log) -> Configuration:
@@ -33,11 +33,11 @@ def localizer_of(log: Log, measurements: object = None) -> Localizer:
 
 
 def test_beacon_with_range_and_bearing_is_located_quickly_and_has_no_heading() -> None:
-    log = simulate(SEEN)
+    log = simulate(SCENARIO)
     ticks = list(replay(log, settings(log), initial="unknown"))
     assert set(ticks[0].estimates) == {"r1", "r2"}  # a beacon is never an ego
     records = collect(ticks, log.truth)
-    for beacon in SEEN.places:
+    for beacon in SCENARIO.places:
         record = records.pairs["r1", beacon]
         assert Status.TRACKED not in record.status
         assert record.located[6:].all()  # from 3 s on
@@ -49,10 +49,10 @@ def test_beacon_with_range_and_bearing_is_located_quickly_and_has_no_heading() -
 
 
 def test_robots_without_a_direct_link_are_located_through_beacons() -> None:
-    log = simulate(SEEN)
-    apart = [m for m in log.measurements if {getattr(m, "robot", ""), getattr(m, "peer", "")} != {"r1", "r2"}]
-    apart = [m for m in apart if {getattr(m, "observer", ""), getattr(m, "target", "")} != {"r1", "r2"}]
-    estimate = localizer_of(log, apart).update(20.0)
+    log = simulate(SCENARIO)
+    indirect = [m for m in log.measurements if {getattr(m, "robot", ""), getattr(m, "peer", "")} != {"r1", "r2"}]
+    indirect = [m for m in indirect if {getattr(m, "observer", ""), getattr(m, "target", "")} != {"r1", "r2"}]
+    estimate = localizer_of(log, indirect).update(20.0)
     assert estimate["r2"].status == Status.TRACKED
     truth = collect(replay(log, settings(log), initial="unknown", egos=("r1",)), log.truth).pairs["r1", "r2"].truth[-1]
     np.testing.assert_allclose(estimate["r2"].pose, truth, atol=0.3)
@@ -60,7 +60,7 @@ def test_robots_without_a_direct_link_are_located_through_beacons() -> None:
 
 def test_known_beacon_positions_define_the_world_frame() -> None:
     """Ranges alone, without initial poses, locate the robots in the frame of the surveyed positions."""
-    log = simulate(replace(SEEN, sensors=("range",), surveyed=True, steps=80))
+    log = simulate(replace(SCENARIO, sensors=("range",), surveyed=True, steps=80))
     records = collect(replay(log, settings(log), initial="unknown", egos=("r1",)), log.truth)
     assert team_view(records, "r1").note == "world frame, as estimated by r1"  # no initial pose is known
     record = records.pairs["r1", WORLD]
@@ -74,27 +74,27 @@ def test_ranges_to_one_beacon_do_not_locate_robots_relative_to_each_other(survey
     """Ranges to one fixed point never determine the angle between two robots around it."""
     scenario = Scenario(robots=3, area=15, beacons=1, sensors=("range",), steps=160, comm_range=40, seed=3)
     log = simulate(replace(scenario, surveyed=surveyed))
-    apart = tuple(m for m in log.measurements if not isinstance(m, Range) or "b1" in (m.robot, m.peer))
-    log = replace(log, measurements=apart)
+    indirect = tuple(m for m in log.measurements if not isinstance(m, Range) or "b1" in (m.robot, m.peer))
+    log = replace(log, measurements=indirect)
     records = collect(replay(log, settings(log), initial="unknown", egos=("r1",)), log.truth)
     for robot in ("r2", "r3"):
         record = records.pairs["r1", robot]
-        off = np.hypot(*(record.pose - record.truth)[:, :2].T)
-        assert not (record.located & (off > 2.0)).any()
+        errors = np.hypot(*(record.pose - record.truth)[:, :2].T)
+        assert not (record.located & (errors > 2.0)).any()
 
 
 def test_order_and_duplicates_do_not_matter() -> None:
-    log = simulate(SEEN)
+    log = simulate(SCENARIO)
     shuffled = [*log.measurements, *log.measurements[::7]]
     random.Random(0).shuffle(shuffled)
     one, other = localizer_of(log).update(20.0), localizer_of(log, shuffled).update(20.0)
-    for peer, seen in one.items():
-        np.testing.assert_array_equal(seen.pose, other[peer].pose)
-        np.testing.assert_array_equal(seen.covariance, other[peer].covariance)
+    for peer, peer_estimate in one.items():
+        np.testing.assert_array_equal(peer_estimate.pose, other[peer].pose)
+        np.testing.assert_array_equal(peer_estimate.covariance, other[peer].covariance)
 
 
 def test_odometry_of_a_beacon_is_rejected() -> None:
-    log = simulate(SEEN)
+    log = simulate(SCENARIO)
     localizer = localizer_of(log, [*log.measurements, Displacement("b1", 1.0, 1.5, 0.4, 0.0, 0.0)])
     estimate = localizer.update(20.0)
     assert estimate.rejected == {"odometry of b1, a beacon": 1}
@@ -108,8 +108,8 @@ def test_invalid_beacon_settings_are_rejected(beacons: object) -> None:
 
 
 def test_error_for_an_invalid_beacon_position_names_the_beacon() -> None:
-    wanted = r"a list of 2 numbers within ±1e\+10 like \[1, 2\] or null"
-    with pytest.raises(ConfigurationError, match=rf"`beacons.door` must be {wanted}, got \['0', '1'\]"):
+    expected = r"a list of 2 numbers within ±1e\+10 like \[1, 2\] or null"
+    with pytest.raises(ConfigurationError, match=rf"`beacons.door` must be {expected}, got \['0', '1'\]"):
         merge(Configuration(), {"beacons": {"door": ["0", "1"]}}, "team.yaml")
 
 
@@ -161,7 +161,7 @@ def test_beacon_passed_in_a_straight_line_keeps_its_flip_ambiguity(seed: int, tu
             noise = rng.normal(0, 0.004, 3)
             localizer.add(Displacement(robot, t, t + 0.5, 0.25 + noise[0], noise[1], turn + noise[2]))
             poses[robot] = se2.compose(pose, se2.exp(np.array([0.25, 0.0, turn])))
-        if k > 20 and (seen := localizer.update(t + 0.5).get("a")) and seen.status is Status.POSITION:
-            assert np.hypot(*(se2.transform(poses["r1"], seen.pose[:2]) - (10.0, side))) < 3.0
+        if k > 20 and (peer_estimate := localizer.update(t + 0.5).get("a")) and peer_estimate.status is Status.POSITION:
+            assert np.hypot(*(se2.transform(poses["r1"], peer_estimate.pose[:2]) - (10.0, side))) < 3.0
             located += 1
     assert (located > 20) == (turning == "r1")

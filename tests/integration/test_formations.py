@@ -18,7 +18,7 @@ from dgorl.replay import replay
 
 pytestmark = pytest.mark.long
 
-ABREAST, IN_FILE, WEDGE = ((0, 0), (0, 2), (0, 4)), ((0, 0), (3, 0), (6, 0)), ((0, 0), (8, 5), (0, 10), (-5, 4))
+ABREAST, COLUMN, WEDGE = ((0, 0), (0, 2), (0, 4)), ((0, 0), (3, 0), (6, 0)), ((0, 0), (8, 5), (0, 10), (-5, 4))
 STEP, SPEED = 0.1, 0.5
 
 
@@ -47,7 +47,7 @@ def formation(
     return Log(Path(f"formation-{seed}"), tuple(truth), in_order(measurements), truth, starts=starts)
 
 
-@pytest.mark.parametrize(("positions", "noise", "sway"), [(IN_FILE, 1.0, 0.0), (ABREAST, 0.35, 0.0), (WEDGE, 1.0, 0.2)])
+@pytest.mark.parametrize(("positions", "noise", "sway"), [(COLUMN, 1.0, 0.0), (ABREAST, 0.35, 0.0), (WEDGE, 1.0, 0.2)])
 def test_a_formation_is_never_overconfident_and_is_located_once_it_scatters(positions, noise, sway) -> None:
     """Odometry noise must not be mistaken for relative motion."""
     log = formation(1, positions, noise, sway, until=80.0)

@@ -15,17 +15,17 @@ from dgorl.replay import known_starts, replay
 from tests.support.teams import simulated
 
 
-@pytest.mark.parametrize(("odometry_error", "least"), [(1.0, 0.93), (1.08, 0.74)])
-def test_covariance_is_consistent_in_the_first_half_minute(odometry_error: float, least: float) -> None:
+@pytest.mark.parametrize(("odometry_error", "min_coverage"), [(1.0, 0.93), (1.08, 0.74)])
+def test_covariance_is_consistent_in_the_first_half_minute(odometry_error: float, min_coverage: float) -> None:
     """An odometry scale error of 8 % is as large as expected for one robot in ten."""
     inside = []
     for seed in range(4):
         log = simulated(robots=4, area=30.0, sensors=("range",), steps=56, seed=seed, wheel_scale=odometry_error)
         records = collect(replay(log, merge(Configuration(), log.configuration, "log"), initial="known"), log.truth)
         for record in records.between_robots():
-            off, covariance = position_error(record)[record.located], record.covariance[record.located][:, :2, :2]
-            inside.append(np.einsum("ni,nij,nj->n", off, np.linalg.inv(covariance), off) <= CHI2_95_2DOF)
-    assert np.concatenate(inside).mean() > least
+            errors, covariance = position_error(record)[record.located], record.covariance[record.located][:, :2, :2]
+            inside.append(np.einsum("ni,nij,nj->n", errors, np.linalg.inv(covariance), errors) <= CHI2_95_2DOF)
+    assert np.concatenate(inside).mean() > min_coverage
 
 
 def test_initial_pose_is_not_trusted_for_a_robot_whose_data_starts_a_minute_later() -> None:

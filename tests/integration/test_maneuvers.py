@@ -46,13 +46,15 @@ STEP_S = 0.25
 def rigid_team(starts: dict, seconds: float, speed: float = 0.0, *, is_known: bool = False) -> list[Measurement]:
     """Return exact measurements of robots that stand still, or that drive straight ahead in formation."""
     exact = (1e-3, 0.0, 0.0, 1e-3, 0.0, 1e-4)
-    found: list[Measurement] = [RelativePose(WORLD, n, 0.0, *at, exact, True) for n, at in starts.items() if is_known]
+    measurements: list[Measurement] = [
+        RelativePose(WORLD, n, 0.0, *at, exact, True) for n, at in starts.items() if is_known
+    ]
     for k in range(round(seconds / STEP_S)):
-        found += [Odometry(name, k * STEP_S, (k + 1) * STEP_S, speed, 0.0) for name in starts]
+        measurements += [Odometry(name, k * STEP_S, (k + 1) * STEP_S, speed, 0.0) for name in starts]
         for a, b in combinations(starts, 2):
             distance = float(np.hypot(*np.subtract(starts[a], starts[b])[:2]))
-            found.append(Range(a, b, (k + 1) * STEP_S, distance + 0.01 * (-1) ** k, 0.1))
-    return found
+            measurements.append(Range(a, b, (k + 1) * STEP_S, distance + 0.01 * (-1) ** k, 0.1))
+    return measurements
 
 
 def localizer_of(measurements: list[Measurement], ego: str = "r1", **settings: object) -> Localizer:
@@ -64,12 +66,12 @@ def localizer_of(measurements: list[Measurement], ego: str = "r1", **settings: o
 
 @pytest.fixture(scope="module")
 def steps() -> list[LoopStep]:
-    """Two robots that follow only their maneuvers."""
+    """Return the closed-loop steps of two robots that drive only the maneuvers that they are offered."""
     return list(ClosedLoop(APART, DECLARED).run(follow_maneuvers, 18.0))
 
 
 @pytest.mark.parametrize("now", [0.5, 6.0, 21.5])
-def test_stationary_robots_are_told_to_move_from_the_first_update(now: float) -> None:
+def test_stationary_robots_are_offered_maneuvers_from_the_first_update(now: float) -> None:
     estimate = localizer_of(rigid_team(APART, now)).update(now)
     assert [maneuver.v for maneuver in estimate.maneuvers.values()] == [0.5, 0.5]
     assert min(maneuver.duration for maneuver in estimate.maneuvers.values()) >= 1.0
@@ -198,9 +200,9 @@ def test_the_planner_measures_uncertainty_as_the_status_does() -> None:
     localizer = localizer_of(rigid_team(TRIANGLE, 12.0, 0.5, is_known=True))
     situation = Situation(localizer.team.history, localizer.team.update(12.0), 12.0)
     first, second, _ = situation.segments
-    ((_, seen),) = situation.hypotheses(first, second)
-    assert seen.covariance == pytest.approx(localizer.update(12.0)["r2"].covariance)
-    assert situation.uncertainty(first, second) >= np.sqrt(np.linalg.eigvalsh(seen.covariance[:2, :2])[-1]) - 1e-9
+    ((_, relative),) = situation.hypotheses(first, second)
+    assert relative.covariance == pytest.approx(localizer.update(12.0)["r2"].covariance)
+    assert situation.uncertainty(first, second) >= np.sqrt(np.linalg.eigvalsh(relative.covariance[:2, :2])[-1]) - 1e-9
 
 
 def test_predictions_count_down_and_drop_expired_maneuvers() -> None:
@@ -213,9 +215,9 @@ def test_predictions_count_down_and_drop_expired_maneuvers() -> None:
 def test_maneuvers_are_pickled_compared_and_serialized(steps: list[LoopStep]) -> None:
     estimate: Estimate = steps[64].estimates["r1"]
     assert pickle.loads(pickle.dumps(estimate)) == estimate != replace(estimate, maneuvers={})
-    told = json.loads(json.dumps(estimate.to_dict()))["maneuvers"]
-    assert told == json.loads(msgspec.json.encode(maneuvers_of(estimate)))
-    assert told["r2"] == dict(zip(("v", "omega", "duration"), estimate.maneuvers["r2"], strict=True))
+    serialized = json.loads(json.dumps(estimate.to_dict()))["maneuvers"]
+    assert serialized == json.loads(msgspec.json.encode(maneuvers_of(estimate)))
+    assert serialized["r2"] == dict(zip(("v", "omega", "duration"), estimate.maneuvers["r2"], strict=True))
 
 
 def test_a_closed_loop_is_repeatable_and_rejects_bad_input(steps: list[LoopStep]) -> None:

@@ -18,7 +18,7 @@ ROOT = Path(__file__).parents[2]
 
 CLASS = '''@dataclass(frozen=True, slots=True)
 class Feet:
-    """Distance between the antennas of ``robot`` (who measured) and ``peer`` [ft]."""
+    """Distance between the antennas of ``robot``, which measured it, and ``peer`` [ft]."""
 
     robot: str
     peer: str
@@ -96,7 +96,7 @@ CHANGES = {
 """For each file of the package, the (old, new) text replacements that add ranges in feet."""
 
 
-def changed(folder: Path) -> Path:
+def patched_package(folder: Path) -> Path:
     """Return a copy of the package that supports ranges in feet."""
     package = folder / "dgorl"
     shutil.copytree(Path(dgorl.__file__).parent, package, ignore=shutil.ignore_patterns("__pycache__"))
@@ -112,7 +112,7 @@ def changed(folder: Path) -> Path:
 def test_the_documented_steps_add_a_working_sensor(tmp_path: Path) -> None:
     guide = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
     assert [name for name in CHANGES if f"`{name}`" not in guide] == []
-    changed(tmp_path)
+    patched_package(tmp_path)
     # Without -S, an editable installation would shadow the modified copy.
     path = os.pathsep.join([str(tmp_path), str(ROOT), *filter(None, sys.path)])
     command = [sys.executable, "-S", str(ROOT / "tests/support/feet.py"), str(tmp_path)]

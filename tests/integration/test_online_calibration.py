@@ -34,18 +34,20 @@ def team(
     stop=np.inf,
     yaw_rate_bias=0.0,
     range_scale=1.0,
-    pace=0.3,
+    speed_amplitude=0.3,
     beacons=None,
     seconds=90,
 ) -> Log:
     """Return a log of four robots on winding loops with the given sensor errors.
 
-    ``pace`` is the amplitude of their speed changes [m/s], and ``stop`` is the time [s] at which they stop.
+    ``speed_amplitude`` is the amplitude of their speed changes [m/s], and ``stop`` is the time [s] at which they stop.
     """
     rng, t = np.random.default_rng(5), np.arange(round(seconds / STEP) + 1) * STEP
     measurements, truth, antennas = [], {}, dict(beacons or {})
     for k, name in enumerate(("r1", "r2", "r3", "r4")):
-        twists = np.column_stack([0.5 + pace * np.sin(t / 2 + k), 0 * t, 0.15 + 0.6 * np.sin(t / (1.5 + k / 3))])[:-1]
+        twists = np.column_stack(
+            [0.5 + speed_amplitude * np.sin(t / 2 + k), 0 * t, 0.15 + 0.6 * np.sin(t / (1.5 + k / 3))]
+        )[:-1]
         twists[t[:-1] > stop] = 0.0
         poses = _core.chain([6.0 * (k % 2), 6.0 * (k // 2), k], se2.exp(twists * STEP))
         truth[name], antennas[name] = np.column_stack([t, poses]), se2.transform(poses, [lever_arm, lever_arm_left])
@@ -61,18 +63,22 @@ def team(
     return Log(Path("faults"), tuple(truth), in_order(measurements), truth)
 
 
-def assert_located_consistently(log: Log, inside: float = 0.88, **settings) -> Records:
+def assert_located_consistently(log: Log, min_coverage: float = 0.88, **settings) -> Records:
     records = collect(replay(log, Configuration(period=2.0, **settings), initial="unknown"), log.truth)
     result = figures([record for record in records.between_robots() if record.peer in log.truth])
     assert result["tracked_fraction"] > 0.5
-    assert result["coverage_95"] > inside
+    assert result["coverage_95"] > min_coverage
     return records
 
 
 def estimated_value(records: Records, name: str, checkpoints: int = 1) -> float:
     """Return the median of a parameter over all robots and over the last checkpoints."""
     last = records.calibrations[-checkpoints:]
-    return float(np.median([p.value for known in last for p in (*known.parameters, *known.noise) if p.name == name]))
+    return float(
+        np.median(
+            [p.value for calibration in last for p in (*calibration.parameters, *calibration.noise) if p.name == name]
+        )
+    )
 
 
 @pytest.mark.parametrize(
@@ -89,7 +95,7 @@ def test_a_calibration_parameter_is_estimated_online(name: str, value: float) ->
 
 def test_an_antenna_behind_the_axle_is_not_mistaken_for_a_lag() -> None:
     """At constant speed, both give the same ranges, but headings that differ by 15°."""
-    assert_located_consistently(team(lever_arm=-0.2, pace=0.0), inside=0.85)
+    assert_located_consistently(team(lever_arm=-0.2, speed_amplitude=0.0), min_coverage=0.85)
 
 
 @pytest.mark.parametrize(("scale", "seconds"), [(1.04, 90), pytest.param(1.0, 1500, marks=pytest.mark.slow)])
@@ -102,8 +108,8 @@ def test_surveyed_beacons_determine_the_range_scale(scale: float, seconds: int) 
 def test_understated_range_noise_does_not_prevent_initialization(beacons, times) -> None:
     """No hypothesis fits the stated noise, so the noise has to be estimated before any robots are merged."""
     log = team(beacons=beacons)
-    sharp = (replace(m, sigma=0.1 / times) if isinstance(m, Range) else m for m in log.measurements)
-    records = assert_located_consistently(replace(log, measurements=tuple(sharp)), beacons=beacons)
+    understated = (replace(m, sigma=0.1 / times) if isinstance(m, Range) else m for m in log.measurements)
+    records = assert_located_consistently(replace(log, measurements=tuple(understated)), beacons=beacons)
     assert estimated_value(records, "range_noise") == pytest.approx(times, rel=0.3)
 
 
@@ -112,18 +118,20 @@ def test_covariance_covers_gyro_drift_while_all_robots_are_stationary() -> None:
 
 
 def test_covariance_covers_a_range_scale_error() -> None:
-    assert_located_consistently(team(range_scale=0.93), inside=0.8)  # it shows only after a few checkpoints
+    assert_located_consistently(team(range_scale=0.93), min_coverage=0.8)  # it shows only after a few checkpoints
 
 
 def test_low_estimated_odometry_noise_does_not_apply_to_odometry_gaps() -> None:
-    history = MeasurementStore(Configuration())
+    store = MeasurementStore(Configuration())
     for start in (0.0, 0.5, 1.7):
-        history.add(Odometry("r1", start, start + 0.5, 0.5, 0.1))
-    history.accept(3.0, checkpoint_due=True)
-    fine = history.with_calibration(Sensors(noise={("heading", "r1"): 0.01, ("position", "r1"): 0.01}))
-    unit = single_component(history.segments[0], 0.0, 3.0)
-    assumed, known = (assemble(each, unit, 0.0, 3.0, None).problem.odometry[3][:, 2, 2] for each in (history, fine))
-    assert known / assumed == pytest.approx([100.0, 100.0, 1.0, 1.0], rel=0.05)
+        store.add(Odometry("r1", start, start + 0.5, 0.5, 0.1))
+    store.accept(3.0, checkpoint_due=True)
+    calibrated = store.with_calibration(Sensors(noise={("heading", "r1"): 0.01, ("position", "r1"): 0.01}))
+    component = single_component(store.segments[0], 0.0, 3.0)
+    assumed, estimated = (
+        assemble(each, component, 0.0, 3.0, None).problem.odometry[3][:, 2, 2] for each in (store, calibrated)
+    )
+    assert estimated / assumed == pytest.approx([100.0, 100.0, 1.0, 1.0], rel=0.05)
 
 
 def test_calibrate_fits_lag_and_range_scale_without_ground_truth() -> None:

@@ -18,12 +18,12 @@ from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
-SEEN = Scenario(robots=3, area=12, sensors=("pose",), steps=40, comm_range=30, nlos=0.25, seed=2)
+SCENARIO = Scenario(robots=3, area=12, sensors=("pose",), steps=40, comm_range=30, nlos=0.25, seed=2)
 
 
 def test_robots_are_tracked_with_a_quarter_of_outlier_poses(tmp_path: Path) -> None:
     """The log is written to files and read back, as a user's log would be."""
-    write_folder(simulate(SEEN), tmp_path / "log")
+    write_folder(simulate(SCENARIO), tmp_path / "log")
     log = formats.read(tmp_path / "log")
     records = collect(replay(log, Configuration(), initial="unknown", egos=("r1",)), log.truth)
     for peer in ("r2", "r3"):
@@ -34,8 +34,8 @@ def test_robots_are_tracked_with_a_quarter_of_outlier_poses(tmp_path: Path) -> N
         assert np.sqrt(np.mean(error[:, 2] ** 2)) < 0.1
 
 
-def test_one_sighting_does_not_initialize_a_peer() -> None:
-    log = simulate(replace(SEEN, nlos=0.0))
+def test_one_relative_pose_does_not_initialize_a_peer() -> None:
+    log = simulate(replace(SCENARIO, nlos=0.0))
     poses = [m for m in log.measurements if isinstance(m, RelativePose) and {m.reference, m.robot} == {"r1", "r2"}]
     localizer = Localizer("r1")
     for measurement in log.measurements:
@@ -45,7 +45,7 @@ def test_one_sighting_does_not_initialize_a_peer() -> None:
 
 
 def test_relative_poses_round_trip_through_bundles() -> None:
-    log = simulate(SEEN)
+    log = simulate(SCENARIO)
     own = [m for m in log.measurements if isinstance(m, RelativePose) and m.reference == "r1"]
     bundler, key = Bundler("t", "r1", 7), generate()
     for pose in own:

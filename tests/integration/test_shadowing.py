@@ -22,8 +22,8 @@ def test_covariance_accounts_for_spatially_correlated_shadowing() -> None:
         log = simulated(robots=4, area=20.0, steps=160, seed=seed, shadowing_correlation=5.0, reciprocity=0.9)
         records = collect(replay(log, Configuration(), initial="known"), log.truth)  # correlation not declared
         for record in records.between_robots():
-            off, covariance = position_error(record)[record.located], record.covariance[record.located][:, :2, :2]
-            inside.append(np.einsum("ni,nij,nj->n", off, np.linalg.inv(covariance), off) <= CHI2_95_2DOF)
+            errors, covariance = position_error(record)[record.located], record.covariance[record.located][:, :2, :2]
+            inside.append(np.einsum("ni,nij,nj->n", errors, np.linalg.inv(covariance), errors) <= CHI2_95_2DOF)
     assert np.concatenate(inside).mean() > 0.9
 
 
@@ -34,8 +34,10 @@ def test_rssi_alone_merges_no_robots_before_the_path_loss_is_known() -> None:
     assert ReasonCode.PATH_LOSS_UNKNOWN in {peer.reason_code for peer in last.values()}
 
 
-@pytest.mark.parametrize(("correlation_m", "least", "most"), [(0.0, 0.0, 1.0), (5.0, 2.0, 12.0)])
-def test_the_variance_of_correlated_shadowing_is_estimated(correlation_m: float, least: float, most: float) -> None:
+@pytest.mark.parametrize(("correlation_m", "minimum", "maximum"), [(0.0, 0.0, 1.0), (5.0, 2.0, 12.0)])
+def test_the_variance_of_correlated_shadowing_is_estimated(
+    correlation_m: float, minimum: float, maximum: float
+) -> None:
     """The simulated noise is 4 dB², either all independent or all correlated. The prior is 25 dB²."""
     log = simulated(
         robots=5,
@@ -50,4 +52,4 @@ def test_the_variance_of_correlated_shadowing_is_estimated(correlation_m: float,
     for measurement in [*known_starts(log), *log.measurements]:
         team.add(measurement)
     team.update(86.0)
-    assert least <= rssi_noise(team.configuration, team._cache.checkpoint(85.0).shadowing).shadowing < most
+    assert minimum <= rssi_noise(team.configuration, team._cache.checkpoint(85.0).shadowing).shadowing < maximum

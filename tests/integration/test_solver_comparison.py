@@ -53,16 +53,16 @@ def test_the_summary_matches_the_rows(table: SolverTable) -> None:
 
 def test_a_different_local_minimum_is_reported(table: SolverTable) -> None:
     """Times are compared only on the graphs where both solvers reach the optimum."""
-    ours = [row for row in table.rows if (row.sensor, row.start, row.solver) == ("rssi", "tracking", "native")]
-    near, far = (replace(row, solver="peer", total_ms=3 * row.total_ms) for row in ours)
+    native_result = [row for row in table.rows if (row.sensor, row.start, row.solver) == ("rssi", "tracking", "native")]
+    near, far = (replace(row, solver="peer", total_ms=3 * row.total_ms) for row in native_result)
     near, far = replace(near, off=1e-7), replace(far, off=5e-3)
-    _, some = SolverTable((*ours, near, far), {}).summary()
+    _, some = SolverTable((*native_result, near, far), {}).summary()
     assert (some.reached, some.graphs, some.disagreement) == (1, 2, 1e-7)
     assert some.total_ratio == pytest.approx(3.0)
-    lost = SolverTable((ours[1], far), {})
-    _, none = lost.summary()
+    unreached = SolverTable((native_result[1], far), {})
+    _, none = unreached.summary()
     assert (none.reached, none.ratio, none.disagreement) == (0, None, None)
-    assert json.loads(json.dumps(lost.as_dict(), allow_nan=False))["rows"][1]["off"] == 5e-3
+    assert json.loads(json.dumps(unreached.as_dict(), allow_nan=False))["rows"][1]["off"] == 5e-3
 
 
 def test_g2o_marginals_match_the_core() -> None:
@@ -72,13 +72,13 @@ def test_g2o_marginals_match_the_core() -> None:
         run = cpp_g2o.optimize(graph.problem, graph.newest, 8)
     except MissingExtraError as error:
         pytest.skip(str(error))
-    turn = np.zeros((15, 15))
+    rotation = np.zeros((15, 15))
     for k, pose in enumerate(run.poses[graph.newest]):
-        turn[3 * k : 3 * k + 2, 3 * k : 3 * k + 2] = se2.rotation(pose[2])
-        turn[3 * k + 2, 3 * k + 2] = 1.0
-    ours = turn @ native.covariance(graph.problem, run.poses, graph.newest) @ turn.T
+        rotation[3 * k : 3 * k + 2, 3 * k : 3 * k + 2] = se2.rotation(pose[2])
+        rotation[3 * k + 2, 3 * k + 2] = 1.0
+    native_result = rotation @ native.covariance(graph.problem, run.poses, graph.newest) @ rotation.T
     assert run.covariance is not None
-    np.testing.assert_allclose(run.covariance, ours, atol=1e-4 * float(np.abs(ours).max()))
+    np.testing.assert_allclose(run.covariance, native_result, atol=1e-4 * float(np.abs(native_result).max()))
 
 
 def test_missing_solvers_are_reported(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

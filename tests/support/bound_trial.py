@@ -18,15 +18,17 @@ from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
 FIRST = 10
-"""The first step that is scored."""
+"""The index of the first simulation step whose error is scored."""
 
 WINDOWS: tuple[Any, ...] = ("all", 20.0)
 
 
 def trial(seed: int, scenario: Scenario, calibrated: bool = True) -> Mapping[str, Mapping[str, float]]:
-    """Return the mean squared errors for each window length, and those of the bound.
+    """Return error statistics by window length, and those of the bound under the key "bound".
 
-    With ``calibrated``, the estimator calibrates the sensors online, whereas the bound assumes known sensors.
+    "square" and "heading" are the mean squared position [m²] and heading [rad²] errors. "inside" is the coverage of the
+    95 % ellipse, and "nees" is the mean normalized estimation error squared. With ``calibrated``, the estimator
+    calibrates the sensors online, whereas the bound assumes known sensors.
     """
     log = simulate(replace(scenario, seed=seed))
     base = merge(Configuration(), log.configuration, "the simulated log")
@@ -34,21 +36,21 @@ def trial(seed: int, scenario: Scenario, calibrated: bool = True) -> Mapping[str
     result: dict[str, Mapping[str, float]] = {}
     for window in WINDOWS:
         pairs = collect(replay(log, replace(base, window=window)), log.truth).between_robots()
-        counted = [record.t >= FIRST * scenario.period for record in pairs]
-        squares = [(position_error(r)[k] ** 2).sum(axis=1) for r, k in zip(pairs, counted, strict=True)]
-        turns = [heading_error(r)[k] ** 2 for r, k in zip(pairs, counted, strict=True)]
-        inside = [position_nees(r)[k] < CHI2_95_2DOF for r, k in zip(pairs, counted, strict=True)]
-        whole = [nees(r)[k] for r, k in zip(pairs, counted, strict=True)]
+        masks = [record.t >= FIRST * scenario.period for record in pairs]
+        squares = [(position_error(r)[k] ** 2).sum(axis=1) for r, k in zip(pairs, masks, strict=True)]
+        heading_squares = [heading_error(r)[k] ** 2 for r, k in zip(pairs, masks, strict=True)]
+        inside = [position_nees(r)[k] < CHI2_95_2DOF for r, k in zip(pairs, masks, strict=True)]
+        pose_nees = [nees(r)[k] for r, k in zip(pairs, masks, strict=True)]
         result[str(window)] = {
             "square": float(np.mean(squares)),
-            "heading": float(np.mean(turns)),
+            "heading": float(np.mean(heading_squares)),
             "inside": float(np.mean(inside)),
-            "nees": float(np.mean(whole)),
+            "nees": float(np.mean(pose_nees)),
         }
     stamps = np.arange(FIRST, scenario.steps + 1) * scenario.period
-    least = np.array(list(bound(log, base, list(known_starts(log)), stamps).values()))
+    lower_bound = np.array(list(bound(log, base, list(known_starts(log)), stamps).values()))
     result["bound"] = {
-        "square": float(np.mean(least[..., 0, 0] + least[..., 1, 1])),
-        "heading": float(np.mean(least[..., 2, 2])),
+        "square": float(np.mean(lower_bound[..., 0, 0] + lower_bound[..., 1, 1])),
+        "heading": float(np.mean(lower_bound[..., 2, 2])),
     }
     return result

@@ -20,21 +20,21 @@ from dgorl.radio import range_to_rssi
 from dgorl.se2 import Array
 from dgorl.times import CHECKPOINT_INTERVAL, DELAY
 
-TURNS, CORRELATION = 0.35, 2.0
+TURN_RATE_SIGMA, CORRELATION_S = 0.35, 2.0
 """Standard deviation of the turn rate in rad/s, and its correlation time in seconds."""
 
 
 @dataclass(frozen=True)
 class CleanTeam:
-    """Robots that wander in a square. ``wheels`` and ``hertz`` are the rates of odometry and of each link."""
+    """Robots that wander in a square. ``odometry_hz`` and ``link_hz`` are the rates of odometry and of each link."""
 
     seed: int
     robots: int
     seconds: float
     sensor: str
     """Either "range" or "rssi"."""
-    wheels: float
-    hertz: float
+    odometry_hz: float
+    link_hz: float
     sigma: float
     """Standard deviation of the ranges, in meters."""
     area: float
@@ -47,19 +47,19 @@ class CleanTeam:
         names = tuple(f"n{k + 1}" for k in range(self.robots))
         rng = np.random.default_rng([self.seed, 77])
         poses, twists = _simulate_motion(self, rng)
-        dt = 1.0 / self.wheels
+        dt = 1.0 / self.odometry_hz
         stamps = np.arange(len(poses)) * dt
         measurements: list[Measurement] = []
         for k, twist in enumerate(twists):
             for name, (v, omega) in zip(names, twist.tolist(), strict=True):
                 measurements.append(Odometry(name, float(stamps[k]), float(stamps[k + 1]), v, omega))
-        every = max(round(self.wheels / self.hertz), 1)
-        for k in range(every, len(poses), every):
-            measurements += self._readings(names, poses[k], float(stamps[k]), rng)
+        stride = max(round(self.odometry_hz / self.link_hz), 1)
+        for k in range(stride, len(poses), stride):
+            measurements += self._link_measurements(names, poses[k], float(stamps[k]), rng)
         truth = {name: np.column_stack([stamps, poses[:, i]]) for i, name in enumerate(names)}
         return Log(Path(f"clean-{self.seed}"), names, in_order(measurements), truth)
 
-    def _readings(
+    def _link_measurements(
         self, names: Sequence[str], poses: Array, stamp: float, rng: np.random.Generator
     ) -> Iterator[Measurement]:
         """Yield the range of every pair, or the RSSI of every link in both directions."""
@@ -82,8 +82,8 @@ def random_team(seed: int, seconds: float) -> CleanTeam:
         robots=int(rng.integers(2, 7)),
         seconds=seconds,
         sensor=sensor,
-        wheels=float(rng.choice([2.0, 5.0, 10.0, 20.0, 50.0])),
-        hertz=float(rng.choice([1.0, 2.0, 5.0, 10.0] if sensor == "range" else [1.0, 2.0])),
+        odometry_hz=float(rng.choice([2.0, 5.0, 10.0, 20.0, 50.0])),
+        link_hz=float(rng.choice([1.0, 2.0, 5.0, 10.0] if sensor == "range" else [1.0, 2.0])),
         sigma=float(np.exp(rng.uniform(np.log(0.03), np.log(0.3)))),
         area=float(np.exp(rng.uniform(np.log(8.0), np.log(40.0)))),
         speed=float(rng.uniform(0.2, 0.8)),
@@ -92,17 +92,17 @@ def random_team(seed: int, seconds: float) -> CleanTeam:
 
 def _simulate_motion(team: CleanTeam, rng: np.random.Generator) -> tuple[Array, Array]:
     """Return the true poses (K + 1, n, 3) and the reported twists (K, n, 2)."""
-    n, dt, center = team.robots, 1.0 / team.wheels, team.area / 2
+    n, dt, center = team.robots, 1.0 / team.odometry_hz, team.area / 2
     motion = Configuration().motion
     poses = [np.column_stack([rng.uniform(0, team.area, (n, 2)), rng.uniform(-np.pi, np.pi, n)])]
     v, omega, twists = team.speed * rng.uniform(0.6, 1.2, n), np.zeros(n), []
-    kept = np.exp(-dt / CORRELATION)
-    for _ in range(round(team.seconds * team.wheels)):
-        at = poses[-1]
-        omega = kept * omega + TURNS * np.sqrt(1 - kept**2) * rng.normal(size=n)
-        home = se2.wrap(np.arctan2(center - at[:, 1], center - at[:, 0]) - at[:, 2])
-        outside = np.abs(at[:, :2] - center).max(axis=1) > center
-        twist = np.column_stack([v, np.where(outside, np.clip(1.5 * home, -1, 1), omega)])
+    decay = np.exp(-dt / CORRELATION_S)
+    for _ in range(round(team.seconds * team.odometry_hz)):
+        current = poses[-1]
+        omega = decay * omega + TURN_RATE_SIGMA * np.sqrt(1 - decay**2) * rng.normal(size=n)
+        turn_to_center = se2.wrap(np.arctan2(center - current[:, 1], center - current[:, 0]) - current[:, 2])
+        outside = np.abs(current[:, :2] - center).max(axis=1) > center
+        twist = np.column_stack([v, np.where(outside, np.clip(1.5 * turn_to_center, -1, 1), omega)])
         distance, turn = np.abs(twist * dt).T
         stationary = motion.position_per_second**2 * dt
         variance = np.column_stack([
@@ -112,7 +112,7 @@ def _simulate_motion(team: CleanTeam, rng: np.random.Generator) -> tuple[Array, 
             + motion.heading_per_metre**2 * distance,
         ])  # fmt: skip
         reported = se2.exp(np.column_stack([twist[:, 0], np.zeros(n), twist[:, 1]]) * dt)
-        poses.append(se2.compose(se2.compose(at, reported), np.sqrt(variance) * rng.normal(size=(n, 3))))
+        poses.append(se2.compose(se2.compose(current, reported), np.sqrt(variance) * rng.normal(size=(n, 3))))
         twists.append(twist)
     return np.array(poses), np.array(twists)
 
@@ -122,14 +122,14 @@ def fault_reports(log: Log, period: float = CHECKPOINT_INTERVAL) -> Iterator[tup
     team = Team(log.settings())
     waiting = sorted(log.measurements, key=known_at)
     first, last = known_at(waiting[0]), known_at(waiting[-1])
-    taken = 0
-    for g in np.arange(np.ceil(first / CHECKPOINT_INTERVAL) * CHECKPOINT_INTERVAL, last, period):
-        while taken < len(waiting) and known_at(waiting[taken]) <= g + DELAY:
-            team.add(waiting[taken])
-            taken += 1
-        state = team.update(float(g + DELAY))
+    added = 0
+    for stamp in np.arange(np.ceil(first / CHECKPOINT_INTERVAL) * CHECKPOINT_INTERVAL, last, period):
+        while added < len(waiting) and known_at(waiting[added]) <= stamp + DELAY:
+            team.add(waiting[added])
+            added += 1
+        state = team.update(float(stamp + DELAY))
         unfit = frozenset[object]().union(*(hypothesis_set.unfit for hypothesis_set in state.hypothesis_sets))
-        yield float(g), sorted({key.robot for key in state.suspects | unfit})
+        yield float(stamp), sorted({key.robot for key in state.suspects | unfit})
 
 
 def trial(seed: int, seconds: float, period: float = CHECKPOINT_INTERVAL) -> list[tuple[float, list[str]]]:

@@ -31,9 +31,9 @@ class WarmStart:
 
     def __init__(self, folder: Path) -> None:
         self._folder, self._count = folder, 0
-        words = [sys.executable, str(Path(__file__).with_name("warm_start.py"))]
+        argv = [sys.executable, str(Path(__file__).with_name("warm_start.py"))]
         self._process = subprocess.Popen(
-            words, env=ENVIRONMENT, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+            argv, env=ENVIRONMENT, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
         )
 
     def run(self, *arguments: object, cwd: Path) -> subprocess.CompletedProcess[str]:
@@ -43,11 +43,11 @@ class WarmStart:
         outputs = [self._folder / f"{self._count}.{name}" for name in ("stdout", "stderr")]
         for path in outputs:
             path.touch()
-        words = list(map(str, arguments))
-        self._process.stdin.write(json.dumps([words, str(cwd), *map(str, outputs)]) + "\n")
+        argv = list(map(str, arguments))
+        self._process.stdin.write(json.dumps([argv, str(cwd), *map(str, outputs)]) + "\n")
         self._process.stdin.flush()
         code = int(self._process.stdout.readline())
-        return subprocess.CompletedProcess(words, code, *(path.read_text(encoding="utf-8") for path in outputs))
+        return subprocess.CompletedProcess(argv, code, *(path.read_text(encoding="utf-8") for path in outputs))
 
     def close(self) -> None:
         self._process.communicate()
@@ -55,15 +55,15 @@ class WarmStart:
 
 def on_terminal(*arguments: object) -> str:
     """Run a command on a pseudoterminal, and return its stdout and stderr together."""
-    ours, its = os.openpty()
-    words = {**ENVIRONMENT, "TERM": "xterm"}
-    with subprocess.Popen(command(*arguments), env=words, stdin=its, stdout=its, stderr=its):
-        os.close(its)
+    master, slave = os.openpty()
+    environment = {**ENVIRONMENT, "TERM": "xterm"}
+    with subprocess.Popen(command(*arguments), env=environment, stdin=slave, stdout=slave, stderr=slave):
+        os.close(slave)
         shown = b""
         with suppress(OSError):  # Reading fails when the command closes the terminal.
-            while data := os.read(ours, 65536):
+            while data := os.read(master, 65536):
                 shown += data
-    os.close(ours)
+    os.close(master)
     return shown.decode()
 
 
@@ -78,9 +78,9 @@ def killed_afterward(process: subprocess.Popen[str]) -> Iterator[None]:
             process.communicate()
 
 
-def wait_for(holds: Callable[[], bool]) -> None:
+def wait_for(condition: Callable[[], bool]) -> None:
     deadline = time.monotonic() + 60
-    while not holds():
+    while not condition():
         assert time.monotonic() < deadline
         time.sleep(0.05)
 

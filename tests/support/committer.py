@@ -20,7 +20,7 @@ ROSTER = Roster("lab", {"r1": None, "r2": None, "r3": None}, insecure=True)
 
 
 def make_bundle(robot: str, epoch: int, sequence: int, cut: float, v: float = 0.5) -> Sealed:
-    """Return a bundle with one odometry row."""
+    """Return a bundle with one odometry measurement that covers the 0.5 s before ``cut``."""
     step = Odometry(robot, cut - 0.5, cut, v, 0.1, track_epoch(epoch, 0))
     return seal(Bundle("lab", robot, epoch, sequence, 0, cut, (step,)), UNSIGNED)
 
@@ -33,9 +33,9 @@ def open_journal(path: str | os.PathLike[str], **changes: object) -> Journal:
 def main(path: str, pipe: Connection) -> None:
     """Write to the journal until the process is killed."""
     journal, rng = open_journal(path), Random()
-    began = 0.0 if journal.last is None else journal.last + 0.5
+    first_stamp = 0.0 if journal.last is None else journal.last + 0.5
     for k in count():
-        now = began + 0.5 * k
+        now = first_stamp + 0.5 * k
         own = make_bundle("r1", journal.epoch, journal.next_sequence, now, rng.random())
         journal.commit_own(own)
         pipe.send(("own", journal.epoch, own.bundle.sequence, own.data))

@@ -29,7 +29,7 @@ from dgorl.se2 import Array
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
-NOBODY = np.zeros(0, np.int64)
+NO_POSES = np.zeros(0, np.int64)
 TIGHT = 0.97
 """Radius of the disc, relative to the smallest disc that contains the unconstrained optimum."""
 STEP = 0.3
@@ -42,7 +42,7 @@ Team = Sequence[PrimalDual]
 
 @dataclass(frozen=True)
 class Agreement:
-    """The local cost of each robot, the initial guess and the optimal cost. The optimum is at zero."""
+    """A consensus problem: each robot's local cost, the initial guess and the optimal cost (at z = 0)."""
 
     costs: tuple[LocalCost, ...]
     start: Array
@@ -55,22 +55,22 @@ class Agreement:
 
 def agreement(robots: int, seed: int, bound: bool = True) -> Agreement:
     """Solve a constrained window centrally, and split the same problem into one cost per robot."""
-    given = uncertain_window(simulate(Scenario(robots=robots, steps=KEYFRAMES - 1, seed=seed)), seed)
-    problem = given.problem
+    window = uncertain_window(simulate(Scenario(robots=robots, steps=KEYFRAMES - 1, seed=seed)), seed)
+    problem = window.problem
     free = ~problem.fixed
-    plain = solve(problem, NOBODY, 1e-9)
-    positions = plain.poses[free, :2]
-    middle = positions.mean(axis=0)
-    limit = (TIGHT if bound else 1e3) * float(np.linalg.norm(positions - middle, axis=1).max())
-    disc = constraints(Limits(disc=(*middle.tolist(), limit)), given)
-    best = solve_constrained(problem, disc, NOBODY, 1e-9).solution
+    unconstrained = solve(problem, NO_POSES, 1e-9)
+    positions = unconstrained.poses[free, :2]
+    center = positions.mean(axis=0)
+    limit = (TIGHT if bound else 1e3) * float(np.linalg.norm(positions - center, axis=1).max())
+    disc = constraints(Limits(disc=(*center.tolist(), limit)), window)
+    best = solve_constrained(problem, disc, NO_POSES, 1e-9).solution
     owner = np.full(len(problem.initial), -1)
-    for robot, (offset, _, count) in enumerate(given.layout.values()):
+    for robot, (offset, _, count) in enumerate(window.layout.values()):
         owner[offset : offset + count] = robot
-    costs = local_costs(problem, best.poses, owner, (float(middle[0]), float(middle[1])), limit)
+    costs = local_costs(problem, best.poses, owner, (float(center[0]), float(center[1])), limit)
     costs = preconditioned(costs, owner[free])
-    reckoned = se2.between(best.poses, problem.initial)[free].ravel()
-    return Agreement(costs, np.linalg.solve(costs[0].scale, reckoned), best.cost)
+    dead_reckoning = se2.between(best.poses, problem.initial)[free].ravel()
+    return Agreement(costs, np.linalg.solve(costs[0].scale, dead_reckoning), best.cost)
 
 
 def primal_dual(problem: Agreement, rounds: int, rng: np.random.Generator) -> Team:
@@ -90,7 +90,7 @@ def primal_dual(problem: Agreement, rounds: int, rng: np.random.Generator) -> Te
 
 
 def errors(problem: Agreement, team: Team) -> tuple[float, float]:
-    """Return the largest cost gap of any robot, and the largest constraint violation in meters."""
+    """Return the largest relative excess over the optimal cost, and the largest constraint violation [m]."""
     gap = max(abs(problem.gap(robot.output)) for robot in team)
     return gap, max(0.0, *(float(cost.bounds(r.mean).max()) for cost, r in zip(problem.costs, team, strict=True)))
 

@@ -1,4 +1,4 @@
-"""Teams that follow given velocity commands with little noise, and helpers for checking their estimates."""
+"""Simulates teams that follow given velocity commands with little noise, and checks their estimates."""
 
 from __future__ import annotations
 
@@ -24,15 +24,18 @@ STEP_SIGMA = np.array([0.01, 0.01, 0.01])
 RANGE_SIGMA = 0.1
 CHI2_95 = 5.991
 """95 % quantile of χ²(2)."""
-KNOWN = (Status.POSITION, Status.TRACKED)
+LOCATED = (Status.POSITION, Status.TRACKED)
 
 
 def always(a: str, b: str, stamp: float) -> bool:
     return True
 
 
-def log_of(starts: Array, twists: Array, *, sensor: str = "range", heard: InRange = always, seed: int = 0) -> Log:
-    """Return a log of robots that start at ``starts`` (n, 3) and follow ``twists`` (steps, n, 2) [m/s, rad/s]."""
+def log_of(starts: Array, twists: Array, *, sensor: str = "range", in_range: InRange = always, seed: int = 0) -> Log:
+    """Return a log of robots that start at ``starts`` (n, 3) and follow ``twists`` (steps, n, 2) [m/s, rad/s].
+
+    The robots ``a`` and ``b`` measure each other with ``sensor`` whenever ``in_range(a, b, stamp)`` is true.
+    """
     rng = np.random.default_rng([seed, 1])
     names = tuple(f"r{k + 1}" for k in range(len(starts)))
     xx, yy, tt = STEP_SIGMA**2
@@ -46,7 +49,7 @@ def log_of(starts: Array, twists: Array, *, sensor: str = "range", heard: InRang
             measurements.append(Displacement(name, start, end, *motion, (xx, 0.0, 0.0, yy, 0.0, tt)))
         for (i, a), (j, b) in combinations(enumerate(names), 2):
             noise, d = rng.normal(), float(np.hypot(*(poses[-1][i] - poses[-1][j])[:2]))
-            if not heard(a, b, end):
+            if not in_range(a, b, end):
                 continue
             if sensor == "range":
                 measurements.append(Range(a, b, end, max(d + RANGE_SIGMA * noise, 0.0), RANGE_SIGMA))
@@ -57,28 +60,30 @@ def log_of(starts: Array, twists: Array, *, sensor: str = "range", heard: InRang
     return Log(Path("driven"), names, in_order(measurements), truth)
 
 
-def walks(homes: Array, steps: int, *, radius: float = 6.0, seed: int = 0) -> tuple[Array, Array]:
-    """Return initial poses (n, 3) and twists (steps, n, 2) of random walks around ``homes`` (n, 2) [m]."""
+def walks(centers: Array, steps: int, *, radius: float = 6.0, seed: int = 0) -> tuple[Array, Array]:
+    """Return initial poses (n, 3) and twists (steps, n, 2) of random walks around ``centers`` (n, 2) [m]."""
     rng = np.random.default_rng([seed, 2])
-    homes = np.asarray(homes, dtype=float)
-    n = len(homes)
-    starts = np.column_stack([homes + rng.uniform(-3, 3, (n, 2)), rng.uniform(-np.pi, np.pi, n)])
-    at, omega, twists = starts, np.zeros(n), []
+    centers = np.asarray(centers, dtype=float)
+    n = len(centers)
+    starts = np.column_stack([centers + rng.uniform(-3, 3, (n, 2)), rng.uniform(-np.pi, np.pi, n)])
+    poses, omega, twists = starts, np.zeros(n), []
     for _ in range(steps):
         omega = np.clip(0.8 * omega + 0.3 * rng.normal(size=n), -0.8, 0.8)
-        back = homes - at[:, :2]
-        turn = np.clip(se2.wrap(np.arctan2(back[:, 1], back[:, 0]) - at[:, 2]), -0.8, 0.8)
-        omega = np.where(np.hypot(*back.T) > radius, turn, omega)
+        to_center = centers - poses[:, :2]
+        turn = np.clip(se2.wrap(np.arctan2(to_center[:, 1], to_center[:, 0]) - poses[:, 2]), -0.8, 0.8)
+        omega = np.where(np.hypot(*to_center.T) > radius, turn, omega)
         twists.append(np.column_stack([np.full(n, 0.5), omega]))
-        at = se2.compose(at, se2.exp(np.column_stack([np.full(n, 0.5), np.zeros(n), omega]) * PERIOD))
+        poses = se2.compose(poses, se2.exp(np.column_stack([np.full(n, 0.5), np.zeros(n), omega]) * PERIOD))
     return starts, np.array(twists)
 
 
-def random_walk_log(homes: Sequence[Sequence[float]], seconds: float, *, seed: int = 0, **options: object) -> Log:
-    return log_of(*walks(np.array(homes), int(seconds / PERIOD), seed=seed), seed=seed, **options)
+def random_walk_log(centers: Sequence[Sequence[float]], seconds: float, *, seed: int = 0, **options: object) -> Log:
+    """Return a log in which one robot wanders around each of the ``centers``. ``options`` go to :func:`log_of`."""
+    return log_of(*walks(np.array(centers), int(seconds / PERIOD), seed=seed), seed=seed, **options)
 
 
 def localizers(log: Log, **changes: object) -> tuple[Team, list[Localizer]]:
+    """Return a Team with the log's settings and ``changes``, and a Localizer on that Team for each robot."""
     team = Team(merge(merge(Configuration(), log.configuration, "log"), changes, "test"))
     return team, [Localizer(robot, team=team) for robot in log.robots]
 
@@ -88,21 +93,23 @@ def estimates_of(log: Log, stamps: Iterable[float], ego: str = "r1", **changes: 
     team, _ = localizers(log, **changes)
     localizer = Localizer(ego, team=team)
     waiting = iter(sorted(log.measurements, key=known_at))
-    following = next(waiting, None)
+    next_measurement = next(waiting, None)
     result = []
     for now in stamps:
-        while following is not None and known_at(following) <= now:
-            team.add(following)
-            following = next(waiting, None)
+        while next_measurement is not None and known_at(next_measurement) <= now:
+            team.add(next_measurement)
+            next_measurement = next(waiting, None)
         result.append(localizer.update(float(now)))
     return result
 
 
-def every(period: float, until: float, since: float = 0.0) -> Array:
+def update_times(period: float, until: float, since: float = 0.0) -> Array:
+    """Return times at intervals of ``period``, after ``since`` and up to ``until``, in seconds."""
     return np.arange(since + period, until + 1e-9, period)
 
 
 def true_relative(log: Log, ego: str, peer: str, stamp: float) -> Array:
+    """Return the true pose of ``peer`` in the body frame of ``ego``."""
     row = round(stamp / PERIOD)
     return se2.between(log.truth[ego][row, 1:], log.truth[peer][row, 1:])
 
@@ -116,9 +123,10 @@ def position_error(log: Log, estimate: Estimate, peer: str) -> tuple[float, floa
     return float(np.hypot(*e)), float(np.sqrt(e @ np.linalg.solve(covariance, e))), sigma
 
 
-def is_accurate(log: Log, estimate: Estimate, peer: str, metres: float = 1.0) -> bool:
+def is_accurate(log: Log, estimate: Estimate, peer: str, tolerance_m: float = 1.0) -> bool:
+    """Return whether a peer's position error is below both ``tolerance_m`` and five standard deviations."""
     error, normalized, _ = position_error(log, estimate, peer)
-    return error < metres and normalized < 5.0
+    return error < tolerance_m and normalized < 5.0
 
 
 def is_complete(peer: PeerEstimate) -> bool:
@@ -127,13 +135,13 @@ def is_complete(peer: PeerEstimate) -> bool:
     A located peer needs a finite pose and covariance. Any other peer needs a reason, and the probabilities of its
     candidate poses must sum to 1 − OUTPUT.missed_mode_probability.
     """
-    if peer.status in KNOWN:
+    if peer.status in LOCATED:
         return peer.pose is not None and bool(np.isfinite(peer.pose).all() and np.isfinite(peer.covariance).all())
     total = sum(position.probability for position in peer.hypotheses)
     return bool(peer.reason) and (not peer.hypotheses or abs(total - (1.0 - OUTPUT.missed_mode_probability)) < 1e-9)
 
 
-def bits(estimate: Estimate) -> dict[str, object]:
+def exact_values(estimate: Estimate) -> dict[str, object]:
     """Return the peers of an estimate in a form that can be compared bit for bit."""
 
     def raw(array: Array | None) -> bytes:
@@ -149,15 +157,19 @@ def bits(estimate: Estimate) -> dict[str, object]:
 
 
 def delayed_estimates(
-    measurements: Sequence[Measurement], arrive: Sequence[float], log: Log, stamps: Iterable[float], **changes: object
+    measurements: Sequence[Measurement],
+    arrival_times: Sequence[float],
+    log: Log,
+    stamps: Iterable[float],
+    **changes: object,
 ) -> list[dict[str, object]]:
-    """Return every robot's estimates at the timestamps when measurement k arrives at ``arrive[k]`` [s]."""
+    """Return every robot's estimates at the timestamps when measurement k arrives at ``arrival_times[k]`` [s]."""
     team, egos = localizers(log, **changes)
-    order = sorted(range(len(measurements)), key=lambda k: (arrive[k], k))
-    result, taken = [], 0
+    order = sorted(range(len(measurements)), key=lambda k: (arrival_times[k], k))
+    result, added = [], 0
     for now in stamps:
-        while taken < len(order) and arrive[order[taken]] <= now:
-            team.add(measurements[order[taken]])
-            taken += 1
-        result.append({ego.robot: bits(ego.update(float(now))) for ego in egos})
+        while added < len(order) and arrival_times[order[added]] <= now:
+            team.add(measurements[order[added]])
+            added += 1
+        result.append({ego.robot: exact_values(ego.update(float(now))) for ego in egos})
     return result

@@ -21,26 +21,28 @@ STEP = 0.1
 """Seconds between two ground-truth rows."""
 
 
-def odometry_log(seed: int, robots: int = 4, seconds: float = 600.0, wheels: Motion = ODOMETRY_MODEL) -> Log:
+def odometry_log(seed: int, robots: int = 4, seconds: float = 600.0, motion: Motion = ODOMETRY_MODEL) -> Log:
     """Return a log with only odometry and 10 Hz ground truth. Each robot gets a new random twist every 2 s."""
     rng = np.random.default_rng(seed)
-    count, held = int(seconds / STEP), int(2.0 / STEP)
+    count, hold_steps = int(seconds / STEP), int(2.0 / STEP)
     measurements, truth = [], {}
     stamps = np.arange(count + 1) * STEP
     for name in (f"r{k + 1}" for k in range(robots)):
-        commands = rng.uniform((0.0, -0.6), (0.8, 0.6), size=(count // held + 1, 2)).repeat(held, axis=0)[:count]
+        commands = rng.uniform((0.0, -0.6), (0.8, 0.6), size=(count // hold_steps + 1, 2)).repeat(hold_steps, axis=0)[
+            :count
+        ]
         measurements += [
             Odometry(name, t, t + STEP, *twist)
             for t, twist in zip(stamps[:-1].tolist(), commands.tolist(), strict=True)
         ]
-        late = np.vstack([np.zeros((round(wheels.lag / STEP), 2)), commands])[:count]
-        distance, turn = (late * (wheels.linear_scale, wheels.angular_scale) * STEP).T
+        delayed = np.vstack([np.zeros((round(motion.lag / STEP), 2)), commands])[:count]
+        distance, turn = (delayed * (motion.linear_scale, motion.angular_scale) * STEP).T
         variance = np.column_stack([
-            wheels.position_per_second**2 * STEP + wheels.forward_per_metre**2 * distance,
-            wheels.position_per_second**2 * STEP + wheels.lateral_per_metre**2 * distance,
-            wheels.heading_per_second**2 * STEP
-            + wheels.heading_per_radian**2 * np.abs(turn)
-            + wheels.heading_per_metre**2 * distance,
+            motion.position_per_second**2 * STEP + motion.forward_per_metre**2 * distance,
+            motion.position_per_second**2 * STEP + motion.lateral_per_metre**2 * distance,
+            motion.heading_per_second**2 * STEP
+            + motion.heading_per_radian**2 * np.abs(turn)
+            + motion.heading_per_metre**2 * distance,
         ])  # fmt: skip
         moves = se2.compose(
             se2.exp(np.column_stack([distance, 0 * distance, turn])), rng.normal(size=(count, 3)) * variance**0.5

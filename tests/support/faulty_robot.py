@@ -22,7 +22,7 @@ FAULTY, RANGE_BIAS_M = "r3", 5.0
 SETTLING_S = 30.0
 """Errors are scored from this many seconds after the fault begins."""
 
-Ends = Literal["faulty", "both"]
+Reporter = Literal["faulty", "both"]
 
 
 @dataclass(frozen=True)
@@ -46,23 +46,28 @@ class Result:
         return self.rmse / self.rmse_without
 
 
-def with_range_bias(log: Log, since: float, ends: Ends, faulty: str = FAULTY, meters: float = RANGE_BIAS_M) -> Log:
-    """Return the log with one robot's ranges offset after ``since``. ``ends`` selects who measures its links."""
+def with_range_bias(
+    log: Log, since: float, reporter: Reporter, faulty: str = FAULTY, meters: float = RANGE_BIAS_M
+) -> Log:
+    """Return the log with the ranges that one robot measures too long by ``meters`` after the time ``since``.
+
+    If ``reporter`` is "faulty", that robot measures all of its links. If it is "both", its peers measure some of them.
+    """
 
     def biased(m: Measurement) -> Measurement:
         if not isinstance(m, Range) or faulty not in (m.robot, m.peer):
             return m
-        if ends == "faulty" and m.peer == faulty:
+        if reporter == "faulty" and m.peer == faulty:
             m = replace(m, robot=faulty, peer=m.robot)
         return replace(m, range=max(m.range + meters, 0.0)) if m.robot == faulty and m.stamp > since else m
 
     return replace(log, measurements=tuple(biased(m) for m in log.measurements))
 
 
-def without(log: Log, gone: str = FAULTY) -> Log:
+def without(log: Log, removed: str = FAULTY) -> Log:
     """Return the log without any measurement that involves the given robot."""
-    kept = [m for m in log.measurements if gone not in _robots(m)]
-    names = tuple(name for name in log.robots if name != gone)
+    kept = [m for m in log.measurements if removed not in _robots(m)]
+    names = tuple(name for name in log.robots if name != removed)
     return replace(log, robots=names, measurements=tuple(kept), starts={n: log.starts[n] for n in names})
 
 
@@ -73,35 +78,35 @@ def _robots(m: Measurement) -> tuple[str, ...]:
     return m.robot, m.peer
 
 
-def trial(seed: int, scenario: Scenario, since: float, ends: Ends, initial: str) -> Result:
+def trial(seed: int, scenario: Scenario, since: float, reporter: Reporter, initial: str) -> Result:
     """Run one team with and without the faulty robot."""
     log = simulate(replace(scenario, seed=seed))
-    records, alone = _records(with_range_bias(log, since, ends), initial), _records(without(log), initial)
-    named, blamed = np.inf, set()
+    records, records_without = _records(with_range_bias(log, since, reporter), initial), _records(without(log), initial)
+    delay, blamed = np.inf, set()
     for record in records.between_robots():
         for t, reason in zip(record.t, record.reason, strict=True):
             if reason.startswith("inconsistent: "):
                 robot = reason.split()[1]
                 blamed.add(robot)
-                named = min(named, t - since) if robot == FAULTY and t > since else named
+                delay = min(delay, t - since) if robot == FAULTY and t > since else delay
     begin = since + SETTLING_S
-    located = _located(records, begin), _located(alone, begin)
-    return Result(named, tuple(sorted(blamed - {FAULTY})), *_rmse(records, alone, begin), *located)
+    located = _located(records, begin), _located(records_without, begin)
+    return Result(delay, tuple(sorted(blamed - {FAULTY})), *_rmse(records, records_without, begin), *located)
 
 
 def _records(log: Log, initial: str) -> Records:
     return collect(replay(log, merge(Configuration(), log.configuration, "log"), initial=initial), log.truth)
 
 
-def _others(records: Records) -> Sequence[PairRecord]:
+def _healthy_pairs(records: Records) -> Sequence[PairRecord]:
     return [r for r in records.between_robots() if FAULTY not in (r.ego, r.peer)]
 
 
-def _rmse(records: Records, alone: Records, begin: float) -> tuple[float, float]:
+def _rmse(records: Records, records_without: Records, begin: float) -> tuple[float, float]:
     """Return the RMSE with and without the faulty robot, over the updates that are located in both runs."""
     squares: tuple[list[float], list[float]] = [], []
-    for record in _others(records):
-        other = alone.pairs[record.ego, record.peer]
+    for record in _healthy_pairs(records):
+        other = records_without.pairs[record.ego, record.peer]
         rows = np.isin(record.t, other.t) & (record.t > begin) & record.located
         at = np.searchsorted(other.t, record.t[rows])
         use = other.located[at]
@@ -112,4 +117,4 @@ def _rmse(records: Records, alone: Records, begin: float) -> tuple[float, float]
 
 
 def _located(records: Records, begin: float) -> float:
-    return float(np.mean([r.located[r.t > begin].mean() for r in _others(records)]))
+    return float(np.mean([r.located[r.t > begin].mean() for r in _healthy_pairs(records)]))

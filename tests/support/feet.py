@@ -1,4 +1,4 @@
-"""Runs a team with a measurement type that the package lacks, distances in feet, for `test_new_kind`.
+"""A script for ``test_new_kind`` that runs a team with an added measurement type: distances in feet.
 
 The argument is a working folder. The script writes and reads a log, and sends JSON lines to agents, which exchange
 bundles and store them in their journals. The estimates must match those of the same team measuring in meters.
@@ -61,8 +61,8 @@ def main(folder: Path) -> None:
             np.testing.assert_allclose(peer.pose, expected[name].pose, atol=0.2)
     for robot in read.robots:
         lab.stop(robot)
-    kept = formats.read(folder / "r1.journal")
-    assert {m for m in kept.measurements if isinstance(m, dgorl.Feet)} == {  # type: ignore[attr-defined]
+    journal = formats.read(folder / "r1.journal")
+    assert {m for m in journal.measurements if isinstance(m, dgorl.Feet)} == {  # type: ignore[attr-defined]
         m
         for m in read.measurements
         if isinstance(m, dgorl.Feet)  # type: ignore[attr-defined]

@@ -25,12 +25,12 @@ class Clock:
         return true + self.offset + self.drift * true
 
 
-def prompt(rng: random.Random) -> float:
+def short_delay(rng: random.Random) -> float:
     """Return a delay of about a millisecond, as on an idle radio link."""
     return 0.001 + rng.expovariate(2000.0)
 
 
-def slow(rng: random.Random) -> float:
+def long_delay(rng: random.Random) -> float:
     """Return a delay of up to half a second, as under heavy load."""
     return rng.uniform(0.0, 0.5)
 
@@ -39,16 +39,17 @@ def clocks_of(robots: Iterable[str], rng: random.Random, offset: float = 5.0, pp
     return {name: Clock(rng.uniform(-offset, offset), rng.uniform(-ppm, ppm) * 1e-6) for name in robots}
 
 
-def key(robot: str) -> ClockKey:
+def clock_key(robot: str) -> ClockKey:
     """Return the clock key of a robot's first epoch."""
     return robot, 2**63 + int(robot[1:])
 
 
 def author(m: Measurement) -> str:
+    """Return the robot that took a measurement, and whose clock gave it its timestamp."""
     return robots_of(m)[0]
 
 
-def stamped(m: Measurement, clock: Clock) -> Measurement:
+def restamp(m: Measurement, clock: Clock) -> Measurement:
     """Return a measurement with timestamps from ``clock``. Velocities are rescaled to keep the same displacement."""
     if isinstance(m, Odometry | Displacement):
         start, end = clock.at(m.start), clock.at(m.end)
@@ -59,16 +60,17 @@ def stamped(m: Measurement, clock: Clock) -> Measurement:
     return replace(m, stamp=clock.at(m.stamp))
 
 
-def distorted(log: Log, clocks: Mapping[str, Clock]) -> list[tuple[ClockKey, Measurement]]:
-    return [(key(author(m)), stamped(m, clocks[author(m)])) for m in log.measurements]
+def with_local_timestamps(log: Log, clocks: Mapping[str, Clock]) -> list[tuple[ClockKey, Measurement]]:
+    """Return each measurement with the key of its robot's clock, and with timestamps from that clock."""
+    return [(clock_key(author(m)), restamp(m, clocks[author(m)])) for m in log.measurements]
 
 
-def exchanged(
+def clock_measurements(
     pairs: Iterable[tuple[str, str]],
     clocks: Mapping[str, Clock],
     span: tuple[float, float],
     rng: random.Random,
-    delay: Delay = prompt,
+    delay: Delay = short_delay,
     loss: float = 0.0,
     period: float = 0.5,
 ) -> list[tuple[float, ClockReading]]:
@@ -81,7 +83,9 @@ def exchanged(
                 transit = delay(rng)
                 if rng.random() >= loss:
                     sent, received = clocks[sender].at(true), clocks[receiver].at(true + transit)
-                    result.append((true + transit, ClockReading(*key(receiver), *key(sender), sent, received)))
+                    result.append(
+                        (true + transit, ClockReading(*clock_key(receiver), *clock_key(sender), sent, received))
+                    )
                 true += period
     return sorted(result, key=lambda item: (item[0], item[1].robot, item[1].peer))
 
@@ -91,6 +95,7 @@ def all_pairs(robots: Iterable[str]) -> list[tuple[str, str]]:
     return [(a, b) for k, a in enumerate(names) for b in names[k + 1 :]]
 
 
-def line(robots: Iterable[str]) -> list[tuple[str, str]]:
+def chain_pairs(robots: Iterable[str]) -> list[tuple[str, str]]:
+    """Return the links of a chain, in which each robot reaches only the previous and the next one."""
     names = sorted(robots)
     return list(pairwise(names))

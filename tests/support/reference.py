@@ -21,7 +21,7 @@ STENCIL = ((1, 2 / 3), (-1, -2 / 3), (2, -1 / 12), (-2, 1 / 12))
 
 
 def retract(poses: Array, xi: Array) -> Array:
-    """X · Exp(ξ) for each row."""
+    """Return X · Exp(ξ) for each pose X and increment ξ."""
     return se2.compose(poses, se2.exp(xi))
 
 
@@ -31,7 +31,7 @@ def rows(poses: Array | list[int]) -> Array:
 
 
 def relative_pose(i: int, j: int, at_i: Array, at_j: Array, delta: Array) -> Callable[[Array], Array]:
-    """vec(δ⁻¹ (X_i B_i)⁻¹ (X_j B_j))."""
+    """Return the residual function vec(δ⁻¹ (X_i B_i)⁻¹ (X_j B_j)), where B are the offsets ``at_i`` and ``at_j``."""
 
     def residual(x: Array) -> Array:
         return se2.between(delta, se2.between(se2.compose(x[i], at_i), se2.compose(x[j], at_j)))
@@ -39,21 +39,21 @@ def relative_pose(i: int, j: int, at_i: Array, at_j: Array, delta: Array) -> Cal
     return residual
 
 
-def slant(x: Array, i: int, j: int, at_i: Array, at_j: Array, height: float) -> float:
+def slant_range(x: Array, i: int, j: int, at_i: Array, at_j: Array, height: float) -> float:
     """Distance between two antennas whose heights differ."""
     ground = se2.transform(x[i], at_i) - se2.transform(x[j], at_j)
     return float(np.hypot(np.hypot(*ground), height))
 
 
 def metric_range(i: int, j: int, at_i: Array, at_j: Array, height: float, measured: float) -> Callable[[Array], Array]:
-    return lambda x: np.array([slant(x, i, j, at_i, at_j, height) - measured])
+    return lambda x: np.array([slant_range(x, i, j, at_i, at_j, height) - measured])
 
 
 def rssi(
     i: int, j: int, at_i: Array, at_j: Array, height: float, measured: float, at_1m: float, exponent: float
 ) -> Callable[[Array], Array]:
     def residual(x: Array) -> Array:
-        d = max(slant(x, i, j, at_i, at_j, height), 0.1)
+        d = max(slant_range(x, i, j, at_i, at_j, height), 0.1)
         return np.array([measured - (at_1m - 10 * exponent * np.log10(d))])
 
     return residual
@@ -71,7 +71,7 @@ def bearing(
 
 
 def displacement(reference: int, members: Array, relative: Array) -> Callable[[Array], Array]:
-    """δ_j = vec(Z_j⁻¹ X_ref⁻¹ X_j), stacked."""
+    """Return the residual function of a prior: vec(Z_j⁻¹ X_ref⁻¹ X_j), stacked over the member poses j."""
 
     def residual(x: Array) -> Array:
         origin = x[reference] if reference >= 0 else np.zeros(3)
@@ -81,7 +81,7 @@ def displacement(reference: int, members: Array, relative: Array) -> Callable[[A
 
 
 def rho(s: float, kernel: int, width: float) -> tuple[float, float]:
-    """ρ(s) and ρ'(s) of a squared Mahalanobis norm."""
+    """Return a robust kernel's value ρ(s) and derivative ρ'(s) at the squared Mahalanobis norm s."""
     if kernel in (HUBER, HUBER_NEGATIVE):
         if s <= width**2:
             return s, 1.0
@@ -111,13 +111,13 @@ class Factor:
         return 0.5 * rho(float(e @ self.information @ e), self.active(e), self.width)[0] + linear
 
     def moved(self, x: Array, pose: int, xi: Array) -> Array:
-        """The residual with one pose moved by ξ."""
+        """Return the residual after perturbing one pose by ξ."""
         moved = x.copy()
         moved[pose] = retract(x[pose], xi)
         return self.residual(moved)
 
     def normal_equations(self, x: Array) -> tuple[Array, Array]:
-        """Jᵀ ρ'Ω J and Jᵀ(ρ'Ω e + g) over the factor's own poses, in their order."""
+        """Return Jᵀ ρ'Ω J and Jᵀ(ρ'Ω e + g) over the factor's own poses, in their order."""
         e = self.residual(x)
         columns = [
             sum(w * self.moved(x, pose, k * STEP * axis) for k, w in STENCIL) / STEP
@@ -140,20 +140,20 @@ class ReferenceGraph:
 
     @property
     def free(self) -> Array:
-        """Rows of the free poses' variables."""
+        """The indices of the variables that belong to poses that are not fixed."""
         return np.flatnonzero(np.repeat(~self.fixed, 3))
 
     def cost(self, x: Array) -> float:
         return sum(f.cost(x) for f in self.factors)
 
     def normal_equations(self, x: Array) -> tuple[Array, Array]:
-        """H and g over the free poses by index."""
+        """Return the Gauss–Newton Hessian and the gradient with respect to the free poses."""
         h, g = self.all_normal_equations(x, self.factors)
         return h[np.ix_(self.free, self.free)], g[self.free]
 
     @staticmethod
     def all_normal_equations(x: Array, factors: list[Factor]) -> tuple[Array, Array]:
-        """H (3N, 3N) and g (3N,) of some factors over all poses."""
+        """Return the Hessian (3N, 3N) and gradient (3N,) of the given factors with respect to all N poses."""
         h, g = np.zeros((x.size, x.size)), np.zeros(x.size)
         for f in factors:
             dh, dg = f.normal_equations(x)
@@ -163,7 +163,7 @@ class ReferenceGraph:
         return h, g
 
     def step(self, x: Array) -> Array:
-        """The Gauss–Newton step (N, 3)."""
+        """Return the Gauss–Newton step (N, 3)."""
         h, g = self.normal_equations(x)
         xi = np.zeros(x.size)
         xi[self.free] = -np.linalg.solve(h, g)

@@ -10,10 +10,10 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 from dgorl import Configuration
 from dgorl.configuration import Motion
 from dgorl.estimate import Estimate
-from tests.support.team_simulation import SENSORS, Robot, TeamSimulation, flat, malformed
+from tests.support.team_simulation import SENSORS, Robot, TeamSimulation, exact_team_values, malformed
 
 PERIODS = st.sampled_from([0.5, 1.0, 1.7, 2.5, 4.0])
-BACK = st.sampled_from([0.0, 0.25, 0.5, 0.9])
+LATENESS = st.sampled_from([0.0, 0.25, 0.5, 0.9])
 ROBOT_INDEX = st.integers(0, 3)
 LARGEST_TEAM = 4
 
@@ -56,36 +56,36 @@ class TeamMachine(RuleBasedStateMachine):
 
     # Normal operation
 
-    @rule(seconds=PERIODS, back=BACK)
-    def drive(self, seconds, back) -> None:
+    @rule(seconds=PERIODS, lateness=LATENESS)
+    def drive(self, seconds, lateness) -> None:
         self.simulation.pass_time(seconds)
-        self.tick(back)
+        self.update(lateness)
 
     @rule(
-        which=ROBOT_INDEX,
+        index=ROBOT_INDEX,
         v=st.sampled_from([0.0, 0.3, 0.6]),
         omega=st.sampled_from([-0.6, 0.0, 0.3, 0.6]),
         seconds=PERIODS,
     )
-    def turn(self, which, v, omega, seconds) -> None:
-        robot = self.robot(which)
+    def turn(self, index, v, omega, seconds) -> None:
+        robot = self.robot(index)
         robot.twist = v, omega
         robot.turn(self.simulation.now)
         self.simulation.pass_time(seconds)
-        self.tick()
+        self.update()
 
-    @rule(which=ROBOT_INDEX, row=st.sampled_from([0.1, 0.25, 0.5, 0.7, 1.0]), twists=st.booleans())
-    def change_odometry_format(self, which, row, twists) -> None:
-        robot = self.robot(which)
-        robot.row, robot.twists = row, twists
+    @rule(index=ROBOT_INDEX, odometry_period=st.sampled_from([0.1, 0.25, 0.5, 0.7, 1.0]), reports_twists=st.booleans())
+    def change_odometry_format(self, index, odometry_period, reports_twists) -> None:
+        robot = self.robot(index)
+        robot.odometry_period, robot.reports_twists = odometry_period, reports_twists
 
     @precondition(lambda self: len(self.simulation.robots) < LARGEST_TEAM)
-    @rule(row=st.sampled_from([0.2, 0.5, 1.0]), twists=st.booleans())
-    def join(self, row, twists) -> None:
-        self.simulation.join(row, twists)
+    @rule(odometry_period=st.sampled_from([0.2, 0.5, 1.0]), reports_twists=st.booleans())
+    def join(self, odometry_period, reports_twists) -> None:
+        self.simulation.join(odometry_period, reports_twists)
 
-    @rule(which=ROBOT_INDEX)
-    def start_known(self, which) -> None:
+    @rule(index=ROBOT_INDEX)
+    def start_known(self, index) -> None:
         """Give a robot a known pose.
 
         Unless any event is allowed, this requires that the robot's current odometry will arrive. Otherwise, the pose
@@ -93,124 +93,128 @@ class TeamMachine(RuleBasedStateMachine):
         """
         simulation = self.simulation
         simulation.pass_time(0.25)
-        if self.kind == ANYTHING or simulation.reports_odometry(self.name(which)):
-            simulation.start_known(self.name(which))
+        if self.kind == ANYTHING or simulation.reports_odometry(self.name(index)):
+            simulation.start_known(self.name(index))
         simulation.pass_time(1.0)
 
-    @rule(which=ROBOT_INDEX, other=ROBOT_INDEX)
-    def measure_pose(self, which, other) -> None:
-        if self.name(which) != self.name(other):
-            self.simulation.measure_pose(self.name(which), self.name(other))
+    @rule(index=ROBOT_INDEX, other_index=ROBOT_INDEX)
+    def measure_pose(self, index, other_index) -> None:
+        if self.name(index) != self.name(other_index):
+            self.simulation.measure_pose(self.name(index), self.name(other_index))
 
     # Faults
 
-    @rule(which=ROBOT_INDEX, seconds=st.sampled_from([0.5, 1.5, 3.0, 6.0, 12.0, 30.0, 60.0]))
-    def sensors_stop(self, which, seconds) -> None:
+    @rule(index=ROBOT_INDEX, seconds=st.sampled_from([0.5, 1.5, 3.0, 6.0, 12.0, 30.0, 60.0]))
+    def sensors_stop(self, index, seconds) -> None:
         if self.kind != CALM:
-            self.robot(which).odometry_off_until = self.simulation.now + seconds
+            self.robot(index).odometry_off_until = self.simulation.now + seconds
 
-    @rule(which=ROBOT_INDEX, seconds=st.sampled_from([3.0, 10.0, 30.0]))
-    def radio_stops(self, which, seconds) -> None:
-        self.robot(which).radio_off_until = self.simulation.now + seconds
+    @rule(index=ROBOT_INDEX, seconds=st.sampled_from([3.0, 10.0, 30.0]))
+    def radio_stops(self, index, seconds) -> None:
+        self.robot(index).radio_off_until = self.simulation.now + seconds
 
-    @rule(which=ROBOT_INDEX, delay=st.sampled_from([2.0, 7.0, 11.0, 25.0, 70.0, 200.0, inf]), seconds=PERIODS)
-    def messages_are_late(self, which, delay, seconds) -> None:
-        robot = self.robot(which)
+    @rule(index=ROBOT_INDEX, delay=st.sampled_from([2.0, 7.0, 11.0, 25.0, 70.0, 200.0, inf]), seconds=PERIODS)
+    def messages_are_late(self, index, delay, seconds) -> None:
+        robot = self.robot(index)
         robot.delay, robot.delayed_until = (
             min(delay, 7.0) if self.kind == CALM else delay,
             self.simulation.now + seconds,
         )
 
     @rule(number=st.integers(1, 20))
-    def messages_come_twice(self, number) -> None:
+    def duplicate_messages(self, number) -> None:
         self.simulation.repeat(number)
 
-    @rule(which=ROBOT_INDEX, down=st.sampled_from([0.0, 1.0, 7.0]), track=st.integers(0, 3))
-    def restart(self, which, down, track) -> None:
+    @rule(index=ROBOT_INDEX, downtime=st.sampled_from([0.0, 1.0, 7.0]), epoch=st.integers(0, 3))
+    def restart(self, index, downtime, epoch) -> None:
         """Begin a new epoch, or return to an earlier one."""
-        robot, simulation = self.robot(which), self.simulation
-        robot.track, robot.twin, robot.odometry_end = track or simulation.random.getrandbits(40), None, simulation.now
+        robot, simulation = self.robot(index), self.simulation
+        robot.epoch, robot.second_epoch, robot.odometry_end = (
+            epoch or simulation.random.getrandbits(40),
+            None,
+            simulation.now,
+        )
         if self.kind != CALM:
-            robot.odometry_off_until = max(robot.odometry_off_until, simulation.now + down)
+            robot.odometry_off_until = max(robot.odometry_off_until, simulation.now + downtime)
 
-    @rule(which=ROBOT_INDEX, meters=st.sampled_from([0.5, 3.0, 10.0]), noticed=st.booleans())
-    def kidnap(self, which, meters, noticed) -> None:
+    @rule(index=ROBOT_INDEX, meters=st.sampled_from([0.5, 3.0, 10.0]), noticed=st.booleans())
+    def kidnap(self, index, meters, noticed) -> None:
         if self.kind == ANYTHING or noticed:
             # Avoid measurement times: a measurement of the old pose would be attributed to the new pose.
-            readings = 2 * (self.simulation.now + 0.25)
-            self.simulation.pass_time(0.25 if abs(readings - round(readings)) > 0.02 else 0.2)
-            self.simulation.kidnap(self.name(which), meters, noticed)
+            half_seconds = 2 * (self.simulation.now + 0.25)
+            self.simulation.pass_time(0.25 if abs(half_seconds - round(half_seconds)) > 0.02 else 0.2)
+            self.simulation.kidnap(self.name(index), meters, noticed)
             self.simulation.pass_time(0.25)
 
     @precondition(lambda self: self.kind == ANYTHING)
-    @rule(which=ROBOT_INDEX, seconds=st.sampled_from([-30.0, -5.0, -0.3, 0.3, 5.0, 30.0]))
-    def clock_jumps(self, which, seconds) -> None:
-        self.robot(which).shift += seconds
+    @rule(index=ROBOT_INDEX, seconds=st.sampled_from([-30.0, -5.0, -0.3, 0.3, 5.0, 30.0]))
+    def clock_jumps(self, index, seconds) -> None:
+        self.robot(index).clock_offset += seconds
 
     @precondition(lambda self: self.kind == ANYTHING)
-    @rule(which=ROBOT_INDEX, track=st.integers(0, 3))
-    def twin(self, which, track) -> None:
+    @rule(index=ROBOT_INDEX, epoch=st.integers(0, 3))
+    def report_two_epochs(self, index, epoch) -> None:
         """Make a robot report its odometry in two epochs at once."""
-        self.robot(which).twin = track or None
+        self.robot(index).second_epoch = epoch or None
 
     @precondition(lambda self: self.kind != CALM)
-    @rule(which=ROBOT_INDEX, back=st.booleans())
-    def part(self, which, back) -> None:
-        robot = self.robot(which)
-        if robot.gone and back:
+    @rule(index=ROBOT_INDEX, returns=st.booleans())
+    def leave_or_return(self, index, returns) -> None:
+        robot = self.robot(index)
+        if robot.is_absent and returns:
             robot.odometry_end = self.simulation.now
-        robot.gone = not back
+        robot.is_absent = not returns
 
     # Update schedules
 
-    @rule(seconds=PERIODS, ticks=st.integers(1, 3))
-    def update_often(self, seconds, ticks) -> None:
+    @rule(seconds=PERIODS, updates=st.integers(1, 3))
+    def update_often(self, seconds, updates) -> None:
         self.simulation.pass_time(seconds)
-        for k in reversed(range(ticks)):
-            self.tick(0.3 * k)
+        for k in reversed(range(updates)):
+            self.update(0.3 * k)
 
     @rule(seconds=st.sampled_from([6.0, 12.0, 35.0]))
     def skip_updates(self, seconds) -> None:
-        self.simulation.pass_time(seconds, every=2.0)
+        self.simulation.pass_time(seconds, interval=2.0)
 
     @rule(ahead=st.booleans())
-    def work_in_parts(self, ahead) -> None:
+    def work_incrementally(self, ahead) -> None:
         """Prepare the current update in steps, or precompute the next update."""
         self.simulation.work(ahead)
         if not ahead:
-            self.tick()
+            self.update()
 
     @precondition(lambda self: not self.compared)
     @rule(spacing=st.sampled_from([1.9, 5.0, 7.3, 12.0]), seed=st.integers(0, 99))
     def compare(self, spacing, seed) -> None:
         """Assert that another measurement order and other update times give bit-identical estimates."""
         self.compared = True
-        now = self.simulation.tick_at
+        now = self.simulation.update_time
         team = self.simulation.replay(spacing, seed)
         state = team.update(now)
-        assert flat({name: team.view(name, state, now) for name in self.estimates}) == flat(self.estimates), (
-            "the estimate depends on the order of the calls"
-        )
+        assert exact_team_values({name: team.view(name, state, now) for name in self.estimates}) == exact_team_values(
+            self.estimates
+        ), "the estimate depends on the order of the calls"
 
     def teardown(self) -> None:
         if hasattr(self, "simulation"):
-            self.tick()
+            self.update()
             self.compare(7.3, 0)
 
-    def tick(self, back: float = 0.0) -> None:
+    def update(self, lateness: float = 0.0) -> None:
         self.compared = False
-        self.estimates = self.simulation.tick(back)
-        odd = malformed(self.estimates.values())
-        assert not odd, odd
+        self.estimates = self.simulation.update(lateness)
+        defects = malformed(self.estimates.values())
+        assert not defects, defects
         if self.kind != ANYTHING:
-            self.judge(list(self.simulation.wrong(self.estimates)))
+            self.assert_correct(list(self.simulation.wrong(self.estimates)))
 
-    def judge(self, wrong: list[str]) -> None:
+    def assert_correct(self, wrong: list[str]) -> None:
         """Assert that a calm run, in which all measurements are exact, has no wrongly located peer."""
         assert self.kind != CALM or not wrong, wrong
 
-    def name(self, which: int) -> str:
-        return f"r{which % len(self.simulation.robots) + 1}"
+    def name(self, index: int) -> str:
+        return f"r{index % len(self.simulation.robots) + 1}"
 
-    def robot(self, which: int) -> Robot:
-        return self.simulation.robots[self.name(which)]
+    def robot(self, index: int) -> Robot:
+        return self.simulation.robots[self.name(index)]

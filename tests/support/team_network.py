@@ -26,7 +26,10 @@ STEP = 0.05
 
 @dataclass(frozen=True)
 class Disk:
-    """A snapshot of a robot's journal. ``made`` is the first unused sequence number of its epoch."""
+    """A snapshot of a robot's journal.
+
+    ``made`` is the next sequence number, and ``admitted`` lists the accepted epochs.
+    """
 
     epoch: int
     journal: dict[Name, Sealed]
@@ -36,7 +39,7 @@ class Disk:
 
 @dataclass
 class Robot:
-    """One robot's bundler and gossip state. ``journal`` holds what would be on its disk."""
+    """One robot's bundler and gossip state. ``journal`` holds the bundles that a real agent would store on disk."""
 
     name: str
     epoch: int
@@ -53,7 +56,7 @@ class Robot:
 
     @property
     def made(self) -> int:
-        """The first unused sequence number of its epoch."""
+        """The sequence number that the robot's next bundle will have."""
         return self.bundler.sequence
 
     def disk(self) -> Disk:
@@ -114,16 +117,16 @@ class Network:
         epoch: int,
         air: MemoryTransport,
         faulty: Faulty,
-        made: int,
-        known: dict[Name, Sealed],
+        next_sequence: int,
+        bundles: dict[Name, Sealed],
         admitted: list[tuple[str, int]],
-        before: Gossip | None = None,
+        previous: Gossip | None = None,
     ) -> Robot:
         """Create a robot in an epoch from a journal snapshot."""
         signer = self.keys.get(name, UNSIGNED)
-        own = [sealed.bundle for one, sealed in known.items() if (one.robot, one.epoch) == (name, epoch)]
-        made = max([made, *(bundle.sequence + 1 for bundle in own)])
-        born = min((bundle.cut for bundle in own), default=air.local(self.air.now))
+        own = [sealed.bundle for one, sealed in bundles.items() if (one.robot, one.epoch) == (name, epoch)]
+        next_sequence = max([next_sequence, *(bundle.sequence + 1 for bundle in own)])
+        first_stamp = min((bundle.cut for bundle in own), default=air.local(self.air.now))
         gossip = Gossip(
             name,
             epoch,
@@ -132,14 +135,14 @@ class Network:
             CONFIGURATION,
             history=self.history,
             neighbourhood=self.neighbourhood,
-            born=born,
-            made=made,
+            born=first_stamp,
+            made=next_sequence,
             began=air.local(self.air.now),
-            before=before,
+            before=previous,
         )
-        gossip.restore(list(known.values()), admitted, air.local(self.air.now))
-        bundler = Bundler(TEAM, name, epoch, sequence=made)
-        return Robot(name, epoch, gossip, bundler, signer, air, faulty, known, admitted)
+        gossip.restore(list(bundles.values()), admitted, air.local(self.air.now))
+        bundler = Bundler(TEAM, name, epoch, sequence=next_sequence)
+        return Robot(name, epoch, gossip, bundler, signer, air, faulty, bundles, admitted)
 
     def stop(self, name: str, *, twin: bool = False) -> Robot:
         """Kill a robot or its twin, and return a snapshot of its journal."""
@@ -177,17 +180,17 @@ class Network:
                 self._take(robot, [sealed])
                 self.send(robot, robot.gossip.publish(sealed, now))
         self.send(robot, robot.gossip.tick(now))
-        if why := robot.gossip.witness.why_ended(now):
+        if reason := robot.gossip.witness.why_ended(now):
             epoch = self.random.getrandbits(64)
             disk = robot.journal, robot.admitted
-            new = self._create_robot(robot.name, epoch, robot.air, robot.network, 0, *disk, before=robot.gossip)
-            new.endings = [*robot.endings, why]
+            new = self._create_robot(robot.name, epoch, robot.air, robot.network, 0, *disk, previous=robot.gossip)
+            new.endings = [*robot.endings, reason]
             self._replace_robot(new, robot)
 
-    def _replace_robot(self, robot: Robot, instead: Robot) -> None:
-        for where in (self.robots, self.twins):
-            if where.get(robot.name) is instead:
-                where[robot.name] = robot
+    def _replace_robot(self, robot: Robot, replaced: Robot) -> None:
+        for machines in (self.robots, self.twins):
+            if machines.get(robot.name) is replaced:
+                machines[robot.name] = robot
 
     def deliver(self, robot: Robot, message: Received) -> None:
         """Deliver a message to a robot."""
@@ -204,7 +207,7 @@ class Network:
             robot.arrivals[one.bundle.name] = self.air.now
 
     def measured(self, robot: Robot, now: float) -> Sequence:
-        """Return the measurements of one update: a twist every 0.1 s, and one RSSI value of each robot in range."""
+        """Simulate one update period, and return its bundles: a twist every 0.1 s, and one RSSI value per neighbor."""
         for k in range(5):
             start = now - PERIOD + 0.1 * k
             v, omega = self.random.random(), self.random.random()
@@ -222,21 +225,21 @@ class Network:
 
     def equal(self) -> bool:
         """Return whether all robots hold the same bundles."""
-        known = [robot.known for robot in self.robots.values()]
-        return all(k == known[0] for k in known)
+        bundles = [robot.known for robot in self.robots.values()]
+        return all(k == bundles[0] for k in bundles)
 
     def missing(self) -> dict[str, int]:
         """Return how many of the team's bundles each robot lacks."""
-        every = set().union(*(robot.known for robot in self.robots.values()))
-        return {name: len(every - robot.known) for name, robot in self.robots.items()}
+        all_names = set().union(*(robot.known for robot in self.robots.values()))
+        return {name: len(all_names - robot.known) for name, robot in self.robots.items()}
 
     def until_equal(self, limit: float) -> float:
         """Run without new measurements until all robots hold the same bundles, and return the seconds taken."""
-        self.quiet, began = True, self.now
-        while not self.equal() and self.now - began < limit:
+        self.quiet, start_time = True, self.now
+        while not self.equal() and self.now - start_time < limit:
             self.run(STEP)
         self.quiet = False
-        return self.now - began
+        return self.now - start_time
 
 
 def lossy(**changes: object) -> Faults:

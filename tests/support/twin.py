@@ -23,13 +23,13 @@ from tests.support.reference import (
     relative_pose,
     retract,
     rssi,
-    slant,
+    slant_range,
 )
 
 
 @dataclass
 class Twin:
-    """A core graph and its reference, filled together."""
+    """A factor graph of the C++ core and its NumPy reference. Each ``add_`` method adds the same factors to both."""
 
     core: _core.Graph
     reference: ReferenceGraph
@@ -99,7 +99,7 @@ def team(
 
     ``poses`` is the slightly perturbed ground truth. The ``gauge`` value ``pose`` fixes the first robot's first
     keyframe, ``world`` adds a fixed pose with relative poses to it, ``prior`` adds an absolute prior, and ``none``
-    leaves the gauge free. One robot has no keyframe in the middle slot.
+    leaves the gauge free. One robot has no keyframe at the middle time step.
     """
     index = {}
     slots, truth = [], []
@@ -129,7 +129,7 @@ def team(
     twin = Twin.of(poses, slot, fixed)
 
     def pairs(count: int) -> tuple[Array, Array]:
-        """Poses of different robots, in one slot or in adjacent ones."""
+        """Return indices i and j of poses that belong to different robots and to the same or adjacent time steps."""
         keys = sorted(index)
         out = []
         while len(out) < count:
@@ -153,23 +153,23 @@ def team(
     delta = se2.compose(seen, 0.2 * noise * rng.normal(size=(len(i), 3)))
     twin.add_relative_poses(i, j, at_i, at_j, delta, random_information(rng, len(i)), *kernel(NONE, HUBER, CAUCHY))
 
-    every = (NONE, HUBER, CAUCHY, HUBER_NEGATIVE, CAUCHY_NEGATIVE)
+    all_kernels = (NONE, HUBER, CAUCHY, HUBER_NEGATIVE, CAUCHY_NEGATIVE)
     i, j = pairs(8 * robots)
     at_i, at_j = rng.normal(size=(2, len(i), 2)) * 0.2
     height, sigma = rng.normal(size=len(i)), rng.uniform(0.1, 0.3, len(i))
-    d = np.array([slant(poses, *row) for row in zip(i, j, at_i, at_j, height, strict=True)])
-    twin.add_ranges(i, j, at_i, at_j, height, d + noise * sigma * rng.normal(size=len(i)), sigma, *kernel(*every))
+    d = np.array([slant_range(poses, *row) for row in zip(i, j, at_i, at_j, height, strict=True)])
+    twin.add_ranges(i, j, at_i, at_j, height, d + noise * sigma * rng.normal(size=len(i)), sigma, *kernel(*all_kernels))
 
     at_1m, exponent = rng.uniform(-50, -30, len(i)), rng.uniform(2, 4, len(i))
     measured = at_1m - 10 * exponent * np.log10(d) + noise * 2 * rng.normal(size=len(i))
-    twin.add_rssi(j, i, at_j, at_i, -height, measured, at_1m, exponent, np.full(len(i), 2.0), *kernel(*every))
+    twin.add_rssi(j, i, at_j, at_i, -height, measured, at_1m, exponent, np.full(len(i), 2.0), *kernel(*all_kernels))
 
     i, j = pairs(4 * robots)
     at_i, at_j = rng.normal(size=(len(i), 3)) * 0.2, rng.normal(size=(len(i), 2)) * 0.2
     truth_bearing = [bearing(*row, 0.0)(poses)[0] for row in zip(i, j, at_i, at_j, strict=True)]
     sigma = rng.uniform(0.05, 0.2, len(i))
     measured = truth_bearing + noise * sigma * rng.normal(size=len(i)) + 2 * np.pi
-    twin.add_bearings(i, j, at_i, at_j, measured, sigma, *kernel(*every))
+    twin.add_bearings(i, j, at_i, at_j, measured, sigma, *kernel(*all_kernels))
 
     first, second = (np.array([index[r, t] for r in range(robots)]) for t in (0, 1))
     members = np.concatenate([first[1:], second[:1]])
@@ -186,6 +186,6 @@ def team(
         j = np.array([index[0, 0], index[1, 1], index[0, steps - 1]])
         delta = se2.compose(se2.between(poses[i], poses[j]), 0.1 * noise * rng.normal(size=(3, 3)))
         twin.add_relative_poses(i, j, np.zeros((3, 3)), np.zeros((3, 3)), delta, random_information(rng, 3))
-    disturbed = 0.05 * noise * rng.normal(size=poses.shape)
-    twin.poses = np.where(fixed[:, None], poses, retract(poses, disturbed))
+    perturbation = 0.05 * noise * rng.normal(size=poses.shape)
+    twin.poses = np.where(fixed[:, None], poses, retract(poses, perturbation))
     return twin

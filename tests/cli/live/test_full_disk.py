@@ -66,7 +66,7 @@ def test_an_agent_started_on_a_full_disk_joins_once_there_is_space(dgorl: Dgorl,
         assert [event["level"] for event in refusals] == ["error", "error"], (
             "the error is logged at startup and once a minute"
         )
-        team.robots["r1"].stdin.write(b"room\n")
+        team.robots["r1"].stdin.write(b"free\n")
         team.robots["r1"].stdin.flush()
         assert until(lambda: "r1:" in last()["data"]), log.read_text()
         located = ("tracked", "position")

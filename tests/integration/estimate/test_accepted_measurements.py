@@ -7,7 +7,7 @@ import numpy as np
 from dgorl import Bearing, Range
 from dgorl.measurements import WORLD
 from dgorl.replay import known_starts
-from tests.support.teams import everything, flat, settings, simulated, team_of, ticks
+from tests.support.teams import all_measurements, exact_estimates, settings, simulated, team_of, ticks
 
 
 def test_sliding_window_estimate_is_close_to_the_batch_estimate():
@@ -18,21 +18,21 @@ def test_sliding_window_estimate_is_close_to_the_batch_estimate():
     for window in ("all", 10.0):
         # Calibration is off, because a short window estimates the sensor parameters slightly less well.
         team, localizers = team_of(log, settings(log, window=window, calibration=False))
-        for measurement in everything(log):
+        for measurement in all_measurements(log):
             team.add(measurement)
         estimates.append(localizers[0].update(now))
     for peer in log.robots[1:]:
-        whole, short = (estimate[peer] for estimate in estimates)
-        sigma = np.sqrt(np.diag(whole.covariance))
-        assert (np.abs(whole.pose - short.pose) < 0.15 * sigma).all()
-        np.testing.assert_allclose(np.sqrt(np.diag(short.covariance)), sigma, rtol=0.05)
+        batch, windowed = (estimate[peer] for estimate in estimates)
+        sigma = np.sqrt(np.diag(batch.covariance))
+        assert (np.abs(batch.pose - windowed.pose) < 0.15 * sigma).all()
+        np.testing.assert_allclose(np.sqrt(np.diag(windowed.covariance)), sigma, rtol=0.05)
 
 
 def test_an_exchange_reported_by_both_ends_counts_once():
     log = simulated(sensors=("range",), steps=20)
     stamps = ticks(log)
     numbered, twice = [], []
-    for k, m in enumerate(everything(log)):
+    for k, m in enumerate(all_measurements(log)):
         if isinstance(m, Range):
             a = Range(m.robot, m.peer, m.stamp, m.range, m.sigma, exchange=k)
             numbered.append(a)
@@ -40,13 +40,13 @@ def test_an_exchange_reported_by_both_ends_counts_once():
         else:
             numbered.append(m)
             twice.append(m)
-    found = []
+    result = []
     for measurements in (numbered, twice):
         team, localizers = team_of(log, settings(log))
         for measurement in measurements:
             team.add(measurement)
-        found.append(flat(localizers, float(stamps[-1])))
-    assert found[0] == found[1]
+        result.append(exact_estimates(localizers, float(stamps[-1])))
+    assert result[0] == result[1]
 
 
 def test_known_initial_poses_are_priors_with_the_documented_sigmas():
@@ -64,12 +64,12 @@ def test_bearings_are_in_the_observer_frame():
     """Swapping the observer and the target must therefore change the estimate."""
     log = simulated(sensors=("bearing",), robots=2, steps=30)
     now = float(ticks(log)[-1])
-    found = []
+    result = []
     for swap in (False, True):
         team, localizers = team_of(log, settings(log))
-        for m in everything(log):
+        for m in all_measurements(log):
             if swap and isinstance(m, Bearing):
                 m = Bearing(m.target, m.observer, m.stamp, m.bearing, m.sigma)
             team.add(m)
-        found.append(localizers[0].update(now)["r2"].pose)
-    assert np.abs(found[0] - found[1]).max() > 0.1
+        result.append(localizers[0].update(now)["r2"].pose)
+    assert np.abs(result[0] - result[1]).max() > 0.1

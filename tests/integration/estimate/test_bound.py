@@ -1,4 +1,4 @@
-"""The error is close to the Cramér–Rao bound and the covariance is consistent; the benchmark runs 100 trials."""
+"""The error is close to the Cramér–Rao bound, and the covariance is consistent."""
 
 from __future__ import annotations
 
@@ -18,19 +18,19 @@ pytestmark = pytest.mark.long
 
 
 @pytest.mark.parametrize(
-    ("trials", "calibrated", "ratio", "inside"),
+    ("trials", "calibrated", "max_ratio", "min_coverage"),
     [(3, True, 1.2, 0.9), pytest.param(100, False, 1.05, 0.92, marks=pytest.mark.slow)],
 )
-def test_error_is_close_to_the_bound(trials, calibrated, ratio, inside):
+def test_error_is_close_to_the_bound(trials, calibrated, max_ratio, min_coverage):
     """The bound assumes known sensor parameters, so an estimate that calibrates them online stays above it."""
-    found = [trial(seed, Scenario(), calibrated) for seed in range(1000, 1000 + trials)]
-    least = np.mean([t["bound"]["square"] for t in found])
+    result = [trial(seed, Scenario(), calibrated) for seed in range(1000, 1000 + trials)]
+    lower_bound = np.mean([t["bound"]["square"] for t in result])
     for window in ("all", "20.0"):
-        square = np.mean([t[window]["square"] for t in found])
-        assert np.sqrt(square / least) <= ratio
-        assert np.mean([t[window]["inside"] for t in found]) >= inside
-    short, whole = (np.mean([t[w]["square"] for t in found]) for w in ("20.0", "all"))
-    assert np.sqrt(short / whole) == pytest.approx(1.0, abs=0.03 if calibrated else 0.01)
+        square = np.mean([t[window]["square"] for t in result])
+        assert np.sqrt(square / lower_bound) <= max_ratio
+        assert np.mean([t[window]["inside"] for t in result]) >= min_coverage
+    windowed, batch = (np.mean([t[w]["square"] for t in result]) for w in ("20.0", "all"))
+    assert np.sqrt(windowed / batch) == pytest.approx(1.0, abs=0.03 if calibrated else 0.01)
 
 
 def test_bound_with_known_initial_poses_starts_at_their_prior():
@@ -48,10 +48,10 @@ def test_bound_with_known_initial_poses_starts_at_their_prior():
 
 def test_more_data_lowers_the_bound():
     log = simulated(robots=3, steps=40)
-    less = simulated(robots=3, steps=40, comm_range=1e-3)
+    unlinked = simulated(robots=3, steps=40, comm_range=1e-3)
     stamps = np.array([5.0, 20.0])
     with_links = bound(log, settings(log), list(known_starts(log)), stamps)
-    without = bound(less, settings(less), list(known_starts(less)), stamps)
+    without = bound(unlinked, settings(unlinked), list(known_starts(unlinked)), stamps)
     for pair, covariance in with_links.items():
         assert (
             np.trace(covariance[:, :2, :2], axis1=1, axis2=2) < np.trace(without[pair][:, :2, :2], axis1=1, axis2=2)
@@ -63,8 +63,8 @@ def test_bound_with_unknown_initial_poses_equals_that_with_very_weak_priors():
     log = simulated(robots=4, steps=60)
     stamps = np.array([10.0, 30.0])
     unknown = bound(log, settings(log), [], stamps)
-    nothing = (1e6, 0.0, 0.0, 1e6, 0.0, 1e3)
-    vague = bound(log, settings(log), [replace(s, covariance=nothing) for s in known_starts(log)], stamps)
+    huge_covariance = (1e6, 0.0, 0.0, 1e6, 0.0, 1e3)
+    vague = bound(log, settings(log), [replace(s, covariance=huge_covariance) for s in known_starts(log)], stamps)
     known = bound(log, settings(log), list(known_starts(log)), stamps)
     assert set(unknown) == set(vague) == {(a, b) for a in log.robots for b in log.robots if a != b}
     for pair, covariance in unknown.items():
@@ -84,19 +84,19 @@ def test_the_bound_is_infinite_while_the_data_leaves_a_pose_undetermined():
 def test_unobservable_heading_leaves_the_position_bound_finite():
     """Ranges determine the position of a stationary robot, but not its heading."""
     log = simulated(robots=3, steps=60, sensors=("range",))
-    still = tuple(
+    measurements = tuple(
         replace(m, dx=0.0, dtheta=0.0, covariance=(1e-6, 0.0, 0.0, 1e-6, 0.0, 1e-6))
         if isinstance(m, Displacement) and m.robot == "r3"
         else m
         for m in log.measurements
     )
-    stands = np.array(log.truth["r3"])
-    stands[:, 1:] = stands[0, 1:]
-    log = replace(log, measurements=still, truth={**log.truth, "r3": stands})
-    found = bound(log, settings(log), [], np.array([30.0]))
-    assert np.isfinite(found["r1", "r3"][0, :2, :2]).all()
-    assert np.isnan(found["r1", "r3"][0, 2]).all()
-    assert np.isfinite(found["r1", "r2"]).all()
+    stationary_truth = np.array(log.truth["r3"])
+    stationary_truth[:, 1:] = stationary_truth[0, 1:]
+    log = replace(log, measurements=measurements, truth={**log.truth, "r3": stationary_truth})
+    result = bound(log, settings(log), [], np.array([30.0]))
+    assert np.isfinite(result["r1", "r3"][0, :2, :2]).all()
+    assert np.isnan(result["r1", "r3"][0, 2]).all()
+    assert np.isfinite(result["r1", "r2"]).all()
 
 
 def test_robots_without_links_have_no_bound():

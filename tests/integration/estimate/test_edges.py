@@ -50,10 +50,10 @@ def test_without_initial_poses_peers_are_ambiguous_with_candidates_or_isolated()
     estimate = localizer_with("r1", [*odometry, *ranges("r1", "r2", 0.5, 10, 4.0)]).update(10.0)
     assert estimate["r2"].status == Status.AMBIGUOUS
     assert estimate["r3"].status == Status.ISOLATED
-    places = estimate["r2"].hypotheses
-    assert len(places) > 1
-    assert sum(place.probability for place in places) == pytest.approx(1.0 - OUTPUT.missed_mode_probability)
-    np.testing.assert_array_equal(estimate["r2"].pose, places[0].pose)
+    candidates = estimate["r2"].hypotheses
+    assert len(candidates) > 1
+    assert sum(candidate.probability for candidate in candidates) == pytest.approx(1.0 - OUTPUT.missed_mode_probability)
+    np.testing.assert_array_equal(estimate["r2"].pose, candidates[0].pose)
     assert estimate["r3"].pose is None
     for peer in ("r2", "r3"):
         assert estimate[peer].reason
@@ -74,14 +74,14 @@ def test_silent_peer_ages_becomes_isolated_and_is_ambiguous_on_return(window):
     measurements += [*drive("r2", 0, 20), *drive("r2", 200, 240), *ranges("r1", "r2", 0.5, 20, 3.0)]
     measurements += ranges("r1", "r2", 200.5, 240, 3.0)
     localizer = localizer_with("r1", measurements, window=window, calibration=False)
-    young, late, gone, back = (localizer.update(t)["r2"] for t in (20.0, 25.0, 60.0, 230.0))
-    assert young.status == Status.TRACKED
+    fresh, late, timed_out, returned = (localizer.update(t)["r2"] for t in (20.0, 25.0, 60.0, 230.0))
+    assert fresh.status == Status.TRACKED
     assert late.age == pytest.approx(5.0)
     assert late.pose is not None
-    assert np.trace(late.covariance) > 2 * np.trace(young.covariance)  # its motion was constant for 20 s
-    assert gone.status == Status.ISOLATED
-    assert gone.pose is None
-    assert back.status == Status.AMBIGUOUS
+    assert np.trace(late.covariance) > 2 * np.trace(fresh.covariance)  # The peer's motion was constant for 20 s.
+    assert timed_out.status == Status.ISOLATED
+    assert timed_out.pose is None
+    assert returned.status == Status.AMBIGUOUS
 
 
 def test_a_short_gap_is_bridged_with_the_motion_limits():
@@ -101,8 +101,8 @@ def test_a_short_gap_is_bridged_with_the_motion_limits():
 def test_new_epoch_discards_the_previous_pose():
     odometry = [*drive("r1", 0, 40), *drive("r2", 0, 20), *drive("r2", 20, 40, epoch=1)]
     starts = [start("r1", 0, 0, 0), start("r2", 3, 0, 0)]
-    contact = ranges("r1", "r2", 0.5, 40, 3.0)
-    localizer = localizer_with("r1", [*starts, *odometry, *contact], calibration=False)
+    link = ranges("r1", "r2", 0.5, 40, 3.0)
+    localizer = localizer_with("r1", [*starts, *odometry, *link], calibration=False)
     assert localizer.update(20.0)["r2"].status == Status.TRACKED
     assert localizer.update(25.0)["r2"].status == Status.AMBIGUOUS
     x, y, theta = se2.compose([3.0, 0.0, 0.0], se2.exp(20.0 * TWIST)).tolist()  # consistent with the ranges to r1
@@ -170,8 +170,8 @@ def test_antenna_lever_arms_and_heights_are_applied():
 
 def test_consistent_relative_poses_initialize_a_robot_without_an_initial_pose():
     measurements = [start("r1", 0, 0, 0), *drive("r1", 0, 20), *drive("r2", 0, 20)]
-    seen = [RelativePose("r1", "r2", stamp, 2.0, 1.0, 0.5, PRIOR) for stamp in (9.0, 9.6, 9.8)]
-    localizer = localizer_with("r1", [*measurements, *seen, *ranges("r1", "r2", 8.5, 10, np.hypot(2.0, 1.0))])
+    relative_poses = [RelativePose("r1", "r2", stamp, 2.0, 1.0, 0.5, PRIOR) for stamp in (9.0, 9.6, 9.8)]
+    localizer = localizer_with("r1", [*measurements, *relative_poses, *ranges("r1", "r2", 8.5, 10, np.hypot(2.0, 1.0))])
     assert localizer.update(9.5)["r2"].status == Status.AMBIGUOUS
     assert localizer.update(10.0)["r2"].status == Status.TRACKED
     np.testing.assert_allclose(localizer.update(10.0)["r2"].pose, [2.0, 1.0, 0.5], atol=0.6)

@@ -21,64 +21,68 @@ from tests.support.own_clocks import (
     Clock,
     all_pairs,
     author,
+    chain_pairs,
+    clock_key,
+    clock_measurements,
     clocks_of,
-    distorted,
-    exchanged,
-    key,
-    line,
-    prompt,
-    slow,
-    stamped,
+    long_delay,
+    restamp,
+    short_delay,
+    with_local_timestamps,
 )
 from tests.support.teams import settings, simulated
 
 pytestmark = pytest.mark.long
 
-GOOD = (Status.TRACKED, Status.POSITION)
+LOCATED = (Status.TRACKED, Status.POSITION)
 
 
 def configured(log, **changes):
     return settings(log, clock="estimated", **changes)
 
 
-def heard(log, clocks, readings, late=None):
-    """Return (true arrival time, measurement or clock reading, its clock) in order of arrival."""
-    rng = random.Random(late)
+def arrivals(log, clocks, clock_data, delay_seed=None):
+    """Return (true arrival time, measurement or clock measurement, its clock) in order of arrival.
+
+    With ``delay_seed``, each item is delayed randomly by up to 12 s.
+    """
+    rng = random.Random(delay_seed)
     items = [
-        (known_at(m), raw, clock) for m, (clock, raw) in zip(log.measurements, distorted(log, clocks), strict=True)
+        (known_at(m), raw, clock)
+        for m, (clock, raw) in zip(log.measurements, with_local_timestamps(log, clocks), strict=True)
     ]
-    items += [(true, reading, None) for true, reading in readings]
-    if late is not None:
+    items += [(true, reading, None) for true, reading in clock_data]
+    if delay_seed is not None:
         items = [(true + rng.uniform(0, 12.0), *rest) for true, *rest in items]
     items.sort(key=lambda item: item[0])
-    starts = [(-1.0, stamped(m, clocks[m.robot]), key(m.robot)) for m in known_starts(log)]
+    starts = [(-1.0, restamp(m, clocks[m.robot]), clock_key(m.robot)) for m in known_starts(log)]
     return starts + items
 
 
-def give(team, item, clock):
+def add_to_team(team, item, clock):
     if isinstance(item, ClockReading):
         team.add_reading(item)
     else:
         team.add(item, clock)
 
 
-def localised(team, log, clock, items, stamps, home="r1"):
+def estimates_on(team, log, clock, items, stamps, home="r1"):
     """Return every robot's estimate at the true ``stamps``, as computed on robot ``home``, and the team times."""
-    found, times = {}, []
+    result, times = {}, []
     waiting = iter([*items, (np.inf, None, None)])
-    true, item, by = next(waiting)
+    true, item, item_clock = next(waiting)
     for stamp in stamps:
         while true <= stamp:
-            give(team, item, by)
-            true, item, by = next(waiting)
-        now = team.team_now(*key(home), clock.at(stamp))
+            add_to_team(team, item, item_clock)
+            true, item, item_clock = next(waiting)
+        now = team.team_now(*clock_key(home), clock.at(stamp))
         state = team.update(now)
         times.append(now)
-        found |= {(float(stamp), ego): team.view(ego, state, now) for ego in log.robots}
-    return found, times
+        result |= {(float(stamp), ego): team.view(ego, state, now) for ego in log.robots}
+    return result, times
 
 
-def bits(estimates):
+def exact_values(estimates):
     return {
         (*at, peer): (
             e.status,
@@ -97,20 +101,20 @@ def errors(log, estimates):
         t, x, y, theta = log.truth[robot].T
         return np.array([np.interp(stamp, t, x), np.interp(stamp, t, y), np.interp(stamp, t, np.unwrap(theta))])
 
-    found = {}
+    result = {}
     for (stamp, ego), estimate in estimates.items():
         for peer in log.robots:
-            if peer in estimate and estimate[peer].status in GOOD:
+            if peer in estimate and estimate[peer].status in LOCATED:
                 true = se2.compose(se2.inverse(at(ego, stamp)), at(peer, stamp))
-                found[stamp, ego, peer] = float(np.hypot(*(estimate[peer].pose - true)[:2]))
-    return found
+                result[stamp, ego, peer] = float(np.hypot(*(estimate[peer].pose - true)[:2]))
+    return result
 
 
 def rmse(found, common):
     return sqrt(sum(found[k] ** 2 for k in common) / len(common))
 
 
-def compared(log, clocks, readings, home="r1", last=50.0):
+def compare_with_perfect_clock(log, clocks, clock_data, home="r1", last=50.0):
     """Return the RMSE with estimated clocks, the RMSE with a perfect clock, and the share located in both runs.
 
     In the simulator, odometry, measurements and updates share timestamps, so a clock error of 0.1 ms would make the
@@ -119,11 +123,11 @@ def compared(log, clocks, readings, home="r1", last=50.0):
     """
     log = replace(log, measurements=[m for m in log.measurements if hasattr(m, "end") or m.stamp == round(m.stamp)])
     stamps = np.arange(1.52, last, 1.0)
-    team = ClockedTeam(configured(log), key(home))
-    own, _ = localised(team, log, clocks[home], heard(log, clocks, readings), stamps, home)
-    one = dict.fromkeys(log.robots, clocks[home])
-    perfect, _ = localised(Team(settings(log)), log, clocks[home], heard(log, one, ()), stamps, home)
-    a, b = errors(log, own), errors(log, perfect)
+    team = ClockedTeam(configured(log), clock_key(home))
+    estimated, _ = estimates_on(team, log, clocks[home], arrivals(log, clocks, clock_data), stamps, home)
+    shared_clocks = dict.fromkeys(log.robots, clocks[home])
+    perfect, _ = estimates_on(Team(settings(log)), log, clocks[home], arrivals(log, shared_clocks, ()), stamps, home)
+    a, b = errors(log, estimated), errors(log, perfect)
     assert team.restarts == 0
     return rmse(a, a.keys() & b.keys()), rmse(b, a.keys() & b.keys()), len(a.keys() & b.keys()) / len(b)
 
@@ -139,27 +143,27 @@ def test_estimated_clocks_match_perfect_clocks_on_fast_links():
     for seed in range(4):
         log = simulated(robots=4, steps=100, seed=seed, sensors=("rssi", "range"))
         clocks = clocks_of(log.robots, random.Random(seed))
-        readings = exchanged(all_pairs(log.robots), clocks, (0.0, 50.0), random.Random(seed))
-        own, perfect, share = compared(log, clocks, readings)
-        ratios.append(own / perfect)
+        clock_data = clock_measurements(all_pairs(log.robots), clocks, (0.0, 50.0), random.Random(seed))
+        estimated, perfect, share = compare_with_perfect_clock(log, clocks, clock_data)
+        ratios.append(estimated / perfect)
         assert share > 0.7
     assert np.median(ratios) == pytest.approx(1.0, abs=0.005)
     assert max(ratios) < 1.2
 
 
-@pytest.mark.parametrize("pairs", [all_pairs, line])
+@pytest.mark.parametrize("pairs", [all_pairs, chain_pairs])
 def test_estimated_clocks_work_on_slow_and_lossy_links(pairs):
     """Delays are 0 to 0.5 s and half of the messages are lost, in a fully connected network and in a chain."""
     squares = np.zeros(2)
     for seed in range(2, 6):
         log = simulated(robots=4, steps=160, seed=seed, sensors=("rssi", "range"))
         clocks = clocks_of(log.robots, random.Random(7))
-        readings = exchanged(pairs(log.robots), clocks, (0.0, 80.0), random.Random(7), slow, 0.5)
-        own, perfect, share = compared(log, clocks, readings, last=80.0)
-        squares += own**2, perfect**2
+        clock_data = clock_measurements(pairs(log.robots), clocks, (0.0, 80.0), random.Random(7), long_delay, 0.5)
+        estimated, perfect, share = compare_with_perfect_clock(log, clocks, clock_data, last=80.0)
+        squares += estimated**2, perfect**2
         assert share > (0.6 if pairs is all_pairs else 0.15)
-    own, perfect = np.sqrt(squares)
-    assert own < 1.15 * perfect
+    estimated, perfect = np.sqrt(squares)
+    assert estimated < 1.15 * perfect
 
 
 @hypothesis_settings(deadline=None, max_examples=2)
@@ -167,73 +171,77 @@ def test_estimated_clocks_work_on_slow_and_lossy_links(pairs):
 def test_late_shuffled_and_duplicated_arrival_gives_the_same_estimate(log, seed):
     """Half a minute after the last message, the estimate is independent of arrival times and order."""
     clocks = clocks_of(log.robots, random.Random(seed))
-    readings = exchanged(line(log.robots), clocks, (0.0, 30.0), random.Random(seed), slow, 0.3)
-    quiet = [58.0, 63.3]
-    stamps = [*np.arange(1.0, 30.0, 0.5), *np.arange(31.0, 58.0, 1.5), *quiet]
+    clock_data = clock_measurements(chain_pairs(log.robots), clocks, (0.0, 30.0), random.Random(seed), long_delay, 0.3)
+    final_times = [58.0, 63.3]
+    stamps = [*np.arange(1.0, 30.0, 0.5), *np.arange(31.0, 58.0, 1.5), *final_times]
 
     def run(items, stamps):
-        team = ClockedTeam(configured(log), key("r1"))
-        estimates, times = localised(team, log, clocks["r1"], items, stamps)
-        return {k: v for k, v in bits(estimates).items() if k[0] in quiet}, times[-2:]
+        team = ClockedTeam(configured(log), clock_key("r1"))
+        estimates, times = estimates_on(team, log, clocks["r1"], items, stamps)
+        return {k: v for k, v in exact_values(estimates).items() if k[0] in final_times}, times[-2:]
 
-    in_time = heard(log, clocks, readings)
+    in_time = arrivals(log, clocks, clock_data)
     expected = run(in_time, stamps)
     assert len(expected[0]) >= 12
-    assert run(heard(log, clocks, readings, seed), stamps) == expected
+    assert run(arrivals(log, clocks, clock_data, seed), stamps) == expected
     shuffled = [(0.0, *rest) for _, *rest in in_time * 2]
     random.Random(seed).shuffle(shuffled)
-    assert run(shuffled, quiet) == expected
+    assert run(shuffled, final_times) == expected
 
 
 def test_every_robot_computes_the_same_estimate(log):
     """The results on r1, r2 and r3 are bit-identical, although each robot has its own clock."""
     clocks = clocks_of(log.robots, random.Random(1))
-    readings = exchanged(all_pairs(log.robots), clocks, (0.0, 30.0), random.Random(1))
-    found = {}
+    clock_data = clock_measurements(all_pairs(log.robots), clocks, (0.0, 30.0), random.Random(1))
+    result = {}
     for home in log.robots:
-        team = ClockedTeam(configured(log), key(home))
-        items = heard(log, clocks, readings)
+        team = ClockedTeam(configured(log), clock_key(home))
+        items = arrivals(log, clocks, clock_data)
         random.Random(home).shuffle(items)
         for _, item, clock in items:
-            give(team, item, clock)
-        assert team.team_now(*key(home), clocks[home].at(25.0)) is not None
+            add_to_team(team, item, clock)
+        assert team.team_now(*clock_key(home), clocks[home].at(25.0)) is not None
         team.update(25.0 + clocks["r1"].offset)
         now = 29.5 + clocks["r1"].offset
         state = team.update(now)
-        found[home] = bits({(0.0, ego): team.view(ego, state, now) for ego in log.robots})
-        assert team.clocks.chain.reference == key("r1")
-    assert found["r1"] == found["r2"] == found["r3"]
-    assert len(found["r1"]) == 9  # two peers and the world each
+        result[home] = exact_values({(0.0, ego): team.view(ego, state, now) for ego in log.robots})
+        assert team.clocks.chain.reference == clock_key("r1")
+    assert result["r1"] == result["r2"] == result["r3"]
+    assert len(result["r1"]) == 9  # two peers and the world each
 
 
 def test_network_partition_causes_rewinds_and_converges_to_the_same_estimate(log):
     """The messages of r3 from 10 s to 24 s arrive at once, which changes clock mappings that were already used."""
     clocks = clocks_of(log.robots, random.Random(3))
-    readings = exchanged(all_pairs(log.robots), clocks, (0.0, 30.0), random.Random(3))
-    items = heard(log, clocks, readings)
+    clock_data = clock_measurements(all_pairs(log.robots), clocks, (0.0, 30.0), random.Random(3))
+    items = arrivals(log, clocks, clock_data)
 
     def by_r3(item):
         return item.robot == "r3" if isinstance(item, ClockReading) else author(item) == "r3"
 
-    parted = [((24.0 if 10.0 < true < 24.0 and by_r3(item) else true), item, clock) for true, item, clock in items]
-    parted.sort(key=lambda item: item[0])
+    partitioned = [((24.0 if 10.0 < true < 24.0 and by_r3(item) else true), item, clock) for true, item, clock in items]
+    partitioned.sort(key=lambda item: item[0])
     stamps = [*np.arange(1.0, 46.0, 0.5)]
-    late, in_time = (ClockedTeam(configured(log), key("r1")) for _ in range(2))
-    found, _ = localised(late, log, clocks["r1"], parted, stamps)
-    expected, _ = localised(in_time, log, clocks["r1"], items, stamps)
+    late, in_time = (ClockedTeam(configured(log), clock_key("r1")) for _ in range(2))
+    result, _ = estimates_on(late, log, clocks["r1"], partitioned, stamps)
+    expected, _ = estimates_on(in_time, log, clocks["r1"], items, stamps)
     assert in_time.rewinds == 0
     assert late.rewinds > 0
-    assert bits({k: v for k, v in found.items() if k[0] > 45}) == bits({k: v for k, v in expected.items() if k[0] > 45})
+    assert exact_values({k: v for k, v in result.items() if k[0] > 45}) == exact_values(
+        {k: v for k, v in expected.items() if k[0] > 45}
+    )
 
 
 def test_robot_with_an_unknown_clock_offset_is_isolated_with_a_reason(log):
     clocks = clocks_of(log.robots, random.Random(4))
-    team = ClockedTeam(configured(log), key("r1"))
-    readings = [
-        r for r in exchanged(all_pairs(log.robots), clocks, (0.0, 30.0), random.Random(4)) if r[1].robot != "r3"
+    team = ClockedTeam(configured(log), clock_key("r1"))
+    clock_data = [
+        r
+        for r in clock_measurements(all_pairs(log.robots), clocks, (0.0, 30.0), random.Random(4))
+        if r[1].robot != "r3"
     ]
-    found, _ = localised(team, log, clocks["r1"], heard(log, clocks, readings), np.arange(1.0, 20.0, 0.5))
-    estimate = found[19.5, "r1"]
+    result, _ = estimates_on(team, log, clocks["r1"], arrivals(log, clocks, clock_data), np.arange(1.0, 20.0, 0.5))
+    estimate = result[19.5, "r1"]
     assert estimate["r2"].pose is not None
     assert estimate["r3"].status is Status.ISOLATED
     assert "clock" in estimate["r3"].reason
@@ -250,24 +258,24 @@ def test_robot_with_an_unknown_clock_offset_is_isolated_with_a_reason(log):
 def test_change_of_reference_clock_restarts_the_estimator(log):
     """r1 and r2 start 20 s before r3. When r3 meets them, it adopts their reference clock and continues."""
     clocks = clocks_of(log.robots, random.Random(5))
-    readings = exchanged([("r1", "r2")], clocks, (-20.0, 30.0), random.Random(5))
-    readings += exchanged([("r2", "r3")], clocks, (10.0, 30.0), random.Random(6))
-    items = heard(log, clocks, sorted(readings, key=lambda item: item[0]))
+    clock_data = clock_measurements([("r1", "r2")], clocks, (-20.0, 30.0), random.Random(5))
+    clock_data += clock_measurements([("r2", "r3")], clocks, (10.0, 30.0), random.Random(6))
+    items = arrivals(log, clocks, sorted(clock_data, key=lambda item: item[0]))
     items.sort(key=lambda item: item[0])
-    team = ClockedTeam(configured(log), key("r3"))
-    found, times = localised(team, log, clocks["r3"], items, np.arange(1.0, 29.0, 0.5), "r3")
+    team = ClockedTeam(configured(log), clock_key("r3"))
+    result, times = estimates_on(team, log, clocks["r3"], items, np.arange(1.0, 29.0, 0.5), "r3")
     assert team.restarts == 1
     assert team.clocks.rejected is team.history.rejected  # the rejection counts survive the restart
-    assert team.clocks.chain.reference == key("r1")
+    assert team.clocks.chain.reference == clock_key("r1")
     assert times[0] == clocks["r3"].at(1.0)
     assert times[-1] == pytest.approx(clocks["r1"].at(28.5), abs=0.005)
-    assert all(found[28.5, "r3"][peer].pose is not None for peer in ("r1", "r2"))
+    assert all(result[28.5, "r3"][peer].pose is not None for peer in ("r1", "r2"))
 
 
 def test_shared_clock_mode_ignores_clock_readings(log):
-    team = team_on(settings(log), key("r1"))
+    team = team_on(settings(log), clock_key("r1"))
     assert type(team) is Team
-    assert type(team_on(configured(log), key("r1"))) is ClockedTeam
+    assert type(team_on(configured(log), clock_key("r1"))) is ClockedTeam
     localizer = Localizer("r1", team=team)
     team.add(Odometry("r2", 0.0, 0.5, 1.0, 0.0), clock=("r2", 5))
     team.add_reading(ClockReading("r1", 1, "r2", 5, 0.0, 100.0))
@@ -278,16 +286,16 @@ def test_shared_clock_mode_ignores_clock_readings(log):
 
 
 def test_clock_correction_preserves_the_odometry_displacement():
-    """A fast clock stretches the duration of an odometry row, but not the distance or the rotation."""
+    """A fast clock stretches the duration of an odometry interval, but not the distance or the rotation."""
     clocks = {"r1": Clock(), "r2": Clock(0.0, 4e-4)}
     configuration = settings(simulated(), clock="estimated")
-    team = ClockedTeam(configuration, key("r1"))
-    for _, reading in exchanged([("r1", "r2")], clocks, (0.0, 40.0), random.Random(0), prompt):
+    team = ClockedTeam(configuration, clock_key("r1"))
+    for _, reading in clock_measurements([("r1", "r2")], clocks, (0.0, 40.0), random.Random(0), short_delay):
         team.add_reading(reading)
     raw = Odometry("r2", 0.0, 40.0 * 1.0004, 1.0, 0.5)
-    team.add(raw, key("r2"))
+    team.add(raw, clock_key("r2"))
     team.update(40.1)
-    mapped = team._given[key("r2")][0][1]
+    mapped = team._given[clock_key("r2")][0][1]
     assert mapped.end == pytest.approx(40.0, abs=1e-3)
     assert mapped.v * (mapped.end - mapped.start) == pytest.approx(raw.v * (raw.end - raw.start), rel=1e-12)
     assert mapped.omega * (mapped.end - mapped.start) == pytest.approx(raw.omega * (raw.end - raw.start), rel=1e-12)

@@ -15,8 +15,8 @@ from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
-STANDS = (1e-6, 0.0, 0.0, 1e-6, 0.0, 1e-6)
-STEP = (1e-4, 0.0, 0.0, 1e-4, 0.0, 1e-6)
+STATIONARY_COVARIANCE = (1e-6, 0.0, 0.0, 1e-6, 0.0, 1e-6)
+STEP_COVARIANCE = (1e-4, 0.0, 0.0, 1e-4, 0.0, 1e-6)
 CROSSING = 8.0
 """The time [s] at which a drone, starting 4 m away at a height of 2 to 3 m, passes over a stationary robot."""
 
@@ -25,19 +25,21 @@ def crossing(solver: str = "native", heights: bool = True) -> Localizer:
     """Return the localizer of a ground robot after a drone flew over it, with a 0.5 m prior on the drone's start."""
     localizer = Localizer("ground", Configuration(solver=solver, calibration=False))  # type: ignore[arg-type]
     rng = np.random.default_rng(4)
-    told: list[Measurement] = []
+    measurements: list[Measurement] = []
     xx, yy, tt = (sigma**2 for sigma in START_SIGMA)
-    told.append(RelativePose(WORLD, "ground", 0.0, 0.0, 0.0, 0.0, (xx, 0.0, 0.0, yy, 0.0, tt), prior=True))
-    told.append(RelativePose(WORLD, "drone", 0.0, -4.4, 0.1, 0.0, (0.25, 0.0, 0.0, 0.04, 0.0, 0.01), prior=True))
+    measurements.append(RelativePose(WORLD, "ground", 0.0, 0.0, 0.0, 0.0, (xx, 0.0, 0.0, yy, 0.0, tt), prior=True))
+    measurements.append(
+        RelativePose(WORLD, "drone", 0.0, -4.4, 0.1, 0.0, (0.25, 0.0, 0.0, 0.04, 0.0, 0.01), prior=True)
+    )
     for k in range(round(2 * CROSSING)):
         start, end = k / 2, (k + 1) / 2
-        told.append(Displacement("ground", start, end, 0.0, 0.0, 0.0, STANDS))
-        told.append(Displacement("drone", start, end, 0.25, 0.0, 0.0, STEP))
+        measurements.append(Displacement("ground", start, end, 0.0, 0.0, 0.0, STATIONARY_COVARIANCE))
+        measurements.append(Displacement("drone", start, end, 0.25, 0.0, 0.0, STEP_COVARIANCE))
         x, z = -4.0 + 0.25 * (k + 1), 2.0 + end / CROSSING
-        told.append(Range("ground", "drone", end, float(np.hypot(x, z) + rng.normal(0.0, 0.02)), 0.02))
+        measurements.append(Range("ground", "drone", end, float(np.hypot(x, z) + rng.normal(0.0, 0.02)), 0.02))
         if heights:
-            told.append(Height("drone", end, z + float(rng.normal(0.0, 0.02)), 0.02))
-    for measurement in told:
+            measurements.append(Height("drone", end, z + float(rng.normal(0.0, 0.02)), 0.02))
+    for measurement in measurements:
         localizer.add(measurement)
     return localizer
 
@@ -74,30 +76,30 @@ def test_heights_are_interpolated_between_measurements_and_held_afterwards() -> 
     assert heights.add([Height("d", 4.0, 3.0, 0.2), Height("d", 2.0, 1.0)]) < 2.0
     z, variance = heights.at(np.array([0.0, 2.0, 3.0, 4.0, 8.0]), 4.0)
     assert z == pytest.approx([1.0, 1.0, 2.0, 3.0, 3.0])
-    own = np.array([HEIGHT_SIGMA, HEIGHT_SIGMA, (HEIGHT_SIGMA + 0.2) / 2, 0.2, 0.2])
-    assert variance == pytest.approx(own**2 + CLIMB**2 * np.array([2.0, 0.0, 0.5, 0.0, 4.0]))
+    sigmas = np.array([HEIGHT_SIGMA, HEIGHT_SIGMA, (HEIGHT_SIGMA + 0.2) / 2, 0.2, 0.2])
+    assert variance == pytest.approx(sigmas**2 + CLIMB**2 * np.array([2.0, 0.0, 0.5, 0.0, 4.0]))
     assert heights.at(np.array([3.0]), 3.9)[0] == pytest.approx([1.0])  # future measurements are not used
     assert heights.at(np.array([3.0]), 1.0) == (0.0, 0.0)  # on the ground
 
 
 def test_high_rate_heights_are_subsampled_independently_of_order() -> None:
     many = [Height("d", 1.0 + k / 1000, k / 100) for k in range(1, 901)]
-    found = []
+    result = []
     for order in (many, many[::-1], [*many[::2], *many[1::2]]):
         heights = Heights("d")
-        for part in range(0, 900, 100):
-            heights.add(order[part : part + 100])
-        found.append(heights.at(np.linspace(0.0, 3.0, 50), 3.0)[0])
-    assert (found[0] == found[1]).all()
-    assert (found[0] == found[2]).all()
+        for first in range(0, 900, 100):
+            heights.add(order[first : first + 100])
+        result.append(heights.at(np.linspace(0.0, 3.0, 50), 3.0)[0])
+    assert (result[0] == result[1]).all()
+    assert (result[0] == result[2]).all()
 
 
 @pytest.mark.long
 def test_team_with_drones_initializes_from_unknown_poses() -> None:
     """The accuracy is similar to that of the same team in the plane with the same range noise."""
-    flat = Scenario(robots=4, area=15.0, sensors=("range",), steps=80, seed=3)
+    planar = Scenario(robots=4, area=15.0, sensors=("range",), steps=80, seed=3)
     squares = []
-    for scenario in (flat, replace(flat, drones=2)):
+    for scenario in (planar, replace(planar, drones=2)):
         log = simulate(scenario)
         records = collect(replay(log, Configuration(period=2.0), initial="unknown"), log.truth).between_robots()
         errors = np.concatenate([(r.pose - r.truth)[r.located, :2] for r in records])

@@ -37,7 +37,7 @@ SIGMAS = st.one_of(st.none(), st.floats(1e-6, 10), st.floats(1e-6, LARGEST))
 COVARIANCES = st.tuples(*[st.floats(1e-12, LARGEST)] * 3).map(lambda v: (v[0], 0.0, 0.0, v[1], 0.0, v[2]))
 
 
-def anything():
+def arbitrary_measurements():
     span = st.tuples(STAMPS, st.floats(1e-3, 60))
     return st.one_of(
         st.builds(lambda r, s, v, w, e: ("o", r, s, v, w, e), ROBOTS, span, ANY, ANY, st.integers(0, 2)),
@@ -49,15 +49,15 @@ def anything():
     )
 
 
-def made(what):
-    kind, who, when, *rest = what
+def build_measurement(description):
+    kind, robots, timing, *rest = description
     if kind in "od":
-        begin, duration = when
+        begin, duration = timing
         if kind == "o":
-            return Odometry(who, begin, begin + duration, *rest)
-        return Displacement(who, begin, begin + duration, *rest)
+            return Odometry(robots, begin, begin + duration, *rest)
+        return Displacement(robots, begin, begin + duration, *rest)
     make = {"s": Rssi, "r": Range, "b": Bearing, "p": RelativePose}[kind]
-    return make(*who, when, *rest)
+    return make(*robots, timing, *rest)
 
 
 @hypothesis_settings(
@@ -66,7 +66,7 @@ def made(what):
     suppress_health_check=[HealthCheck.too_slow],
     phases=[Phase.explicit, Phase.reuse, Phase.generate],
 )
-@given(st.lists(anything(), max_size=12))
+@given(st.lists(arbitrary_measurements(), max_size=12))
 @example([("d", "r3", (0.0, 19.0), 0.0, 0.0, -0.1, (3e9, 0.0, 0.0, 1e-12, 0.0, 3e8))])
 def test_update_returns_finite_estimates_for_arbitrary_measurements(hostile):
     localizer = Localizer("r1")
@@ -76,9 +76,9 @@ def test_update_returns_finite_estimates_for_arbitrary_measurements(hostile):
             localizer.add(odometry)
     for measurement in ranges("r1", "r2", 0.5, 40, 3.0):
         localizer.add(measurement)
-    for what in hostile:
+    for description in hostile:
         try:
-            localizer.add(made(what))
+            localizer.add(build_measurement(description))
         except MeasurementError:
             continue
     for now in (10.0, 25.0, 40.0):
@@ -95,14 +95,14 @@ def test_large_clock_jump_does_not_slow_the_update(window):
         localizer.add(start(robot, 0.0 if robot == "r1" else 3.0, 0.0, 0.0))
         for odometry in drive(robot, 0, 20):
             localizer.add(odometry)
-    with count_calls() as usual:
+    with count_calls() as baseline:
         assert localizer.update(20.0)["r2"].pose is not None
     today = 1.7e9
     for robot in ("r1", "r2"):
         for odometry in drive(robot, today, today + 20):
             localizer.add(odometry)
         localizer.add(start(robot, 0.0 if robot == "r1" else 3.0, 0.0, 0.0, stamp=today))
-    with count_calls(limit=50 * usual.count):
+    with count_calls(limit=50 * baseline.count):
         peer = localizer.update(today + 20.0)["r2"]
     np.testing.assert_allclose(peer.pose[:2] ** 2 @ [1, 1], 9.0, rtol=0.05)
 
@@ -111,24 +111,24 @@ def test_large_clock_jump_does_not_slow_the_update(window):
 @pytest.mark.parametrize("silence", [22.0, 380.0])
 def test_skipping_a_silent_period_equals_computing_every_checkpoint(window, silence):
     measurements = [start("r1", 0, 0, 0), start("r2", 3, 0, 0), *drive("r1", 0, 20), *drive("r2", 0, 20)]
-    back = 20.0 + silence
-    again = [start("r1", 0, 0, 0, back), start("r2", 4, 0, 0, back)]
-    again += [*drive("r1", back, back + 30), *drive("r2", back, back + 30)]
-    found = []
-    for asked in ((back + 30,), np.arange(1.0, back + 30.5, 1.0)):
+    resumed_at = 20.0 + silence
+    again = [start("r1", 0, 0, 0, resumed_at), start("r2", 4, 0, 0, resumed_at)]
+    again += [*drive("r1", resumed_at, resumed_at + 30), *drive("r2", resumed_at, resumed_at + 30)]
+    result = []
+    for update_times in ((resumed_at + 30,), np.arange(1.0, resumed_at + 30.5, 1.0)):
         localizer = Localizer("r1", Configuration(history=1000, window=window))
         for measurement in (*measurements, *again):
             localizer.add(measurement)
-        for now in asked:
+        for now in update_times:
             estimate = localizer.update(float(now))
-        found.append(estimate["r2"])
-    np.testing.assert_array_equal(found[0].pose, found[1].pose)
-    np.testing.assert_array_equal(found[0].covariance, found[1].covariance)
+        result.append(estimate["r2"])
+    np.testing.assert_array_equal(result[0].pose, result[1].pose)
+    np.testing.assert_array_equal(result[0].covariance, result[1].covariance)
 
 
 def test_noise_free_odometry_does_not_make_the_problem_singular():
-    silent = {f"{name}": 0.0 for name in vars(Motion()) if "_per_" in name}
-    localizer = Localizer("r1", Configuration(motion=Motion(**silent)))
+    zero_noise = {f"{name}": 0.0 for name in vars(Motion()) if "_per_" in name}
+    localizer = Localizer("r1", Configuration(motion=Motion(**zero_noise)))
     for measurement in [start("r1", 0, 0, 0), start("r2", 3, 0, 0), *drive("r1", 0, 10), *drive("r2", 0, 10)]:
         localizer.add(measurement)
     estimate = localizer.update(10.0)
@@ -161,7 +161,7 @@ def test_update_rejects_an_invalid_time(now):
 def test_high_rate_ranges_are_subsampled_independently_of_order(exchange):
     """Ranges at 1000 Hz are limited to 50 Hz, and any arrival order gives a bit-identical estimate."""
 
-    def told(order: list[int]) -> tuple[Localizer, list[bytes]]:
+    def run_in_order(order: list[int]) -> tuple[Localizer, list[bytes]]:
         localizer = Localizer("r1")
         for robot, x in (("r1", 0.0), ("r2", 3.0), ("r3", 5.0)):
             localizer.add(start(robot, x, 0.0, 0.0))
@@ -169,28 +169,28 @@ def test_high_rate_ranges_are_subsampled_independently_of_order(exchange):
                 localizer.add(odometry)
         for measurement in (*ranges("r1", "r2", 0.5, 12, 3.0), *ranges("r1", "r3", 0.5, 12, 5.0)):
             localizer.add(measurement)
-        found = []
+        result = []
         for now in (8.0, 12.0):
             for k in order:
                 stamp = 5.0 + k / 1000
                 if now - 4.0 < stamp <= now:
                     localizer.add(Range("r2", "r1", stamp, 3.0 + 0.1 * (k % 7), 0.1, k // 3 if exchange else None))
-            found += [estimate.pose.tobytes() for estimate in localizer.update(now).values()]
-        return localizer, found
+            result += [estimate.pose.tobytes() for estimate in localizer.update(now).values()]
+        return localizer, result
 
     numbers = list(range(1, 5001))
-    localizer, expected = told(numbers)
+    localizer, expected = run_in_order(numbers)
     table = localizer.team.history.tables["range"]
     assert len(table) <= 2 * 24 + 5 * STORE.max_rate_per_pair
     shuffled = np.random.default_rng(3).permutation(numbers).tolist()
-    assert told(shuffled)[1] == expected
+    assert run_in_order(shuffled)[1] == expected
 
 
 def test_measurements_added_by_another_thread_during_an_update_are_kept() -> None:
     measurements = list(simulate(Scenario(robots=3, area=10.0, steps=8, sensors=("range",))).measurements)
     shared, alone = Localizer("r1"), Localizer("r1")
-    history, threads = shared.team.history, []
-    has = history._has
+    store, threads = shared.team.history, []
+    has = store._has
 
     def interrupted(measurement) -> bool:
         if not threads:
@@ -199,7 +199,7 @@ def test_measurements_added_by_another_thread_during_an_update_are_kept() -> Non
             threads[0].join(0.2)
         return has(measurement)
 
-    history._has = interrupted
+    store._has = interrupted
     shared.add(measurements[0])
     shared.update(3.0)
     threads[0].join()

@@ -15,14 +15,14 @@ from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
 
-@pytest.mark.parametrize("whose", ["own", "all"])
-def test_peers_stay_located_when_odometry_arrives_just_after_each_update(whose: str) -> None:
-    """Odometry rows of 0.5 s arrive 50 ms late, so the newest row is missing at every update."""
+@pytest.mark.parametrize("late_robots", ["own", "all"])
+def test_peers_stay_located_when_odometry_arrives_just_after_each_update(late_robots: str) -> None:
+    """Odometry intervals of 0.5 s arrive 50 ms late, so the newest one is missing at every update."""
     log = simulate(Scenario(robots=5, area=20.0, steps=80, seed=3, sensors=("range",)))
     configuration = merge(Configuration(), log.configuration, "the simulated log")
 
     def arrival(m: object) -> float:
-        late = isinstance(m, Odometry | Displacement) and (whose == "all" or m.robot == "r1")
+        late = isinstance(m, Odometry | Displacement) and (late_robots == "all" or m.robot == "r1")
         return known_at(m) + (0.05 if late else 0.0)
 
     punctual, late = Localizer("r1", configuration), Localizer("r1", configuration)
@@ -40,11 +40,11 @@ def test_peers_stay_located_when_odometry_arrives_just_after_each_update(whose: 
         on_time, estimate = punctual.update(now), late.update(now)
         if k < 20:
             continue
-        mine = truth_at(log.truth, "r1", np.array([now]))[0]
+        ego_pose = truth_at(log.truth, "r1", np.array([now]))[0]
         for name in log.robots[1:]:
             peer = estimate[name]
             located.append(peer.status in LOCATED)
-            error = peer.pose[:2] - se2.between(mine, truth_at(log.truth, name, np.array([now]))[0])[:2]
+            error = peer.pose[:2] - se2.between(ego_pose, truth_at(log.truth, name, np.array([now]))[0])[:2]
             inside.append(error @ np.linalg.solve(peer.covariance[:2, :2], error) <= CHI2_95_2DOF)
             wider.append(np.trace(peer.covariance) > np.trace(on_time[name].covariance))
     assert np.mean(located) > 0.9
@@ -55,8 +55,8 @@ def test_peers_stay_located_when_odometry_arrives_just_after_each_update(whose: 
 def test_missing_ego_odometry_eventually_makes_peers_unobservable() -> None:
     """After more than a second, the odometry may never arrive, so the status follows the grown covariance."""
     log = simulate(Scenario(robots=3, area=20.0, steps=40, seed=3, sensors=("range",)))
-    as_stated = {**log.configuration, "calibration": False}
-    localizer = Localizer("r1", merge(Configuration(), as_stated, "the simulated log"))
+    uncalibrated = {**log.configuration, "calibration": False}
+    localizer = Localizer("r1", merge(Configuration(), uncalibrated, "the simulated log"))
     for m in (*known_starts(log), *log.measurements):
         if not (isinstance(m, Odometry | Displacement) and m.robot == "r1" and m.end > 15.0):
             localizer.add(m)

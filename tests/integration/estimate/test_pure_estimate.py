@@ -15,10 +15,10 @@ from hypothesis import strategies as st
 from dgorl import Localizer, RelativePose, Rssi, Team, se2
 from dgorl.measurements import WORLD, known_at
 from dgorl.times import IMMEDIATE_RECOMPUTATIONS
-from tests.support.teams import causal, everything, flat, settings, simulated, team_of, ticks
+from tests.support.teams import all_measurements, causal_estimates, exact_estimates, settings, simulated, team_of, ticks
 
 
-def quiet(log):
+def final_times(log):
     """Return two times after the end of the log by which all measurements have arrived and been accepted."""
     last = float(ticks(log)[-1])
     return [last + 30.0, last + 36.0]
@@ -27,71 +27,71 @@ def quiet(log):
 @pytest.fixture(scope="module")
 def expected(log, configuration):
     """Return the estimates at every update and after the end of the log, when no measurement is delayed."""
-    return causal(log, configuration, [*ticks(log), *quiet(log)])
+    return causal_estimates(log, configuration, [*ticks(log), *final_times(log)])
 
 
 def test_all_at_once_and_shuffled_equals_in_order(log, configuration, expected):
     team, localizers = team_of(log, configuration)
-    measurements = everything(log)
+    measurements = all_measurements(log)
     random.Random(1).shuffle(measurements)
     for measurement in measurements:
         team.add(measurement)
     for now in ticks(log):
-        found = flat(localizers, now)
-        assert found == {key: value for key, value in expected.items() if key[0] == now}
+        result = exact_estimates(localizers, now)
+        assert result == {key: value for key, value in expected.items() if key[0] == now}
 
 
 @hypothesis_settings(deadline=None, max_examples=3)
 @given(seed=st.integers(0, 2**32 - 1))
 def test_late_and_duplicated_measurements_give_the_same_estimate(log, configuration, expected, seed):
     rng = random.Random(seed)
-    measurements = everything(log)
+    measurements = all_measurements(log)
     late = {k: known_at(measurements[k]) + rng.uniform(0, 25) for k in rng.sample(range(len(measurements)), 60)}
     stamps = ticks(log)
-    found = causal(log, configuration, [*stamps, *quiet(log)], late)
-    for now in quiet(log):
-        assert {k: v for k, v in found.items() if k[0] == now} == {k: v for k, v in expected.items() if k[0] == now}
+    result = causal_estimates(log, configuration, [*stamps, *final_times(log)], late)
+    for now in final_times(log):
+        assert {k: v for k, v in result.items() if k[0] == now} == {k: v for k, v in expected.items() if k[0] == now}
     team, localizers = team_of(log, configuration)
     for measurement in measurements * 2:
         team.add(measurement)
     now = float(stamps[len(stamps) // 2])
-    assert flat(localizers, now) == {k: v for k, v in expected.items() if k[0] == now}
+    assert exact_estimates(localizers, now) == {k: v for k, v in expected.items() if k[0] == now}
 
 
 def test_estimate_does_not_depend_on_the_update_rate(log, configuration, expected):
-    seldom = causal(log, configuration, ticks(log)[::7])
-    assert seldom == {key: expected[key] for key in seldom}
+    infrequent = causal_estimates(log, configuration, ticks(log)[::7])
+    assert infrequent == {key: expected[key] for key in infrequent}
 
 
 def test_precomputing_checkpoints_incrementally_does_not_change_the_estimate(log, configuration):
     rng = random.Random(3)
     stamps = [float(now) for now in ticks(log)]
-    measurements = everything(log)
+    measurements = all_measurements(log)
     # A tenth arrive up to 25 s late, which affects both precomputed and old checkpoints.
     lateness = {m: rng.uniform(0, 25) if rng.random() < 0.1 else 0.0 for m in measurements}
     arriving = sorted(measurements, key=lambda m: known_at(m) + lateness[m])
-    found = []
+    result = []
     for ahead in (False, True):
         team, localizers = team_of(log, configuration)
-        waiting, told = deque(arriving), {}
+        waiting, estimates = deque(arriving), {}
         for now, following in pairwise(stamps):
             while waiting and known_at(waiting[0]) + lateness[waiting[0]] <= now:
                 team.add(waiting.popleft())
             while ahead and team.prepare(now):
                 pass
-            told |= flat(localizers, now)
+            estimates |= exact_estimates(localizers, now)
             if ahead:
                 team.anticipate(following)
-        found.append(told)
-    assert found[0] == found[1]
+        result.append(estimates)
+    assert result[0] == result[1]
 
 
-def silent(log, since, until):
+def without_interval(log, since, until):
     """Return the log's measurements without those between ``since`` and ``until``."""
-    return [m for m in everything(log) if known_at(m) <= since or getattr(m, "start", known_at(m)) >= until]
+    return [m for m in all_measurements(log) if known_at(m) <= since or getattr(m, "start", known_at(m)) >= until]
 
 
-def located(log, configuration, measurements, stamps, now, parts=False):
+def estimates_after_updates(log, configuration, measurements, stamps, now, incremental=False):
     """Update at ``stamps`` with the data available then, add the rest, and return the estimates at ``now``."""
     team, localizers = team_of(log, configuration)
     waiting = deque(measurements)
@@ -101,29 +101,29 @@ def located(log, configuration, measurements, stamps, now, parts=False):
         team.update(stamp)
     for measurement in waiting:
         team.add(measurement)
-    while parts and team.prepare(now):
+    while incremental and team.prepare(now):
         pass
-    return flat(localizers, now)
+    return exact_estimates(localizers, now)
 
 
 def test_odometry_that_resumes_at_a_checkpoint_time_is_not_part_of_that_checkpoint():
     log = simulated(sensors=("range",), steps=94)
     configuration = settings(log, window="all")
-    measurements, now = silent(log, 12.0, 30.0), 46.0
+    measurements, now = without_interval(log, 12.0, 30.0), 46.0
     measurements = [m for m in measurements if known_at(m) <= now]
-    assert located(log, configuration, measurements, np.arange(1.0, now), now) == located(
-        log, configuration, measurements, (), now
-    )
+    assert estimates_after_updates(
+        log, configuration, measurements, np.arange(1.0, now), now
+    ) == estimates_after_updates(log, configuration, measurements, (), now)
 
 
-@pytest.mark.parametrize("parts", [False, True])
-def test_pause_longer_than_history_gives_the_same_estimate_with_or_without_updates(parts):
+@pytest.mark.parametrize("incremental", [False, True])
+def test_pause_longer_than_history_gives_the_same_estimate_with_or_without_updates(incremental):
     log = simulated(sensors=("range",), steps=140)
     configuration = settings(log, history=20.0)
-    measurements, now = silent(log, 30.0, 50.0), 68.0
+    measurements, now = without_interval(log, 30.0, 50.0), 68.0
     measurements = [m for m in measurements if known_at(m) <= now]
-    expected = located(log, configuration, measurements, np.arange(1.0, now), now)
-    assert located(log, configuration, measurements, np.arange(1.0, 32.0), now, parts) == expected
+    expected = estimates_after_updates(log, configuration, measurements, np.arange(1.0, now), now)
+    assert estimates_after_updates(log, configuration, measurements, np.arange(1.0, 32.0), now, incremental) == expected
 
 
 def test_late_measurement_is_replayed_with_all_data_behind_the_hypotheses():
@@ -134,38 +134,38 @@ def test_late_measurement_is_replayed_with_all_data_behind_the_hypotheses():
     measurements = sorted((m for m in log.measurements if known_at(m) <= now), key=known_at)
     late = next(m for m in measurements if isinstance(m, Rssi) and m.stamp >= now - 34.0)
     stamps = np.arange(2.0, now, 2.0)
-    expected = located(log, configuration, measurements, stamps, now)
+    expected = estimates_after_updates(log, configuration, measurements, stamps, now)
     assert {status for status, *_ in expected.values()} == {"ambiguous"}
     measurements = [*(m for m in measurements if m != late), late]
-    assert located(log, configuration, measurements, stamps, now) == expected
+    assert estimates_after_updates(log, configuration, measurements, stamps, now) == expected
 
 
 def test_every_robot_computes_the_same_team_estimate(log, configuration):
     """Robots that receive the same data in different orders agree bit for bit, and their poses compose."""
-    measurements = everything(log)
+    measurements = all_measurements(log)
     now = float(ticks(log)[-1])
-    found = {}
+    result = {}
     for robot in log.robots:
         random.Random(robot).shuffle(measurements)
         localizer = Localizer(robot, team=Team(configuration))
         for measurement in measurements:
             localizer.add(measurement)
-        found[robot] = localizer.update(now)
+        result[robot] = localizer.update(now)
     _, together = team_of(log, configuration)
     for measurement in measurements:
         together[0].add(measurement)
     for localizer in together:
         shared = localizer.update(now)
         for peer in shared:
-            np.testing.assert_array_equal(shared[peer].pose, found[localizer.robot][peer].pose)
-            np.testing.assert_array_equal(shared[peer].covariance, found[localizer.robot][peer].covariance)
+            np.testing.assert_array_equal(shared[peer].pose, result[localizer.robot][peer].pose)
+            np.testing.assert_array_equal(shared[peer].covariance, result[localizer.robot][peer].covariance)
     a, b, c = log.robots
-    doubted = any("inconsistent" in peer.reason for estimate in found.values() for peer in estimate.values())
-    if doubted:  # excluding a suspect gives two graphs, whose poses do not compose
+    has_suspect = any("inconsistent" in peer.reason for estimate in result.values() for peer in estimate.values())
+    if has_suspect:  # excluding a suspect gives two graphs, whose poses do not compose
         return
-    around = se2.compose(found[a][b].pose, found[b][c].pose)
-    np.testing.assert_allclose(around, found[a][c].pose, atol=1e-9)
-    np.testing.assert_allclose(se2.inverse(found[a][b].pose), found[b][a].pose, atol=1e-9)
+    composed = se2.compose(result[a][b].pose, result[b][c].pose)
+    np.testing.assert_allclose(composed, result[a][c].pose, atol=1e-9)
+    np.testing.assert_allclose(se2.inverse(result[a][b].pose), result[b][a].pose, atol=1e-9)
 
 
 @pytest.mark.parametrize("shift", [(100.0, -40.0, 2.5), (500e3, 5400e3, -1.0)], ids=["100 m", "map"])
@@ -175,7 +175,7 @@ def test_estimate_is_invariant_to_the_frame_of_the_initial_poses(log, configurat
     estimates = []
     for T in ((0.0, 0.0, 0.0), shift):
         team, localizers = team_of(log, configuration)
-        for measurement in everything(log):
+        for measurement in all_measurements(log):
             if isinstance(measurement, RelativePose):
                 x, y, theta = se2.compose(T, (measurement.x, measurement.y, measurement.theta))
                 moved = (float(x), float(y), float(theta))
@@ -192,13 +192,13 @@ def test_estimate_is_invariant_to_the_frame_of_the_initial_poses(log, configurat
 def test_measurements_older_than_history_are_rejected_and_counted():
     log = simulated(steps=100)
     team, localizers = team_of(log, settings(log, history=20.0))
-    measurements = everything(log)
+    measurements = all_measurements(log)
     for measurement in measurements[10:]:
         team.add(measurement)
-    before = flat(localizers, 50.0)
+    before = exact_estimates(localizers, 50.0)
     for measurement in measurements[:10]:
         team.add(measurement)
-    assert flat(localizers, 50.0) == before
+    assert exact_estimates(localizers, 50.0) == before
     estimate = localizers[0].update(50.0)
     assert estimate.rejected["too late"] >= 10
 
@@ -207,27 +207,27 @@ def test_repeatedly_late_data_is_deferred_to_the_next_checkpoint():
     """Data more than 10 s late is accepted immediately six times, as after a network partition, then deferred."""
     log = simulated(steps=80)
     configuration = settings(log)
-    measurements = everything(log)
+    measurements = all_measurements(log)
     missing = [m for m in measurements if isinstance(m, Rssi) and 10 < m.stamp < 12]
     team, localizers = team_of(log, configuration)
     for measurement in measurements:
         if measurement not in missing:
             team.add(measurement)
-    flat(localizers, 36.5)
+    exact_estimates(localizers, 36.5)
     now, first, rest = 36.6, missing[: 2 * IMMEDIATE_RECOMPUTATIONS], missing[2 * IMMEDIATE_RECOMPUTATIONS :]
     assert rest
     for two in zip(first[::2], first[1::2], strict=True):
-        before = flat(localizers, now)
+        before = exact_estimates(localizers, now)
         for measurement in two:
             team.add(measurement)
-        assert flat(localizers, now) != before
+        assert exact_estimates(localizers, now) != before
         now += 0.1
-    before = flat(localizers, now)
+    before = exact_estimates(localizers, now)
     for measurement in rest:
         team.add(measurement)
-    assert flat(localizers, now) == before
-    later = flat(localizers, 41.5)
-    assert later == causal(log, configuration, [41.5])
+    assert exact_estimates(localizers, now) == before
+    later = exact_estimates(localizers, 41.5)
+    assert later == causal_estimates(log, configuration, [41.5])
 
 
 def test_ground_truth_does_not_leak_into_the_estimate(tmp_path):
@@ -244,10 +244,10 @@ def test_ground_truth_does_not_leak_into_the_estimate(tmp_path):
         f"{t},{r},{float(x) + 50},{-float(y)},1.0" if float(t) > 0 else f"{t},{r},{x},{y},{th}"
         for t, r, x, y, th in rows
     ]
-    honest = read(tmp_path / "log")
+    original = read(tmp_path / "log")
     corrupted.write_text("\n".join([lines[0], *wrong]) + "\n")
-    lying = read(tmp_path / "log")
-    assert any((honest.truth[r][1:] != lying.truth[r][1:]).any() for r in log.robots)
+    altered = read(tmp_path / "log")
+    assert any((original.truth[r][1:] != altered.truth[r][1:]).any() for r in log.robots)
     stamps = ticks(log)
     configuration = settings(log)
-    assert causal(honest, configuration, stamps) == causal(lying, configuration, stamps)
+    assert causal_estimates(original, configuration, stamps) == causal_estimates(altered, configuration, stamps)

@@ -19,13 +19,13 @@ from tests.support.driven import estimates_of, random_walk_log
 from tests.support.recordings import case
 
 
-def driven(localizer: Localizer, robot: str, begin: float, seconds: int = 20) -> None:
+def add_odometry(localizer: Localizer, robot: str, begin: float, seconds: int = 20) -> None:
     for k in range(2 * seconds):
         localizer.add(Odometry(robot, begin + k / 2, begin + k / 2 + 0.5, 0.4, 0.1 if robot < "b" else -0.2))
 
 
 @pytest.mark.parametrize(
-    "named",
+    "measurement",
     [
         Range("a", "quiet", 3.0, 4.0, 0.1),
         Rssi("quiet", "a", 3.0, -60.0),
@@ -34,23 +34,23 @@ def driven(localizer: Localizer, robot: str, begin: float, seconds: int = 20) ->
     ],
 )
 def test_robot_that_only_appears_in_measurements_is_isolated_for_lack_of_odometry(
-    named: Range | Rssi | RelativePose,
+    measurement: Range | Rssi | RelativePose,
 ) -> None:
     localizer = Localizer("a")
-    driven(localizer, "a", 0.0)
-    driven(localizer, "b", 0.0)
+    add_odometry(localizer, "a", 0.0)
+    add_odometry(localizer, "b", 0.0)
     assert "quiet" not in localizer.update(2.0)  # no measurement refers to it yet
-    localizer.add(named)
-    seen = localizer.update(10.0)["quiet"]
-    assert (seen.status, seen.pose, seen.age) == (Status.ISOLATED, None, inf)
-    assert (seen.reason, seen.resolve_by) == ("no odometry from quiet", "send the odometry of quiet")
-    driven(localizer, "quiet", 10.0)
-    assert localizer.update(15.0)["quiet"].reason != seen.reason
+    localizer.add(measurement)
+    peer = localizer.update(10.0)["quiet"]
+    assert (peer.status, peer.pose, peer.age) == (Status.ISOLATED, None, inf)
+    assert (peer.reason, peer.resolve_by) == ("no odometry from quiet", "send the odometry of quiet")
+    add_odometry(localizer, "quiet", 10.0)
+    assert localizer.update(15.0)["quiet"].reason != peer.reason
 
 
 def test_ego_without_odometry_gives_that_as_the_reason_for_its_peers() -> None:
     localizer = Localizer("quiet")
-    driven(localizer, "a", 0.0)
+    add_odometry(localizer, "a", 0.0)
     localizer.add(Range("quiet", "a", 3.0, 4.0, 0.1))
     assert localizer.update(10.0)["a"].reason == "this robot has no odometry of its own"
     assert "quiet" not in localizer.update(10.0)
@@ -58,27 +58,27 @@ def test_ego_without_odometry_gives_that_as_the_reason_for_its_peers() -> None:
 
 def test_unknown_robot_raises_a_key_error_that_lists_the_peers() -> None:
     localizer = Localizer("a")
-    driven(localizer, "a", 0.0)
-    driven(localizer, "b", 0.0)
+    add_odometry(localizer, "a", 0.0)
+    add_odometry(localizer, "b", 0.0)
     with pytest.raises(KeyError, match="a knows no robot 'z' at 5 s; its peers are: b"):
         localizer.update(5.0)["z"]
     assert localizer.update(5.0).get("z") is None
     assert "z" not in localizer.update(5.0)
 
 
-@pytest.mark.parametrize("off", [-130.0, 95.0, 7200.0])
-@pytest.mark.parametrize("odd", ["a", "b"])
-def test_clock_offset_is_given_as_the_reason(off: float, odd: str) -> None:
+@pytest.mark.parametrize("offset", [-130.0, 95.0, 7200.0])
+@pytest.mark.parametrize("offset_robot", ["a", "b"])
+def test_clock_offset_is_given_as_the_reason(offset: float, offset_robot: str) -> None:
     """One robot's odometry timestamps are offset from those of its ranges, and both robots report the offset."""
     localizer = {name: Localizer(name) for name in "ab"}
     for each in localizer.values():
         for name in "ab":
-            driven(each, name, off if name == odd else 0.0)
+            add_odometry(each, name, offset if name == offset_robot else 0.0)
         for k in range(40):
             each.add(Range("a", "b", k / 2, 5.0, 0.1))
-    for now in (20.0, 20.0 + off) if off > 0 else (20.0 + off, 20.0):
+    for now in (20.0, 20.0 + offset) if offset > 0 else (20.0 + offset, 20.0):
         last = {name: each.update(now) for name, each in localizer.items()}
-    reason = f"the clocks differ by {abs(off):.0f} s: {odd} is measured at times when it has no odometry"
+    reason = f"the clocks differ by {abs(offset):.0f} s: {offset_robot} is measured at times when it has no odometry"
     assert last["a"]["b"].reason == last["b"]["a"].reason == reason
     assert last["a"]["b"].status == Status.ISOLATED
 
@@ -88,20 +88,20 @@ def test_clock_offset_is_given_as_the_reason(off: float, odd: str) -> None:
 def test_rejected_odometry_is_not_reported_as_missing(too_fast: str, since: float) -> None:
     """The odometry is in millimeters or degrees, either from the start or from a later time."""
     localizer = Localizer("r1")
-    driven(localizer, "r1", 0.0, 60)
+    add_odometry(localizer, "r1", 0.0, 60)
     for k in range(60):
         v, omega = (0.3, 0.1) if k < since else (300.0, 0.1) if too_fast == "v" else (0.3, 17.0)
         localizer.add(Odometry("r2", float(k), k + 1.0, v, omega))
         localizer.add(Range("r1", "r2", k + 0.5, 3.0, 0.1))
-    seen = localizer.update(60.0)["r2"]
-    assert seen.status is Status.ISOLATED
-    assert seen.reason == "the odometry of r2 is rejected: it is far faster than the limits of 1 m/s and 2 rad/s"
-    assert "`motion.maximum_speed`" in seen.resolve_by
+    peer = localizer.update(60.0)["r2"]
+    assert peer.status is Status.ISOLATED
+    assert peer.reason == "the odometry of r2 is rejected: it is far faster than the limits of 1 m/s and 2 rad/s"
+    assert "`motion.maximum_speed`" in peer.resolve_by
 
 
 def test_rejected_ego_odometry_is_not_reported_as_missing() -> None:
     localizer = Localizer("r1")
-    driven(localizer, "r2", 0.0, 20)
+    add_odometry(localizer, "r2", 0.0, 20)
     for k in range(20):
         localizer.add(Odometry("r1", float(k), k + 1.0, 0.3, 50.0))
         localizer.add(Range("r1", "r2", k + 0.5, 3.0, 0.1))
@@ -113,15 +113,15 @@ def test_initial_pose_alone_does_not_indicate_a_clock_offset() -> None:
     localizer = Localizer("a")
     for robot, x in (("a", 0.0), ("b", 3.0)):
         localizer.add(RelativePose("world", robot, 0.0, x, 0.0, 0.0, (0.1, 0.0, 0.0, 0.1, 0.0, 0.1), prior=True))
-    driven(localizer, "a", 0.0, 40)
-    driven(localizer, "b", 0.0, 8)
+    add_odometry(localizer, "a", 0.0, 40)
+    add_odometry(localizer, "b", 0.0, 8)
     assert localizer.update(40.0)["b"].reason == "no odometry from b for 32 s"
 
 
 def test_robot_that_starts_later_is_not_reported_as_a_clock_offset() -> None:
     localizer = Localizer("a")
-    driven(localizer, "a", 0.0, 300)
-    driven(localizer, "b", 200.0, 100)
+    add_odometry(localizer, "a", 0.0, 300)
+    add_odometry(localizer, "b", 200.0, 100)
     for k in range(100):
         localizer.add(Range("a", "b", 200.0 + k, 5.0, 0.1))
     assert "clocks" not in localizer.update(250.0)["b"].reason
@@ -138,15 +138,15 @@ def test_uninformative_odometry_is_not_reported_as_straight_driving() -> None:
     localizer = Localizer("r1")
     for m in vague:
         localizer.add(m)
-    said = [localizer.update(k / 2) for k in range(1, 101)][40:]
-    ambiguous = [seen.reason for estimate in said for seen in estimate.values() if seen.status == Status.AMBIGUOUS]
-    assert len(ambiguous) == sum(len(estimate) for estimate in said)
+    estimates = [localizer.update(k / 2) for k in range(1, 101)][40:]
+    ambiguous = [peer.reason for estimate in estimates for peer in estimate.values() if peer.status == Status.AMBIGUOUS]
+    assert len(ambiguous) == sum(len(estimate) for estimate in estimates)
     assert not any("driven straight" in reason for reason in ambiguous)
     assert sum("too uncertain to show the turns" in reason for reason in ambiguous) > len(ambiguous) / 2
 
 
 @pytest.mark.parametrize(
-    ("name", "words"),
+    ("name", "expected_text"),
     [
         ("clock_1h_off", "the clocks differ by 3625 s"),
         ("peer_without_odometry", "no odometry from c"),
@@ -154,35 +154,35 @@ def test_uninformative_odometry_is_not_reported_as_straight_driving() -> None:
         ("information_for_covariance.pyfg", "too uncertain to show the turns"),
     ],
 )
-def test_example_logs_give_the_expected_reason(name: str, words: str) -> None:
+def test_example_logs_give_the_expected_reason(name: str, expected_text: str) -> None:
     log = formats.read(case(name))
     configuration = merge(Configuration(), {**log.configuration, "period": 2.0}, name)
     records = collect(replay(log, configuration, initial="unknown"), log.truth)
     reasons = [record.reason[-1] for record in records.between_robots()]
-    assert any(words in reason for reason in reasons), reasons
+    assert any(expected_text in reason for reason in reasons), reasons
     assert not any("driven straight" in reason for record in records.between_robots() for reason in record.reason[20:])
 
 
-@pytest.mark.parametrize(("silent", "told"), [(12.0, True), (100.0, False), (200.0, False)])
-def test_reason_for_an_odometry_gap_does_not_depend_on_update_times(silent: float, told: bool) -> None:
+@pytest.mark.parametrize(("gap_s", "is_mentioned"), [(12.0, True), (100.0, False), (200.0, False)])
+def test_reason_for_an_odometry_gap_does_not_depend_on_update_times(gap_s: float, is_mentioned: bool) -> None:
     """A gap that began more than ``history`` seconds ago may have been discarded, so no reason mentions it."""
     configuration = merge(Configuration(), {"history": 30.0}, "test")
-    back = 10.0 + silent
+    resumed_at = 10.0 + gap_s
     reasons = set()
     for offset in (0.0, 1.1, 2.3, 3.7):
         localizer = Localizer("a", configuration)
-        driven(localizer, "a", 0.0, 10)
-        driven(localizer, "b", 0.0, int(back) + 4)
-        for k in range(1, int(back // 5) + 1):
+        add_odometry(localizer, "a", 0.0, 10)
+        add_odometry(localizer, "b", 0.0, int(resumed_at) + 4)
+        for k in range(1, int(resumed_at // 5) + 1):
             localizer.update(5.0 * k + offset)
-        driven(localizer, "a", back, 4)
-        localizer.add(Range("a", "b", back + 2.0, 4.0, 0.1))
-        reasons.add(localizer.update(back + 4.0)["b"].reason)
+        add_odometry(localizer, "a", resumed_at, 4)
+        localizer.add(Range("a", "b", resumed_at + 2.0, 4.0, 0.1))
+        reasons.add(localizer.update(resumed_at + 4.0)["b"].reason)
     assert len(reasons) == 1
-    assert ("no odometry from a for" in reasons.pop()) == told
+    assert ("no odometry from a for" in reasons.pop()) == is_mentioned
 
 
 def test_unknown_path_loss_model_is_given_as_the_reason_with_rssi() -> None:
     log = random_walk_log([(0.0, 0.0), (12.0, 0.0)], 40.0, sensor="rssi")
-    seen = estimates_of(log, [40.0], radio={"reciprocity": 0.0})[0]["r2"]
-    assert (seen.reason, seen.resolve_by) == ("the path-loss model is still being estimated", "r2: drive away and back")
+    peer = estimates_of(log, [40.0], radio={"reciprocity": 0.0})[0]["r2"]
+    assert (peer.reason, peer.resolve_by) == ("the path-loss model is still being estimated", "r2: drive away and back")

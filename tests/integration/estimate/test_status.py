@@ -8,7 +8,7 @@ import pytest
 from dgorl import ClosedLoop, Configuration, Odometry, Range, Status, Team, se2
 from dgorl.configuration import merge
 from dgorl.estimator.output.tuning import OUTPUT
-from tests.support.driven import KNOWN, PERIOD, estimates_of, every, is_accurate, is_complete, log_of
+from tests.support.driven import LOCATED, PERIOD, estimates_of, is_accurate, is_complete, log_of, update_times
 from tests.support.teams import simulated
 
 STRAIGHT = np.array([0.5, 0.0])
@@ -22,30 +22,30 @@ def straight(seconds, robots):
     return np.tile(STRAIGHT, (steps(seconds), robots, 1))
 
 
-def ambiguous_throughout(estimates, reason):
+def assert_ambiguous_throughout(estimates, reason):
     """Assert that no peer is ever located, and that from 10 s on all are ambiguous with ``reason`` and candidates."""
     for estimate in estimates:
-        for found in estimate.values():
-            assert found.status not in KNOWN, (estimate.stamp, found)
-            assert is_complete(found)
+        for peer in estimate.values():
+            assert peer.status not in LOCATED, (estimate.stamp, peer)
+            assert is_complete(peer)
             if estimate.stamp >= 10.0:
-                assert found.status is Status.AMBIGUOUS
-                assert reason in found.reason
-                assert found.hypotheses
-                assert sum(place.probability for place in found.hypotheses) == pytest.approx(
+                assert peer.status is Status.AMBIGUOUS
+                assert reason in peer.reason
+                assert peer.hypotheses
+                assert sum(candidate.probability for candidate in peer.hypotheses) == pytest.approx(
                     1.0 - OUTPUT.missed_mode_probability
                 )
-                assert found.probability == found.hypotheses[0].probability
-                np.testing.assert_array_equal(found.pose, found.hypotheses[0].pose)
+                assert peer.probability == peer.hypotheses[0].probability
+                np.testing.assert_array_equal(peer.pose, peer.hypotheses[0].pose)
 
 
 @pytest.mark.parametrize("robots", [2, 3, 4])
 def test_stationary_team_is_never_located(robots):
     log = simulated(motion="static", sensors=("range",), robots=robots, steps=100)
-    estimates = estimates_of(log, every(5.0, 50.0))
-    ambiguous_throughout(estimates, "no robot has moved")
-    for found in estimates[-1].values():
-        robot, _, command = found.resolve_by.partition(": ")
+    estimates = estimates_of(log, update_times(5.0, 50.0))
+    assert_ambiguous_throughout(estimates, "no robot has moved")
+    for peer in estimates[-1].values():
+        robot, _, command = peer.resolve_by.partition(": ")
         assert robot in log.robots
         assert command not in ("", "stand still")
 
@@ -57,10 +57,10 @@ def test_a_team_that_drives_straight_is_never_located(robots, seed):
     rng = np.random.default_rng(seed)
     starts = np.column_stack([rng.uniform(-8, 8, (robots, 2)), rng.uniform(-np.pi, np.pi, robots)])
     log = log_of(starts, straight(60.0, robots), seed=seed)
-    estimates = estimates_of(log, every(5.0, 60.0))
-    ambiguous_throughout(estimates, "mirror")
-    for found in estimates[-1].values():
-        assert found.resolve_by
+    estimates = estimates_of(log, update_times(5.0, 60.0))
+    assert_ambiguous_throughout(estimates, "mirror")
+    for peer in estimates[-1].values():
+        assert peer.resolve_by
 
 
 FORMATION = np.array([[0.0, 0.0, 0.0], [0.0, 4.0, 0.0], [-3.0, 2.0, 0.0]])
@@ -69,8 +69,8 @@ FORMATION = np.array([[0.0, 0.0, 0.0], [0.0, 4.0, 0.0], [-3.0, 2.0, 0.0]])
 def test_a_symmetric_formation_stays_ambiguous():
     """All robots drive straight at one speed, so the mirror image about the line of travel always fits as well."""
     log = log_of(FORMATION, straight(75.0, 3))
-    estimates = estimates_of(log, every(5.0, 75.0))
-    ambiguous_throughout(estimates, "in formation")
+    estimates = estimates_of(log, update_times(5.0, 75.0))
+    assert_ambiguous_throughout(estimates, "in formation")
 
 
 CROSSING = np.array([[0.0, 0.0, 0.0], [4.0, -8.0, 1.2]])
@@ -87,7 +87,7 @@ def test_following_the_maneuvers_resolves_the_flip_ambiguity(starts):
         return STRAIGHT if maneuver is None else maneuver[:2]
 
     loop = ClosedLoop(dict(zip(("r1", "r2"), starts, strict=True)), Configuration(odometry={"default": "differential"}))
-    step = next(step for step in loop.run(command, 45.0) if step.estimates["r1"]["r2"].status in KNOWN)
+    step = next(step for step in loop.run(command, 45.0) if step.estimates["r1"]["r2"].status in LOCATED)
     truth = se2.between(step.truth["r1"], step.truth["r2"])
     assert step.stamp > 16.0
     assert np.hypot(*(step.estimates["r1"]["r2"].pose - truth)[:2]) < 0.3 * np.hypot(*truth[:2])
@@ -96,13 +96,13 @@ def test_following_the_maneuvers_resolves_the_flip_ambiguity(starts):
 def test_a_located_peers_status_follows_its_posterior():
     """A stationary robot reaches at most the status `position`, because ranges do not determine its heading."""
     circle = np.tile([0.5, 0.2], (steps(60.0), 1))
-    standing = np.zeros((steps(60.0), 2))
-    log = log_of(np.array([[0.0, 0.0, 0.0], [5.0, 2.0, 1.0]]), np.stack([circle, standing], axis=1))
-    estimates = estimates_of(log, every(2.5, 60.0))
-    found = estimates[-1]["r2"]
-    assert found.status is Status.POSITION
-    assert "heading" in found.reason
-    assert found.resolve_by.startswith("r2: ")
+    stationary = np.zeros((steps(60.0), 2))
+    log = log_of(np.array([[0.0, 0.0, 0.0], [5.0, 2.0, 1.0]]), np.stack([circle, stationary], axis=1))
+    estimates = estimates_of(log, update_times(2.5, 60.0))
+    peer = estimates[-1]["r2"]
+    assert peer.status is Status.POSITION
+    assert "heading" in peer.reason
+    assert peer.resolve_by.startswith("r2: ")
     assert is_accurate(log, estimates[-1], "r2")
     assert {e["r2"].status for e in estimates} <= {Status.AMBIGUOUS, Status.POSITION, Status.UNOBSERVABLE}
     # For the stationary robot, the peer's relative pose depends on its own unknown heading.
@@ -118,5 +118,5 @@ def test_peer_becomes_isolated_history_seconds_after_the_last_contact():
         for k in range(50):
             team.add(Odometry(robot, k / 2, k / 2 + 0.5, 0.3, 0.1))
     team.add(Range("a", "b", 12.0, 5.0, 0.1))
-    said = {now: team.view("a", team.update(now), now)["b"].status for now in (11.0, 15.0, 22.0, 22.5)}
-    assert list(said.values()) == [Status.ISOLATED, Status.AMBIGUOUS, Status.AMBIGUOUS, Status.ISOLATED]
+    statuses = {now: team.view("a", team.update(now), now)["b"].status for now in (11.0, 15.0, 22.0, 22.5)}
+    assert list(statuses.values()) == [Status.ISOLATED, Status.AMBIGUOUS, Status.AMBIGUOUS, Status.ISOLATED]

@@ -19,45 +19,49 @@ from dgorl.measurements import WORLD, RelativePose
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
-from tests.support.teams import everything, settings, simulated
+from tests.support.teams import all_measurements, settings, simulated
 
 
 def measurements(world: bool):
     """Return a log and its measurements. Without ``world``, the initial poses are relative to the first robot."""
     log = simulated(sensors=("rssi", "range", "bearing"), steps=40, nlos=0.1)
-    known = everything(log)
+    inputs = all_measurements(log)
     if not world:
-        starts = [m for m in known if isinstance(m, RelativePose)]
-        known = [m for m in known if m not in starts]
-        known += [RelativePose("r1", m.robot, 0.0, 1.0, 2.0, 0.3, m.covariance, prior=True) for m in starts[1:]]
-    return log, known
+        starts = [m for m in inputs if isinstance(m, RelativePose)]
+        inputs = [m for m in inputs if m not in starts]
+        inputs += [RelativePose("r1", m.robot, 0.0, 1.0, 2.0, 0.3, m.covariance, prior=True) for m in starts[1:]]
+    return log, inputs
 
 
 @pytest.mark.parametrize("kernel", ["none", "huber", "cauchy_negative"])
 @pytest.mark.parametrize("world", [True, False])
 def test_gauss_newton_step_of_the_window_equals_that_of_the_full_problem(world, kernel):
-    log, known = measurements(world)
-    history = MeasurementStore(settings(log, ranging={"kernel": kernel}, radio={"kernel": kernel}))
-    for measurement in known:
-        history.add(measurement)
+    log, inputs = measurements(world)
+    store = MeasurementStore(settings(log, ranging={"kernel": kernel}, radio={"kernel": kernel}))
+    for measurement in inputs:
+        store.add(measurement)
     now, boundary = 20.0, 10.0
-    history.accept(now, checkpoint_due=True)
-    component = next(c for c in grow(history, (), -np.inf, now) if len(c.sequences) > 1)
+    store.accept(now, checkpoint_due=True)
+    component = next(c for c in grow(store, (), -np.inf, now) if len(c.sequences) > 1)
     pin = int(2 * boundary)
-    whole = assemble(history, component, -np.inf, now, pin)
+    full = assemble(store, component, -np.inf, now, pin)
     assert component.has_world == world
     # Linearize away from the optimum, so that the gradients are not zero.
-    poses = whole.problem.initial + np.where(whole.problem.fixed[:, None], 0.0, 0.05)
-    rest = Component(split_poses(whole, poses, pin), marginalize(whole, component.priors, poses, pin))
-    assert (rest.priors[0].reference.robot == WORLD) == world
-    window = assemble(history, rest, boundary, now, pin)
-    expected = native.graph(whole.problem).gauss_newton_step(poses)
-    found = native.graph(window.problem).gauss_newton_step(window.problem.initial)
+    poses = full.problem.initial + np.where(full.problem.fixed[:, None], 0.0, 0.05)
+    marginalized = Component(split_poses(full, poses, pin), marginalize(full, component.priors, poses, pin))
+    assert (marginalized.priors[0].reference.robot == WORLD) == world
+    window = assemble(store, marginalized, boundary, now, pin)
+    expected = native.graph(full.problem).gauss_newton_step(poses)
+    result = native.graph(window.problem).gauss_newton_step(window.problem.initial)
     assert np.abs(expected).max() > 1e-3
     for key, (offset, first, count) in window.layout.items():
-        at = whole.index(key, first)
-        np.testing.assert_array_equal(window.problem.initial[offset : offset + count], poses[at : at + count])
-        np.testing.assert_allclose(found[offset : offset + count], expected[at : at + count], atol=1e-9)
+        full_offset = full.index(key, first)
+        np.testing.assert_array_equal(
+            window.problem.initial[offset : offset + count], poses[full_offset : full_offset + count]
+        )
+        np.testing.assert_allclose(
+            result[offset : offset + count], expected[full_offset : full_offset + count], atol=1e-9
+        )
 
 
 def test_updates_are_close_to_optimizing_the_whole_checkpoint_window(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -71,5 +75,5 @@ def test_updates_are_close_to_optimizing_the_whole_checkpoint_window(monkeypatch
 
     short = poses()
     monkeypatch.setattr(marginal, "GRAPH", replace(marginal.GRAPH, update_window_s=1e6))
-    off = np.hypot(*np.moveaxis((short - poses())[..., :2], -1, 0))
-    assert 0.0 < np.sqrt(np.mean(off**2)) < 0.05
+    differences = np.hypot(*np.moveaxis((short - poses())[..., :2], -1, 0))
+    assert 0.0 < np.sqrt(np.mean(differences**2)) < 0.05

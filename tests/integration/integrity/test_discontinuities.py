@@ -15,16 +15,16 @@ from dgorl.replay import known_starts
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from dgorl.times import window_start
-from tests.support.driven import KNOWN, estimates_of, every, localizers, position_error, random_walk_log
+from tests.support.driven import LOCATED, estimates_of, localizers, position_error, random_walk_log, update_times
 from tests.support.teams import simulated
 
 pytestmark = pytest.mark.long
 
-CARRIED = 60.0
+KIDNAPPED_AT = 60.0
 SQUARE = ([0, 0], [8, 0], [0, 8], [8, 8])
 
 
-def within(log, estimate, peer, sigmas=5.0):
+def is_within_sigmas(log, estimate, peer, sigmas=5.0):
     return position_error(log, estimate, peer)[1] < sigmas
 
 
@@ -37,17 +37,17 @@ def within(log, estimate, peer, sigmas=5.0):
 )
 def test_kidnapped_robot_is_detected_and_relocalized(robots, seed):
     log = simulated(
-        robots=robots, steps=240, area=15.0, sensors=("range",), teleport=f"r2@{CARRIED:g}:10", seed=seed
+        robots=robots, steps=240, area=15.0, sensors=("range",), teleport=f"r2@{KIDNAPPED_AT:g}:10", seed=seed
     )  # fmt: skip
-    estimates = estimates_of(log, every(1.0, 120.0))
-    assert any(e["r2"].status in KNOWN for e in estimates if CARRIED - 5 <= e.stamp < CARRIED)
-    doubted = [e for e in estimates if CARRIED < e.stamp <= CARRIED + 15 and e["r2"].status not in KNOWN]
-    assert doubted
-    reason = doubted[0]["r2"].reason
-    assert "inconsistent" in reason or doubted[0]["r2"].status is Status.AMBIGUOUS
-    again = [e for e in estimates if e.stamp > 100 and e["r2"].status in KNOWN]
-    assert again
-    assert all(within(log, e, "r2") for e in again)
+    estimates = estimates_of(log, update_times(1.0, 120.0))
+    assert any(e["r2"].status in LOCATED for e in estimates if KIDNAPPED_AT - 5 <= e.stamp < KIDNAPPED_AT)
+    unlocated = [e for e in estimates if KIDNAPPED_AT < e.stamp <= KIDNAPPED_AT + 15 and e["r2"].status not in LOCATED]
+    assert unlocated
+    reason = unlocated[0]["r2"].reason
+    assert "inconsistent" in reason or unlocated[0]["r2"].status is Status.AMBIGUOUS
+    relocalized = [e for e in estimates if e.stamp > 100 and e["r2"].status in LOCATED]
+    assert relocalized
+    assert all(is_within_sigmas(log, e, "r2") for e in relocalized)
 
 
 @pytest.mark.parametrize("seed", [5, 6, 7])
@@ -55,10 +55,10 @@ def test_kidnapped_robot_is_detected_before_the_next_checkpoint(seed):
     """The robot is kidnapped at 60.5 s. The checkpoint at 65 s would only report it at 66 s."""
     log = simulated(robots=4, steps=130, area=15.0, sensors=("range",), teleport="r2@60.5:9", seed=seed)
     estimates = estimates_of(log, [59.5, 62.5, 63.5])
-    assert estimates[0]["r2"].status in KNOWN
+    assert estimates[0]["r2"].status in LOCATED
     for estimate in estimates[1:]:
         assert estimate["r2"].reason.startswith("inconsistent: r2 ")
-        assert estimate["r3"].status in KNOWN
+        assert estimate["r3"].status in LOCATED
 
 
 @pytest.mark.parametrize(
@@ -69,22 +69,22 @@ def test_kidnapped_robot_is_detected_at_the_next_checkpoint(at, seed):
     """Only a few ranges of the last 5 s reveal it: the robust kernel rejects them, so no odometry step is distorted."""
     log = simulated(robots=4, steps=130, area=15.0, sensors=("range",), teleport=f"r2@{at:g}:9", seed=seed)
     estimates = estimates_of(log, [at - 1.0, 61.5])
-    assert estimates[0]["r2"].status in KNOWN
+    assert estimates[0]["r2"].status in LOCATED
     assert estimates[1]["r2"].reason.startswith("inconsistent: r2 ")
 
 
 @pytest.mark.parametrize(
-    ("area", "at", "metres", "seed"),
+    ("area", "at", "meters", "seed"),
     [(12.0, 60.0, 6.0, 213), (12.0, 60.0, 6.0, 209),
      *(pytest.param(12.0, 60.0, 6.0, k, marks=pytest.mark.slow) for k in (205, 208, 61, 116))],
 )  # fmt: skip
-def test_kidnapped_robot_in_a_team_of_two_is_not_located_at_its_old_pose(area, at, metres, seed):
+def test_kidnapped_robot_in_a_team_of_two_is_not_located_at_its_old_pose(area, at, meters, seed):
     """With a single link, the error can spread over the whole trajectory so that no odometry step is an outlier."""
     log = simulate(Scenario(robots=2, area=area, steps=round(2 * at + 120), sensors=("range",), seed=seed,
-                            teleport=f"r2@{at:g}:{metres:g}"))  # fmt: skip
-    estimates = estimates_of(log, every(1.0, at + 58))
-    errors = [position_error(log, e, "r2") for e in estimates if e.stamp > at + 11 and e["r2"].status in KNOWN]
-    assert not [found for found in errors if found[0] > max(2.0, 5 * found[2])]
+                            teleport=f"r2@{at:g}:{meters:g}"))  # fmt: skip
+    estimates = estimates_of(log, update_times(1.0, at + 58))
+    errors = [position_error(log, e, "r2") for e in estimates if e.stamp > at + 11 and e["r2"].status in LOCATED]
+    assert not [error for error in errors if error[0] > max(2.0, 5 * error[2])]
 
 
 def test_two_robots_linked_only_to_each_other_are_both_suspected():
@@ -101,37 +101,38 @@ def test_two_robots_linked_only_to_each_other_are_both_suspected():
     assert [{key.robot for key in c.segments} for c in team._cache.checkpoint(70.0).components] == [{"r1", "r3", "r5"}]
 
 
-CUT = CARRIED + 11.0
-"""When a robot kidnapped at CARRIED is excluded: the second checkpoint after it, which is used one second later."""
+EXCLUDED_AT = KIDNAPPED_AT + 11.0
+"""The time [s] at which the kidnapped robot is excluded: one second after the second checkpoint that follows."""
 
 
 @pytest.fixture(scope="module", params=range(2))
-def carried_r3(request):
+def kidnapped_r3(request):
     """Return the log of four robots with low noise in which r3 is kidnapped, and the estimates of r1."""
-    log = carried(random_walk_log(SQUARE, 110.0, seed=request.param + 1), "r3", CARRIED, (7.0, -6.0, 2.0))
-    return log, estimates_of(log, every(1.0, 110.0, since=40.0))
+    log = with_kidnapping(random_walk_log(SQUARE, 110.0, seed=request.param + 1), "r3", KIDNAPPED_AT, (7.0, -6.0, 2.0))
+    return log, estimates_of(log, update_times(1.0, 110.0, since=40.0))
 
 
-def mates(estimates, since, until):
+def healthy_peers(estimates, since, until):
+    """Return (estimate, peer) for r2 and r4, which are not kidnapped, between the two times."""
     return [(e, peer) for e in estimates for peer in ("r2", "r4") if since <= e.stamp <= until]
 
 
-def test_other_peers_are_correct_once_the_kidnapped_robot_is_excluded(carried_r3):
-    log, estimates = carried_r3
-    for e, peer in [*mates(estimates, 0.0, CARRIED), *mates(estimates, CUT, 110.0)]:
-        assert e[peer].status in KNOWN
-        assert within(log, e, peer), (e.stamp, peer)
-    assert estimates[-1]["r3"].status in KNOWN
-    assert within(log, estimates[-1], "r3")
+def test_other_peers_are_correct_once_the_kidnapped_robot_is_excluded(kidnapped_r3):
+    log, estimates = kidnapped_r3
+    for e, peer in [*healthy_peers(estimates, 0.0, KIDNAPPED_AT), *healthy_peers(estimates, EXCLUDED_AT, 110.0)]:
+        assert e[peer].status in LOCATED
+        assert is_within_sigmas(log, e, peer), (e.stamp, peer)
+    assert estimates[-1]["r3"].status in LOCATED
+    assert is_within_sigmas(log, estimates[-1], "r3")
 
 
-def test_other_peers_are_not_confidently_wrong_while_a_robot_is_suspected(carried_r3):
-    log, estimates = carried_r3
-    for e, peer in mates(estimates, CARRIED + 6.0, CUT):
-        assert e[peer].status not in KNOWN or within(log, e, peer), (e.stamp, peer)
+def test_other_peers_are_not_confidently_wrong_while_a_robot_is_suspected(kidnapped_r3):
+    log, estimates = kidnapped_r3
+    for e, peer in healthy_peers(estimates, KIDNAPPED_AT + 6.0, EXCLUDED_AT):
+        assert e[peer].status not in LOCATED or is_within_sigmas(log, e, peer), (e.stamp, peer)
 
 
-def carried(log, robot, stamp, motion):
+def with_kidnapping(log, robot, stamp, motion):
     """Return the log with a robot kidnapped at ``stamp`` by ``motion`` (3,), which is given in its body frame."""
     truth = dict(log.truth)
     rows = truth[robot].copy()
@@ -162,22 +163,22 @@ def clean_runs(seed):
 
 def test_no_robot_is_reported_inconsistent_in_a_fault_free_run():
     for log in clean_runs(0):
-        for estimate in estimates_of(log, every(2.5, 120.0)):
-            assert not any("inconsistent" in found.reason for found in estimate.values())
+        for estimate in estimates_of(log, update_times(2.5, 120.0)):
+            assert not any("inconsistent" in peer.reason for peer in estimate.values())
 
 
 @pytest.mark.slow
 def test_false_alarms_are_rare_in_many_fault_free_runs():
     """At most one checkpoint in a hundred raises an alarm, and at most one run in ten excludes a robot."""
-    fault_hypotheses, cut_off, nodes = 0, 0, 0
+    alarms, exclusions, checkpoints = 0, 0, 0
     for seed in range(10):
         for log in clean_runs(seed):
-            estimates = estimates_of(log, every(5.0, 120.0, since=1.0))
-            fault_hypotheses += sum(any("inconsistent" in p.reason for p in e.values()) for e in estimates)
-            cut_off += any(p.status is Status.AMBIGUOUS for e in estimates if e.stamp > 60 for p in e.values())
-            nodes += len(estimates)
-    assert fault_hypotheses / nodes < 0.01
-    assert cut_off <= 2
+            estimates = estimates_of(log, update_times(5.0, 120.0, since=1.0))
+            alarms += sum(any("inconsistent" in p.reason for p in e.values()) for e in estimates)
+            exclusions += any(p.status is Status.AMBIGUOUS for e in estimates if e.stamp > 60 for p in e.values())
+            checkpoints += len(estimates)
+    assert alarms / checkpoints < 0.01
+    assert exclusions <= 2
 
 
 # ---- faulty measurements ----
@@ -187,15 +188,17 @@ def test_false_alarms_are_rare_in_many_fault_free_runs():
 def test_robot_with_biased_ranges_is_identified(faulty, seed):
     """All ranges of one robot are 5 m too long from 60 s on."""
     log = random_walk_log(SQUARE, 90.0, seed=seed)
-    lying = [
+    biased = [
         replace(m, range=m.range + 5.0) if isinstance(m, Range) and faulty in (m.robot, m.peer) and m.stamp > 60 else m
         for m in log.measurements
     ]
-    estimates = estimates_of(replace(log, measurements=tuple(lying)), every(1.0, 90.0))
+    estimates = estimates_of(replace(log, measurements=tuple(biased)), update_times(1.0, 90.0))
     assert not any("inconsistent" in p.reason for e in estimates if e.stamp <= 60 for p in e.values())
-    named = [e for e in estimates if 60 < e.stamp <= 75 and e[faulty].reason.startswith(f"inconsistent: {faulty} ")]
-    assert named
-    first = named[0]
+    identified = [
+        e for e in estimates if 60 < e.stamp <= 75 and e[faulty].reason.startswith(f"inconsistent: {faulty} ")
+    ]
+    assert identified
+    first = identified[0]
     assert first[faulty].status is Status.UNOBSERVABLE
     assert "wait" in first[faulty].resolve_by
     blamed = {p.reason.split()[1] for p in first.values() if "inconsistent" in p.reason}
@@ -213,31 +216,35 @@ def test_removing_a_robot_preserves_the_poses_and_marginal_prior_of_the_others()
     team.update(61.0)
     (component,) = team._cache.checkpoint(55.0).components
     low, keyframe = window_start(55.0, team.configuration.window), 100
-    gone = component.segments[1]
-    rest = remove_robot(team.history, component, gone, low, keyframe)
-    assert gone not in rest.sequences
-    assert set(rest.segments) == set(component.segments) - {gone}
-    assert all(gone not in (p.reference, *p.members) for p in rest.priors)
+    removed = component.segments[1]
+    remaining = remove_robot(team.history, component, removed, low, keyframe)
+    assert removed not in remaining.sequences
+    assert set(remaining.segments) == set(component.segments) - {removed}
+    assert all(removed not in (p.reference, *p.members) for p in remaining.priors)
     # The same window with the robot, up to the same keyframe.
-    cut = replace(
+    truncated = replace(
         component,
         sequences={k: s._replace(poses=s.poses[: keyframe - s.first + 1]) for k, s in component.sequences.items()},
     )
-    whole = optimize_and_marginalize(team.history, cut, low, keyframe / 2, keyframe / 2).component
-    at = {key: whole.sequences[key].poses[keyframe - whole.sequences[key].first] for key in whole.segments}
-    reference = rest.segments[0]
-    for key in rest.segments:
-        left = {k: rest.sequences[k].poses[keyframe - rest.sequences[k].first] for k in (reference, key)}
+    complete = optimize_and_marginalize(team.history, truncated, low, keyframe / 2, keyframe / 2).component
+    at = {key: complete.sequences[key].poses[keyframe - complete.sequences[key].first] for key in complete.segments}
+    reference = remaining.segments[0]
+    for key in remaining.segments:
+        remaining_poses = {
+            k: remaining.sequences[k].poses[keyframe - remaining.sequences[k].first] for k in (reference, key)
+        }
         np.testing.assert_allclose(
-            se2.between(left[reference], left[key]), se2.between(at[reference], at[key]), atol=1e-6
+            se2.between(remaining_poses[reference], remaining_poses[key]),
+            se2.between(at[reference], at[key]),
+            atol=1e-6,
         )
-    # The prior on the others is the marginal of the whole one.
-    (mine,), (full,) = rest.priors, whole.priors
-    assert full.reference == mine.reference
-    rows = [3 * full.members.index(key) + k for key in mine.members for k in range(3)]
+    # The prior on the remaining robots is the marginal of the complete prior.
+    (reduced,), (full,) = remaining.priors, complete.priors
+    assert full.reference == reduced.reference
+    rows = [3 * full.members.index(key) + k for key in reduced.members for k in range(3)]
     expected = np.linalg.inv(full.information[: len(rows) + 3, : len(rows) + 3])[np.ix_(rows, rows)]
-    found = np.linalg.inv(mine.information[: len(rows), : len(rows)])  # conditional on the calibration
-    np.testing.assert_allclose(found, expected, rtol=1e-3, atol=1e-9)
+    result = np.linalg.inv(reduced.information[: len(rows), : len(rows)])  # conditional on the calibration
+    np.testing.assert_allclose(result, expected, rtol=1e-3, atol=1e-9)
 
 
 def test_first_checkpoint_handles_a_window_that_has_just_begun():
@@ -250,4 +257,4 @@ def test_first_checkpoint_handles_a_window_that_has_just_begun():
         }
         team.add(replace(measurement, **stamps))
     state = team.update(7.57)
-    assert all(peer.status in KNOWN for peer in team.view("r1", state, 7.57).values())
+    assert all(peer.status in LOCATED for peer in team.view("r1", state, 7.57).values())

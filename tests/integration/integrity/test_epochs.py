@@ -12,7 +12,7 @@ from dgorl.logs.journal import read_journal
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, known_at
 from dgorl.replay import replay
-from tests.support.driven import KNOWN, estimates_of, every, is_accurate, position_error, random_walk_log
+from tests.support.driven import LOCATED, estimates_of, is_accurate, position_error, random_walk_log, update_times
 from tests.support.recordings import case
 
 pytestmark = pytest.mark.long
@@ -20,32 +20,32 @@ pytestmark = pytest.mark.long
 TRIANGLE = ([0, 0], [8, 0], [0, 8])
 SQUARE = (*TRIANGLE, [8, 8])
 
-AGAIN = 40.0
+RELOCALIZED_WITHIN_S = 40.0
 """All robots must be located this long [s] after the last restart."""
 
-Off = Mapping[str, Sequence[tuple[float, float]]]
+Downtimes = Mapping[str, Sequence[tuple[float, float]]]
 """The intervals [s] in which each robot is switched off. It returns in a new epoch after each."""
 
 
-def restarted(log: Log, off: Off) -> Log:
+def restarted(log: Log, downtimes: Downtimes) -> Log:
     """Return the log without any measurement by or of a robot while it is switched off."""
 
-    def runs(robot: str, start: float, end: float) -> bool:
-        return not any(start < back and end > gone for gone, back in off.get(robot, ()))
+    def is_running(robot: str, start: float, end: float) -> bool:
+        return not any(start < resumed and end > stopped for stopped, resumed in downtimes.get(robot, ()))
 
     kept = []
     for m in log.measurements:
         if isinstance(m, Displacement):
-            if runs(m.robot, m.start, m.end):
-                epoch = 7 * sum(back <= m.start for _, back in off.get(m.robot, ()))
+            if is_running(m.robot, m.start, m.end):
+                epoch = 7 * sum(resumed <= m.start for _, resumed in downtimes.get(m.robot, ()))
                 kept.append(replace(m, epoch=(epoch * 1009) % 23))  # epoch numbers are not chronological
-        elif runs(m.robot, m.stamp, m.stamp) and runs(m.peer, m.stamp, m.stamp):
+        elif is_running(m.robot, m.stamp, m.stamp) and is_running(m.peer, m.stamp, m.stamp):
             kept.append(m)
     return replace(log, measurements=tuple(sorted(kept, key=known_at)))
 
 
 @pytest.mark.parametrize(
-    ("homes", "off"),
+    ("centers", "downtimes"),
     [
         (TRIANGLE[:2], {"r2": [(30.0, 31.0)]}),
         (TRIANGLE, {"r1": [(15.0, 15.5)]}),
@@ -55,22 +55,25 @@ def restarted(log: Log, off: Off) -> Log:
         (TRIANGLE, {robot: [(40.0, 42.0)] for robot in ("r1", "r2", "r3")}),
         (SQUARE, {"r1": [(14.0, 14.5), (50.0, 53.0)], "r4": [(29.5, 30.0)]}),
     ],
-    ids=["of two", "while ambiguous", "once joined", "time and again", "one by one", "all at once", "two of four"],
+    ids=["team of two", "while ambiguous", "once merged", "repeatedly", "one by one", "all at once", "two of four"],
 )
 @pytest.mark.parametrize("window", [10.0, 30.0])
-def test_robot_that_returns_in_a_new_epoch_is_relocalized(homes: Sequence[Sequence[float]], off: Off, window: float):
-    last = max(back for times in off.values() for _, back in times)
-    log = restarted(random_walk_log(homes, last + AGAIN, seed=len(off)), off)
+def test_robot_that_returns_in_a_new_epoch_is_relocalized(
+    centers: Sequence[Sequence[float]], downtimes: Downtimes, window: float
+):
+    last = max(resumed for times in downtimes.values() for _, resumed in times)
+    log = restarted(random_walk_log(centers, last + RELOCALIZED_WITHIN_S, seed=len(downtimes)), downtimes)
     for ego in ("r1", "r2"):
-        estimates = estimates_of(log, every(2.5, last + AGAIN), ego, window=window)
+        estimates = estimates_of(log, update_times(2.5, last + RELOCALIZED_WITHIN_S), ego, window=window)
         for estimate in estimates:
-            for peer, found in estimate.items():
-                if found.status in KNOWN:
+            for peer, peer_estimate in estimate.items():
+                if peer_estimate.status in LOCATED:
                     error, _, sigma = position_error(log, estimate, peer)
                     assert error < 5 * sigma, (estimate.stamp, peer, error, sigma)
         end = estimates[-1]
         assert {
-            peer: found.status in KNOWN and is_accurate(log, end, peer, metres=2.0) for peer, found in end.items()
+            peer: peer_estimate.status in LOCATED and is_accurate(log, end, peer, tolerance_m=2.0)
+            for peer, peer_estimate in end.items()
         } == {robot: True for robot in log.robots if robot != ego}
 
 
@@ -78,4 +81,4 @@ def test_recorded_journal_with_a_new_epoch_replays():
     log = read_journal(case("new_epoch_journal/r2.journal"))
     ticks = list(replay(log, merge(Configuration(), log.configuration, "journal"), initial="unknown"))
     assert len(ticks) == len(log.live.steps)
-    assert any(found.status in KNOWN for tick in ticks for found in tick.estimates["r2"].values())
+    assert any(peer_estimate.status in LOCATED for tick in ticks for peer_estimate in tick.estimates["r2"].values())

@@ -13,24 +13,24 @@ from dgorl.simulation.scenario import Scenario
 from dgorl.times import checkpoint_due
 from tests.support import clean_teams
 from tests.support.recordings import case
-from tests.support.teams import everything, settings
+from tests.support.teams import all_measurements, settings
 
 pytestmark = pytest.mark.long
 
 
-def cut_off(log, **changes):
+def excluded_robots(log, **changes):
     """Return the robots that are excluded at any checkpoint, with known initial poses."""
     team = Team(settings(log, **changes))
-    waiting = iter(everything(log))
-    following = next(waiting, None)
-    found = set()
+    waiting = iter(all_measurements(log))
+    next_measurement = next(waiting, None)
+    excluded = set()
     for now in np.arange(6.0, known_at(log.measurements[-1]) + 2, 5.0):
-        while following is not None and known_at(following) <= now:
-            team.add(following)
-            following = next(waiting, None)
+        while next_measurement is not None and known_at(next_measurement) <= now:
+            team.add(next_measurement)
+            next_measurement = next(waiting, None)
         team.update(float(now))
-        found |= {key.robot for key in team._cache.checkpoint(checkpoint_due(float(now))).health.valid_from}
-    return found
+        excluded |= {key.robot for key in team._cache.checkpoint(checkpoint_due(float(now))).health.valid_from}
+    return excluded
 
 
 @pytest.mark.parametrize(
@@ -40,7 +40,7 @@ def cut_off(log, **changes):
 )  # fmt: skip
 def test_random_noise_excludes_no_robot(seed, sensor, steps):
     """In the first two cases, the largest step residual exceeds the threshold for a single test."""
-    assert cut_off(simulate(Scenario(seed=seed, sensors=(sensor,), steps=steps))) == set()
+    assert excluded_robots(simulate(Scenario(seed=seed, sensors=(sensor,), steps=steps))) == set()
 
 
 @pytest.mark.parametrize(
@@ -49,17 +49,17 @@ def test_random_noise_excludes_no_robot(seed, sensor, steps):
 def test_nlos_ranges_exclude_no_robot(seed):
     """A fifth of the ranges are NLOS, 1.5 m too long on average, and the robust kernel downweights them."""
     log = simulate(Scenario(robots=3, seed=seed, steps=200, area=30.0, sensors=("range",), nlos=0.2))
-    assert cut_off(log, ranging={"kernel": "cauchy_negative"}) == set()
+    assert excluded_robots(log, ranging={"kernel": "cauchy_negative"}) == set()
 
 
 @pytest.mark.parametrize("teams", [3, pytest.param(12, marks=pytest.mark.slow)])
 def test_false_alarms_at_checkpoints_are_rare(teams):
     """Each of the varied fault-free teams has 22 checkpoints. The nominal false alarm rate is one in 10⁴."""
-    named = [robots for seed in range(teams) for _, robots in clean_teams.trial(1000 + seed, 115.0)]
-    assert len(named) == teams * 22
-    assert sum(map(bool, named)) <= 1
+    reported = [robots for seed in range(teams) for _, robots in clean_teams.trial(1000 + seed, 115.0)]
+    assert len(reported) == teams * 22
+    assert sum(map(bool, reported)) <= 1
 
 
 def test_high_rate_odometry_with_precise_ranges_causes_no_false_alarm():
-    for g, robots in clean_teams.fault_reports(read(case("false_inconsistent"))):
-        assert not robots, g
+    for stamp, robots in clean_teams.fault_reports(read(case("false_inconsistent"))):
+        assert not robots, stamp

@@ -17,16 +17,16 @@ pytestmark = pytest.mark.long
 TEAM = Scenario(robots=5, area=25.0, steps=240, sensors=("range",))
 
 
-def assert_harmless(result, soon):
-    assert result.detection_delay <= soon
+def assert_harmless(result, max_delay_s):
+    assert result.detection_delay <= max_delay_s
     assert result.false_alarms == ()
     assert result.ratio <= 1.5
     assert result.located >= 0.99 * result.located_without
 
 
-@pytest.mark.parametrize("ends", ["faulty", "both"])
-def test_faulty_robot_is_identified_and_does_not_degrade_the_others(ends):
-    assert_harmless(faulty_robot.trial(1, TEAM, 60.0, ends, "known"), 15.0)
+@pytest.mark.parametrize("reporter", ["faulty", "both"])
+def test_faulty_robot_is_identified_and_does_not_degrade_the_others(reporter):
+    assert_harmless(faulty_robot.trial(1, TEAM, 60.0, reporter, "known"), 15.0)
 
 
 def test_faulty_robot_that_was_never_located_is_identified():
@@ -47,7 +47,7 @@ def test_others_recover_from_a_robot_that_reports_faulty_ranges_from_the_start()
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 2, 3])
 @pytest.mark.parametrize(
-    ("initial", "since", "ends"),
+    ("initial", "since", "reporter"),
     [
         ("known", 0.0, "faulty"),
         ("known", 0.0, "both"),
@@ -57,30 +57,30 @@ def test_others_recover_from_a_robot_that_reports_faulty_ranges_from_the_start()
         ("unknown", 0.0, "both"),
     ],
 )
-def test_faulty_robot_is_identified_for_any_onset_and_initialization(seed, initial, since, ends):
-    assert_harmless(faulty_robot.trial(seed, TEAM, since, ends, initial), 40.0)
+def test_faulty_robot_is_identified_for_any_onset_and_initialization(seed, initial, since, reporter):
+    assert_harmless(faulty_robot.trial(seed, TEAM, since, reporter, initial), 40.0)
 
 
-@pytest.mark.parametrize("ends", ["faulty", "both"])
-def test_injected_fault_affects_only_the_faulty_robots_measurements(ends):
+@pytest.mark.parametrize("reporter", ["faulty", "both"])
+def test_injected_fault_affects_only_the_faulty_robots_measurements(reporter):
     """This checks the test setup: the fault must exist, and the other robots must stay fault-free."""
     log = simulate(Scenario(robots=3, area=20.0, steps=20, sensors=("range",)))
     before = [m for m in log.measurements if isinstance(m, Range)]
-    after = [m for m in faulty_robot.with_range_bias(log, 5.0, ends).measurements if isinstance(m, Range)]
+    after = [m for m in faulty_robot.with_range_bias(log, 5.0, reporter).measurements if isinstance(m, Range)]
     assert len(before) == len(after)
-    for honest, told in zip(before, after, strict=True):
-        assert {honest.robot, honest.peer} == {told.robot, told.peer}
-        off = faulty_robot.RANGE_BIAS_M if told.robot == "r3" and told.stamp > 5.0 else 0.0
-        assert told.range - honest.range == pytest.approx(off)
-    authors = {m.robot for m in after if "r3" in (m.robot, m.peer)}
-    assert authors == ({"r3"} if ends == "faulty" else {"r1", "r2", "r3"})
+    for original, reported in zip(before, after, strict=True):
+        assert {original.robot, original.peer} == {reported.robot, reported.peer}
+        bias = faulty_robot.RANGE_BIAS_M if reported.robot == "r3" and reported.stamp > 5.0 else 0.0
+        assert reported.range - original.range == pytest.approx(bias)
+    reporters = {m.robot for m in after if "r3" in (m.robot, m.peer)}
+    assert reporters == ({"r3"} if reporter == "faulty" else {"r1", "r2", "r3"})
 
 
 def test_single_nlos_link_is_not_reported_as_a_faulty_robot() -> None:
     """The biased link holds all ranges that r1, or any other robot, measures to r2."""
     log = random_walk_log([(0, 0), (9, 0), (0, 9), (9, 9), (4, 4)], 50.0)
     ranges = [m for m in log.measurements if isinstance(m, Range)]
-    often = [replace(m, stamp=m.stamp - 0.01 * k) for m in ranges for k in range(3)]
-    walled = (replace(m, range=m.range + 4.0) if m.peer == "r2" and m.stamp > 30.0 else m for m in often)
-    log = replace(log, measurements=(*(m for m in log.measurements if not isinstance(m, Range)), *walled))
+    repeated = [replace(m, stamp=m.stamp - 0.01 * k) for m in ranges for k in range(3)]
+    obstructed = (replace(m, range=m.range + 4.0) if m.peer == "r2" and m.stamp > 30.0 else m for m in repeated)
+    log = replace(log, measurements=(*(m for m in log.measurements if not isinstance(m, Range)), *obstructed))
     assert not any("inconsistent" in peer.reason for e in estimates_of(log, [36.0, 41.0, 46.0]) for peer in e.values())

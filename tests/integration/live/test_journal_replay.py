@@ -29,7 +29,7 @@ from dgorl.protocol.journal.schema import JournalError, create, read_data_column
 from dgorl.replay import Tick, replay
 from tests.cli.conftest import dgorl
 from tests.support.commandline import error_line
-from tests.support.live.live_run import EPOCHS, ROSTER, LiveRun, bits, bundles_of
+from tests.support.live.live_run import EPOCHS, ROSTER, LiveRun, bundles_of, exact_values
 from tests.support.teams import settings, simulated
 
 pytestmark = pytest.mark.long
@@ -61,7 +61,7 @@ def test_a_replayed_journal_gives_the_same_estimates(live_run):
     assert [tick.stamp for tick in ticks] == [tick.stamp for tick, _ in live_run.ticks]
     for result, (expected, _) in zip(ticks, live_run.ticks, strict=True):
         assert list(result.estimates) == ["r1"]
-        assert bits(result.estimates["r1"]) == bits(expected.estimates["r1"])
+        assert exact_values(result.estimates["r1"]) == exact_values(expected.estimates["r1"])
         assert result.estimates["r1"].rejected == expected.estimates["r1"].rejected
     poses = [tick.estimates["r1"]["r2"].pose for tick in ticks[20:42]]
     assert all(pose is not None for pose in poses)  # the compared poses exist and are all different
@@ -82,7 +82,7 @@ def test_an_exact_replay_needs_the_recorded_updates(live_run):
     """A replay by timestamps ignores delays and restarts, so it gives different estimates."""
     journal = dataclasses.replace(formats.read(live_run.path), live=None)
     ticks = {t.stamp: t for t in replay(journal, live_run.configuration, initial="unknown", egos=["r1"])}
-    same = [bits(ticks[t.stamp].estimates["r1"]) == bits(t.estimates["r1"]) for t, _ in live_run.ticks]
+    same = [exact_values(ticks[t.stamp].estimates["r1"]) == exact_values(t.estimates["r1"]) for t, _ in live_run.ticks]
     assert not all(same)
 
 
@@ -131,7 +131,7 @@ def test_any_estimate_can_be_recomputed_from_all_journals(live_run, tmp_path):
         tick, data = live_run.ticks[k]
         starts = live_run.starts if k < 42 else []  # after the restart, the initial poses were too old
         result = recompute([alone, *paths], data, tick.stamp, "r1", live_run.configuration, starts)
-        assert bits(result) == bits(tick.estimates["r1"])
+        assert exact_values(result) == exact_values(tick.estimates["r1"])
     with pytest.raises(JournalError, match=r"lack bundles: r1:"):
         recompute(paths, live_run.ticks[5][1], 3.0, "r1", live_run.configuration)
 
@@ -217,8 +217,8 @@ def test_a_replay_reproduces_the_clock_estimation(tmp_path, log, configuration):
     journal.close()
     result = formats.read(path)
     ticks = list(replay(result, merge(Configuration(), result.configuration, "journal"), initial="unknown"))
-    assert [(t.stamp, bits(t.estimates["r1"])) for t in ticks] == [
-        (t.stamp, bits(t.estimates["r1"])) for t in live_estimates
+    assert [(t.stamp, exact_values(t.estimates["r1"])) for t in ticks] == [
+        (t.stamp, exact_values(t.estimates["r1"])) for t in live_estimates
     ]
     assert set(live_estimates[-1].estimates["r1"]) == {"r2", "r3"}
     assert live_estimates[-1].estimates["r1"]["r2"].pose is not None

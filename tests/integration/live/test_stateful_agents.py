@@ -22,7 +22,7 @@ from dgorl.measurements import start_priors
 from dgorl.protocol.bundles.bundle import Moved
 from dgorl.protocol.journal.recompute import recompute
 from dgorl.protocol.journal.schema import read_data_column
-from tests.support.live.lab import SETTLE, STEP, Lab
+from tests.support.live.lab import SETTLE_S, STEP, Lab
 from tests.support.teams import settings as configured
 from tests.support.teams import simulated
 
@@ -133,7 +133,7 @@ class AgentsMachine(RuleBasedStateMachine):
         """Stop measuring, let all data reach all agents, and check their data and estimates."""
         lab = self.lab
         now = ceil(lab.air.now)  # An earlier time would exclude bundles that some agents have already accepted.
-        for k in range(1, round(SETTLE / STEP)):
+        for k in range(1, round(SETTLE_S / STEP)):
             lab.air.now = now + k * STEP
             for agent in lab.agents.values():
                 agent.hear(lab.air.now)

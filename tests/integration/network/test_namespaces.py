@@ -15,7 +15,7 @@ import yaml
 from dgorl.live.fleet.results import check, reports_of
 from dgorl.protocol.bundles.keys import make_key
 from dgorl.protocol.journal.schema import read_data_column
-from tests.support.live.ethernet import Ethernet, missing
+from tests.support.live.ethernet import Ethernet, missing_requirement
 from tests.support.live.real_team import STARTUP_REJECTIONS, agents, play, prepare, simulated
 
 pytestmark = pytest.mark.long
@@ -25,7 +25,7 @@ LOSS, DELAY = 0.2, (0.01, 0.03)
 
 @pytest.fixture
 def ethernet(tmp_path: Path) -> Iterator[Ethernet]:
-    reason = missing(tmp_path)
+    reason = missing_requirement(tmp_path)
     if reason:
         pytest.skip(f"network namespaces are unavailable: {reason}")
     ethernet = Ethernet(tmp_path / "ports", LOSS, DELAY)
@@ -44,8 +44,8 @@ def test_agents_in_separate_network_namespaces_agree(ethernet: Ethernet, tmp_pat
     with agents(fleet, command) as processes:
         for _ in play(fleet, processes):
             pass
-    assert ethernet.carried > 300
-    assert 0.8 * LOSS < ethernet.lost / (ethernet.lost + ethernet.carried) < 1.2 * LOSS
+    assert ethernet.forwarded > 300
+    assert 0.8 * LOSS < ethernet.lost / (ethernet.lost + ethernet.forwarded) < 1.2 * LOSS
 
     reports = reports_of(fleet)
     for robot, history in reports.items():
@@ -62,7 +62,7 @@ def test_agents_in_separate_network_namespaces_agree(ethernet: Ethernet, tmp_pat
 
 def test_an_agent_joins_when_its_address_appears(tmp_path: Path) -> None:
     """At boot, an agent may start before the network. It logs this and connects once the network is up."""
-    reason = missing(tmp_path)
+    reason = missing_requirement(tmp_path)
     if reason:
         pytest.skip(f"network namespaces are unavailable: {reason}")
     robots = ("r1", "r2", "r3")

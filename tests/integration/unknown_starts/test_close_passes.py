@@ -15,23 +15,32 @@ from dgorl.evaluation.metrics import position_sigma
 from dgorl.evaluation.records import collect
 from dgorl.logs.formats import read
 from dgorl.replay import replay
-from tests.support.driven import KNOWN, PERIOD, estimates_of, every, log_of, position_error, true_relative, walks
+from tests.support.driven import (
+    LOCATED,
+    PERIOD,
+    estimates_of,
+    log_of,
+    position_error,
+    true_relative,
+    update_times,
+    walks,
+)
 from tests.support.recordings import case
 
-MET = 60.0
+APPROACH_AFTER_S = 60.0
 """The time [s] after which the robots drive toward each other."""
 
 
-def to(pose, goal, speed):
+def twists_to(pose, goal, speed):
     """Return the twists that reach a goal by turning on the spot and then driving straight."""
-    way = goal - pose[:2]
-    turn = float(se2.wrap(np.arctan2(way[1], way[0]) - pose[2]))
-    turns, steps = max(int(abs(turn) / 0.4), 1), int(np.hypot(*way) / (speed * PERIOD))
-    return [(0.0, turn / turns / PERIOD)] * turns + [(np.hypot(*way) / steps / PERIOD, 0.0)] * steps
+    offset = goal - pose[:2]
+    turn = float(se2.wrap(np.arctan2(offset[1], offset[0]) - pose[2]))
+    turns, steps = max(int(abs(turn) / 0.4), 1), int(np.hypot(*offset) / (speed * PERIOD))
+    return [(0.0, turn / turns / PERIOD)] * turns + [(np.hypot(*offset) / steps / PERIOD, 0.0)] * steps
 
 
-def head_on(seed, *, aside=0.7, robots=2, heard=lambda a, b, stamp: True):
-    """Return a log in which r1 and r2 initialize, separate, pass head-on ``aside`` [m] apart, and then wander.
+def head_on(seed, *, clearance=0.7, robots=2, in_range=lambda a, b, stamp: True):
+    """Return a log in which r1 and r2 initialize, separate, pass head-on ``clearance`` [m] apart, and then wander.
 
     An optional third robot starts 3 m beside r1 and drives like it, but more slowly, because it would not be located
     without relative motion.
@@ -41,74 +50,75 @@ def head_on(seed, *, aside=0.7, robots=2, heard=lambda a, b, stamp: True):
     for twist in first:
         at = se2.compose(at, se2.exp(np.column_stack([twist[:, 0], [0, 0], twist[:, 1]]) * PERIOD))
     paths = []
-    for pose, side, y in zip(at, (-1.0, 1.0), (0.0, aside), strict=True):
+    for pose, side, y in zip(at, (-1.0, 1.0), (0.0, clearance), strict=True):
         path = []
         for x in (3.5 + 12 * side, 3.5 - 12 * side):
-            for v, omega in to(pose, np.array([x, y]), 0.6):
+            for v, omega in twists_to(pose, np.array([x, y]), 0.6):
                 path.append((v, omega))
                 pose = se2.compose(pose, se2.exp(np.array([v, 0.0, omega]) * PERIOD))
         paths.append(path)
     longest = max(map(len, paths))
     straight = np.array([[(0.0, 0.0)] * (longest - len(path)) + path for path in paths]).transpose(1, 0, 2)
-    bends = np.full((60, 2, 2), 0.4)
-    bends[:, :, 1] = 0.5 * np.sin(np.arange(60)[:, None] / 6 + [0.0, 2.0])
-    twists = np.concatenate([first, straight, bends])
+    curves = np.full((60, 2, 2), 0.4)
+    curves[:, :, 1] = 0.5 * np.sin(np.arange(60)[:, None] / 6 + [0.0, 2.0])
+    twists = np.concatenate([first, straight, curves])
     if robots == 3:
         beside = se2.compose(starts[0], [0.0, 3.0, 0.0])
         starts, twists = np.vstack([starts, beside]), np.concatenate([twists, twists[:, :1] * [0.6, 1.0]], axis=1)
-    return log_of(starts, twists, seed=seed, heard=heard)
+    return log_of(starts, twists, seed=seed, in_range=in_range)
 
 
-def last_meeting(log):
-    apart = np.hypot(*(log.truth["r1"] - log.truth["r2"])[:, 1:3].T)
-    apart[: int(MET / PERIOD)] = np.inf
-    return float(log.truth["r1"][np.argmin(apart), 0])
+def close_pass_time(log):
+    """Return the time [s] at which r1 and r2 are closest during their head-on pass."""
+    distances = np.hypot(*(log.truth["r1"] - log.truth["r2"])[:, 1:3].T)
+    distances[: int(APPROACH_AFTER_S / PERIOD)] = np.inf
+    return float(log.truth["r1"][np.argmin(distances), 0])
 
 
 @pytest.fixture(scope="module", params=[(0, 0.7), pytest.param((3, 1.1), marks=pytest.mark.slow)])
-def two(request):
-    seed, aside = request.param
-    log = head_on(seed, aside=aside)
-    return log, estimates_of(log, every(0.5, float(log.truth["r1"][-1, 0])))
+def pair_run(request):
+    seed, clearance = request.param
+    log = head_on(seed, clearance=clearance)
+    return log, estimates_of(log, update_times(0.5, float(log.truth["r1"][-1, 0])))
 
 
-def test_no_robot_is_located_on_the_wrong_side(two):
-    log, estimates = two
+def test_no_robot_is_located_on_the_wrong_side(pair_run):
+    log, estimates = pair_run
     for e in estimates:
-        if e["r2"].status in KNOWN:
-            error, normalised, _ = position_error(log, e, "r2")
-            assert error < 2.0 or normalised < 5.0, e.stamp
+        if e["r2"].status in LOCATED:
+            error, normalized, _ = position_error(log, e, "r2")
+            assert error < 2.0 or normalized < 5.0, e.stamp
 
 
-def test_both_sides_are_kept_and_the_reason_names_the_two_robots(two):
-    log, estimates = two
-    met = last_meeting(log)
-    after = [e for e in estimates if met + 2 <= e.stamp <= met + 8]
-    unsure = [e for e in after if e["r2"].status is Status.AMBIGUOUS]
-    assert len(unsure) > len(after) / 2  # precise odometry alone may resolve the side
-    for e in unsure:
+def test_both_sides_are_kept_and_the_reason_names_the_two_robots(pair_run):
+    log, estimates = pair_run
+    pass_time = close_pass_time(log)
+    after = [e for e in estimates if pass_time + 2 <= e.stamp <= pass_time + 8]
+    ambiguous = [e for e in after if e["r2"].status is Status.AMBIGUOUS]
+    assert len(ambiguous) > len(after) / 2  # precise odometry alone may resolve the side
+    for e in ambiguous:
         peer = e["r2"]
         assert peer.reason == "r1 and r2 have passed each other, and the side is not known yet"
         assert len(peer.hypotheses) >= 2
-        right = true_relative(log, "r1", "r2", e.stamp)
-        near = [h for h in peer.hypotheses if np.hypot(*(h.pose - right)[:2]) < 1.5]
+        truth = true_relative(log, "r1", "r2", e.stamp)
+        near = [h for h in peer.hypotheses if np.hypot(*(h.pose - truth)[:2]) < 1.5]
         assert sum(h.probability for h in near) > 0.01
 
 
-def test_the_peer_is_located_again_after_turning(two):
-    log, estimates = two
-    assert estimates[-1]["r2"].status in KNOWN
+def test_the_peer_is_located_again_after_turning(pair_run):
+    log, estimates = pair_run
+    assert estimates[-1]["r2"].status in LOCATED
     assert position_error(log, estimates[-1], "r2")[1] < 5.0
 
 
 @pytest.mark.parametrize("seed", [2, 4, 5])
 def test_a_third_robot_stays_located_during_a_close_pass(seed):
     """r3 drives beside r1 and has no link to r2. Only r2 is ambiguous, and r1 and r3 stay located to each other."""
-    log = head_on(seed, robots=3, heard=lambda a, b, stamp: {a, b} != {"r2", "r3"} or stamp < 50)
-    met = last_meeting(log)
-    after = [e for e in estimates_of(log, every(0.5, met + 8.0)) if e.stamp >= met + 2]
+    log = head_on(seed, robots=3, in_range=lambda a, b, stamp: {a, b} != {"r2", "r3"} or stamp < 50)
+    pass_time = close_pass_time(log)
+    after = [e for e in estimates_of(log, update_times(0.5, pass_time + 8.0)) if e.stamp >= pass_time + 2]
     assert any(e["r2"].status is Status.AMBIGUOUS for e in after)
-    assert sum(e["r3"].status not in KNOWN for e in after) <= 2  # the hypotheses briefly differ for r3 too
+    assert sum(e["r3"].status not in LOCATED for e in after) <= 2  # the hypotheses briefly differ for r3 too
 
 
 def test_close_pass_in_a_fault_free_log_is_not_located_on_the_wrong_side():
@@ -131,11 +141,11 @@ def test_a_close_pass_is_detected_at_the_minimum_distance():
         np.column_stack([along + 30, zero, zero]),
     ])  # fmt: skip
     layout = {a: (0, 100, 20), b: (20, 104, 16), c: (36, 100, 20)}
-    (found,) = find_close_passes(layout, poses, 100)
-    assert (found.pair, found.keyframe, found.distance) == ((a, b), 110, 1.0)
-    np.testing.assert_allclose(found.apart, [0.0, 1.0])
+    (result,) = find_close_passes(layout, poses, 100)
+    assert (result.pair, result.keyframe, result.distance) == ((a, b), 110, 1.0)
+    np.testing.assert_allclose(result.apart, [0.0, 1.0])
     assert find_close_passes(layout, poses, 113) == []
     near = {a: (0, 100, 10), b: (20, 104, 6)}  # ends during the approach, 2.2 m apart
-    (found,) = find_close_passes(near, poses, 100)
-    assert found.keyframe == 109
-    assert found.distance < SEARCH.close_pass_distance_m
+    (result,) = find_close_passes(near, poses, 100)
+    assert result.keyframe == 109
+    assert result.distance < SEARCH.close_pass_distance_m

@@ -19,84 +19,86 @@ from tests.support.driven import PERIOD, log_of, walks
 
 pytestmark = pytest.mark.long
 
-OFF = 62.0
+MOVES_AT_S = 62.0
 """The time [s] at which the robot starts moving."""
 
 
-def setting_off(seed: int, robots: int, who: int, others_stop: bool) -> Log:
-    """Return a log in which robot ``who`` is stationary, drives straight for 12 s, and then wanders.
+def delayed_start_log(seed: int, robots: int, index: int, others_stop: bool) -> Log:
+    """Return a log in which robot ``index`` is stationary, drives straight for 12 s, and then wanders.
 
     With ``others_stop``, the other robots are stationary during those 12 s.
     """
     starts, twists = walks(np.array([[0.0, 0.0], [9.0, 0.0], [4.0, 8.0]])[:robots], 210, radius=3.0, seed=seed)
-    off = round(OFF / PERIOD)
+    first_step = round(MOVES_AT_S / PERIOD)
     if others_stop:
-        twists[off : off + 24] = 0.0
-    twists[:off, who], twists[off : off + 24, who] = (0.0, 0.0), (0.4, 0.0)
+        twists[first_step : first_step + 24] = 0.0
+    twists[:first_step, index], twists[first_step : first_step + 24, index] = (0.0, 0.0), (0.4, 0.0)
     return log_of(starts, twists, seed=seed)
 
 
-def never_wrong(log: Log, blind: str = "") -> list[PairRecord]:
-    """Assert that no located pose is wrong, and that every ego except ``blind`` eventually locates its peers."""
+def assert_never_wrong(log: Log, exempt: str = "") -> list[PairRecord]:
+    """Assert that no located pose is wrong, and that every ego except ``exempt`` eventually locates its peers."""
     pairs = list(collect(replay(log, Configuration(period=1.0), initial="unknown"), log.truth).between_robots())
     for pair in pairs:
         wrong = pair.located & (position_nees(pair) > 25.0) & (np.hypot(*position_error(pair).T) > 2.0)
         assert not wrong.any(), (pair.ego, pair.t[wrong])
-        assert pair.ego == blind or pair.located[pair.t > OFF + 25.0].any()
+        assert pair.ego == exempt or pair.located[pair.t > MOVES_AT_S + 25.0].any()
         assert not any(reason.startswith("inconsistent") for reason in pair.reason)
     return pairs
 
 
 @pytest.mark.parametrize("others_stop", [True, False])
-@pytest.mark.parametrize(("robots", "who"), [(2, 0), (2, 1), (3, 0)])
-def test_robot_is_not_located_on_a_wrong_path(robots: int, who: int, others_stop: bool) -> None:
+@pytest.mark.parametrize(("robots", "index"), [(2, 0), (2, 1), (3, 0)])
+def test_robot_is_not_located_on_a_wrong_path(robots: int, index: int, others_stop: bool) -> None:
     for seed in range(3):
-        never_wrong(setting_off(seed, robots, who, others_stop))
+        assert_never_wrong(delayed_start_log(seed, robots, index, others_stop))
 
 
 def test_heading_search_starts_with_the_first_step() -> None:
     starts, twists = walks(np.array([[0.0, 0.0], [9.0, 0.0], [4.0, 8.0]]), 130, radius=3.0, seed=0)
-    twists[: round(OFF / PERIOD), 2], twists[round(OFF / PERIOD) :, 2] = (0.0, 0.0), (0.25, 0.0)
+    twists[: round(MOVES_AT_S / PERIOD), 2], twists[round(MOVES_AT_S / PERIOD) :, 2] = (0.0, 0.0), (0.25, 0.0)
     team = Team()
     for measurement in log_of(starts, twists, seed=0).measurements:
         team.add(measurement)
-    for now, searched in ((OFF, False), (OFF + PERIOD, True)):
-        found = team.update(now)
-        assert (bool(found.hypothesis_sets) or may_have_flips(found.joined[0], now)) == searched
+    for now, searched in ((MOVES_AT_S, False), (MOVES_AT_S + PERIOD, True)):
+        result = team.update(now)
+        assert (bool(result.hypothesis_sets) or may_have_flips(result.joined[0], now)) == searched
 
 
-@pytest.mark.parametrize("who", [0, 2])
+@pytest.mark.parametrize("index", [0, 2])
 @pytest.mark.parametrize("seed", range(3))
-@pytest.mark.parametrize("second", [40.0, 52.0, 82.0])
-def test_late_known_pose_of_a_stationary_robot_does_not_rotate_the_team(seed: int, who: int, second: float) -> None:
+@pytest.mark.parametrize("second_prior_at", [40.0, 52.0, 82.0])
+def test_late_known_pose_of_a_stationary_robot_does_not_rotate_the_team(
+    seed: int, index: int, second_prior_at: float
+) -> None:
     starts, twists = walks(np.array([[0.0, 0.0], [9.0, 0.0], [4.0, 8.0]]), 210, radius=3.0, seed=seed)
-    twists[:, who] = 0.0
+    twists[:, index] = 0.0
     log = log_of(starts, twists, seed=seed)
-    told = {
+    known_poses = {
         name: Start(t, tuple(log.truth[name][round(t / PERIOD), 1:]))
-        for name, t in ((f"r{who + 1}", 40.0), ("r2", second))
+        for name, t in ((f"r{index + 1}", 40.0), ("r2", second_prior_at))
     }
-    never_wrong(
-        replace(log, measurements=(*log.measurements, *start_priors(told))),
-        blind=f"r{who + 1}" if second > 75.0 else "",
+    assert_never_wrong(
+        replace(log, measurements=(*log.measurements, *start_priors(known_poses))),
+        exempt=f"r{index + 1}" if second_prior_at > 75.0 else "",
     )
 
 
-def jittering(log: Log, seed: int) -> Log:
+def with_jitter(log: Log, seed: int) -> Log:
     """Return the log with a few tenths of a millimeter of noise on the odometry of stationary robots."""
-    chance = np.random.default_rng(seed)
-    stands = [m for m in log.measurements if isinstance(m, Displacement) and not m.dx]
-    moved = {m: replace(m, dx=chance.normal(0.0, 3e-4), dtheta=chance.normal(0.0, 3e-4)) for m in stands}
+    rng = np.random.default_rng(seed)
+    stationary = [m for m in log.measurements if isinstance(m, Displacement) and not m.dx]
+    moved = {m: replace(m, dx=rng.normal(0.0, 3e-4), dtheta=rng.normal(0.0, 3e-4)) for m in stationary}
     return replace(log, measurements=tuple(moved.get(m, m) for m in log.measurements))
 
 
 @pytest.mark.parametrize("known", [False, True], ids=["no start known", "the others' starts known"])
-@pytest.mark.parametrize("who", [0, 2])
-def test_stationary_robot_is_located_but_locates_no_peer_until_it_moves(who: int, known: bool) -> None:
+@pytest.mark.parametrize("index", [0, 2])
+def test_stationary_robot_is_located_but_locates_no_peer_until_it_moves(index: int, known: bool) -> None:
     for seed in range(3):
-        log, name = jittering(setting_off(seed, 3, who, others_stop=False), seed), f"r{who + 1}"
+        log, name = with_jitter(delayed_start_log(seed, 3, index, others_stop=False), seed), f"r{index + 1}"
         others = {robot: Start(0.0, tuple(log.truth[robot][0, 1:])) for robot in log.robots if known and robot != name}
         log = replace(log, measurements=(*start_priors(others), *log.measurements))
-        for pair in never_wrong(log):
-            share = pair.located[(pair.t > 30.0) & (pair.t < OFF)].mean()
+        for pair in assert_never_wrong(log):
+            share = pair.located[(pair.t > 30.0) & (pair.t < MOVES_AT_S)].mean()
             assert share == 0.0 if pair.ego == name else share > 0.7, (seed, pair.ego, pair.peer)

@@ -20,9 +20,9 @@ def test_no_robot_is_located_at_a_wrong_pose(name: str) -> None:
     configuration = merge(Configuration(), log.configuration, name)
     records = collect(replay(log, configuration, initial="unknown"), log.truth)
     for record in records.between_robots():
-        off = np.hypot(*position_error(record).T)
+        errors = np.hypot(*position_error(record).T)
         sigma = np.sqrt(np.linalg.eigvalsh(record.covariance[:, :2, :2])[:, -1])
-        wrong = record.located & (off > np.maximum(1.0, 4 * sigma))
+        wrong = record.located & (errors > np.maximum(1.0, 4 * sigma))
         assert not wrong.any(), (record.ego, record.peer, record.t[wrong])
         assert record.located.mean() > 0.15
     if name == "encoder_reset":

@@ -13,42 +13,42 @@ from dgorl.kinds import robots_of
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at
 from tests.support.driven import (
-    KNOWN,
+    LOCATED,
     delayed_estimates,
     estimates_of,
-    every,
     is_accurate,
     position_error,
     random_walk_log,
+    update_times,
 )
 
 pytestmark = pytest.mark.long
 
-HOMES = [[0, 0], [7, 1], [2, 6], [8, 7]]
+CENTERS = [[0, 0], [7, 1], [2, 6], [8, 7]]
 BEGIN = 17.0
 
 
 def silenced(log: Log, robots: Sequence[str], begin: float, end: float) -> Log:
     """Return the log without the measurements of these robots between ``begin`` and ``end`` [s]."""
 
-    def said(m) -> bool:
-        who = m.robot if isinstance(m, Displacement) else robots_of(m)[0]
+    def is_kept(m) -> bool:
+        robot = m.robot if isinstance(m, Displacement) else robots_of(m)[0]
         inside = m.start >= begin and m.end <= end if isinstance(m, Displacement) else begin < m.stamp <= end
-        return not (who in robots and inside)
+        return not (robot in robots and inside)
 
-    return replace(log, measurements=tuple(m for m in log.measurements if said(m)))
+    return replace(log, measurements=tuple(m for m in log.measurements if is_kept(m)))
 
 
-def pairs_of(log: Log, robots: Sequence[str]) -> list[str]:
+def affected_peers(log: Log, robots: Sequence[str]) -> list[str]:
     """Return the peers whose pose relative to r1 is lost after a gap of these robots."""
     return [peer for peer in log.robots[1:] if {"r1", peer} & set(robots)]
 
 
-def never_wrong(log: Log, estimates: Sequence[Estimate]) -> None:
+def assert_never_wrong(log: Log, estimates: Sequence[Estimate]) -> None:
     """Assert that no located peer has an error above both 1 m and 4 σ."""
     for estimate in estimates:
-        for peer, found in estimate.items():
-            if found.status in KNOWN:
+        for peer, peer_estimate in estimate.items():
+            if peer_estimate.status in LOCATED:
                 error, _, sigma = position_error(log, estimate, peer)
                 assert error < max(1.0, 4 * sigma), (estimate.stamp, peer)
 
@@ -56,58 +56,58 @@ def never_wrong(log: Log, estimates: Sequence[Estimate]) -> None:
 @pytest.mark.parametrize(
     ("robots", "gap", "seed"),
     [(["r3"], 2.0, 1), (["r1"], 4.5, 2), (["r2"], 9.0, 3), (["r1", "r2", "r3", "r4"], 2.5, 6)],
-    ids=["a peer", "the ego, first by name", "long", "everybody at once"],
+    ids=["a peer", "the ego, first by name", "long", "all robots at once"],
 )
 def test_after_a_gap_a_robot_is_not_located_until_relocalized(robots: list[str], gap: float, seed: int) -> None:
-    log = silenced(random_walk_log(HOMES, 60, seed=seed), robots, BEGIN, BEGIN + gap)
-    estimates = estimates_of(log, every(0.5, 60))
-    reason = estimates[int((BEGIN + gap) * 2) + 2][pairs_of(log, robots)[0]].reason
+    log = silenced(random_walk_log(CENTERS, 60, seed=seed), robots, BEGIN, BEGIN + gap)
+    estimates = estimates_of(log, update_times(0.5, 60))
+    reason = estimates[int((BEGIN + gap) * 2) + 2][affected_peers(log, robots)[0]].reason
     assert f"for {gap:.1f} s until {BEGIN + gap:.1f} s" in reason
-    again = [e for e in estimates if BEGIN + gap < e.stamp <= BEGIN + gap + 2.0]
-    pairs = pairs_of(log, robots)
-    assert estimates[int(BEGIN * 2) - 1]["r2"].status in KNOWN, "found before the gap"
-    assert not any(e[peer].status in KNOWN for e in again for peer in pairs)
-    never_wrong(log, estimates)
+    just_after = [e for e in estimates if BEGIN + gap < e.stamp <= BEGIN + gap + 2.0]
+    affected = affected_peers(log, robots)
+    assert estimates[int(BEGIN * 2) - 1]["r2"].status in LOCATED, "the peer must be located before the gap"
+    assert not any(e[peer].status in LOCATED for e in just_after for peer in affected)
+    assert_never_wrong(log, estimates)
     for peer in log.robots[1:]:
-        assert estimates[-1][peer].status in KNOWN
+        assert estimates[-1][peer].status in LOCATED
         assert is_accurate(log, estimates[-1], peer)
 
 
 @pytest.mark.parametrize(("robot", "jump"), [("r2", (9.0, -3.0, 0.1)), ("r1", (0.2, 0.0, 8.0))], ids=["peer", "ego"])
 def test_an_odometry_jump_is_rejected_and_the_robot_relocalized(robot: str, jump: tuple[float, float, float]) -> None:
-    log = random_walk_log(HOMES, 50, seed=7)
+    log = random_walk_log(CENTERS, 50, seed=7)
     at = next(k for k, m in enumerate(log.measurements) if isinstance(m, Odometry | Displacement)
               and m.robot == robot and m.start >= 22.0)  # fmt: skip
     row = log.measurements[at]
     v, _, omega = (value / 0.1 for value in jump)
-    wild = replace(row, dx=jump[0], dy=jump[1], dtheta=0.2) if abs(jump[2]) < 4 else None
-    rows = [wild] if wild else [Odometry(robot, row.start, row.start + 0.1, v, omega)]
+    jumped = replace(row, dx=jump[0], dy=jump[1], dtheta=0.2) if abs(jump[2]) < 4 else None
+    rows = [jumped] if jumped else [Odometry(robot, row.start, row.start + 0.1, v, omega)]
     broken = replace(log, measurements=(*log.measurements[:at], *rows, *log.measurements[at + 1 :]))
-    estimates = estimates_of(broken, every(0.5, 50))
-    told = estimates[int(23.5 * 2) - 1]
-    assert told.rejected == {f"odometry of {robot} faster than the limits": 1}
-    assert told["r2"].status not in KNOWN
-    assert f"odometry of {robot} jumped faster than its limits at 22.0 s" in told["r2"].reason
-    never_wrong(log, estimates)
-    assert is_accurate(log, estimates[-1], "r2", metres=1.5)
+    estimates = estimates_of(broken, update_times(0.5, 50))
+    estimate = estimates[int(23.5 * 2) - 1]
+    assert estimate.rejected == {f"odometry of {robot} faster than the limits": 1}
+    assert estimate["r2"].status not in LOCATED
+    assert f"odometry of {robot} jumped faster than its limits at 22.0 s" in estimate["r2"].reason
+    assert_never_wrong(log, estimates)
+    assert is_accurate(log, estimates[-1], "r2", tolerance_m=1.5)
 
 
 def test_other_robots_stay_located_during_a_gap() -> None:
-    log = random_walk_log(HOMES, 45, seed=5)
-    estimates = estimates_of(silenced(log, ["r2"], BEGIN, BEGIN + 3.0), every(0.5, 45))
+    log = random_walk_log(CENTERS, 45, seed=5)
+    estimates = estimates_of(silenced(log, ["r2"], BEGIN, BEGIN + 3.0), update_times(0.5, 45))
     for estimate in estimates[int(BEGIN * 2) :]:
         for peer in ("r3", "r4"):
-            assert estimate[peer].status in KNOWN
-            assert is_accurate(log, estimate, peer, metres=1.7)
+            assert estimate[peer].status in LOCATED
+            assert is_accurate(log, estimate, peer, tolerance_m=1.7)
 
 
 def test_a_gap_has_no_lasting_effect_once_late_odometry_fills_it() -> None:
     """Odometry that arrives out of order leaves a temporary gap."""
-    log = random_walk_log(HOMES[:3], 40, seed=6)
+    log = random_walk_log(CENTERS[:3], 40, seed=6)
     rows = [m for m in log.measurements if isinstance(m, Displacement) and m.robot == "r2" and 20 <= m.start < 24]
     late = [known_at(m) + (6.0 if m in rows else 0.0) for m in log.measurements]
     punctual = [known_at(m) for m in log.measurements]
-    stamps = every(0.5, 40.0, since=29.5)
+    stamps = update_times(0.5, 40.0, since=29.5)
     assert delayed_estimates(log.measurements, late, log, stamps) == delayed_estimates(
         log.measurements, punctual, log, stamps
     )
@@ -120,27 +120,27 @@ def test_a_gap_has_no_lasting_effect_once_late_odometry_fills_it() -> None:
 @pytest.mark.parametrize(("step", "seed"), [(4.0, 8), (3.0, 10)])
 def test_a_clock_step_in_a_log_does_not_lead_to_wrong_poses(step: float, seed: int) -> None:
     """Odometry that is shifted in time against the ranges fits for a while, but only by distorting the trajectory."""
-    log = random_walk_log(HOMES[:3], 70, seed=seed)
+    log = random_walk_log(CENTERS[:3], 70, seed=seed)
     stepped = tuple(
         replace(m, start=m.start + step, end=m.end + step)
         if isinstance(m, Displacement) and m.robot == "r2" and m.start >= 25.0
         else m
         for m in log.measurements
     )
-    stamps = every(0.5, 69)
+    stamps = update_times(0.5, 69)
     for ego in ("r1", "r2"):
         estimates = estimates_of(replace(log, measurements=stepped), stamps, ego)
-        never_wrong(log, estimates)
-        honest = estimates_of(log, stamps, ego)
-        assert sum(e["r3"].status in KNOWN for e in honest) > 90
+        assert_never_wrong(log, estimates)
+        undisturbed = estimates_of(log, stamps, ego)
+        assert sum(e["r3"].status in LOCATED for e in undisturbed) > 90
 
 
 def test_a_robot_with_intermittent_odometry_is_relocalized() -> None:
     """In every 20 s, 1.5 s of data are missing."""
-    log = random_walk_log(HOMES, 80, seed=12)
+    log = random_walk_log(CENTERS, 80, seed=12)
     for begin in range(16, 76, 20):
         log = silenced(log, ["r2"], begin, begin + 1.5)
-    estimates = estimates_of(log, every(0.5, 80))
-    never_wrong(log, estimates)
-    assert sum(e["r2"].status in KNOWN for e in estimates if e.stamp > 16) > 0.3 * 2 * 64
-    assert sum(e["r3"].status in KNOWN for e in estimates if e.stamp > 16) > 0.95 * 2 * 64
+    estimates = estimates_of(log, update_times(0.5, 80))
+    assert_never_wrong(log, estimates)
+    assert sum(e["r2"].status in LOCATED for e in estimates if e.stamp > 16) > 0.3 * 2 * 64
+    assert sum(e["r3"].status in LOCATED for e in estimates if e.stamp > 16) > 0.95 * 2 * 64

@@ -28,21 +28,21 @@ def log():
     return simulated(robots=ROBOTS, area=64.0, steps=steps, sensors=("range",), comm_range=25.0, seed=2)
 
 
-def node(log, team, order=None):
+def final_state(log, team, order=None):
     """Return the state at END, adding all measurements at once, or in ``order`` with an update per checkpoint."""
     stamps = [END] if order is None else np.arange(CHECKPOINT_INTERVAL + 1.0, END + 0.1, CHECKPOINT_INTERVAL)
-    told = -1.0
+    added_until = -1.0
     for now in stamps:
         for k in range(len(log.measurements)) if order is None else order:
-            if told < known_at(log.measurements[k]) <= now:
+            if added_until < known_at(log.measurements[k]) <= now:
                 team.add(log.measurements[k])
-        state, told = team.update(float(now)), now
+        state, added_until = team.update(float(now)), now
     return state
 
 
 def test_searches_stay_bounded_and_all_robots_are_initialized(log, monkeypatch):
-    segments, expanded, sets = [], [], []
-    optimize, graphs, whole = HypothesisGraph.optimize, candidate_graphs.best_graphs, expansion.expand
+    segments, expanded, search_sizes = [], [], []
+    optimize, graphs, expand = HypothesisGraph.optimize, candidate_graphs.best_graphs, expansion.expand
 
     def counted(self, starts, *rest):
         segments.append((len(self.keys), len(starts)))
@@ -53,53 +53,52 @@ def test_searches_stay_bounded_and_all_robots_are_initialized(log, monkeypatch):
         return expanded[-1]
 
     def step(at, before, components, since, **options):
-        sets.append((at.index, sum(len(c.segments) for c in components)))
-        return whole(at, before, components, since, **options)
+        search_sizes.append((at.index, sum(len(c.segments) for c in components)))
+        return expand(at, before, components, since, **options)
 
     monkeypatch.setattr(HypothesisGraph, "optimize", counted)
     monkeypatch.setattr(candidate_graphs, "best_graphs", searched)
     monkeypatch.setattr(expansion, "expand", step)
-    state = node(log, Team(settings(log)))
-    assert max(count for _, count in sets) <= GRAPH.max_part_segments
-    for index in {index for index, _ in sets}:
-        parts = [count for at, count in sets if at == index]
+    state = final_state(log, Team(settings(log)))
+    assert max(count for _, count in search_sizes) <= GRAPH.max_part_segments
+    for index in {index for index, _ in search_sizes}:
+        parts = [count for at, count in search_sizes if at == index]
         assert len(parts) < ROBOTS / 2
-    assert {starts for count, starts in segments if count > GRAPH.max_joint_segments} <= {
-        1
-    }  # one initial guess once merged
+    # A merged component is optimized from a single initial guess.
+    assert {starts for count, starts in segments if count > GRAPH.max_joint_segments} <= {1}
     assert (
         max(graphs.expanded for graphs in expanded)
         <= SEARCH.max_expansions + SEARCH.fallback_beam_width * GRAPH.max_part_segments
     )
-    (joined,) = state.joined
-    assert len(joined.members) == ROBOTS
-    names = sorted(joined.members)
-    at = {key: truth_at(log.truth, key.robot, np.array([END]))[0] for key in names}
+    (merged,) = state.joined
+    assert len(merged.members) == ROBOTS
+    names = sorted(merged.members)
+    true_poses = {key: truth_at(log.truth, key.robot, np.array([END]))[0] for key in names}
     for a in names[::7]:
-        relative = joined.relative(a)
+        relative = merged.relative(a)
         for b in names:
             if a != b:
-                off = (relative[b].pose - se2.between(at[a], at[b]))[:2]
+                error = (relative[b].pose - se2.between(true_poses[a], true_poses[b]))[:2]
                 sigma = np.sqrt(np.linalg.eigvalsh(relative[b].covariance[:2, :2])[-1])
-                assert np.hypot(*off) < max(2.0, 5 * sigma)
+                assert np.hypot(*error) < max(2.0, 5 * sigma)
 
 
 def test_a_large_team_estimate_does_not_depend_on_measurement_order(log):
     order = np.random.default_rng(1).permutation(len(log.measurements))
-    one, other = node(log, Team(settings(log))), node(log, Team(settings(log)), order)
+    one, other = final_state(log, Team(settings(log))), final_state(log, Team(settings(log)), order)
     assert len(one.joined) == len(other.joined)
     for a, b in zip(one.joined, other.joined, strict=True):
         assert a.members == b.members
         first = min(a.members)
-        for key, seen in a.relative(first).items():
-            np.testing.assert_array_equal(seen.pose, b.relative(first)[key].pose)
-            np.testing.assert_array_equal(seen.covariance, b.relative(first)[key].covariance)
+        for key, relative_pose in a.relative(first).items():
+            np.testing.assert_array_equal(relative_pose.pose, b.relative(first)[key].pose)
+            np.testing.assert_array_equal(relative_pose.covariance, b.relative(first)[key].covariance)
 
 
 def test_a_large_component_starts_from_its_coarse_optimum(log):
     """In the same frame, the coarse optimum fits much better than poses propagated by odometry alone."""
     team = Team(settings(log))
-    node(log, team)
+    final_state(log, team)
     component = max(team._cache.checkpoint(40.0).components, key=lambda c: len(c.segments))
     assert len(component.segments) > GRAPH.max_joint_segments
     segments = {t.key: t for t in team.history.segments}

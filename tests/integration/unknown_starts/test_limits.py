@@ -9,15 +9,15 @@ import pytest
 
 from dgorl.times import KEYFRAMES_PER_SECOND, checkpoint_due
 from tests.integration.unknown_starts.test_unknown import TRIANGLE
-from tests.support.driven import every, localizers, random_walk_log
+from tests.support.driven import localizers, random_walk_log, update_times
 
 
-def node_distances(log, stamps, **changes):
-    """Return the distances between members at all keyframes in the window of every checkpoint."""
+def checkpoint_distances(log, stamps, **changes):
+    """Return the distances between the robots of each component, at all keyframes of every checkpoint's window."""
     team, _ = localizers(log, **changes)
     for measurement in log.measurements:
         team.add(measurement)
-    found = []
+    result = []
     for now in stamps:
         team.update(float(now))
         for component in team._cache.checkpoint(checkpoint_due(now)).components:
@@ -25,9 +25,9 @@ def node_distances(log, stamps, **changes):
                 one, other = component.sequences[a], component.sequences[b]
                 first = max(one.first, other.first)
                 rows = min(one.first + len(one.poses), other.first + len(other.poses)) - first
-                apart = one.poses[first - one.first :][:rows, :2] - other.poses[first - other.first :][:rows, :2]
-                found.append(np.hypot(*apart.T))
-    return np.concatenate(found)
+                offsets = one.poses[first - one.first :][:rows, :2] - other.poses[first - other.first :][:rows, :2]
+                result.append(np.hypot(*offsets.T))
+    return np.concatenate(result)
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -38,10 +38,10 @@ def test_no_two_members_are_farther_apart_than_the_diameter(seed, share):
     A limit far below them would contradict the measurements.
     """
     log = random_walk_log(TRIANGLE, 60.0, seed=seed)
-    stamps = every(5.0, 60.0, since=1.0)
-    free = node_distances(log, stamps)
-    diameter = float(np.quantile(free, share))
-    bound = node_distances(log, stamps, limits={"diameter": diameter})
-    assert len(bound) > KEYFRAMES_PER_SECOND * 60
-    assert bound.max() <= diameter + 1e-6
-    assert bound.max() > 0.98 * diameter
+    stamps = update_times(5.0, 60.0, since=1.0)
+    unconstrained = checkpoint_distances(log, stamps)
+    diameter = float(np.quantile(unconstrained, share))
+    constrained = checkpoint_distances(log, stamps, limits={"diameter": diameter})
+    assert len(constrained) > KEYFRAMES_PER_SECOND * 60
+    assert constrained.max() <= diameter + 1e-6
+    assert constrained.max() > 0.98 * diameter

@@ -10,19 +10,19 @@ import pytest
 from dgorl import Configuration, Odometry, Range, Team, se2
 from dgorl.times import KEYFRAMES_PER_SECOND
 
-STEP, BACK, NODE = 0.5, 22.6, 25.0
+STEP, RETURNS_AT, CHECKPOINT = 0.5, 22.6, 25.0
 """The odometry period, the start of r1's new epoch, and the checkpoint where it joins a hypothesis set [s]."""
 
 
-def before_anything_is_marginalised(seed: int) -> tuple[Team, dict[str, np.ndarray]]:
+def run_past_checkpoint(seed: int) -> tuple[Team, dict[str, np.ndarray]]:
     """Run three robots with ranges until one second after the checkpoint; return the team and the true poses at it."""
     rng = np.random.default_rng(seed)
     pose = {name: np.array([*rng.uniform(2, 10, 2), rng.uniform(-3, 3)]) for name in ("r1", "r2", "r3")}
     twist, team = {}, Team(Configuration())
-    for k in range(round((NODE + 1) / STEP)):
+    for k in range(round((CHECKPOINT + 1) / STEP)):
         t = k * STEP
-        if t == NODE:
-            there = dict(pose)
+        if t == CHECKPOINT:
+            true_poses = dict(pose)
         for name, at in pose.items():
             if k % 4 == 0:
                 inward = se2.wrap(np.arctan2(6 - at[1], 6 - at[0]) - at[2])
@@ -30,26 +30,26 @@ def before_anything_is_marginalised(seed: int) -> tuple[Team, dict[str, np.ndarr
                 twist[name] = rng.uniform(0.3, 0.6), np.clip(inward, -0.8, 0.8) if far else rng.uniform(-0.6, 0.6)
             v, omega = twist[name]
             pose[name] = se2.compose(at, se2.exp(np.array([v, 0.0, omega]) * STEP))
-            told = float(v * (1 + rng.normal(0, 0.01))), float(omega + rng.normal(0, 0.005))
-            team.add(Odometry(name, t, t + STEP, *told, int(name == "r1" and t >= BACK)))
+            reported = float(v * (1 + rng.normal(0, 0.01))), float(omega + rng.normal(0, 0.005))
+            team.add(Odometry(name, t, t + STEP, *reported, int(name == "r1" and t >= RETURNS_AT)))
         for a, b in combinations(pose, 2):
             distance = float(np.hypot(*(pose[a] - pose[b])[:2])) + rng.normal(0, 0.1)
             team.add(Range(a, b, t + STEP, max(distance, 0.0), 0.1))
         team.update(t + STEP)
-    return team, there
+    return team, true_poses
 
 
 @pytest.mark.parametrize("seed", [0, 2, 6, 7])
 def test_relocalizing_a_returned_robot_preserves_the_relative_poses_of_the_others(seed: int) -> None:
     """The others are constrained only by their earlier ranges, which predate the first range to the new epoch."""
-    team, there = before_anything_is_marginalised(seed)
-    node = team._cache.checkpoint(NODE)
-    assert any(len(component.segments) == 3 for component in node.components)
-    (hypothesis_set,) = (c for c in node.hypothesis_sets if any(key.epoch == 1 for key in c.segments))
-    last, error = int(NODE * KEYFRAMES_PER_SECOND), 0.0
+    team, true_poses = run_past_checkpoint(seed)
+    checkpoint = team._cache.checkpoint(CHECKPOINT)
+    assert any(len(component.segments) == 3 for component in checkpoint.components)
+    (hypothesis_set,) = (c for c in checkpoint.hypothesis_sets if any(key.epoch == 1 for key in c.segments))
+    last, error = int(CHECKPOINT * KEYFRAMES_PER_SECOND), 0.0
     for hypothesis in hypothesis_set.hypotheses:
         sequences = {key.robot: s for key, s in hypothesis.component.sequences.items() if key.epoch == 0}
         r2, r3 = (sequences[name].poses[last - sequences[name].first] for name in ("r2", "r3"))
-        off = se2.between(r2, r3) - se2.between(there["r2"], there["r3"])
-        error += hypothesis.probability * float(np.hypot(*off[:2]))
+        difference = se2.between(r2, r3) - se2.between(true_poses["r2"], true_poses["r3"])
+        error += hypothesis.probability * float(np.hypot(*difference[:2]))
     assert error < 0.4

@@ -14,17 +14,17 @@ from dgorl.measurements import Displacement, Odometry, Range, Start, known_at
 from dgorl.replay import replay
 from tests.support.driven import (
     CHI2_95,
-    KNOWN,
-    bits,
+    LOCATED,
     delayed_estimates,
     estimates_of,
-    every,
+    exact_values,
     is_accurate,
     is_complete,
     localizers,
     log_of,
     position_error,
     random_walk_log,
+    update_times,
 )
 from tests.support.teams import settings, simulated
 
@@ -35,19 +35,19 @@ LINE = ([0, 0], [8, 0], [16, 0])
 TWO_PAIRS = ([0, 0], [8, 0], [20, 0], [20, 8])
 
 
-def never_wrong(log, estimates):
+def assert_never_wrong(log, estimates):
     """Assert that every located peer is within 5σ and that every other peer has a reason."""
     for estimate in estimates:
-        for peer, found in estimate.items():
-            assert is_complete(found), (estimate.stamp, peer, found)
-            if found.status in KNOWN:
+        for peer, peer_estimate in estimate.items():
+            assert is_complete(peer_estimate), (estimate.stamp, peer, peer_estimate)
+            if peer_estimate.status in LOCATED:
                 error, _, sigma = position_error(log, estimate, peer)
                 assert error < 5 * sigma, (estimate.stamp, peer, error, sigma)
 
 
-def all_located(log, estimate, among=None, metres=1.0):
+def all_located(log, estimate, among=None, tolerance_m=1.0):
     peers = [peer for peer in log.robots if peer != estimate.robot and (among is None or peer in among)]
-    return all(estimate[peer].status in KNOWN and is_accurate(log, estimate, peer, metres) for peer in peers)
+    return all(estimate[peer].status in LOCATED and is_accurate(log, estimate, peer, tolerance_m) for peer in peers)
 
 
 # ---- teams of every size ----
@@ -55,17 +55,17 @@ def all_located(log, estimate, among=None, metres=1.0):
 
 def test_one_robot_has_no_peers():
     log = log_of(np.zeros((1, 3)), np.tile([0.5, 0.1], (60, 1, 1)))
-    assert [dict(estimate) for estimate in estimates_of(log, every(1.0, 30.0))] == [{}] * 30
+    assert [dict(estimate) for estimate in estimates_of(log, update_times(1.0, 30.0))] == [{}] * 30
 
 
 @pytest.mark.parametrize("seed", range(3))
-@pytest.mark.parametrize("homes", [TRIANGLE[:2], TRIANGLE], ids=["two", "three"])
-def test_robots_are_located_from_ranges(homes, seed):
-    log = random_walk_log(homes, 90.0, seed=seed)
-    estimates = estimates_of(log, every(2.5, 90.0))
-    never_wrong(log, estimates)
+@pytest.mark.parametrize("centers", [TRIANGLE[:2], TRIANGLE], ids=["two", "three"])
+def test_robots_are_located_from_ranges(centers, seed):
+    log = random_walk_log(centers, 90.0, seed=seed)
+    estimates = estimates_of(log, update_times(2.5, 90.0))
+    assert_never_wrong(log, estimates)
     assert all_located(log, estimates[-1])
-    assert all(found.status not in KNOWN for found in estimates[2].values())  # too early at 7.5 s
+    assert all(peer_estimate.status not in LOCATED for peer_estimate in estimates[2].values())  # too early at 7.5 s
 
 
 def test_all_robots_estimate_consistent_relative_poses():
@@ -73,11 +73,11 @@ def test_all_robots_estimate_consistent_relative_poses():
     team, egos = localizers(log)
     for measurement in log.measurements:
         team.add(measurement)
-    found = {ego.robot: ego.update(60.0) for ego in egos}
+    result = {ego.robot: ego.update(60.0) for ego in egos}
     for a, b in combinations(log.robots, 2):
-        assert found[a][b].status is Status.TRACKED
-        np.testing.assert_allclose(se2.inverse(found[a][b].pose), found[b][a].pose, atol=1e-9)
-        assert is_accurate(log, found[a], b)
+        assert result[a][b].status is Status.TRACKED
+        np.testing.assert_allclose(se2.inverse(result[a][b].pose), result[b][a].pose, atol=1e-9)
+        assert is_accurate(log, result[a], b)
 
 
 def test_twelve_robots_each_have_a_pose_or_a_reason():
@@ -85,68 +85,68 @@ def test_twelve_robots_each_have_a_pose_or_a_reason():
     team, egos = localizers(log)
     for measurement in log.measurements:
         team.add(measurement)
-    for now in every(2.5, 15.0):
+    for now in update_times(2.5, 15.0):
         state = team.update(float(now))
         for ego in egos:
             estimate = ego.view(state, float(now))
             assert len(estimate) == 11
-            assert all(is_complete(found) for found in estimate.values())
-    assert sum(found.status in KNOWN for found in estimate.values()) >= 6
+            assert all(is_complete(peer_estimate) for peer_estimate in estimate.values())
+    assert sum(peer_estimate.status in LOCATED for peer_estimate in estimate.values()) >= 6
 
 
-@pytest.mark.parametrize("homes", [TRIANGLE[:2], TRIANGLE], ids=["two", "three"])
-def test_one_candidate_pose_per_robot_is_enough_to_initialize(homes):
-    log = random_walk_log(homes, 90.0, seed=1)
-    estimates = estimates_of(log, every(2.5, 90.0), candidates=1)
-    never_wrong(log, estimates)
+@pytest.mark.parametrize("centers", [TRIANGLE[:2], TRIANGLE], ids=["two", "three"])
+def test_one_candidate_pose_per_robot_is_enough_to_initialize(centers):
+    log = random_walk_log(centers, 90.0, seed=1)
+    estimates = estimates_of(log, update_times(2.5, 90.0), candidates=1)
+    assert_never_wrong(log, estimates)
     assert all_located(log, estimates[-1])
 
 
 # ---- connectivity ----
 
 
-@pytest.mark.parametrize("silence", [(8.0, 30.0), (40.0, 60.0)], ids=["while ambiguous", "once joined"])
+@pytest.mark.parametrize("silence", [(8.0, 30.0), (40.0, 60.0)], ids=["while ambiguous", "once merged"])
 @pytest.mark.parametrize("seed", range(2))
 def test_robots_are_located_despite_a_temporary_link_outage(silence, seed):
     """The link between r1 and r2 is down for a while, and r3 keeps its links to both."""
 
-    def heard(a, b, stamp):
+    def in_range(a, b, stamp):
         return (a, b) != ("r1", "r2") or not silence[0] < stamp <= silence[1]
 
-    log = random_walk_log(TRIANGLE, 90.0, seed=seed, heard=heard)
-    estimates = estimates_of(log, every(2.5, 90.0))
-    never_wrong(log, estimates)
+    log = random_walk_log(TRIANGLE, 90.0, seed=seed, in_range=in_range)
+    estimates = estimates_of(log, update_times(2.5, 90.0))
+    assert_never_wrong(log, estimates)
     assert all_located(log, estimates[-1])
 
 
 def test_pair_that_loses_contact_while_ambiguous_is_merged_afterwards():
     """The link is down for 25 s while there are still many candidate poses."""
 
-    def heard(a, b, stamp):
+    def in_range(a, b, stamp):
         return not 9.0 < stamp <= 34.0
 
-    log = random_walk_log(TRIANGLE[:2], 80.0, seed=0, heard=heard)
-    estimates = estimates_of(log, every(2.5, 80.0))
-    never_wrong(log, estimates)
-    assert all(e["r2"].status not in KNOWN for e in estimates if e.stamp <= 34.0)
+    log = random_walk_log(TRIANGLE[:2], 80.0, seed=0, in_range=in_range)
+    estimates = estimates_of(log, update_times(2.5, 80.0))
+    assert_never_wrong(log, estimates)
+    assert all(e["r2"].status not in LOCATED for e in estimates if e.stamp <= 34.0)
     assert all_located(log, estimates[-1])
 
 
 @pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.slow)])
-@pytest.mark.parametrize("homes", [TWO_PAIRS, (*TWO_PAIRS, [12, 16], [4, 8])], ids=["two and two", "three and three"])
-def test_two_groups_are_merged_when_they_meet(homes, seed):
+@pytest.mark.parametrize("centers", [TWO_PAIRS, (*TWO_PAIRS, [12, 16], [4, 8])], ids=["two and two", "three and three"])
+def test_two_groups_are_merged_when_they_meet(centers, seed):
     """Each group is initialized separately, and the two are merged after they meet at 45 s."""
-    group = {"r1", "r2"} if len(homes) == 4 else {"r1", "r2", "r6"}
+    group = {"r1", "r2"} if len(centers) == 4 else {"r1", "r2", "r6"}
 
-    def heard(a, b, stamp):
+    def in_range(a, b, stamp):
         return (a in group) == (b in group) or stamp > 45.0
 
-    log = random_walk_log(homes, 100.0, seed=seed, heard=heard)
-    estimates = estimates_of(log, every(2.5, 100.0))
-    never_wrong(log, estimates)
-    apart = next(e for e in estimates if e.stamp == 45.0)
-    assert all_located(log, apart, group, metres=1.5)  # The standard deviation of r6 is 0.7 m.
-    assert {apart[peer].status for peer in set(log.robots) - group} == {Status.ISOLATED}
+    log = random_walk_log(centers, 100.0, seed=seed, in_range=in_range)
+    estimates = estimates_of(log, update_times(2.5, 100.0))
+    assert_never_wrong(log, estimates)
+    before_meeting = next(e for e in estimates if e.stamp == 45.0)
+    assert all_located(log, before_meeting, group, tolerance_m=1.5)  # The standard deviation of r6 is 0.7 m.
+    assert {before_meeting[peer].status for peer in set(log.robots) - group} == {Status.ISOLATED}
     others = estimates_of(log, [35.0, 40.0, 45.0], ego="r3")
     assert any(all_located(log, e, set(log.robots) - group) for e in others)
     assert any(all_located(log, e) for e in estimates[-8:])
@@ -156,40 +156,40 @@ def test_two_groups_are_merged_when_they_meet(homes, seed):
 def test_robots_are_located_through_an_intermediate_robot(seed):
     """r2 has links to r1 and r3, which never measure each other."""
 
-    def heard(a, b, stamp):
+    def in_range(a, b, stamp):
         return (a, b) != ("r1", "r3")
 
-    log = random_walk_log(LINE, 100.0, seed=seed, heard=heard)
+    log = random_walk_log(LINE, 100.0, seed=seed, in_range=in_range)
     for ego in ("r1", "r3"):
-        estimates = estimates_of(log, every(2.5, 100.0), ego=ego)
-        never_wrong(log, estimates)
-        assert all(found.status in KNOWN for found in estimates[-1].values())
+        estimates = estimates_of(log, update_times(2.5, 100.0), ego=ego)
+        assert_never_wrong(log, estimates)
+        assert all(peer_estimate.status in LOCATED for peer_estimate in estimates[-1].values())
         for peer in estimates[-1]:
-            error, normalised, _ = position_error(log, estimates[-1], peer)
+            error, normalized, _ = position_error(log, estimates[-1], peer)
             assert error < 2.0
-            assert normalised < 5.0
+            assert normalized < 5.0
 
 
 # ---- RSSI ----
 
 
-def radio_run(seed):
+def coverage_counts(seed):
     """Count the located estimates inside the 95 % ellipse, beyond 5σ, and in total, with thinned RSSI."""
     log = simulated(robots=3, steps=240, area=20.0, reciprocity=0.8, shadowing_correlation=1.0, seed=seed)
     inside, wrong, located = 0, 0, 0
-    for estimate in estimates_of(log, every(2.5, 120.0), radio={"thinning": 2.0}):
-        for peer, found in estimate.items():
-            if found.status in KNOWN:
-                _, normalised, _ = position_error(log, estimate, peer)
+    for estimate in estimates_of(log, update_times(2.5, 120.0), radio={"thinning": 2.0}):
+        for peer, peer_estimate in estimate.items():
+            if peer_estimate.status in LOCATED:
+                _, normalized, _ = position_error(log, estimate, peer)
                 located += 1
-                inside += normalised**2 < CHI2_95
-                wrong += normalised > 5.0
+                inside += normalized**2 < CHI2_95
+                wrong += normalized > 5.0
     return inside, wrong, located
 
 
 def test_correlated_shadowing_does_not_cause_overconfidence():
     """Shadowing is correlated between link directions and between nearby positions, declared by ρ and thinning."""
-    counts = np.array([radio_run(seed) for seed in range(10)])
+    counts = np.array([coverage_counts(seed) for seed in range(10)])
     inside, wrong, located = counts.sum(axis=0)
     assert located > 120  # the path-loss model is also estimated online
     assert inside / located > 0.85
@@ -205,30 +205,30 @@ SECONDS = 70.0
 def log():
     """Return a log of two groups that meet at 25 s, with merges, hypotheses and priors between components."""
 
-    def heard(a, b, stamp):
+    def in_range(a, b, stamp):
         return (a in ("r1", "r2")) == (b in ("r1", "r2")) or stamp > 25.0
 
-    return random_walk_log(TWO_PAIRS, SECONDS, seed=1, heard=heard)
+    return random_walk_log(TWO_PAIRS, SECONDS, seed=1, in_range=in_range)
 
 
 @pytest.fixture(scope="module")
 def expected(log):
     """Return every robot's estimate every 2.5 s, with measurements arriving in order."""
-    stamps = every(2.5, SECONDS)
-    told = delayed_estimates(log.measurements, [known_at(m) for m in log.measurements], log, stamps)
-    return dict(zip(stamps.tolist(), told, strict=True))
+    stamps = update_times(2.5, SECONDS)
+    estimates = delayed_estimates(log.measurements, [known_at(m) for m in log.measurements], log, stamps)
+    return dict(zip(stamps.tolist(), estimates, strict=True))
 
 
 def test_the_reference_run_has_all_kinds_of_statuses(expected):
-    found = {peer[0] for told in expected.values() for ego in told.values() for peer in ego.values()}
-    assert {Status.ISOLATED, Status.AMBIGUOUS, Status.TRACKED} <= found
+    statuses = {peer[0] for estimates in expected.values() for ego in estimates.values() for peer in ego.values()}
+    assert {Status.ISOLATED, Status.AMBIGUOUS, Status.TRACKED} <= statuses
 
 
 def test_all_at_once_and_shuffled_equals_in_order(log, expected):
     measurements = list(log.measurements)
     random.Random(1).shuffle(measurements)
-    told = delayed_estimates(measurements, [0.0] * len(measurements), log, list(expected))
-    assert told == list(expected.values())
+    estimates = delayed_estimates(measurements, [0.0] * len(measurements), log, list(expected))
+    assert estimates == list(expected.values())
 
 
 def test_duplicates_do_not_change_the_estimate(log, expected):
@@ -236,59 +236,59 @@ def test_duplicates_do_not_change_the_estimate(log, expected):
     random.Random(2).shuffle(measurements)
     rng = random.Random(3)
     seen: set[object] = set()
-    arrive = []
+    arrival_times = []
     for m in measurements:
-        arrive.append(known_at(m) + (rng.uniform(0, 30) if m in seen else 0.0))
+        arrival_times.append(known_at(m) + (rng.uniform(0, 30) if m in seen else 0.0))
         seen.add(m)
-    assert delayed_estimates(measurements, arrive, log, list(expected)) == list(expected.values())
+    assert delayed_estimates(measurements, arrival_times, log, list(expected)) == list(expected.values())
 
 
 def test_infrequent_updates_do_not_change_the_estimate(log, expected):
     stamps = [20.0, 42.5, SECONDS]
-    told = delayed_estimates(log.measurements, [known_at(m) for m in log.measurements], log, stamps)
-    assert told == [expected[stamp] for stamp in stamps]
+    estimates = delayed_estimates(log.measurements, [known_at(m) for m in log.measurements], log, stamps)
+    assert estimates == [expected[stamp] for stamp in stamps]
 
 
-@pytest.mark.parametrize(("what", "seed"), [("readings", 0), ("odometry", 1), ("both", 2)])
-def test_late_data_gives_the_same_final_estimate(log, expected, what, seed):
+@pytest.mark.parametrize(("delayed", "seed"), [("links", 0), ("odometry", 1), ("both", 2)])
+def test_late_data_gives_the_same_final_estimate(log, expected, delayed, seed):
     """A tenth of the data of the first 40 s arrives up to 25 s late."""
     rng = random.Random(seed)
-    kinds = {"readings": False, "odometry": True}
-    arrive = []
+    kinds = {"links": False, "odometry": True}
+    arrival_times = []
     for m in log.measurements:
-        wanted = what == "both" or isinstance(m, Odometry | Displacement) == kinds[what]
-        delay = rng.uniform(0, 25) if wanted and known_at(m) < 40.0 and rng.random() < 0.1 else 0.0
-        arrive.append(known_at(m) + delay)
+        may_be_late = delayed == "both" or isinstance(m, Odometry | Displacement) == kinds[delayed]
+        delay = rng.uniform(0, 25) if may_be_late and known_at(m) < 40.0 and rng.random() < 0.1 else 0.0
+        arrival_times.append(known_at(m) + delay)
     stamps = list(expected)
-    told = delayed_estimates(log.measurements, arrive, log, stamps)
-    assert told[4:14] != [expected[stamp] for stamp in stamps[4:14]]
-    assert told[-1] == expected[SECONDS]
+    estimates = delayed_estimates(log.measurements, arrival_times, log, stamps)
+    assert estimates[4:14] != [expected[stamp] for stamp in stamps[4:14]]
+    assert estimates[-1] == expected[SECONDS]
 
 
 def test_ground_truth_and_initial_poses_do_not_leak_into_the_estimate(log):
     """With unknown initial poses, corrupting the log's ground truth and initial poses changes no estimate."""
-    lying = replace(
+    altered = replace(
         log,
         truth={robot: rows[:, [0, 2, 1, 3]] * [1, -3, 7, -1] for robot, rows in log.truth.items()},
         starts={robot: Start(0.0, (100.0, -50.0, 2.0)) for robot in log.robots},
     )
     configuration = settings(log, period=5.0)
-    told = [
+    estimates = [
         [
-            {ego: bits(estimate) for ego, estimate in tick.estimates.items()}
+            {ego: exact_values(estimate) for ego, estimate in tick.estimates.items()}
             for tick in replay(recording, configuration, initial="unknown")
         ]
-        for recording in (log, lying)
+        for recording in (log, altered)
     ]
-    assert told[0] == told[1]
-    assert len(told[0]) == SECONDS / 5.0
+    assert estimates[0] == estimates[1]
+    assert len(estimates[0]) == SECONDS / 5.0
 
 
 def test_two_robots_estimate_their_range_bias_but_no_odometry_parameters():
     """Their relative pose then accounts for the range bias."""
     log = simulated(robots=2, area=15.0, steps=200, sensors=("range",), comm_range=60.0, seed=4)
-    long = [replace(m, range=m.range + 0.3) if isinstance(m, Range) else m for m in log.measurements]
-    log = replace(log, measurements=tuple(long))
+    biased = [replace(m, range=m.range + 0.3) if isinstance(m, Range) else m for m in log.measurements]
+    log = replace(log, measurements=tuple(biased))
     estimate = list(replay(log, settings(log), initial="unknown", egos=("r1",)))[-1].estimates["r1"]
     assert estimate.calibration is not None
     bias, scale = estimate.calibration.parameters

@@ -1,4 +1,4 @@
-"""A small team with exact odometry and ranges, from which tests build the forms that real drivers record."""
+"""Builds bags of three robots with exact odometry and ranges, in the message formats of real drivers."""
 
 from __future__ import annotations
 
@@ -39,6 +39,7 @@ def types() -> Typestore:
 
 
 def stamp(k: int) -> int:
+    """Return the timestamp of step ``k``, in nanoseconds."""
     return START + k * PERIOD
 
 
@@ -79,6 +80,7 @@ def odometry(
 
 
 def transform(topic: str, k: int, frame: str, child: str, values: Values) -> Recorded:
+    """Return a TF message with one transform from ``frame`` to ``child`` at step ``k``."""
     names = {"header.frame_id": frame, "child_frame_id": child}
     link = record("", "geometry_msgs/msg/TransformStamped", k, {**names, **values}).message
     return Recorded(topic, stamp(k), message(types(), "tf2_msgs/msg/TFMessage", {"transforms": [link]}))
@@ -93,8 +95,8 @@ def ranges(robots: Iterable[str] = ROBOTS, topic: str = "/{robot}/uwb") -> list[
     ]
 
 
-def write(path: Path, messages: Iterable[Recorded], form: Format = "mcap") -> Path:
-    return write_bag(path, types(), sorted(messages, key=lambda one: one.log), form)
+def write(path: Path, messages: Iterable[Recorded], bag_format: Format = "mcap") -> Path:
+    return write_bag(path, types(), sorted(messages, key=lambda one: one.log), bag_format)
 
 
 def read(folder: Path, messages: Iterable[Recorded], bag_map: str | None = None) -> Log:
@@ -107,6 +109,7 @@ def read(folder: Path, messages: Iterable[Recorded], bag_map: str | None = None)
 
 
 def steps(log: Log, robot: str) -> list[Displacement]:
+    """Return the odometry increments of one robot in a log."""
     return [m for m in log.measurements if isinstance(m, Displacement) and m.robot == robot]
 
 
@@ -121,6 +124,6 @@ def assert_whole_team(log: Log, start: float = START * 1e-9) -> None:
     assert log.robots == ROBOTS
     for robot, peer in zip(ROBOTS, (*ROBOTS[1:], ROBOTS[0]), strict=True):
         assert_true_steps(log, robot)
-        own = [m for m in log.measurements if isinstance(m, Range) and m.robot == robot]
-        assert [(m.peer, m.range) for m in own] == [(peer, 3 + k / 64) for k in range(COUNT)]
-        np.testing.assert_allclose([own[0].stamp - start, steps(log, robot)[0].start - start], 0.0, atol=0.02)
+        measured = [m for m in log.measurements if isinstance(m, Range) and m.robot == robot]
+        assert [(m.peer, m.range) for m in measured] == [(peer, 3 + k / 64) for k in range(COUNT)]
+        np.testing.assert_allclose([measured[0].stamp - start, steps(log, robot)[0].start - start], 0.0, atol=0.02)

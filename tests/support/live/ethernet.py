@@ -18,7 +18,7 @@ from random import Random
 
 from tests.support.live import namespaced
 
-FRAME = 65536
+MAX_FRAME_BYTES = 65536
 
 
 class Ethernet:
@@ -28,21 +28,21 @@ class Ethernet:
     """
 
     def __init__(self, path: Path, loss: float, delay: tuple[float, float], seed: int = 0) -> None:
-        self.carried = self.lost = 0
+        self.forwarded = self.lost = 0
         self._path, self._loss, self._delay, self._random = path, loss, delay, Random(seed)
         self._listener = socket.socket(socket.AF_UNIX)
         self._listener.bind(str(path))
         self._listener.listen()
         self._ports: list[int] = []
-        self._late: list[tuple[float, int, int, bytes]] = []
+        self._delayed: list[tuple[float, int, int, bytes]] = []
         self._numbers = count()
         self._closing = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
 
-    def command(self, address: str, *words: str) -> list[str]:
-        """Return a command line that runs ``words`` in its own namespace, with an address such as 10.0.0.1/24."""
-        return ["unshare", "-rn", sys.executable, namespaced.__file__, str(self._path), address, *words]
+    def command(self, address: str, *argv: str) -> list[str]:
+        """Return a command line that runs ``argv`` in its own namespace, with an address such as 10.0.0.1/24."""
+        return ["unshare", "-rn", sys.executable, namespaced.__file__, str(self._path), address, *argv]
 
     def close(self) -> None:
         self._closing.set()
@@ -59,35 +59,35 @@ class Ethernet:
                     self._accept()
                 else:
                     self._receive(source)
-            while self._late and self._late[0][0] <= time.monotonic():
-                _, _, port, frame = heapq.heappop(self._late)
+            while self._delayed and self._delayed[0][0] <= time.monotonic():
+                _, _, port, frame = heapq.heappop(self._delayed)
                 with suppress(OSError):  # The port's namespace may be gone.
                     os.write(port, frame)
 
     def _wait(self) -> float:
-        return min(max(self._late[0][0] - time.monotonic(), 0.0), 0.1) if self._late else 0.1
+        return min(max(self._delayed[0][0] - time.monotonic(), 0.0), 0.1) if self._delayed else 0.1
 
     def _accept(self) -> None:
-        visitor, _ = self._listener.accept()
-        with visitor:
-            _, ports, _, _ = socket.recv_fds(visitor, 16, 1)
+        connection, _ = self._listener.accept()
+        with connection:
+            _, ports, _, _ = socket.recv_fds(connection, 16, 1)
         self._ports += ports
 
     def _receive(self, source: int) -> None:
-        frame = os.read(source, FRAME)
+        frame = os.read(source, MAX_FRAME_BYTES)
         for port in self._ports:
             if port == source:
                 continue
             if self._random.random() < self._loss:
                 self.lost += 1
             else:
-                self.carried += 1
+                self.forwarded += 1
                 due = time.monotonic() + self._random.uniform(*self._delay)
-                heapq.heappush(self._late, (due, next(self._numbers), port, frame))
+                heapq.heappush(self._delayed, (due, next(self._numbers), port, frame))
 
 
-def missing(folder: Path) -> str:
-    """Return what this machine lacks for such namespaces, or an empty string."""
+def missing_requirement(folder: Path) -> str:
+    """Return why this machine cannot run commands in network namespaces, or an empty string if it can."""
     for program in ("unshare", "ip"):
         if shutil.which(program) is None:
             return f"no program `{program}`"

@@ -24,11 +24,11 @@ from dgorl.protocol.bundles.wire import LIMITS, seal
 Forgery = tuple[str, str, bytes, Reason]
 """The claimed sender, the channel, the payload, and the expected rejection reason."""
 OLD_EPOCH = 1
-"""An old epoch of the victim."""
+"""The number of an epoch that the impersonated robot has already ended."""
 REPLAY_AGE_S = 1.0
 """A message is replayed only after this many seconds, when every robot has received it."""
 VOLLEY_INTERVAL_S = 0.8
-"""The shortest interval between volleys in seconds, which keeps them below the victim's rate limit."""
+"""The shortest interval between bursts of forged messages [s]. It keeps them below the agents' rate limit."""
 
 
 class Intruder:
@@ -65,8 +65,8 @@ class Intruder:
         """Send garbage and forged messages in the victim's name at a fixed rate, and return their number."""
         messages = cycle([("bundles", b"nonsense" * 20), *self._messages(epoch=OLD_EPOCH)])
         began, sent = time.monotonic(), 0
-        while (passed := time.monotonic() - began) < seconds:
-            while sent < rate * passed:
+        while (elapsed := time.monotonic() - began) < seconds:
+            while sent < rate * elapsed:
                 channel, payload = next(messages)
                 self._session.put(f"dgorl/{self._team.team}/{self._victim}/{channel}", payload)
                 sent += 1
@@ -127,19 +127,19 @@ class Intruder:
         key, epoch = key or self._key, epoch or self._epoch
         row = Odometry(self._victim, 0.0, 0.5, 9.0, 9.0, track_epoch(epoch, 0))
         bundle = Bundle(self._team.team, self._victim, epoch, 10_000, 0, 0.5, (row,))
-        held = [(self._victim, epoch, [0, 10_000])]
+        holdings = [(self._victim, epoch, [0, 10_000])]
         contents: tuple[tuple[type[Message], list], ...] = (
-            (Digest, [held, [self._victim]]),
-            (Requests, [[(robot, held) for robot in self._team.robots]]),
+            (Digest, [holdings, [self._victim]]),
+            (Requests, [[(robot, holdings) for robot in self._team.robots]]),
             (Bundles, [[seal(bundle, key).data]]),
         )
         for kind, content in contents:
             self._number += 1
-            head = {
+            header = {
                 "team": self._team.team, "robot": self._victim, "epoch": epoch, "stamp": 1e6 + self._number,
                 "number": self._number % 128, "configuration": self._team.configuration_hash,
             }  # fmt: skip
-            yield CHANNEL[kind], write(kind(*(head | changes).values(), *content), key)
+            yield CHANNEL[kind], write(kind(*(header | changes).values(), *content), key)
 
     def _open_session(self) -> zenoh.Session:
         endpoints = list(self._team.transport.addresses.values())

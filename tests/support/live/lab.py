@@ -26,13 +26,13 @@ STEP = 0.05
 """The interval at which agents poll the network, in seconds."""
 
 
-SETTLE = 8.0
+SETTLE_S = 8.0
 """The time in seconds within which gossip delivers all bundles, even on a lossy network."""
 
 
 @dataclass
 class Lab:
-    """A team of agents, the log that supplies their measurements, and their network."""
+    """Runs one real agent for each robot of a log, on an in-memory network and in simulated time."""
 
     log: Log
     folder: Path
@@ -97,7 +97,7 @@ class Lab:
     def end(self, now: float) -> None:
         """Run to ``now`` seconds, wait for all bundles to arrive, and make a final estimate at ``now``."""
         self.run(now)
-        for k in range(1, round(SETTLE / STEP)):
+        for k in range(1, round(SETTLE_S / STEP)):
             self.air.now = now + k * STEP
             for agent in self.agents.values():
                 agent.hear(self.air.now)
@@ -106,10 +106,14 @@ class Lab:
 
     @property
     def data(self) -> set[str]:
-        """The distinct ``data`` values of the agents' last reports. There is one if all have the same bundles."""
-        return {history[-1].data for robot, history in self.reports.items() if robot in self.agents}
+        """The distinct ``data`` values of the agents' last reports.
+
+        If all agents have the same bundles, there is one.
+        """
+        return {reports[-1].data for robot, reports in self.reports.items() if robot in self.agents}
 
     def last(self) -> dict[str, dict[str, Peer]]:
+        """Return the peer estimates of each running agent's last report."""
         return {robot: self.reports[robot][-1].peers for robot in self.agents}
 
 
@@ -123,5 +127,5 @@ def centralized_estimates(lab: Lab, now: float) -> dict[str, dict[str, Peer]]:
 
 def assert_equal_to_centralized(lab: Lab, now: float) -> None:
     assert len(lab.data) == 1
-    assert {history[-1].stamp for history in lab.reports.values()} == {now}
+    assert {reports[-1].stamp for reports in lab.reports.values()} == {now}
     assert lab.last() == centralized_estimates(lab, now)

@@ -1,4 +1,4 @@
-"""Produces the journals and estimates of a robot that experienced a log live."""
+"""Produces the journal and the estimates of a robot that receives a log's measurements as if it ran live."""
 
 from __future__ import annotations
 
@@ -55,8 +55,8 @@ class LiveRun:
         rng = Random(6)
         self._arrivals = sorted(
             (sealed.bundle.cut + self._delay(rng), name, k)
-            for name, all_ in self.others.items()
-            for k, sealed in enumerate(all_)
+            for name, bundles in self.others.items()
+            for k, sealed in enumerate(bundles)
             for _ in range(rng.choice((1, 1, 2)))
         )
         self._run(range(1, 43))
@@ -76,35 +76,37 @@ class LiveRun:
             keep=journal_length(self.configuration),
             starts=self.starts,
         )
-        localizer, admission = Localizer("r1", self.configuration), Feed(self.configuration)
+        localizer, feed = Localizer("r1", self.configuration), Feed(self.configuration)
         for start in self.starts:
             localizer.add(start)
         for data in journal.known:
-            admission.offer(open_sealed(data, ROSTER))
+            feed.offer(open_sealed(data, ROSTER))
         stamps = np.array(ticks) * 0.5
-        seen = (
+        measurements = (
             self.log.measurements if ticks[0] == 1 else [m for m in self.log.measurements if _end(m) > stamps[0] - 0.5]
         )
-        own = list(bundles_of(dataclasses.replace(self.log, measurements=tuple(seen)), "r1", journal.epoch, stamps))
+        own = list(
+            bundles_of(dataclasses.replace(self.log, measurements=tuple(measurements)), "r1", journal.epoch, stamps)
+        )
         for now in map(float, stamps):
             while self._arrivals and self._arrivals[0][0] <= now:
                 _, name, k = self._arrivals.pop(0)
                 journal.receive(self.others[name][k])
-                admission.offer(self.others[name][k])
+                feed.offer(self.others[name][k])
             while own and own[0].bundle.cut <= now:
                 sealed = own.pop(0)
                 bundle = dataclasses.replace(sealed.bundle, sequence=journal.next_sequence)
                 sealed = seal(bundle, UNSIGNED)
                 journal.commit_own(sealed)
-                admission.offer(sealed)
-            admitted = admission.due(now, takes_late=localizer.team.takes_late(now))
+                feed.offer(sealed)
+            admitted = feed.due(now, takes_late=localizer.team.takes_late(now))
             for sealed in admitted:
                 for measurement in sealed.bundle.measurements:
                     localizer.add(measurement)
             estimate = localizer.update(now)
             journal.tick(now, admitted)
             journal.flush()
-            self.ticks.append((Tick(now, {"r1": estimate}, {"r1": 0.0}), admission.data))
+            self.ticks.append((Tick(now, {"r1": estimate}, {"r1": 0.0}), feed.data))
         journal._database.close()
         journal._mark.close()
 
@@ -113,17 +115,18 @@ def _end(measurement) -> float:
     return _order(measurement)[0]
 
 
-def bits(estimate: Estimate) -> dict[str, tuple[object, ...]]:
+def exact_values(estimate: Estimate) -> dict[str, tuple[object, ...]]:
+    """Return the peers of an estimate in a form that can be compared bit for bit."""
     return {
         peer: (
-            seen.status,
-            None if seen.pose is None else seen.pose.tobytes(),
-            None if seen.covariance is None else seen.covariance.tobytes(),
-            seen.probability,
-            seen.age,
-            seen.reason,
-            seen.resolve_by,
-            tuple((h.probability, h.pose.tobytes(), h.covariance.tobytes()) for h in seen.hypotheses),
+            estimated.status,
+            None if estimated.pose is None else estimated.pose.tobytes(),
+            None if estimated.covariance is None else estimated.covariance.tobytes(),
+            estimated.probability,
+            estimated.age,
+            estimated.reason,
+            estimated.resolve_by,
+            tuple((h.probability, h.pose.tobytes(), h.covariance.tobytes()) for h in estimated.hypotheses),
         )
-        for peer, seen in estimate.items()
+        for peer, estimated in estimate.items()
     }

@@ -17,7 +17,7 @@ from dgorl.logs.log import Log
 from dgorl.protocol.journal.schema import read_data_column
 from tests.support.live.virtual_team import VirtualTeam
 
-SKIPPED = 5.0
+WARMUP_S = 5.0
 """Updates before this time, in seconds, are not scored because the robots are still discovering each other."""
 
 
@@ -36,39 +36,39 @@ class Scores:
     age_error: float
 
 
-def score_team(log: Log, faults: Faults, until: float, skipped: float = SKIPPED) -> Scores:
-    """Run a team with known initial poses in virtual time, and score the updates after ``skipped`` seconds."""
+def score_team(log: Log, faults: Faults, until: float, warmup_s: float = WARMUP_S) -> Scores:
+    """Run a team with known initial poses in virtual time, and score the updates after ``warmup_s`` seconds."""
     configuration = merge(Configuration(), log.configuration, "the simulated log")
-    located, squares, normal, ages, off = [], [], [], [], []
+    located, squares, nees, ages, age_errors = [], [], [], [], []
     with TemporaryDirectory() as folder:
         team = VirtualTeam(log, configuration, Path(folder), faults)
         for report in team.run(until):
-            if report.stamp <= skipped:
+            if report.stamp <= warmup_s:
                 continue
             newest = {robot: list(ranges)[-1][1] for (robot, _), ranges in read_data_column(report.data).items()}
             for name in log.robots:
                 if name == report.robot:
                     continue
                 peer = report.peers.get(name)
-                known = peer is not None and peer.status in LOCATED
-                located.append(known)
+                is_located = peer is not None and peer.status in LOCATED
+                located.append(is_located)
                 if peer is not None and peer.age is not None and name in newest:
                     ages.append(peer.age)
                     cut = (newest[name] + 1) * configuration.period
-                    off.append(peer.age - (report.stamp - cut))
-                if not known or peer is None or peer.pose is None or peer.covariance is None:
+                    age_errors.append(peer.age - (report.stamp - cut))
+                if not is_located or peer is None or peer.pose is None or peer.covariance is None:
                     continue
                 stamp = np.array([report.stamp])
-                mine, other = (truth_at(log.truth, robot, stamp)[0] for robot in (report.robot, name))
-                error = np.array(peer.pose[:2]) - se2.between(mine, other)[:2]
+                ego_pose, peer_pose = (truth_at(log.truth, robot, stamp)[0] for robot in (report.robot, name))
+                error = np.array(peer.pose[:2]) - se2.between(ego_pose, peer_pose)[:2]
                 xx, xy, _, yy, _, _ = peer.covariance
                 squares.append(float(error @ error))
-                normal.append(float(error @ np.linalg.solve([[xx, xy], [xy, yy]], error)))
+                nees.append(float(error @ np.linalg.solve([[xx, xy], [xy, yy]], error)))
         team.close()
     return Scores(
         float(np.mean(located)),
-        float(np.mean(np.array(normal) <= CHI2_95_2DOF)),
+        float(np.mean(np.array(nees) <= CHI2_95_2DOF)),
         float(np.sqrt(np.mean(squares))),
         (float(np.median(ages)), float(np.max(ages))),
-        float(np.max(np.abs(off))),
+        float(np.max(np.abs(age_errors))),
     )

@@ -11,15 +11,15 @@ FIRST, END = 10_000, 32_000
 """These ports lie below the range that the system assigns automatically."""
 
 
-def _own_ports() -> range:
+def _worker_ports() -> range:
     """Return the ports of this pytest-xdist worker, or all ports without xdist."""
     worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
     return range(FIRST + worker, END, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
 
 
-OWN = _own_ports()
-START = SystemRandom().randrange(len(OWN))  # Another test run may be in progress.
-PORTS = cycle([*OWN[START:], *OWN[:START]])
+WORKER_PORTS = _worker_ports()
+START = SystemRandom().randrange(len(WORKER_PORTS))  # Another test run may be in progress.
+PORTS = cycle([*WORKER_PORTS[START:], *WORKER_PORTS[:START]])
 
 
 def free_port(kind: int = socket.SOCK_STREAM) -> int:

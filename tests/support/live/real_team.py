@@ -1,4 +1,4 @@
-"""A fleet of real agents that the test feeds itself, so that it can change the network meanwhile."""
+"""Starts real agent processes and feeds them from the test, which can change the network while they run."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
 STARTUP_REJECTIONS = frozenset({"epoch not live"})
-"""Rejections that are normal at startup, when a robot relays bundles before it is admitted itself."""
+"""Rejections that are normal at startup, when a robot relays bundles before its peers have accepted its epoch."""
 
 
 def simulated(folder: Path, seconds: float, settle: float, rate: float = 1.0) -> Fleet:
@@ -41,8 +41,8 @@ def agents(fleet: Fleet, command: Callable[[str], list[str]] | None = None) -> I
     processes = {}
     try:
         for robot in fleet.log.robots:
-            words = (command or fleet.command)(robot)
-            processes[robot] = AgentProcess(words, fleet.reports(robot), fleet.messages(robot))
+            argv = (command or fleet.command)(robot)
+            processes[robot] = AgentProcess(argv, fleet.reports(robot), fleet.messages(robot))
         for process in processes.values():
             process.ready()
         yield processes
@@ -56,15 +56,15 @@ def play(fleet: Fleet, processes: dict[str, AgentProcess], lead: float = 1.0) ->
 
     Finally, assert that all agents exit cleanly.
     """
-    at = time.monotonic() + lead
+    start_time = time.monotonic() + lead
     for process in processes.values():
-        process.begin(at)
+        process.begin(start_time)
     for stamp, (robot, line) in fleets.in_order(fleet):
-        fleets.wait(stamp, fleet, at)
+        fleets.wait(stamp, fleet, start_time)
         processes[robot].say(line)
         yield stamp
     for process in processes.values():
         process.no_more()
-    deadline = at + (fleet.last + fleet.quiet - fleet.first) / fleet.rate + fleets.PATIENCE
+    deadline = start_time + (fleet.last + fleet.quiet - fleet.first) / fleet.rate + fleets.PATIENCE
     for robot, process in processes.items():
         assert process.leaves(deadline), fleet.messages(robot).read_text()

@@ -2,7 +2,7 @@
 
     unshare -rm python small_disk.py FOLDER COMMAND...
 
-The line `room` on stdin frees the disk. All other lines are passed to the command.
+The line `free` on stdin frees the disk. All other lines are passed to the command.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ def main() -> None:
     process = subprocess.Popen(command, stdin=subprocess.PIPE)
     signal.signal(signal.SIGTERM, lambda *_: process.terminate())
     for line in iter(sys.stdin.buffer.readline, b""):
-        if line.strip() == b"room":
+        if line.strip() == b"free":
             filled.unlink()
         else:
             with suppress(BrokenPipeError):

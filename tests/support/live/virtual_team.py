@@ -41,19 +41,19 @@ class VirtualTeam:
             starts=log.starts,
         )
         self.agents = {robot: self._agent(robot, folder, limit) for robot in log.robots}
-        self._ready = sorted(log.measurements, key=known_at)
-        self._taken = self._steps = 0
+        self._measurements = sorted(log.measurements, key=known_at)
+        self._next = self._steps = 0
 
     def run(self, until: float) -> Iterator[Report]:
         """Advance the time to ``until`` seconds, and yield every agent's estimates."""
         while self._steps < round(until / STEP):
             self._steps += 1
             self.air.now = now = self._steps * STEP
-            while self._taken < len(self._ready) and known_at(self._ready[self._taken]) <= now + 1e-9:
-                measured = self._ready[self._taken]
+            while self._next < len(self._measurements) and known_at(self._measurements[self._next]) <= now + 1e-9:
+                measured = self._measurements[self._next]
                 robot = robots_of(measured)[0]
                 self.agents[robot].take(measured)
-                self._taken += 1
+                self._next += 1
             for agent in self.agents.values():
                 report = agent.step(now)
                 if report is not None:

@@ -28,7 +28,10 @@ ROBOTS = "r1", "r2", "r3"
 
 
 class WatchedTeam:
-    """Stationary agents, each with its own team file, and an observer that uses ``file``."""
+    """Stationary agents and an observer, as in `dgorl monitor`, on an in-memory network.
+
+    The observer reads the team file ``file``, and each agent may be given a different one.
+    """
 
     def __init__(self, folder: Path, log: Log, faults: Faults | None = None, **changes: object) -> None:
         self.folder, self.air, self.faults = folder, Air(), faults or Faults()
@@ -50,11 +53,11 @@ class WatchedTeam:
     def start(self, robot: str, file: TeamFile | None = None, offset: float = 0.0, journal: str = "") -> None:
         file = file or self.file
         path = self.folder / (journal or f"{robot}.journal")
-        held = Journal.open(path, robot, file.roster, settings={}, keep=400.0, synchronous="normal")
+        opened = Journal.open(path, robot, file.roster, settings={}, keep=400.0, synchronous="normal")
         transport = self.air.transport(robot, lambda now: now + offset)
         now = self.air.now + offset
         faulty = Faulty(transport, robot, self.faults, lambda: self.air.now)
-        self.agents[robot] = Agent(robot, file, self.keys[robot], faulty, held, now)
+        self.agents[robot] = Agent(robot, file, self.keys[robot], faulty, opened, now)
         self.offsets[robot] = offset
 
     def stop(self, robot: str) -> None:
@@ -89,6 +92,7 @@ class WatchedTeam:
 
 
 def started(team: WatchedTeam, *robots: str) -> WatchedTeam:
+    """Start the given robots, or all of them, and run the team for four seconds."""
     for robot in robots or ROBOTS:
         team.start(robot)
     team.run(4.0)

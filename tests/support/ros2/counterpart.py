@@ -1,4 +1,4 @@
-"""A test partner for the DDS fallback: Eclipse Cyclone DDS, which sends and receives ``rosbags`` messages."""
+"""A second DDS implementation, Eclipse Cyclone DDS, against which the node's fallback without rclpy is tested."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from rosbags.typesys.store import Typestore
 from tests.support.ros2.inbox import Inbox
 
 BASE, NAME, ARRAY = 1, 2, 3
-PLAIN = {"bool": bool, "string": str, "byte": types.uint8, "char": types.uint8, "octet": types.uint8}
-PLAIN |= {f"{sign}int{bits}": getattr(types, f"{sign}int{bits}") for sign in ("", "u") for bits in (8, 16, 32, 64)}
-PLAIN |= {f"float{bits}": getattr(types, f"float{bits}") for bits in (32, 64)}
+PRIMITIVES = {"bool": bool, "string": str, "byte": types.uint8, "char": types.uint8, "octet": types.uint8}
+PRIMITIVES |= {f"{sign}int{bits}": getattr(types, f"{sign}int{bits}") for sign in ("", "u") for bits in (8, 16, 32, 64)}
+PRIMITIVES |= {f"float{bits}": getattr(types, f"float{bits}") for bits in (32, 64)}
 
 STORE: Typestore = get_typestore(Stores.ROS2_HUMBLE)
 QOS = Qos(Policy.Reliability.Reliable(duration(seconds=5)), Policy.History.KeepLast(2000))
@@ -42,7 +42,7 @@ def dds_type(kind: str) -> type[IdlStruct]:
 
 def _field_type(description: Any) -> Any:
     if description[0] == BASE:
-        return PLAIN[description[1][0]]
+        return PRIMITIVES[description[1][0]]
     if description[0] == NAME:
         return dds_type(description[1])
     inner, count = description[1]

@@ -7,18 +7,18 @@ import socket
 from itertools import cycle
 from random import SystemRandom
 
-MOST = 90
+DOMAIN_LIMIT = 90
 """Higher domains use ports in the operating system's ephemeral range."""
 
 
-def _own_domains() -> range:
+def _worker_domains() -> range:
     worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-    return range(1 + worker, MOST, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
+    return range(1 + worker, DOMAIN_LIMIT, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
 
 
-OWN = _own_domains()
-FIRST = SystemRandom().randrange(len(OWN))  # Another test run may be in progress.
-DOMAINS = cycle([*OWN[FIRST:], *OWN[:FIRST]])
+WORKER_DOMAINS = _worker_domains()
+FIRST = SystemRandom().randrange(len(WORKER_DOMAINS))  # Another test run may be in progress.
+DOMAINS = cycle([*WORKER_DOMAINS[FIRST:], *WORKER_DOMAINS[:FIRST]])
 
 
 def free_domain() -> int:

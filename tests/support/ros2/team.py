@@ -53,7 +53,7 @@ class Team:
     def resume_when_ready(self, *labels: str) -> None:
         """Let the simulated time run as soon as the processes of r1 and r-2 have found their topics."""
         topics = zip(labels, (("/r1/odom", "/uwb/r1/tag2"), ("/r2/odom",)), strict=True)
-        expected = [(label, f'"topic":"{topic}"') for label, own in topics for topic in own]
+        expected = [(label, f'"topic":"{topic}"') for label, robot_topics in topics for topic in robot_topics]
         Inbox().until(lambda _: all(text in self.log(label) for label, text in expected))
         self._is_paused = False
 
@@ -90,12 +90,12 @@ class Team:
 
     def start(self, name: str, robot: str, *options: object) -> subprocess.Popen[bytes]:
         """Start `dgorl NAME` for a robot."""
-        words = command(name, "--robot", robot, "--team", "team.yaml", "--journal", f"{robot}.journal", *options)
-        return self.run(f"{name}-{robot}", words)
+        argv = command(name, "--robot", robot, "--team", "team.yaml", "--journal", f"{robot}.journal", *options)
+        return self.run(f"{name}-{robot}", argv)
 
-    def run(self, label: str, words: Sequence[str], **environment: str) -> subprocess.Popen[bytes]:
+    def run(self, label: str, argv: Sequence[str], **environment: str) -> subprocess.Popen[bytes]:
         with (self._folder / f"{label}.out").open("w") as out, (self._folder / f"{label}.log").open("w") as log:
-            process = subprocess.Popen(words, stdout=out, stderr=log, env=INTERRUPTED | environment, cwd=self._folder)
+            process = subprocess.Popen(argv, stdout=out, stderr=log, env=INTERRUPTED | environment, cwd=self._folder)
         self._processes.append(process)
         return process
 

@@ -140,7 +140,7 @@ def test_a_short_log_gives_scales_but_no_noise():
 
 def test_odometry_lag_is_estimated():
     exact = replace(Motion(), heading_per_radian=0.01, heading_per_metre=0.01, forward_per_metre=0.01)
-    result = fit_recording(odometry_log(0, seconds=300.0, wheels=exact))[0].values
+    result = fit_recording(odometry_log(0, seconds=300.0, motion=exact))[0].values
     assert result["lag"].value < 0.01
 
 

@@ -74,33 +74,33 @@ def test_selection_is_greedy_by_mahalanobis_distance(seed):
     assert select_distinct(poses, covariance, order, 2) == kept[:2]
 
 
-# ---- the beam ----
+# ---- pruning of hypotheses ----
 
 
-def test_the_beam_keeps_the_best_distinct_optima_within_the_pruning_margin():
+def test_pruning_keeps_the_best_distinct_optima_within_the_pruning_margin():
     spread = along_x(*(10.0 * k for k in range(12)))
     mass = -np.arange(12.0)
     kept = distinct(one_robot(spread, 1.0, mass))
     np.testing.assert_array_equal(kept.mass, mass[: SEARCH.max_hypotheses])
     doubled = distinct(one_robot(along_x(0, 50, 0.1, 50.1), 1.0, [-1.0, -5.0, 0.0, -6.0]))
     np.testing.assert_array_equal(doubled.mass, [0.0, -5.0])
-    hopeless = distinct(
+    pruned = distinct(
         one_robot(along_x(0, 50, 100), 1.0, [0.0, -SEARCH.pruning_margin + 0.1, -SEARCH.pruning_margin - 0.1])
     )
-    np.testing.assert_array_equal(hopeless.mass, [0.0, -SEARCH.pruning_margin + 0.1])
+    np.testing.assert_array_equal(pruned.mass, [0.0, -SEARCH.pruning_margin + 0.1])
 
 
 def test_an_optimum_is_new_if_it_is_distinct_or_improves_on_a_known_one():
     known = one_robot(along_x(0, 50), 1.0, [-3.0, -4.0])
-    places, masses = (
+    candidates, masses = (
         along_x(50.5, 100, 0.5, 150, 200),
         [-4.0 + SEARCH.tie_margin / 2, -1.0, -2.0, -0.5, -SEARCH.coarse_pruning_margin - 1],
     )
-    found = one_robot(places, 1.0, masses)
-    np.testing.assert_array_equal(select_new_optima(known, found, 9).relative[:, 1, 0], [150, 100, 0.5])
-    np.testing.assert_array_equal(select_new_optima(known, found, 1).mass, [-0.5])
+    result = one_robot(candidates, 1.0, masses)
+    np.testing.assert_array_equal(select_new_optima(known, result, 9).relative[:, 1, 0], [150, 100, 0.5])
+    np.testing.assert_array_equal(select_new_optima(known, result, 1).mass, [-0.5])
     assert len(select_new_optima(known, known, 9).mass) == 0
-    assert len(concatenate_optima(known, found).mass) == 7
+    assert len(concatenate_optima(known, result).mass) == 7
 
 
 def test_probabilities_are_a_softmax_that_does_not_overflow():
@@ -137,7 +137,7 @@ def test_the_covariance_of_a_pair_matches_samples(seed):
     np.testing.assert_allclose(np.cov(step.T) / scale, spread / scale, atol=0.03)
 
 
-def settled(distance: float, covariance: Array) -> bool:
+def is_determined(distance: float, covariance: Array) -> bool:
     optima = one_robot(along_x(distance), 1.0, [0.0])
     optima.covariance[0, 3:, 3:] = covariance
     return is_well_determined(optima, 0, 1)
@@ -145,17 +145,17 @@ def settled(distance: float, covariance: Array) -> bool:
 
 def test_a_pair_is_well_determined_if_either_robot_can_locate_the_other():
     d = 20.0
-    assert settled(d, np.diag([0.1, (0.9 * SEARCH.max_pair_sigma_ratio * d) ** 2, 0.01]))
+    assert is_determined(d, np.diag([0.1, (0.9 * SEARCH.max_pair_sigma_ratio * d) ** 2, 0.01]))
     # A stationary robot has a known position and an unobservable heading.
-    assert settled(d, np.diag([0.1, 0.1, np.pi**2]))
+    assert is_determined(d, np.diag([0.1, 0.1, np.pi**2]))
     # The reverse case: the observer's own heading is unobservable.
     arm = np.array([0.0, d, 1.0])  # b's frame turns about a
-    assert settled(d, 0.01 * np.eye(3) + np.pi**2 * np.outer(arm, arm))
+    assert is_determined(d, 0.01 * np.eye(3) + np.pi**2 * np.outer(arm, arm))
     # At short distances, the limit is relative to SEARCH.min_ratio_distance_m.
-    assert settled(
+    assert is_determined(
         0.5, np.diag([1.0, 1.0, 0.1]) * (0.9 * SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m) ** 2
     )
-    assert not settled(
+    assert not is_determined(
         0.5, np.diag([1.0, 1.0, 0.1]) * (1.1 * SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m) ** 2
     )
 
@@ -164,8 +164,8 @@ def test_a_ring_of_solutions_is_not_well_determined():
     """Ranges alone leave a ring, which is uncertain across the line of sight in the frames of both robots."""
     d = 20.0
     across = np.array([0.0, d, 0.0])
-    assert not settled(d, 0.01 * np.eye(3) + np.outer(across, across) + np.diag([0, 0, np.pi**2]))
-    assert not settled(d, np.diag([0.01, (1.1 * SEARCH.max_pair_sigma_ratio * d) ** 2, np.pi**2]))
+    assert not is_determined(d, 0.01 * np.eye(3) + np.outer(across, across) + np.diag([0, 0, np.pi**2]))
+    assert not is_determined(d, np.diag([0.01, (1.1 * SEARCH.max_pair_sigma_ratio * d) ** 2, np.pi**2]))
 
 
 # ---- candidate poses of a peer ----
@@ -180,17 +180,19 @@ def hypothesis(probability: float, x: float, theta: float = 0.0):
 
 def test_hypotheses_with_the_same_peer_pose_are_merged():
     possible = [hypothesis(0.4, 1.0), hypothesis(0.3, 5.0), hypothesis(0.2, 5.3), hypothesis(0.1, 1.2)]
-    places = find_modes(PEER, possible)
-    assert [place.probability for place in places] == pytest.approx([0.495, 0.495])
-    assert sorted(place.pose[0] for place in places) == [1.0, 5.0]
+    candidates = find_modes(PEER, possible)
+    assert [candidate.probability for candidate in candidates] == pytest.approx([0.495, 0.495])
+    assert sorted(candidate.pose[0] for candidate in candidates) == [1.0, 5.0]
     assert find_modes(OTHER, possible) == ()
 
 
 def test_candidate_poses_are_sorted_and_headings_wrap():
     possible = [hypothesis(0.4, 1.0), hypothesis(0.35, 5.0, np.pi - 0.05), hypothesis(0.25, 5.0, -np.pi + 0.05)]
-    places = find_modes(PEER, possible)
-    assert [place.probability for place in places] == pytest.approx(published_probabilities(np.array([0.6, 0.4])))
-    assert places[0].pose[0] == 5.0
+    candidates = find_modes(PEER, possible)
+    assert [candidate.probability for candidate in candidates] == pytest.approx(
+        published_probabilities(np.array([0.6, 0.4]))
+    )
+    assert candidates[0].pose[0] == 5.0
     assert possible[1][1][PEER][0][2] == np.pi - 0.05
 
 

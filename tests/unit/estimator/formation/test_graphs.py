@@ -1,4 +1,4 @@
-"""Properties of the RPMG and ERPMG on random graphs, and contacts compared with a reference implementation."""
+"""Tests the paper's measurement graphs (RPMG and ERPMG), and the contacts (per-pair link summaries) behind them."""
 
 from __future__ import annotations
 
@@ -30,10 +30,10 @@ def graphs(draw: st.DrawFn) -> Rpmg[str]:
     pairs = list(combinations(names, 2))
     edges = draw(st.lists(st.sampled_from(pairs), unique=True)) if pairs else []
     weights = draw(st.lists(st.floats(0.1, 50), min_size=len(edges), max_size=len(edges)))
-    turned = draw(st.lists(st.booleans(), min_size=len(edges), max_size=len(edges)))
+    reversed_edges = draw(st.lists(st.booleans(), min_size=len(edges), max_size=len(edges)))
     return Rpmg.of(
         draw(st.permutations(names)),
-        {(e[::-1] if turn else e): w for e, w, turn in zip(edges, weights, turned, strict=True)},
+        {(e[::-1] if turn else e): w for e, w, turn in zip(edges, weights, reversed_edges, strict=True)},
     )
 
 
@@ -54,12 +54,16 @@ def test_lemma_1_fails_for_the_papers_unsigned_incidence_matrix() -> None:
 
 @given(graphs())
 def test_components_are_the_connected_components(graph: Rpmg[str]) -> None:
-    home = {name: part for part in graph.components for name in part}
-    assert sorted(home) == list(graph.names) == sorted(name for part in graph.components for name in part)
-    assert list(graph.components) == sorted(tuple(sorted(part)) for part in graph.components)
-    assert all(home[a] == home[b] for a, b in graph.edges)
+    component_of = {name: component for component in graph.components for name in component}
+    assert (
+        sorted(component_of)
+        == list(graph.names)
+        == sorted(name for component in graph.components for name in component)
+    )
+    assert list(graph.components) == sorted(tuple(sorted(component)) for component in graph.components)
+    assert all(component_of[a] == component_of[b] for a, b in graph.edges)
     _, label = connected_components(graph.adjacency, directed=False)
-    assert len({(home[name], label[k]) for k, name in enumerate(graph.names)}) == len(graph.components)
+    assert len({(component_of[name], label[k]) for k, name in enumerate(graph.names)}) == len(graph.components)
 
 
 @given(graphs())
@@ -83,36 +87,36 @@ def test_invalid_edges_are_refused(weights: dict[tuple[str, str], float]) -> Non
 # ---- contacts ----
 
 
-def filled(measurements: list[Measurement], configuration: Configuration, now: float) -> MeasurementStore:
-    history = MeasurementStore(configuration)
+def store_with(measurements: list[Measurement], configuration: Configuration, now: float) -> MeasurementStore:
+    store = MeasurementStore(configuration)
     for m in measurements:
-        history.add(m)
-    history.accept(now, checkpoint_due=True)
-    return history
+        store.add(m)
+    store.accept(now, checkpoint_due=True)
+    return store
 
 
 def expected(
-    measurements: list[Measurement], history: MeasurementStore, low: float, high: float
+    measurements: list[Measurement], store: MeasurementStore, low: float, high: float
 ) -> dict[object, Contact]:
     """Compute the contacts one measurement at a time, for a store without thinning."""
-    found: dict[tuple[SegmentKey, SegmentKey], list[tuple[float, float | None]]] = {}
+    actual: dict[tuple[SegmentKey, SegmentKey], list[tuple[float, float | None]]] = {}
     for m in measurements:
         match m:
             case Rssi():
-                ends, distance = (m.transmitter, m.receiver), float(rssi_to_range(m.dbm, history.configuration.radio))
+                ends, distance = (m.transmitter, m.receiver), float(rssi_to_range(m.dbm, store.configuration.radio))
             case Range():
                 ends, distance = (m.robot, m.peer), m.range
             case Bearing():
                 ends, distance = (m.observer, m.target), None
             case _:
                 continue
-        segments = [history.trajectories[name].at(m.stamp) if name in history.trajectories else None for name in ends]
+        segments = [store.trajectories[name].at(m.stamp) if name in store.trajectories else None for name in ends]
         if not low <= m.stamp <= high or any(t is None or t.end < m.stamp for t in segments):
             continue
         a, b = sorted(segment.key for segment in segments if segment is not None)
-        found.setdefault((a, b), []).append((m.stamp, distance))
+        actual.setdefault((a, b), []).append((m.stamp, distance))
     result: dict[object, Contact] = {}
-    for pair, rows in found.items():
+    for pair, rows in actual.items():
         ranges = [d for _, d in rows if d is not None]
         stamps = [stamp for stamp, _ in rows]
         result[pair] = Contact(len(rows), min(stamps), max(stamps), float(np.median(ranges)) if ranges else None)
@@ -124,13 +128,13 @@ def expected(
 def test_contacts_of_a_simulated_team(sensors: tuple[str, ...], window: tuple[float, float]) -> None:
     log = simulate(Scenario(steps=40, comm_range=30.0, sensors=sensors))  # type: ignore[arg-type]
     measurements = sorted(log.measurements, key=known_at)
-    history = filled(measurements, merge(Configuration(), log.configuration, "log"), 20.0)
-    found, wanted = contacts(history, *window), expected(measurements, history, *window)
-    assert found.keys() == wanted.keys()
-    assert list(found) == sorted(found)
-    for pair, contact in found.items():
-        assert contact[:3] == wanted[pair][:3]
-        assert contact.median_range == pytest.approx(wanted[pair].median_range)
+    store = store_with(measurements, merge(Configuration(), log.configuration, "log"), 20.0)
+    result, reference = contacts(store, *window), expected(measurements, store, *window)
+    assert result.keys() == reference.keys()
+    assert list(result) == sorted(result)
+    for pair, contact in result.items():
+        assert contact[:3] == reference[pair][:3]
+        assert contact.median_range == pytest.approx(reference[pair].median_range)
 
 
 def driving(robot: str, until: float, begin: float = 0.0, epoch: int = 0) -> list[Measurement]:
@@ -139,36 +143,41 @@ def driving(robot: str, until: float, begin: float = 0.0, epoch: int = 0) -> lis
 
 def test_measurements_without_odometry_are_not_contacts() -> None:
     odometry = [*driving("a", 10.0), *driving("b", 5.0)]
-    told = [Range("a", "b", 2.0, 3.0), Range("b", "a", 4.0, 9.0), Range("a", "b", 8.0, 5.0), Range("a", "c", 3.0, 1.0)]
-    found = contacts(filled([*odometry, *told], Configuration(), 10.0), 0.0, 10.0)
-    assert [(a.robot, b.robot, c) for (a, b), c in found.items()] == [("a", "b", Contact(2, 2.0, 4.0, 6.0))]
+    ranges = [
+        Range("a", "b", 2.0, 3.0),
+        Range("b", "a", 4.0, 9.0),
+        Range("a", "b", 8.0, 5.0),
+        Range("a", "c", 3.0, 1.0),
+    ]
+    result = contacts(store_with([*odometry, *ranges], Configuration(), 10.0), 0.0, 10.0)
+    assert [(a.robot, b.robot, c) for (a, b), c in result.items()] == [("a", "b", Contact(2, 2.0, 4.0, 6.0))]
 
 
 def test_a_new_epoch_is_a_separate_vertex() -> None:
     odometry = [*driving("a", 20.0), *driving("b", 10.0), *driving("b", 20.0, 10.0, epoch=1)]
-    told = [Range("a", "b", 2.0, 3.0), Range("a", "b", 15.0, 7.0)]
-    found = contacts(filled([*odometry, *told], Configuration(), 20.0), 0.0, 20.0)
-    assert [(b.epoch, c.median_range) for (_, b), c in found.items()] == [(0, 3.0), (1, 7.0)]
+    ranges = [Range("a", "b", 2.0, 3.0), Range("a", "b", 15.0, 7.0)]
+    result = contacts(store_with([*odometry, *ranges], Configuration(), 20.0), 0.0, 20.0)
+    assert [(b.epoch, c.median_range) for (_, b), c in result.items()] == [(0, 3.0), (1, 7.0)]
 
 
 def test_relative_poses_are_contacts_but_not_with_the_world() -> None:
-    sure = (0.01, 0.0, 0.0, 0.01, 0.0, 0.01)
+    covariance = (0.01, 0.0, 0.0, 0.01, 0.0, 0.01)
     odometry = [*driving("a", 10.0), *driving("b", 10.0)]
     poses = [
-        RelativePose("b", "a", 4.0, 3.0, 4.0, 0.0, sure),
-        RelativePose("world", "a", 0.0, 0.0, 0.0, 0.0, sure, prior=True),
+        RelativePose("b", "a", 4.0, 3.0, 4.0, 0.0, covariance),
+        RelativePose("world", "a", 0.0, 0.0, 0.0, 0.0, covariance, prior=True),
     ]
-    history = filled([*odometry, *poses], Configuration(), 10.0)
-    found = contacts(history, 0.0, 10.0)
-    assert [(a.robot, b.robot, c) for (a, b), c in found.items()] == [("a", "b", Contact(1, 4.0, 4.0, 5.0))]
-    assert contacts(history, 5.0, 10.0) == {}
+    store = store_with([*odometry, *poses], Configuration(), 10.0)
+    result = contacts(store, 0.0, 10.0)
+    assert [(a.robot, b.robot, c) for (a, b), c in result.items()] == [("a", "b", Contact(1, 4.0, 4.0, 5.0))]
+    assert contacts(store, 5.0, 10.0) == {}
 
 
 def test_the_rpmg_weights_edges_by_median_range_and_keeps_isolated_vertices() -> None:
-    pair, seen = ("a", "b"), ("b", "c")
-    graph = rpmg({pair: Contact(3, 0.0, 1.0, 7.0), seen: Contact(1, 0.0, 0.0, None)}, ("d",))
+    pair, bearing_only = ("a", "b"), ("b", "c")
+    graph = rpmg({pair: Contact(3, 0.0, 1.0, 7.0), bearing_only: Contact(1, 0.0, 0.0, None)}, ("d",))
     assert graph.names == ("a", "b", "c", "d")
-    assert graph.edges == (pair, seen)
+    assert graph.edges == (pair, bearing_only)
     assert graph.weights.tolist() == [7.0, 1.0]
     assert graph.components == (("a", "b", "c"), ("d",))
 

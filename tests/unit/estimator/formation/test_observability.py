@@ -1,4 +1,4 @@
-"""Alg. 2: the paper's spectral test, for measured relative positions."""
+"""Tests the paper's spectral observability test (Algorithm 2), which assumes measured relative positions."""
 
 from __future__ import annotations
 
@@ -10,28 +10,28 @@ from dgorl.estimator.formation.observability import spectral_matrix, spectrally_
 from tests.unit.evaluation.theory.test_geometry import Array, Rng
 
 
-def windowed_rank(edges: Array, positions: Array, velocities: Array, spins: Array) -> int:
+def windowed_rank(edges: Array, positions: Array, velocities: Array, yaw_rates: Array) -> int:
     """Return the rank of body-frame relative positions over a window with known odometry, by finite differences."""
     n, p = positions.shape
     i, j = edges.T
 
-    def turned(yaw: Array, vectors: Array) -> Array:
+    def rotated(yaw: Array, vectors: Array) -> Array:
         flat = np.einsum("kij,kj->ki", se2.rotation(yaw), vectors[:, :2])
         return np.hstack([flat, vectors[:, 2:]])
 
-    def seen(state: Array) -> Array:
+    def measure(state: Array) -> Array:
         x, yaw = state[: n * p].reshape(n, p), state[n * p :]
         rows = []
         for t in (0.0, 0.4, 1.1):
-            way = t * velocities  # Under a constant twist, the chord points along half of the turn angle.
-            way[:, :2] *= np.sinc(spins * t / 2 / np.pi)[:, None]
-            at = x + turned(yaw + spins * t / 2, way)
-            rows.append(turned(-(yaw + spins * t)[i], at[j] - at[i]))
+            chord = t * velocities  # Under a constant twist, the chord points along half of the turn angle.
+            chord[:, :2] *= np.sinc(yaw_rates * t / 2 / np.pi)[:, None]
+            at = x + rotated(yaw + yaw_rates * t / 2, chord)
+            rows.append(rotated(-(yaw + yaw_rates * t)[i], at[j] - at[i]))
         return np.concatenate(rows).ravel()
 
     state = np.concatenate([positions.ravel(), np.zeros(n)])
     step = 1e-5
-    jacobian = [(seen(state + step * e) - seen(state - step * e)) / (2 * step) for e in np.eye(len(state))]
+    jacobian = [(measure(state + step * e) - measure(state - step * e)) / (2 * step) for e in np.eye(len(state))]
     return int(np.linalg.matrix_rank(np.transpose(jacobian), tol=1e-6))
 
 
@@ -54,13 +54,13 @@ def test_spectral_rank_matches_a_window_of_relative_positions(p: int) -> None:
         n = int(rng.integers(2, 5))
         edges, positions, velocities = connected(n, rng), rng.normal(size=(n, p)) * 5, rng.normal(size=(n, p))
         velocities[rng.uniform(size=n) < 0.3, :2] = 0.0  # Vertical motion gives no information.
-        found = spectrally_observable(edges, positions, velocities)
+        result = spectrally_observable(edges, positions, velocities)
         rank = windowed_rank(edges, positions, velocities, rng.normal(size=n))
         assert np.linalg.matrix_rank(spectral_matrix(edges, positions, velocities), tol=1e-8) == rank
-        assert found == (rank == (p + 1) * (n - 1))
+        assert result == (rank == (p + 1) * (n - 1))
         if np.hypot(*velocities[edges[:, 1], :2].T).all():
-            assert found  # every edge passes the motion constraint: sufficient
-        verdicts.append(found)
+            assert result  # It is sufficient that every edge passes the motion constraint.
+        verdicts.append(result)
     assert 5 < sum(verdicts) < 35
 
 
@@ -71,9 +71,9 @@ def test_the_null_space_of_the_spectral_matrix_is_the_gauge(p: int) -> None:
     n = 4
     edges, positions, velocities = connected(n, rng), rng.normal(size=(n, p)), rng.normal(size=(n, p))
     matrix = spectral_matrix(edges, positions, velocities)
-    turned = np.zeros((n, p))
-    turned[:, 0], turned[:, 1] = -positions[:, 1], positions[:, 0]
-    np.testing.assert_allclose(matrix @ [*turned.ravel(), *np.ones(n)], 0.0, atol=1e-12)
+    rotated = np.zeros((n, p))
+    rotated[:, 0], rotated[:, 1] = -positions[:, 1], positions[:, 0]
+    np.testing.assert_allclose(matrix @ [*rotated.ravel(), *np.ones(n)], 0.0, atol=1e-12)
     for axis in np.eye(p):
         np.testing.assert_allclose(matrix @ [*np.tile(axis, n), *np.zeros(n)], 0.0, atol=1e-12)
     assert np.linalg.matrix_rank(matrix) == n * (p + 1) - (p + 1)

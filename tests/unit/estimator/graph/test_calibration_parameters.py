@@ -1,4 +1,4 @@
-"""A window's evidence on calibration parameters, compared with finite differences of its optimal cost."""
+"""The gradient and Hessian of a window's optimal cost with respect to the calibration parameters are correct."""
 
 from __future__ import annotations
 
@@ -20,33 +20,33 @@ from dgorl.estimator.sensors.models import ODOMETRY_PARAMETERS, OF_ENDS, Calibra
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
-NOW, LOW, NODE = 39.0, 5.0, 35.0
-GENTLE = {section: {"kernel": "none"} for section in ("ranging", "bearings", "radio")}
+NOW, WINDOW_START, CHECKPOINT = 39.0, 5.0, 35.0
+NO_KERNELS = {section: {"kernel": "none"} for section in ("ranging", "bearings", "radio")}
 
 
 @cache
-def joined(sensors: tuple[str, ...]) -> tuple[Team, Component, Calibration]:
+def merged_team(sensors: tuple[str, ...]) -> tuple[Team, Component, Calibration]:
     """Return a team at 39 s, the component that contains all three robots, and the calibration."""
     log = simulate(Scenario(seed=3, robots=3, area=10.0, sensors=sensors, steps=80))
-    team = Team(merge(merge(Configuration(), log.configuration, "log"), GENTLE, "test"))
+    team = Team(merge(merge(Configuration(), log.configuration, "log"), NO_KERNELS, "test"))
     for measurement in log.measurements:
         team.add(measurement)
     team.update(NOW)
-    node = team._cache.checkpoint(NODE)
-    history = team.history.with_calibration(node.sensors(team.configuration))
-    components = grow(history, node.components, LOW, NOW, node.health.valid_from)
-    return team, next(c for c in components if len(c.sequences) == 3), node.calibration
+    checkpoint = team._cache.checkpoint(CHECKPOINT)
+    store = team.history.with_calibration(checkpoint.sensors(team.configuration))
+    components = grow(store, checkpoint.components, WINDOW_START, NOW, checkpoint.health.valid_from)
+    return team, next(c for c in components if len(c.sequences) == 3), checkpoint.calibration
 
 
 def cost(team: Team, component: Component, calibration: Calibration) -> float:
     """Return the optimal cost of the window, including the prior terms that depend only on the parameters."""
-    history = team.history.with_calibration(Sensors(calibration))
-    window = assemble(history, component, LOW, NOW, None)
-    found = optimize_window(history.configuration, window, np.zeros(0, np.int64), 1e-10).cost
+    store = team.history.with_calibration(Sensors(calibration))
+    window = assemble(store, component, WINDOW_START, NOW, None)
+    result = optimize_window(store.configuration, window, np.zeros(0, np.int64), 1e-10).cost
     for prior in component.priors:
-        since, n = calibration.values_of(prior.parameters) - prior.at, 3 * len(prior.members)
-        found += prior.gradient[n:] @ since + since @ prior.information[n:, n:] @ since / 2
-    return found
+        change, n = calibration.values_of(prior.parameters) - prior.at, 3 * len(prior.members)
+        result += prior.gradient[n:] @ change + change @ prior.information[n:, n:] @ change / 2
+    return result
 
 
 @pytest.mark.parametrize("sensors", [("range", "bearing"), ("rssi",)])
@@ -55,43 +55,49 @@ def test_gradient_and_information_match_finite_differences(
 ) -> None:
     monkeypatch.setattr(joint, "_add_volume", lambda *_: None)  # Not part of the optimal cost.
     monkeypatch.setattr(joint, "remove_scale_evidence", lambda evidence, _: evidence)
-    team, component, known = joined(sensors)
+    team, component, calibration = merged_team(sensors)
     assert any(prior.parameters for prior in component.priors)
-    told = optimize_and_marginalize(
-        team.history.with_calibration(Sensors(known)), component, LOW, NOW, LOW
+    evidence = optimize_and_marginalize(
+        team.history.with_calibration(Sensors(calibration)), component, WINDOW_START, NOW, WINDOW_START
     ).component.evidence
-    assert told is not None
-    for k, parameter in enumerate(known.parameters):
+    assert evidence is not None
+    for k, parameter in enumerate(calibration.parameters):
         if parameter.name == "range_scale":  # The range scale is unobservable without surveyed beacons.
-            assert not told.information[told.parameters.index(parameter)].any()
+            assert not evidence.information[evidence.parameters.index(parameter)].any()
             continue
-        step = 1e-3 * np.eye(len(known.parameters))[k]
-        less, here, more = (cost(team, component, replace(known, values=known.values + s * step)) for s in (-1, 0, 1))
-        column = told.parameters.index(parameter)
+        step = 1e-3 * np.eye(len(calibration.parameters))[k]
+        less, here, more = (
+            cost(team, component, replace(calibration, values=calibration.values + s * step)) for s in (-1, 0, 1)
+        )
+        column = evidence.parameters.index(parameter)
         slope, curvature = (more - less) / 2e-3, (less - 2 * here + more) / 1e-6
         # Two approximations: the scale is fixed between a keyframe and a measurement, and H is Gauss–Newton.
-        turns = parameter.name in ODOMETRY_PARAMETERS[1:]
-        assert told.gradient[column] == pytest.approx(slope, rel=0.15 if turns else 1e-3, abs=0.6 if turns else 0.01)
+        is_approximate = parameter.name in ODOMETRY_PARAMETERS[1:]
+        assert evidence.gradient[column] == pytest.approx(
+            slope, rel=0.15 if is_approximate else 1e-3, abs=0.6 if is_approximate else 0.01
+        )
         if sensors == ("rssi",) and parameter.name in OF_ENDS:
             continue  # RSSI constrains these so weakly that the curvature of the residuals dominates.
-        assert told.information[column, column] == pytest.approx(curvature, rel=0.7 if turns else 0.15, abs=1e-5)
+        assert evidence.information[column, column] == pytest.approx(
+            curvature, rel=0.7 if is_approximate else 0.15, abs=1e-5
+        )
 
 
 @pytest.mark.parametrize("sensors", [("range", "bearing"), ("rssi",)])
 def test_the_cores_derivatives_match_numpy(sensors: tuple[str, ...]) -> None:
-    team, component, known = joined(sensors)
-    problem = assemble(team.history.with_calibration(Sensors(known)), component, LOW, NOW, None).problem
+    team, component, calibration = merged_team(sensors)
+    problem = assemble(team.history.with_calibration(Sensors(calibration)), component, WINDOW_START, NOW, None).problem
     poses = problem.initial
     pairs = [(native.odometry_residuals(problem, poses), linearization.odometry(problem))]
     pairs += [
         (native.measurement_residuals(problem, poses, k), linearization.readings(problem, s))
         for k, s in enumerate(problem.scalars)
     ]
-    for found, part in pairs:
-        for mine, expected in zip(found, part(poses)[1:], strict=True):
-            np.testing.assert_allclose(mine, expected.squeeze(), atol=1e-8)
-    for group, what in ((len(pairs), "a prior"), (99, "must be below")):
-        with pytest.raises(ValueError, match=what):
+    for result, part in pairs:
+        for actual, expected in zip(result, part(poses)[1:], strict=True):
+            np.testing.assert_allclose(actual, expected.squeeze(), atol=1e-8)
+    for group, message in ((len(pairs), "a prior"), (99, "must be below")):
+        with pytest.raises(ValueError, match=message):
             native.graph(problem).derivatives(poses, group)
 
 
@@ -103,7 +109,7 @@ def test_calibration_does_not_shrink_the_scale_of_an_rssi_only_team() -> None:
     for measurement in log.measurements:
         team.add(measurement)
     team.update(59.0)
-    known = team._cache.checkpoint(55.0).calibration
+    calibration = team._cache.checkpoint(55.0).calibration
     for name in ("rssi_at_1m", "path_loss_exponent"):
-        assert abs(known.value(name)) < 4 * np.sqrt(known.covariance_of([Parameter(name, ())])[0, 0])
-    assert abs(known.value("rssi_at_1m")) < 3.0
+        assert abs(calibration.value(name)) < 4 * np.sqrt(calibration.covariance_of([Parameter(name, ())])[0, 0])
+    assert abs(calibration.value("rssi_at_1m")) < 3.0

@@ -22,29 +22,29 @@ from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.optimization.problem import Loss, Problem, Scalars
 from dgorl.estimator.store.segments import SegmentKey
 
-PLACES = np.array([[0.0, 0.0], [9.0, 1.0], [1.0, 8.0], [8.0, 9.0], [4.0, 15.0]])
+POSITIONS = np.array([[0.0, 0.0], [9.0, 1.0], [1.0, 8.0], [8.0, 9.0], [4.0, 15.0]])
 KEYFRAMES = 60
 NOW = KEYFRAMES / 2
-NAMES = [SegmentKey(f"r{k + 1}", 0, 0.0) for k in range(len(PLACES))]
+NAMES = [SegmentKey(f"r{k + 1}", 0, 0.0) for k in range(len(POSITIONS))]
 SIGMA = 0.2
 
 
-def standing(rng: np.random.Generator, off: np.ndarray, robots: int = 5) -> tuple[Window, np.ndarray]:
+def stationary_window(rng: np.random.Generator, errors: np.ndarray, robots: int = 5) -> tuple[Window, np.ndarray]:
     """Return a window of stationary robots in which every pair measures a range every 0.5 s.
 
-    ``off`` (pairs, KEYFRAMES) is the error added to each range, in meters.
+    ``errors`` (pairs, KEYFRAMES) is the error added to each range, in meters.
     """
     poses = np.zeros((robots * KEYFRAMES, 3))
-    poses[:, :2] = np.repeat(PLACES[:robots], KEYFRAMES, axis=0)
+    poses[:, :2] = np.repeat(POSITIONS[:robots], KEYFRAMES, axis=0)
     rows = []
-    for row, (a, b) in zip(off, combinations(range(robots), 2), strict=True):
-        true = np.hypot(*(PLACES[a] - PLACES[b]))
+    for row, (a, b) in zip(errors, combinations(range(robots), 2), strict=True):
+        true = np.hypot(*(POSITIONS[a] - POSITIONS[b]))
         for k, excess in enumerate(row):
             stamp = (k + rng.uniform(0.1, 0.9)) / 2
             rows.append((stamp, a * KEYFRAMES + k, b * KEYFRAMES + k, true + excess + SIGMA * rng.normal()))
     stamp, i, j, value = np.array(sorted(rows)).T
-    still = np.zeros((len(i), 3))
-    ends = (i.astype(np.int64), j.astype(np.int64), still, still)
+    zero_offsets = np.zeros((len(i), 3))
+    ends = (i.astype(np.int64), j.astype(np.int64), zero_offsets, zero_offsets)
     ranges = Scalars("range", *ends, np.zeros(len(i)), value, np.full(len(i), SIGMA), Loss("cauchy", 2.0))
     none = np.zeros(0, np.int64)
     odometry = (none, none, np.zeros((0, 3)), np.zeros((0, 3, 3)))
@@ -58,22 +58,22 @@ def contradictions(window, poses, now):
     return measurement_change_points(Residuals.of(window, poses), now)
 
 
-def accused(window: Window, poses: np.ndarray) -> list[ChangePoint]:
-    """Return the contradictions at a false-alarm rate of 10⁻⁴ per checkpoint, worst first."""
+def detections(window: Window, poses: np.ndarray) -> list[ChangePoint]:
+    """Return the change points that are significant at a false-alarm rate of 10⁻⁴ per checkpoint, worst first."""
     limit = HEALTH.false_alarm_probability / len(window.layout) / CHANGE_POINT_COUNT
     excess = [(c.statistic / chi2_limit(c.dof, limit), c) for c in contradictions(window, poses, NOW)]
-    return [c for e, c in sorted(excess, key=lambda found: -found[0]) if e > 1.0]
+    return [c for e, c in sorted(excess, key=lambda detected: -detected[0]) if e > 1.0]
 
 
-def carried_by(motion: tuple[float, float], since: int, robots: int) -> np.ndarray:
+def kidnapping_errors(motion: tuple[float, float], since: int, robots: int) -> np.ndarray:
     """Return the range errors that result if the last robot is kidnapped and its estimate does not move."""
     pairs = list(combinations(range(robots), 2))
-    off = np.zeros((len(pairs), KEYFRAMES))
-    for row, (a, b) in zip(off, pairs, strict=True):
+    errors = np.zeros((len(pairs), KEYFRAMES))
+    for row, (a, b) in zip(errors, pairs, strict=True):
         if b == robots - 1:
-            apart = PLACES[b] - PLACES[a]
-            row[since:] = np.hypot(*(apart + motion)) - np.hypot(*apart)
-    return off
+            offset = POSITIONS[b] - POSITIONS[a]
+            row[since:] = np.hypot(*(offset + motion)) - np.hypot(*offset)
+    return errors
 
 
 @pytest.mark.parametrize("ago", [1, 2, 5, 9, 16])
@@ -82,41 +82,43 @@ def test_a_kidnapping_is_detected_at_the_right_keyframe(motion, robots, ago):
     """Two or three measurements suffice, half a second before the checkpoint."""
     since = KEYFRAMES - ago
     for seed in range(5):
-        found = accused(*standing(np.random.default_rng(seed), carried_by(motion, since, robots), robots))
-        assert found[0].from_keyframe == since
+        detected = detections(
+            *stationary_window(np.random.default_rng(seed), kidnapping_errors(motion, since, robots), robots)
+        )
+        assert detected[0].from_keyframe == since
         if robots > 3:  # With three robots, the other two fit as badly, and a separate check identifies the faulty one.
-            assert {c.key for c in found} == {NAMES[robots - 1]}
+            assert {c.key for c in detected} == {NAMES[robots - 1]}
 
 
 @pytest.mark.parametrize("share", [0.0, 0.02, 0.1, 0.3])
 def test_random_nlos_ranges_cause_no_false_alarm(share):
     """The NLOS ranges are 5 m too long on average."""
-    named = 0
+    alarms = 0
     for seed in range(60):
         rng = np.random.default_rng(seed)
-        off = np.where(rng.uniform(size=(10, KEYFRAMES)) < share, rng.exponential(5.0, (10, KEYFRAMES)), 0.0)
-        named += bool(accused(*standing(rng, off)))
-    assert named == 0
+        errors = np.where(rng.uniform(size=(10, KEYFRAMES)) < share, rng.exponential(5.0, (10, KEYFRAMES)), 0.0)
+        alarms += bool(detections(*stationary_window(rng, errors)))
+    assert alarms == 0
 
 
 def test_an_nlos_burst_on_one_link_causes_no_false_alarm():
     for seed in range(10):
-        off = np.zeros((10, KEYFRAMES))
-        off[3, -8:] = 4.0
-        assert not accused(*standing(np.random.default_rng(seed), off))
+        errors = np.zeros((10, KEYFRAMES))
+        errors[3, -8:] = 4.0
+        assert not detections(*stationary_window(np.random.default_rng(seed), errors))
 
 
 def test_a_single_outlier_is_not_a_contradiction():
-    off = np.zeros((1, KEYFRAMES))
-    off[0, -1] = 20.0
-    assert not accused(*standing(np.random.default_rng(0), off, 2))
+    errors = np.zeros((1, KEYFRAMES))
+    errors[0, -1] = 20.0
+    assert not detections(*stationary_window(np.random.default_rng(0), errors, 2))
 
 
 def test_simultaneous_measurements_of_a_pair_count_once():
     """A camera that misidentifies a robot gives a wrong range and a wrong bearing at the same time."""
-    off = np.zeros((3, KEYFRAMES))
-    off[0, -3:] = 20.0
-    window, poses = standing(np.random.default_rng(0), off, 3)
+    errors = np.zeros((3, KEYFRAMES))
+    errors[0, -3:] = 20.0
+    window, poses = stationary_window(np.random.default_rng(0), errors, 3)
     (ranges,) = window.problem.scalars
     twice = replace(window.problem, scalars=(ranges, ranges))
     both = replace(window, problem=twice, stamps=2 * window.stamps)
@@ -127,10 +129,10 @@ def test_simultaneous_measurements_of_a_pair_count_once():
 def test_nothing_is_detected_with_too_few_other_measurements():
     """The team's outlier rate cannot be estimated yet."""
     rng = np.random.default_rng(0)
-    off = carried_by((5.0, 6.0), KEYFRAMES - 4, 3)
-    window, poses = standing(rng, off, 3)
+    errors = kidnapping_errors((5.0, 6.0), KEYFRAMES - 4, 3)
+    window, poses = stationary_window(rng, errors, 3)
     (ranges,) = window.problem.scalars
-    assert accused(window, poses)
+    assert detections(window, poses)
     last = np.argsort(window.stamps[0])[-(HEALTH.min_reference_measurements // 2) :]
     few = {name: getattr(ranges, name)[last] for name in ("i", "j", "at_i", "at_j", "height", "value", "sigma")}
     problem = Problem(
@@ -144,7 +146,7 @@ def test_nothing_is_detected_with_too_few_other_measurements():
 
 
 def test_a_window_without_measurements_has_no_contradictions():
-    window, poses = standing(np.random.default_rng(0), np.zeros((1, KEYFRAMES)), 2)
+    window, poses = stationary_window(np.random.default_rng(0), np.zeros((1, KEYFRAMES)), 2)
     empty = Problem(window.problem.slots, window.problem.fixed, poses, window.problem.odometry)
     assert not list(contradictions(Window(empty, window.layout, None, 0), poses, NOW))
 

@@ -27,7 +27,7 @@ from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from tests.support.reference import retract
 
-NOBODY = np.zeros(0, np.int64)
+NO_POSES = np.zeros(0, np.int64)
 BOUNDS = ["diameter", "speed", "disc", "box", "all"]
 
 
@@ -35,31 +35,31 @@ BOUNDS = ["diameter", "speed", "disc", "box", "all"]
 def window(seed: int = 0, steps: int = 6, robots: int = 3, area: float = 20.0) -> Window:
     """Return the window of a team with known initial poses and ranges."""
     log = simulate(Scenario(robots=robots, steps=steps, area=area, sensors=("range",), seed=seed))
-    history = MeasurementStore(merge(Configuration(), log.configuration, "log"))
+    store = MeasurementStore(merge(Configuration(), log.configuration, "log"))
     for measurement in [*known_starts(log), *log.measurements]:
-        history.add(measurement)
-    history.accept(steps / 2, checkpoint_due=True)
-    (component,) = grow(history, (), 0.0, steps / 2)
-    return assemble(history, component, 0.0, steps / 2, None)
+        store.add(measurement)
+    store.accept(steps / 2, checkpoint_due=True)
+    (component,) = grow(store, (), 0.0, steps / 2)
+    return assemble(store, component, 0.0, steps / 2, None)
 
 
-def tight(name: str, poses: np.ndarray) -> Limits:
+def violated_limits(name: str, poses: np.ndarray) -> Limits:
     """Return limits that the poses violate. The poses are those of three robots, followed by the world frame."""
     p = poses[:-1, :2]
     robots = p.reshape(3, -1, 2)
-    apart = np.linalg.norm(robots[:, None] - robots, axis=3).max()
+    separation = np.linalg.norm(robots[:, None] - robots, axis=3).max()
     middle, low, high = p.mean(axis=0), p.min(axis=0), p.max(axis=0)
-    every = {
-        "diameter": Limits(diameter=0.93 * apart),
+    limits = {
+        "diameter": Limits(diameter=0.93 * separation),
         "speed": Limits(speed=0.4),
         "disc": Limits(disc=(*middle, 0.9 * np.linalg.norm(p - middle, axis=1).max())),
         "box": Limits(box=(*(low + 0.3), *(high - 0.2))),
-        "all": Limits(diameter=0.93 * apart, speed=0.45, box=(*(low + 0.1), *(high - 0.1))),
+        "all": Limits(diameter=0.93 * separation, speed=0.45, box=(*(low + 0.1), *(high - 0.1))),
     }
-    return every[name]
+    return limits[name]
 
 
-def by_scipy(problem: Problem, bounds: Constraints, start: np.ndarray) -> np.ndarray:
+def solve_with_scipy(problem: Problem, bounds: Constraints, start: np.ndarray) -> np.ndarray:
     """Return the constrained optimum by sequential quadratic programming over (x, y, θ) of the free poses.
 
     Distance constraints use the squared form c + c² / (2 limit), because with c itself SLSQP stops farther from the
@@ -72,23 +72,23 @@ def by_scipy(problem: Problem, bounds: Constraints, start: np.ndarray) -> np.nda
         x[free] = v.reshape(-1, 3)
         return x
 
-    def in_the_world(x: np.ndarray, slopes: np.ndarray) -> np.ndarray:
+    def to_world_axes(x: np.ndarray, slopes: np.ndarray) -> np.ndarray:
         """Convert gradients (…, N, 3) with respect to right perturbations into gradients with respect to x, y, θ."""
-        turned = np.einsum("nij,...nj->...ni", se2.rotation(x[:, 2]), slopes[..., :2])
-        return np.concatenate([turned, slopes[..., 2:]], axis=-1)[..., free, :].reshape(*slopes.shape[:-2], -1)
+        rotated = np.einsum("nij,...nj->...ni", se2.rotation(x[:, 2]), slopes[..., :2])
+        return np.concatenate([rotated, slopes[..., 2:]], axis=-1)[..., free, :].reshape(*slopes.shape[:-2], -1)
 
     def cost(v: np.ndarray) -> tuple[float, np.ndarray]:
         x = poses(v)
         slope = np.zeros_like(x)
         slope[free] = graph.hessian(x)[1].reshape(-1, 3)
-        return graph.cost(x), in_the_world(x, slope)
+        return graph.cost(x), to_world_axes(x, slope)
 
     def slopes(v: np.ndarray) -> np.ndarray:
         x, each = poses(v), np.arange(len(bounds))
         full = np.zeros((len(bounds), len(x), 3))
         full[each, bounds.i] += bounds.gradients(x)[:, :3]
         full[each, bounds.j] += bounds.gradients(x)[:, 3:]
-        return -(1 + bounds.values(x) / bounds.limit)[:, None] * in_the_world(x, full)
+        return -(1 + bounds.values(x) / bounds.limit)[:, None] * to_world_axes(x, full)
 
     def kept(v: np.ndarray) -> np.ndarray:
         excess = bounds.values(poses(v))
@@ -96,81 +96,83 @@ def by_scipy(problem: Problem, bounds: Constraints, start: np.ndarray) -> np.nda
 
     inequality = {"type": "ineq", "fun": kept, "jac": slopes}
     options = {"maxiter": 1000, "ftol": 1e-13}
-    found = minimize(cost, start[free].ravel(), jac=True, method="SLSQP", constraints=[inequality], options=options)
-    return poses(found.x)
+    result = minimize(cost, start[free].ravel(), jac=True, method="SLSQP", constraints=[inequality], options=options)
+    return poses(result.x)
 
 
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("name", BOUNDS)
 def test_the_optimum_matches_scipy(name, seed):
     team = window(seed)
-    plain = solve(team.problem, NOBODY, 1e-9)
-    bounds = constraints(tight(name, plain.poses), team)
-    assert bounds.values(plain.poses).max() > 1e-3
-    found = solve_constrained(team.problem, bounds, NOBODY, 1e-9)
-    expected = by_scipy(team.problem, bounds, plain.poses)
-    assert found.solution.reason == "converged"
-    assert found.solution.cost > plain.cost * (1 + 1e-6)
-    assert found.solution.cost == pytest.approx(native.graph(team.problem).cost(expected), rel=1e-6)
-    np.testing.assert_allclose(se2.between(expected, found.solution.poses), 0, atol=1e-5)
+    unconstrained = solve(team.problem, NO_POSES, 1e-9)
+    bounds = constraints(violated_limits(name, unconstrained.poses), team)
+    assert bounds.values(unconstrained.poses).max() > 1e-3
+    result = solve_constrained(team.problem, bounds, NO_POSES, 1e-9)
+    expected = solve_with_scipy(team.problem, bounds, unconstrained.poses)
+    assert result.solution.reason == "converged"
+    assert result.solution.cost > unconstrained.cost * (1 + 1e-6)
+    assert result.solution.cost == pytest.approx(native.graph(team.problem).cost(expected), rel=1e-6)
+    np.testing.assert_allclose(se2.between(expected, result.solution.poses), 0, atol=1e-5)
 
 
 @pytest.mark.parametrize("name", BOUNDS)
 def test_the_solution_satisfies_the_kkt_conditions(name):
     team = window(5)
-    plain = solve(team.problem, NOBODY, 1e-9)
-    bounds = constraints(tight(name, plain.poses), team)
-    found = solve_constrained(team.problem, bounds, NOBODY, 3e-3)  # The tolerance used for updates.
-    excess = bounds.values(found.solution.poses)
-    assert found.violation == max(excess.max(), 0)
-    assert found.violation <= max(1e-6, found.gamma * found.multipliers.max())
-    assert (found.multipliers >= 0).all()
-    assert found.multipliers.any()
-    assert np.abs(excess[found.multipliers > 0]).max() < 1e-6
-    poses, team_slope = found.solution.poses, np.zeros_like(plain.poses)
-    team_slope[~team.problem.fixed] = native.graph(team.problem).hessian(poses)[1].reshape(-1, 3)
-    force = found.multipliers[:, None] * bounds.gradients(poses)
-    np.add.at(team_slope, bounds.i, force[:, :3])
-    np.add.at(team_slope, bounds.j, force[:, 3:])
-    np.testing.assert_allclose(team_slope[~team.problem.fixed], 0, atol=1e-5 * np.abs(force).max())
+    unconstrained = solve(team.problem, NO_POSES, 1e-9)
+    bounds = constraints(violated_limits(name, unconstrained.poses), team)
+    result = solve_constrained(team.problem, bounds, NO_POSES, 3e-3)  # The tolerance used for updates.
+    excess = bounds.values(result.solution.poses)
+    assert result.violation == max(excess.max(), 0)
+    assert result.violation <= max(1e-6, result.gamma * result.multipliers.max())
+    assert (result.multipliers >= 0).all()
+    assert result.multipliers.any()
+    assert np.abs(excess[result.multipliers > 0]).max() < 1e-6
+    poses, gradient = result.solution.poses, np.zeros_like(unconstrained.poses)
+    gradient[~team.problem.fixed] = native.graph(team.problem).hessian(poses)[1].reshape(-1, 3)
+    force = result.multipliers[:, None] * bounds.gradients(poses)
+    np.add.at(gradient, bounds.i, force[:, :3])
+    np.add.at(gradient, bounds.j, force[:, 3:])
+    np.testing.assert_allclose(gradient[~team.problem.fixed], 0, atol=1e-5 * np.abs(force).max())
 
 
 def test_inactive_constraints_give_bit_identical_results():
     team = window(1)
     select = np.array([3, 8])
-    plain = solve(team.problem, select, 1e-9)
+    unconstrained = solve(team.problem, select, 1e-9)
     wide = constraints(Limits(diameter=90.0, speed=3.0, disc=(10.0, 10.0, 60.0), box=(-50.0, -50.0, 80.0, 80.0)), team)
     assert len(wide)
     for bounds in (wide, constraints(Limits(), team)):
-        found = solve_constrained(team.problem, bounds, select, 1e-9)
-        assert found.solution.poses.tobytes() == plain.poses.tobytes()
-        assert found.solution.covariance.tobytes() == plain.covariance.tobytes()
-        assert (found.solution.cost, found.solution.iterations) == (plain.cost, plain.iterations)
-        assert (found.rounds, found.violation, found.multipliers.any()) == (0, 0.0, False)
+        result = solve_constrained(team.problem, bounds, select, 1e-9)
+        assert result.solution.poses.tobytes() == unconstrained.poses.tobytes()
+        assert result.solution.covariance.tobytes() == unconstrained.covariance.tobytes()
+        assert (result.solution.cost, result.solution.iterations) == (unconstrained.cost, unconstrained.iterations)
+        assert (result.rounds, result.violation, result.multipliers.any()) == (0, 0.0, False)
 
 
 def test_constraints_do_not_contribute_to_the_covariance_or_cost():
     team = window(1)
     select = np.array([3, 8])
     bounds = constraints(Limits(speed=0.4), team)
-    found = solve_constrained(team.problem, bounds, select, 1e-9).solution
-    np.testing.assert_array_equal(found.covariance, native.covariance(team.problem, found.poses, select))
-    assert found.cost == native.graph(team.problem).cost(found.poses)
+    result = solve_constrained(team.problem, bounds, select, 1e-9).solution
+    np.testing.assert_array_equal(result.covariance, native.covariance(team.problem, result.poses, select))
+    assert result.cost == native.graph(team.problem).cost(result.poses)
 
 
 @pytest.mark.parametrize("solver", ["g2o", "gtsam"])
 def test_g2o_and_gtsam_reach_the_same_constrained_optimum(solver):
     team = window(2)
     bounds = constraints(Limits(speed=0.45), team)
-    ours, theirs = (solve_constrained(team.problem, bounds, NOBODY, 1e-9, name) for name in ("native", solver))
-    assert theirs.solution.reason == "converged"
-    assert theirs.solution.cost == pytest.approx(ours.solution.cost, rel=1e-6)
+    native_result, other_result = (
+        solve_constrained(team.problem, bounds, NO_POSES, 1e-9, name) for name in ("native", solver)
+    )
+    assert other_result.solution.reason == "converged"
+    assert other_result.solution.cost == pytest.approx(native_result.solution.cost, rel=1e-6)
 
 
 def test_duplicate_constraints_act_as_one():
     team = window(3)
     bounds = constraints(Limits(diameter=8.0, speed=0.4), team)
-    once, thrice = (solve_constrained(team.problem, b, NOBODY, 1e-9) for b in (bounds, together([bounds] * 3)))
+    once, thrice = (solve_constrained(team.problem, b, NO_POSES, 1e-9) for b in (bounds, together([bounds] * 3)))
     assert thrice.solution.reason == once.solution.reason == "converged"
     assert thrice.solution.cost == pytest.approx(once.solution.cost, rel=1e-7)
     assert thrice.multipliers.sum() == pytest.approx(once.multipliers.sum(), rel=1e-4)
@@ -180,23 +182,23 @@ def test_constraints_that_conflict_with_the_measurements_converge():
     """The constraints move robots by meters against ranges with σ = 0.1 m, so the Lagrangian has only a saddle."""
     team = window(1, steps=60, robots=5, area=30.0)
     bounds = constraints(Limits(diameter=25.0, speed=0.45, box=(3.0, 3.0, 25.0, 25.0)), team)
-    assert bounds.values(solve(team.problem, NOBODY, 1e-9).poses).max() > 3
-    found = solve_constrained(team.problem, bounds, NOBODY, 1e-9)
-    assert found.solution.reason == "converged"
-    assert found.violation < 1e-6
-    assert found.rounds <= 15
-    assert found.solution.iterations <= 500
+    assert bounds.values(solve(team.problem, NO_POSES, 1e-9).poses).max() > 3
+    result = solve_constrained(team.problem, bounds, NO_POSES, 1e-9)
+    assert result.solution.reason == "converged"
+    assert result.violation < 1e-6
+    assert result.rounds <= 15
+    assert result.solution.iterations <= 500
 
 
 def test_contradictory_constraints_are_reported_as_infeasible():
     team = window(0)
     both = [constraints(Limits(box=box), team) for box in ((0.0, 0.0, 1.0, 1.0), (18.0, 18.0, 20.0, 20.0))]
     bounds = together(both)
-    found = solve_constrained(team.problem, bounds, NOBODY, 1e-9)
-    assert found.solution.reason == "infeasible"
-    assert found.violation > 1
-    assert found.violation == bounds.values(found.solution.poses).max()
-    assert np.isfinite(found.solution.poses).all()
+    result = solve_constrained(team.problem, bounds, NO_POSES, 1e-9)
+    assert result.solution.reason == "infeasible"
+    assert result.violation > 1
+    assert result.violation == bounds.values(result.solution.poses).max()
+    assert np.isfinite(result.solution.poses).all()
 
 
 def test_constraint_values_and_gradients_are_correct():
@@ -210,8 +212,8 @@ def test_constraint_values_and_gradients_are_correct():
             box(0, np.array([2]), (0.0, 1.0), (2.0, 5.0)),
         ]
     )
-    apart = np.linalg.norm(poses[i, :2] - poses[j, :2], axis=1)
-    np.testing.assert_allclose(bounds.values(poses)[:2], apart - 2)
+    separation = np.linalg.norm(poses[i, :2] - poses[j, :2], axis=1)
+    np.testing.assert_allclose(bounds.values(poses)[:2], separation - 2)
     x, y = se2.between(poses[0], poses[2])[:2]
     np.testing.assert_allclose(bounds.values(poses)[4:], [abs(x - 1) - 1, abs(y - 3) - 2])
     for k in range(6):
@@ -275,8 +277,8 @@ def test_workspace_limits_are_ignored_without_a_world_frame():
 
 
 def test_limits_are_read_and_checked():
-    found = merge(Configuration(), {"limits": {"disc": [1, 2, 3], "speed": 1}}, "file").limits
-    assert found == Limits(disc=(1.0, 2.0, 3.0), speed=1.0)
+    result = merge(Configuration(), {"limits": {"disc": [1, 2, 3], "speed": 1}}, "file").limits
+    assert result == Limits(disc=(1.0, 2.0, 3.0), speed=1.0)
     for changes, message in (
         ({"disc": [1, 2]}, r"`limits.disc` must be a list of 3 numbers like \[1, 2, 3\] or null"),
         ({"disc": [1, 2, "x"]}, "`limits.disc` must be"),

@@ -30,14 +30,14 @@ from tests.support.twin import random_information
 
 KERNELS = get_args(Kernel)
 OTHERS = ("g2o", "gtsam")
-NOBODY = np.zeros(0, np.int64)
+NO_POSES = np.zeros(0, np.int64)
 SENSORS = (("rssi",), ("range",), ("rssi", "bearing"), ("range", "bearing"))
 ROBOTS, STEPS = 3, 4
 SIGMA = {"rssi": 2.0, "range": 0.2, "bearing": 0.1}
 
 
 def every_factor(seed: int, kernel: Kernel) -> Problem:
-    """A small window with all kinds of factors, offsets and heights; the world and a robot's first pose are fixed."""
+    """Return a small problem with every kind of factor. The world frame and one robot's first pose are fixed."""
     rng = np.random.default_rng(seed)
     truth = [np.zeros(3)]
     for robot in range(ROBOTS):
@@ -58,14 +58,14 @@ def every_factor(seed: int, kernel: Kernel) -> Problem:
         fixed=fixed,
         initial=start,
         odometry=(before, before + 1, moved, 100 * random_information(rng, len(before))),
-        scalars=tuple(readings(rng, poses, kind, Loss(kernel, rng.uniform(0.7, 1.5))) for kind in SIGMA),
+        scalars=tuple(random_measurements(rng, poses, kind, Loss(kernel, rng.uniform(0.7, 1.5))) for kind in SIGMA),
         relative_poses=measured_poses(rng, poses),
         priors=(prior,),
     )
 
 
-def ends(rng: np.random.Generator, count: int) -> tuple[np.ndarray, ...]:
-    """Poses i and j of different robots in one slot or two adjacent ones, and points or poses on them."""
+def random_endpoints(rng: np.random.Generator, count: int) -> tuple[np.ndarray, ...]:
+    """Return pose indices i and j of different robots at equal or adjacent times, and a sensor offset for each."""
     robots = rng.permuted(np.tile(np.arange(ROBOTS), (count, 1)), axis=1)[:, :2]
     slots = np.minimum(rng.integers(STEPS, size=(count, 1)) + [0, 1] * rng.integers(2, size=(count, 1)), STEPS - 1)
     poses = 1 + STEPS * robots + slots
@@ -73,24 +73,24 @@ def ends(rng: np.random.Generator, count: int) -> tuple[np.ndarray, ...]:
     return poses[:, 0], poses[:, 1], at_i, at_j
 
 
-def readings(rng: np.random.Generator, poses: np.ndarray, kind: str, loss: Loss, count: int = 20) -> Scalars:
+def random_measurements(rng: np.random.Generator, poses: np.ndarray, kind: str, loss: Loss, count: int = 20) -> Scalars:
     """Return measurements with heavy-tailed noise."""
-    i, j, at_i, at_j = ends(rng, count)
+    i, j, at_i, at_j = random_endpoints(rng, count)
     sigma, height = np.full(count, SIGMA[kind]), rng.normal(size=count)
     a, b = se2.compose(poses[i], at_i), se2.compose(poses[j], at_j)
-    seen = se2.between(a, b)
-    distance = np.sqrt((seen[:, :2] ** 2).sum(axis=1) + height**2)
+    relative = se2.between(a, b)
+    distance = np.sqrt((relative[:, :2] ** 2).sum(axis=1) + height**2)
     exact = {
         "rssi": -40.0 - 30.0 * np.log10(distance),
         "range": distance,
-        "bearing": np.arctan2(seen[:, 1], seen[:, 0]),
+        "bearing": np.arctan2(relative[:, 1], relative[:, 0]),
     }
     return Scalars(kind, i, j, at_i, at_j, height, exact[kind] + sigma * rng.standard_t(2, count), sigma, loss)
 
 
 def measured_poses(rng: np.random.Generator, poses: np.ndarray) -> RelativePoses:
     """Return relative poses, of which some are in the world frame and some have no information on two axes."""
-    i, j, at_i, at_j = ends(rng, 8)
+    i, j, at_i, at_j = random_endpoints(rng, 8)
     i[:3], at_i[:3] = 0, 0.0
     delta = se2.between(se2.compose(poses[i], at_i), se2.compose(poses[j], at_j)) + 0.1 * rng.normal(size=(8, 3))
     information = random_information(rng, 8)
@@ -111,22 +111,22 @@ def candidate_graph(seed: int) -> Problem:
     nlos = 0.0 if kernel == "none" else 0.1
     log = simulate(Scenario(robots=4, steps=20, area=20.0, sensors=SENSORS[seed % 4], nlos=nlos, seed=seed))
     losses = {"radio": {"kernel": kernel}, "ranging": {"kernel": kernel}}
-    history = MeasurementStore(merge(merge(Configuration(), log.configuration, "log"), losses, "test"))
+    store = MeasurementStore(merge(merge(Configuration(), log.configuration, "log"), losses, "test"))
     for measurement in log.measurements:
-        history.add(measurement)
-    history.accept(10.0, checkpoint_due=True)
-    units = grow(history, (), 0.0, 10.0)
+        store.add(measurement)
+    store.accept(10.0, checkpoint_due=True)
+    components = grow(store, (), 0.0, 10.0)
 
-    def start(unit: Component) -> np.ndarray:
-        (key,) = unit.segments
-        return truth_at(log.truth, key.robot, np.maximum([unit.sequences[key].first / 2], key.begin))[0]
+    def start(component: Component) -> np.ndarray:
+        (key,) = component.segments
+        return truth_at(log.truth, key.robot, np.maximum([component.sequences[key].first / 2], key.begin))[0]
 
-    whole = units[0]
-    for unit in units[1:]:
-        wrong = se2.compose(se2.between(start(units[0]), start(unit)), rng.normal(size=3) * [0.5, 0.5, 0.1])
-        whole = unite(whole, unit, wrong)
-    window = assemble(history, whole, 0.0, 10.0, None)
-    near = native.solve(window.problem, NOBODY, 1e-9).poses
+    merged = components[0]
+    for component in components[1:]:
+        wrong = se2.compose(se2.between(start(components[0]), start(component)), rng.normal(size=3) * [0.5, 0.5, 0.1])
+        merged = unite(merged, component, wrong)
+    window = assemble(store, merged, 0.0, 10.0, None)
+    near = native.solve(window.problem, NO_POSES, 1e-9).poses
     for offset, _, count in list(window.layout.values())[1:]:
         segment = slice(offset, offset + count)
         moved = se2.compose(near[offset], rng.normal(size=3) * [0.3, 0.3, 0.05])
@@ -134,11 +134,11 @@ def candidate_graph(seed: int) -> Problem:
     return replace(window.problem, initial=near)
 
 
-def same_optimum(problem: Problem, solver: Solver) -> None:
-    best, found = (solve(problem, NOBODY, 1e-9, name) for name in ("native", solver))
-    assert found.cost == pytest.approx(best.cost, rel=1e-6)
-    assert found.cost == native.graph(problem).cost(found.poses)
-    np.testing.assert_array_equal(found.poses[problem.fixed], problem.initial[problem.fixed])
+def assert_same_optimum(problem: Problem, solver: Solver) -> None:
+    best, result = (solve(problem, NO_POSES, 1e-9, name) for name in ("native", solver))
+    assert result.cost == pytest.approx(best.cost, rel=1e-6)
+    assert result.cost == native.graph(problem).cost(result.poses)
+    np.testing.assert_array_equal(result.poses[problem.fixed], problem.initial[problem.fixed])
 
 
 @pytest.mark.parametrize("kernel", KERNELS)
@@ -163,49 +163,49 @@ def test_jacobians_of_robust_residuals_match_differences(kernel):
     problem = every_factor(1, kernel)
     for part in linearization.parts(problem):
         family = part(problem.initial)
-        for place in range(family.poses.shape[1]):
+        for endpoint in range(family.poses.shape[1]):
             for axis in range(3):
                 step = 1e-6 * np.eye(3)[axis]
                 numeric = []
-                for row, pose in enumerate(family.poses[:, place]):
+                for row, pose in enumerate(family.poses[:, endpoint]):
                     ahead, behind = problem.initial.copy(), problem.initial.copy()
                     ahead[pose], behind[pose] = retract(ahead[pose], step), retract(behind[pose], -step)
                     numeric.append((part(ahead).residual[row] - part(behind).residual[row]) / 2e-6)
                 scale = np.abs(family.jacobian).max()
-                np.testing.assert_allclose(family.jacobian[:, :, 3 * place + axis], numeric, atol=2e-8 * scale)
+                np.testing.assert_allclose(family.jacobian[:, :, 3 * endpoint + axis], numeric, atol=2e-8 * scale)
 
 
 @pytest.mark.parametrize("solver", OTHERS)
 @pytest.mark.parametrize("kernel", KERNELS)
 def test_all_factors_and_kernels_have_the_same_optimum(kernel, solver):
     problem = every_factor(2, kernel)
-    same_optimum(problem, solver)
+    assert_same_optimum(problem, solver)
     select = np.array([3, 0, 7])
-    best, found = (solve(problem, select, 1e-9, name) for name in ("native", solver))
-    np.testing.assert_allclose(se2.between(best.poses, found.poses), 0, atol=1e-6)
-    np.testing.assert_allclose(found.covariance, best.covariance, atol=1e-5 * best.covariance.max())
-    assert found.reason in ("converged", "stalled")
+    best, result = (solve(problem, select, 1e-9, name) for name in ("native", solver))
+    np.testing.assert_allclose(se2.between(best.poses, result.poses), 0, atol=1e-6)
+    np.testing.assert_allclose(result.covariance, best.covariance, atol=1e-5 * best.covariance.max())
+    assert result.reason in ("converged", "stalled")
 
 
 @pytest.mark.parametrize("solver", OTHERS)
 @pytest.mark.parametrize("seed", range(10))
 def test_candidate_graphs_have_the_same_optimum(seed, solver):
-    same_optimum(candidate_graph(seed), solver)
+    assert_same_optimum(candidate_graph(seed), solver)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("solver", OTHERS)
 @pytest.mark.parametrize("seed", range(10, 100))
 def test_a_hundred_candidate_graphs_have_the_same_optimum(seed, solver):
-    same_optimum(candidate_graph(seed), solver)
+    assert_same_optimum(candidate_graph(seed), solver)
 
 
 @pytest.mark.parametrize("solver", OTHERS)
 def test_the_tolerance_of_updates_is_sufficient_for_every_solver(solver):
     """g2o and GTSAM converge more slowly, which must not affect the result."""
     problem = candidate_graph(1)
-    best, tick = solve(problem, NOBODY, 1e-9), solve(problem, NOBODY, 3e-3, solver)
-    assert np.abs(se2.between(best.poses, tick.poses)[:, :2]).max() < 1e-3
+    best, update_solution = solve(problem, NO_POSES, 1e-9), solve(problem, NO_POSES, 3e-3, solver)
+    assert np.abs(se2.between(best.poses, update_solution.poses)[:, :2]).max() < 1e-3
 
 
 @pytest.mark.parametrize("solver", ["native", *OTHERS])
@@ -220,30 +220,33 @@ def test_an_undetermined_pose_is_refused(solver):
 def test_with_every_pose_fixed_nothing_moves(solver):
     problem = every_factor(0, "none")
     rigid = replace(problem, fixed=np.ones(len(problem.fixed), dtype=bool))
-    np.testing.assert_array_equal(solve(rigid, NOBODY, 1e-9, solver).poses, problem.initial)
+    np.testing.assert_array_equal(solve(rigid, NO_POSES, 1e-9, solver).poses, problem.initial)
 
 
 @pytest.mark.parametrize(("solver", "package"), [("g2o", "g2opy"), ("gtsam", "gtsam")])
 def test_a_missing_package_is_named_with_the_remedy(solver, package, monkeypatch):
     monkeypatch.setitem(sys.modules, package, None)
     with pytest.raises(MissingExtraError, match=rf"{package}: .*-m pip install {package}"):
-        solve(every_factor(0, "none"), NOBODY, 1e-9, solver)
+        solve(every_factor(0, "none"), NO_POSES, 1e-9, solver)
 
 
 @pytest.mark.parametrize("solver", OTHERS)
 def test_a_replay_uses_the_configured_solver(solver):
     log = simulate(Scenario(robots=3, steps=14, area=20.0, sensors=("range",)))
     base = merge(Configuration(), log.configuration, "log")
-    ours, theirs = (
+    native_estimates, other_estimates = (
         {
             (ego, peer): estimate
-            for tick in replay(log, replace(base, solver=name))
-            for ego, peers in tick.estimates.items()
+            for update_solution in replay(log, replace(base, solver=name))
+            for ego, peers in update_solution.estimates.items()
             for peer, estimate in peers.items()
         }
         for name in ("native", solver)
     )
-    assert ours.keys() == theirs.keys()
-    assert any(ours[pair].pose is not None and (ours[pair].pose != theirs[pair].pose).any() for pair in ours)
-    for pair, estimate in ours.items():
-        np.testing.assert_allclose(theirs[pair].pose, estimate.pose, atol=1e-3)
+    assert native_estimates.keys() == other_estimates.keys()
+    assert any(
+        native_estimates[pair].pose is not None and (native_estimates[pair].pose != other_estimates[pair].pose).any()
+        for pair in native_estimates
+    )
+    for pair, estimate in native_estimates.items():
+        np.testing.assert_allclose(other_estimates[pair].pose, estimate.pose, atol=1e-3)

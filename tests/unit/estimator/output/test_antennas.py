@@ -19,7 +19,7 @@ from dgorl.text import as_dict
 END = 20.0
 
 
-def standing(antennas: int) -> Log:
+def stationary_log(antennas: int) -> Log:
     """Return the log of two stationary robots, 4 m apart."""
     return simulate(
         Scenario(
@@ -35,7 +35,7 @@ def standing(antennas: int) -> Log:
     )
 
 
-def seen(log: Log) -> tuple[Localizer, np.ndarray]:
+def localizer_and_truth(log: Log) -> tuple[Localizer, np.ndarray]:
     """Return the localizer of r1, and the true pose of r2 in the frame of r1."""
     localizer = Localizer("r1", merge(Configuration(), log.configuration, "simulated"))
     for measurement in log.measurements:
@@ -44,35 +44,37 @@ def seen(log: Log) -> tuple[Localizer, np.ndarray]:
 
 
 def test_three_antennas_determine_the_full_pose_at_standstill() -> None:
-    localizer, truth = seen(standing(3))
+    localizer, truth = localizer_and_truth(stationary_log(3))
     peer = localizer.update(END)["r2"]
     assert peer.status is Status.TRACKED
     assert peer.pose is not None
     assert peer.covariance is not None
-    off = np.append(peer.pose[:2] - truth[:2], se2.wrap(peer.pose[2] - truth[2]))
-    assert off @ np.linalg.solve(peer.covariance, off) < 16.3  # 99.9 %
+    error = np.append(peer.pose[:2] - truth[:2], se2.wrap(peer.pose[2] - truth[2]))
+    assert error @ np.linalg.solve(peer.covariance, error) < 16.3  # 99.9 %
     assert np.degrees(np.sqrt(peer.covariance[2, 2])) < 5.0
 
 
 def test_two_antennas_leave_a_flip_ambiguity_about_their_baseline() -> None:
-    localizer, truth = seen(standing(2))
+    localizer, truth = localizer_and_truth(stationary_log(2))
     peer = localizer.update(END)["r2"]
     assert peer.status is Status.AMBIGUOUS
     assert "antennas on one line fit on both sides" in peer.reason
     image = truth * [-1.0, 1.0, -1.0]  # the antennas are on the y axis
-    for place in (truth, image):
-        off = [np.hypot(*(h.pose - place)[:2]) + abs(float(se2.wrap(h.pose[2] - place[2]))) for h in peer.hypotheses]
-        assert min(off) < 0.5
+    for expected in (truth, image):
+        error = [
+            np.hypot(*(h.pose - expected)[:2]) + abs(float(se2.wrap(h.pose[2] - expected[2]))) for h in peer.hypotheses
+        ]
+        assert min(error) < 0.5
 
 
 def test_a_range_from_an_unconfigured_antenna_is_rejected() -> None:
-    localizer, _ = seen(standing(2))
+    localizer, _ = localizer_and_truth(stationary_log(2))
     localizer.add(Range("r1", "r2", 1.0, 3.0, 0.1, None, "roof"))
     assert localizer.update(END).rejected == {"of an antenna that `antennas` does not name": 1}
 
 
 @pytest.mark.parametrize(
-    ("antennas", "what"),
+    ("antennas", "message"),
     [
         ({"r1": {"left": [0.1]}}, "`antennas.r1.left` must be [x, y, z]"),
         ({"r1": {"left": {"x": 1}}}, "`antennas.r1.left` must be [x, y, z]"),
@@ -80,23 +82,23 @@ def test_a_range_from_an_unconfigured_antenna_is_rejected() -> None:
         ({"r1": {"left": [0.1, "b"]}}, "`antennas.r1.left` must be a number"),
     ],
 )
-def test_invalid_antenna_settings_are_refused(antennas: dict[str, object], what: str) -> None:
-    with pytest.raises(ConfigurationError, match=what.replace("[", r"\[").replace("]", r"\]")):
+def test_invalid_antenna_settings_are_refused(antennas: dict[str, object], message: str) -> None:
+    with pytest.raises(ConfigurationError, match=message.replace("[", r"\[").replace("]", r"\]")):
         merge(Configuration(), {"antennas": antennas}, "test")
 
 
 def test_antenna_settings_survive_a_round_trip() -> None:
-    told = {"antennas": {"r1": {"left": [0.0, 0.2], "right": [0.0, -0.2, 0.1]}, "default": [0.0, 0.0, 0.3]}}
-    found = merge(Configuration(), told, "test")
-    assert merge(Configuration(), as_dict(found), "again") == found
+    settings = {"antennas": {"r1": {"left": [0.0, 0.2], "right": [0.0, -0.2, 0.1]}, "default": [0.0, 0.0, 0.3]}}
+    result = merge(Configuration(), settings, "test")
+    assert merge(Configuration(), as_dict(result), "again") == result
 
 
 @pytest.mark.parametrize("estimator", ["naive", "dgorl"])
 def test_a_robot_with_antennas_but_no_odometry_is_not_located(estimator: str) -> None:
     """Its ranges must not cause an error either."""
-    log = standing(3)
-    silent = tuple(m for m in log.measurements if not (isinstance(m, Displacement) and m.robot == "r2"))
+    log = stationary_log(3)
+    without_odometry = tuple(m for m in log.measurements if not (isinstance(m, Displacement) and m.robot == "r2"))
     configuration = merge(Configuration(period=10.0), log.configuration, "simulated")
-    (*_, last) = replay(replace(log, measurements=silent), configuration, estimator=estimator)
+    (*_, last) = replay(replace(log, measurements=without_odometry), configuration, estimator=estimator)
     peer = last.estimates["r1"].get("r2")
     assert peer is None or peer.pose is None

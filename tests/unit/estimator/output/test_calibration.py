@@ -20,43 +20,45 @@ PARAMETERS = (
 )
 
 
-def level(freedom: float, variance: float) -> NoiseLevel:
-    return NoiseLevel(0.0, freedom, 3, variance)
+def level(dof: float, variance: float) -> NoiseLevel:
+    return NoiseLevel(0.0, dof, 3, variance)
 
 
 def test_parameters_are_in_the_units_of_the_configuration() -> None:
     root = np.random.default_rng(1).normal(size=(4, 4))
     covariance = root @ root.T
-    node = Checkpoint(35.0, calibration=Calibration(PARAMETERS, np.array([-0.5, 0.3, 2.0, -0.1]), covariance))
-    told = calibration_of(node, Radio(rssi_at_1m_dbm=-45.0, path_loss_exponent=2.5))
-    assert told is not None
-    assert told.stamp == 35.0
-    assert [(p.name, p.robots) for p in told.parameters] == [tuple(parameter) for parameter in PARAMETERS]
-    assert [p.value for p in told.parameters] == pytest.approx([2.0, 0.3, -43.0, np.exp(-0.1)])
-    assert told.covariance is not None
-    assert [p.sigma**2 for p in told.parameters] == pytest.approx(np.diag(told.covariance))
-    assert told.covariance[1, 3] == pytest.approx(covariance[1, 3] * np.exp(-0.1))
+    checkpoint = Checkpoint(35.0, calibration=Calibration(PARAMETERS, np.array([-0.5, 0.3, 2.0, -0.1]), covariance))
+    reported = calibration_of(checkpoint, Radio(rssi_at_1m_dbm=-45.0, path_loss_exponent=2.5))
+    assert reported is not None
+    assert reported.stamp == 35.0
+    assert [(p.name, p.robots) for p in reported.parameters] == [tuple(parameter) for parameter in PARAMETERS]
+    assert [p.value for p in reported.parameters] == pytest.approx([2.0, 0.3, -43.0, np.exp(-0.1)])
+    assert reported.covariance is not None
+    assert [p.sigma**2 for p in reported.parameters] == pytest.approx(np.diag(reported.covariance))
+    assert reported.covariance[1, 3] == pytest.approx(covariance[1, 3] * np.exp(-0.1))
 
 
 @pytest.mark.parametrize(("share", "released"), [(0.49, True), (0.51, False)])
 def test_a_parameter_is_released_below_half_its_prior_sigma(share: float, released: bool) -> None:
     information = (share**-2 - 1) * np.linalg.inv(prior_covariance(PARAMETERS))
-    known = estimate_parameters([ParameterEvidence(PARAMETERS, np.zeros(4), information, np.zeros(4))], Configuration())
-    told = calibration_of(Checkpoint(5.0, calibration=known), Radio())
-    assert told is not None
-    assert {p.released for p in told.parameters} == {released}
+    calibration = estimate_parameters(
+        [ParameterEvidence(PARAMETERS, np.zeros(4), information, np.zeros(4))], Configuration()
+    )
+    reported = calibration_of(Checkpoint(5.0, calibration=calibration), Radio())
+    assert reported is not None
+    assert {p.released for p in reported.parameters} == {released}
 
 
 def test_noise_is_reported_as_a_factor_on_sigma() -> None:
     noise = {("range", "r1", "r2"): level(40.0, 4.0), ("heading", "r1"): level(0.1, 1.0)}
-    told = calibration_of(Checkpoint(5.0, noise=noise), Radio())
-    assert told is not None
-    assert [(p.name, p.robots, p.value) for p in told.noise] == [
+    reported = calibration_of(Checkpoint(5.0, noise=noise), Radio())
+    assert reported is not None
+    assert [(p.name, p.robots, p.value) for p in reported.noise] == [
         ("heading_noise", ("r1",), 1.0),
         ("range_noise", ("r1", "r2"), 2.0),
     ]
-    assert [p.released for p in told.noise] == [False, True]
-    assert 0.0 < told.noise[1].sigma < 0.3
+    assert [p.released for p in reported.noise] == [False, True]
+    assert 0.0 < reported.noise[1].sigma < 0.3
 
 
 def test_a_checkpoint_without_calibration_reports_none() -> None:

@@ -12,13 +12,13 @@ STEPS = [(18.0, 6.0, 0.7), (12.0, -15.0, -2.0), (20.0, 3.0, 1.1)]
 """The true pose of each robot in the frame of the previous one."""
 
 
-def seen(pose, tangent, status=Status.TRACKED):
+def peer_estimate(pose, tangent, status=Status.TRACKED):
     pose, tangent = np.asarray(pose, dtype=float), np.asarray(tangent, dtype=float)
     covariance = with_second_order(pose, first_order(pose, tangent))
     return PeerEstimate(pose, covariance, status, 1.0, 0.5, tangent_covariance=tangent)
 
 
-def inside(correlation: float, sigma) -> float:
+def coverage(correlation: float, sigma) -> float:
     """Return how often the 95 % ellipse contains the truth when the three steps have correlated errors."""
     random = np.random.default_rng(7)
     tangent = np.diag(np.square(sigma))
@@ -29,51 +29,51 @@ def inside(correlation: float, sigma) -> float:
     truth = se2.compose(se2.compose(STEPS[0], STEPS[1]), STEPS[2])
     hits = 0
     for error in errors:
-        told = [se2.compose(step, se2.exp(e)) for step, e in zip(STEPS, error, strict=True)]
-        team = {f"r{k}": {f"r{k + 1}": seen(pose, tangent)} for k, pose in enumerate(told)}
-        found = chain(team, "r0", "r3")
-        off = found.pose[:2] - truth[:2]
-        hits += off @ np.linalg.solve(found.covariance[:2, :2], off) <= CHI2_95
+        estimated = [se2.compose(step, se2.exp(e)) for step, e in zip(STEPS, error, strict=True)]
+        team = {f"r{k}": {f"r{k + 1}": peer_estimate(pose, tangent)} for k, pose in enumerate(estimated)}
+        result = chain(team, "r0", "r3")
+        position_error = result.pose[:2] - truth[:2]
+        hits += position_error @ np.linalg.solve(result.covariance[:2, :2], position_error) <= CHI2_95
     return hits / TRIALS
 
 
 @pytest.mark.parametrize("correlation", [-0.99, 0.0, 0.99])
-@pytest.mark.parametrize("sigma", [(0.3, 0.3, 0.02), (0.2, 0.2, 0.2)], ids=["places", "headings"])
+@pytest.mark.parametrize("sigma", [(0.3, 0.3, 0.02), (0.2, 0.2, 0.2)], ids=["positions", "headings"])
 def test_the_ellipse_covers_the_truth_for_any_correlation(correlation, sigma):
-    assert inside(correlation, np.array(sigma)) >= 0.93
+    assert coverage(correlation, np.array(sigma)) >= 0.93
 
 
 def test_standard_deviations_add_up_along_the_chain():
     """Adding variances would be overconfident if every step had the same error."""
     tangent = np.diag([0.09, 0.09, 1e-6])
-    team = {f"r{k}": {f"r{k + 1}": seen((10.0, 0.0, 0.0), tangent)} for k in range(3)}
-    found = chain(team, "r0", "r3")
-    np.testing.assert_allclose(found.pose, (30.0, 0.0, 0.0), atol=1e-12)
-    assert 3 * 0.3 <= 1e-9 + np.sqrt(found.tangent_covariance[0, 0]) < 3 * 0.3 * 1.01
+    team = {f"r{k}": {f"r{k + 1}": peer_estimate((10.0, 0.0, 0.0), tangent)} for k in range(3)}
+    result = chain(team, "r0", "r3")
+    np.testing.assert_allclose(result.pose, (30.0, 0.0, 0.0), atol=1e-12)
+    assert 3 * 0.3 <= 1e-9 + np.sqrt(result.tangent_covariance[0, 0]) < 3 * 0.3 * 1.01
 
 
 def test_the_least_uncertain_path_is_chosen_and_may_use_inverted_poses():
     good, bad = np.diag([0.01, 0.01, 1e-4]), np.diag([4.0, 4.0, 0.04])
     T_a_b, T_a_c = np.array((5.0, 1.0, 0.5)), np.array((-3.0, 8.0, 2.0))
     team = {
-        "a": {"b": seen(T_a_b, good)},
-        "c": {"a": seen(se2.inverse(T_a_c), good), "b": seen((9.0, 9.0, 0.0), bad)},
+        "a": {"b": peer_estimate(T_a_b, good)},
+        "c": {"a": peer_estimate(se2.inverse(T_a_c), good), "b": peer_estimate((9.0, 9.0, 0.0), bad)},
     }
     np.testing.assert_allclose(chain(team, "b", "c").pose, se2.between(T_a_b, T_a_c), atol=1e-12)
-    assert chain(team, "a", "b") is team["a"]["b"], "who is located needs no way"
+    assert chain(team, "a", "b") is team["a"]["b"], "a directly located peer needs no chain"
 
 
 def test_a_robot_without_a_heading_can_only_end_a_chain():
     tangent = np.diag([0.01, 0.01, 4.0])
     team = {
-        "a": {"b": seen((5.0, 0.0, 0.0), 0.01 * np.eye(3))},
-        "b": {"c": seen((5.0, 0.0, 0.0), tangent, Status.POSITION)},
-        "c": {"d": seen((5.0, 0.0, 0.0), 0.01 * np.eye(3))},
+        "a": {"b": peer_estimate((5.0, 0.0, 0.0), 0.01 * np.eye(3))},
+        "b": {"c": peer_estimate((5.0, 0.0, 0.0), tangent, Status.POSITION)},
+        "c": {"d": peer_estimate((5.0, 0.0, 0.0), 0.01 * np.eye(3))},
     }
     assert chain(team, "a", "c").status is Status.POSITION
-    nobody = chain(team, "a", "d")
-    assert (nobody.status, nobody.pose) == (Status.ISOLATED, None)
-    assert "from a to d" in nobody.reason
+    unreachable = chain(team, "a", "d")
+    assert (unreachable.status, unreachable.pose) == (Status.ISOLATED, None)
+    assert "from a to d" in unreachable.reason
 
 
 def test_estimates_with_different_timestamps_are_refused():
@@ -83,10 +83,10 @@ def test_estimates_with_different_timestamps_are_refused():
 
 
 def test_the_estimates_must_be_a_mapping_by_robot_name():
-    alone = Estimate("a", 0.0, {"b": seen((1.0, 0.0, 0.0), np.eye(3))}, {}, lambda: None)
+    single = Estimate("a", 0.0, {"b": peer_estimate((1.0, 0.0, 0.0), np.eye(3))}, {}, lambda: None)
     with pytest.raises(TypeError, match=r"estimates of several robots by name, .* not a's alone"):
-        chain(alone, "a", "b")
-    for wrong in ([alone], alone.peers):
+        chain(single, "a", "b")
+    for wrong in ([single], single.peers):
         with pytest.raises(TypeError, match=r"estimates of several robots by name, .* not (list|PeerEstimate)"):
             chain(wrong, "a", "b")
-    assert chain({"a": alone}, "a", "b") is alone["b"]
+    assert chain({"a": single}, "a", "b") is single["b"]

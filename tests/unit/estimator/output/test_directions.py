@@ -28,7 +28,7 @@ def covariance(pose: Array, along: float, across: float, heading: float) -> Arra
 
 
 @pytest.mark.parametrize(
-    ("sigma", "words"),
+    ("sigma", "expected"),
     [
         ((0.1, 0.1, 0.05), ()),
         ((0.1, 0.1, 1.0), ("its heading",)),
@@ -38,17 +38,17 @@ def covariance(pose: Array, along: float, across: float, heading: float) -> Arra
         ((0.1, 1.2, 9.0), ("its heading", "its bearing from r1")),
     ],
 )
-def test_weak_directions_are_listed_worst_first(sigma: tuple[float, float, float], words: tuple[str, ...]) -> None:
+def test_weak_directions_are_listed_worst_first(sigma: tuple[float, float, float], expected: tuple[str, ...]) -> None:
     for angle in (0.0, 1.0, -2.5):
         pose = np.array([8 * np.cos(angle), 8 * np.sin(angle), 0.3])
-        assert weak_directions("r1", pose, covariance(pose, *sigma), 1.0, radians(20)) == words
+        assert weak_directions("r1", pose, covariance(pose, *sigma), 1.0, radians(20)) == expected
 
 
 def test_a_rotation_about_the_ego_is_reported_as_bearing_with_heading() -> None:
     pose = np.array([0.0, 5.0, 1.0])
     swing = np.array([-5.0, 0.0, 1.0]) / 2  # across 2.5 m, heading half a radian
-    found = weak_directions("r1", pose, 0.01**2 * np.eye(3) + np.outer(swing, swing), 2.5, 0.5 / 1.01)
-    assert found == ("its bearing from r1 with its heading",)
+    result = weak_directions("r1", pose, 0.01**2 * np.eye(3) + np.outer(swing, swing), 2.5, 0.5 / 1.01)
+    assert result == ("its bearing from r1 with its heading",)
 
 
 @given(st.lists(st.floats(-3, 3), min_size=9, max_size=9), st.floats(-pi, pi))
@@ -56,9 +56,9 @@ def test_no_direction_is_named_twice(root: list[float], angle: float) -> None:
     """Distance, bearing and heading each appear at most once, for any correlation between them."""
     half = np.array(root).reshape(3, 3)
     pose = np.array([7 * np.cos(angle), 7 * np.sin(angle), 0.4])
-    said = " | ".join(weak_directions("r1", pose, half @ half.T, 0.2, 0.1))
+    description = " | ".join(weak_directions("r1", pose, half @ half.T, 0.2, 0.1))
     for word in ("its distance", "its bearing", "its heading"):
-        assert said.count(word) <= 1, said
+        assert description.count(word) <= 1, description
 
 
 def test_directions_with_nan_or_infinite_variance_are_weak() -> None:
@@ -72,7 +72,7 @@ def test_directions_with_nan_or_infinite_variance_are_weak() -> None:
 # ---- the mirror image ----
 
 
-def driven(turns: Array, speed: float, rng: np.random.Generator) -> tuple[Array, float]:
+def noisy_path(turns: Array, speed: float, rng: np.random.Generator) -> tuple[Array, float]:
     """Return an odometry path with the paper's noise on each 0.5 s step, and its expected lateral drift."""
     motion = np.column_stack([np.full(len(turns), 0.5 * speed), np.zeros(len(turns)), 0.5 * turns])
     noisy = motion + rng.normal(size=motion.shape) * np.sqrt(np.diag(STEP_COVARIANCE))
@@ -82,26 +82,26 @@ def driven(turns: Array, speed: float, rng: np.random.Generator) -> tuple[Array,
 
 def test_odometry_wander_matches_the_lateral_drift_of_a_straight_path() -> None:
     rng = np.random.default_rng(0)
-    bends, wanders = [], []
+    deviations, wanders = [], []
     for _ in range(300):
-        path, wander = driven(np.zeros(60), 1.0, rng)
-        centred = path - path.mean(axis=0)
-        bends.append(np.linalg.svd(centred, compute_uv=False)[1] ** 2 / len(path))
+        path, wander = noisy_path(np.zeros(60), 1.0, rng)
+        centered = path - path.mean(axis=0)
+        deviations.append(np.linalg.svd(centered, compute_uv=False)[1] ** 2 / len(path))
         wanders.append(wander**2)
-    assert np.mean(bends) == pytest.approx(np.mean(wanders), rel=0.15)
+    assert np.mean(deviations) == pytest.approx(np.mean(wanders), rel=0.15)
 
 
 @pytest.mark.parametrize(("steps", "speed"), [(20, 0.5), (60, 0.5), (60, 1.0)])
 def test_straight_paths_are_recognized_despite_noise(steps: int, speed: float) -> None:
     rng = np.random.default_rng(1)
-    straight_on = [straight(*driven(np.zeros(steps), speed, rng)) for _ in range(200)]
-    assert np.mean(straight_on) >= 0.95
+    is_straight = [straight(*noisy_path(np.zeros(steps), speed, rng)) for _ in range(200)]
+    assert np.mean(is_straight) >= 0.95
 
 
 @pytest.mark.parametrize(("speed", "turn"), [(0.5, 0.15), (1.0, 0.1), (1.0, -0.1)])
 def test_curved_paths_are_not_straight(speed: float, turn: float) -> None:
     rng = np.random.default_rng(2)
-    assert np.mean([straight(*driven(np.full(60, turn), speed, rng)) for _ in range(100)]) <= 0.05
+    assert np.mean([straight(*noisy_path(np.full(60, turn), speed, rng)) for _ in range(100)]) <= 0.05
 
 
 def test_straightness_of_stationary_and_noise_free_paths() -> None:

@@ -1,4 +1,4 @@
-"""What a controller uses: velocities, predictions, reason codes and the jump counter."""
+"""Tests the outputs that a controller uses: velocities, predictions, reason codes and the jump counter."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from dgorl.measurements import Start, start_priors
 @pytest.fixture
 def localizer():
     """Two robots on exact circles."""
-    made = Localizer("r1")
+    result = Localizer("r1")
     for prior in start_priors({"r1": Start(0.0, (0.0, 0.0, 0.0)), "r2": Start(0.0, (3.0, 1.0, 2.0))}):
-        made.add(prior)
+        result.add(prior)
     for k in range(50):
-        made.add(Odometry("r1", k / 10, (k + 1) / 10, 0.4, 0.2))
-        made.add(Odometry("r2", k / 10, (k + 1) / 10, 0.3, -0.3))
-    return made
+        result.add(Odometry("r1", k / 10, (k + 1) / 10, 0.4, 0.2))
+        result.add(Odometry("r2", k / 10, (k + 1) / 10, 0.3, -0.3))
+    return result
 
 
 def test_the_velocity_is_the_derivative_of_the_relative_pose(localizer):
@@ -61,11 +61,11 @@ def test_before_the_first_update_every_peer_is_isolated():
 
 def test_the_jump_counter_rises_only_for_the_robot_that_is_relocalized():
     log = simulate(Scenario(robots=4, area=15.0, steps=140, sensors=("range",), teleport="r2@20:8", seed=1))
-    made = Localizer("r1")
+    result = Localizer("r1")
     for measurement in (*start_priors(log.starts), *log.measurements):
-        made.add(measurement)
-    assert made.update(19.0)["r2"].jumps == 0
-    last = made.update(70.0)
+        result.add(measurement)
+    assert result.update(19.0)["r2"].jumps == 0
+    last = result.update(70.0)
     assert last["r2"].jumps > 0
     assert last["r3"].jumps == last["r4"].jumps == 0
 

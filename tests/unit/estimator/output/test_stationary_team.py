@@ -10,14 +10,14 @@ from hypothesis import strategies as st
 from dgorl import Status
 from dgorl.estimator.graph.propagation import Relative, first_order, rotate_covariance, with_second_order
 from dgorl.estimator.output.modes import UNIFORM_ANGLE_VARIANCE, limit_to_uniform_heading
-from tests.support.driven import KNOWN, PERIOD, estimates_of, every, log_of
+from tests.support.driven import LOCATED, PERIOD, estimates_of, log_of, update_times
 
-STOOD = 45.0
+STATIONARY_S = 45.0
 """r2 is stationary for this many seconds, and then follows the advice to drive in a circle."""
 
 
-def seen(pose: np.ndarray, straight: np.ndarray) -> Relative:
-    return Relative(pose, with_second_order(pose, straight), rotate_covariance(-pose[2], straight))
+def relative_with(pose: np.ndarray, linear: np.ndarray) -> Relative:
+    return Relative(pose, with_second_order(pose, linear), rotate_covariance(-pose[2], linear))
 
 
 @pytest.mark.parametrize("seed", range(2))
@@ -29,50 +29,54 @@ def test_a_stationary_robot_is_tracked_only_after_it_drives(ego: str, robots: in
     twists = np.zeros((round(90.0 / PERIOD), robots, 2))
     twists[:, :, 0] = 0.5
     twists[:, :, 1] = np.repeat(rng.uniform(-0.5, 0.5, (len(twists) // 10, robots)), 10, axis=0)
-    twists[: round(STOOD / PERIOD), 1] = 0.0
-    twists[round(STOOD / PERIOD) :, 1] = 0.5, 0.6
-    told = 0
-    for estimate in estimates_of(log_of(starts, twists, seed=seed), every(5.0, 90.0), ego):
-        for name, found in estimate.items():
-            if found.pose is None:
+    twists[: round(STATIONARY_S / PERIOD), 1] = 0.0
+    twists[round(STATIONARY_S / PERIOD) :, 1] = 0.5, 0.6
+    explained = 0
+    for estimate in estimates_of(log_of(starts, twists, seed=seed), update_times(5.0, 90.0), ego):
+        for name, peer in estimate.items():
+            if peer.pose is None:
                 continue
-            sigma = np.sqrt(np.linalg.eigvalsh(found.covariance[:2, :2])[-1])
-            assert sigma < 2.0 * np.hypot(*found.pose[:2]) + 2.0, (estimate.stamp, estimate.robot, name)
-            if estimate.stamp > STOOD or "r2" not in (estimate.robot, name):
+            sigma = np.sqrt(np.linalg.eigvalsh(peer.covariance[:2, :2])[-1])
+            assert sigma < 2.0 * np.hypot(*peer.pose[:2]) + 2.0, (estimate.stamp, estimate.robot, name)
+            if estimate.stamp > STATIONARY_S or "r2" not in (estimate.robot, name):
                 continue
-            assert found.status is not Status.TRACKED
-            if found.status in (Status.UNOBSERVABLE, Status.POSITION) and "is stationary" in found.reason:
-                told += 1
-                assert found.reason.endswith("r2 is stationary, and its heading becomes observable only when it drives")
-                assert found.resolve_by.startswith("r2: ")
-                assert found.resolve_by != "r2: stand still"
-    assert told
-    assert all(found.status in KNOWN for found in estimate.values()), "it drove, and is known"
+            assert peer.status is not Status.TRACKED
+            if peer.status in (Status.UNOBSERVABLE, Status.POSITION) and "is stationary" in peer.reason:
+                explained += 1
+                assert peer.reason.endswith("r2 is stationary, and its heading becomes observable only when it drives")
+                assert peer.resolve_by.startswith("r2: ")
+                assert peer.resolve_by != "r2: stand still"
+    assert explained
+    assert all(peer.status in LOCATED for peer in estimate.values()), "all peers must be located once r2 has driven"
 
 
 @settings(max_examples=100, deadline=None)
 @given(
-    place=st.tuples(st.floats(-30, 30), st.floats(-30, 30), st.floats(-3, 3)),
-    turns=st.tuples(st.floats(0, 1e5), st.floats(0, 1e5)),
-    rest=st.floats(0.01, 1.0),
+    peer_pose=st.tuples(st.floats(-30, 30), st.floats(-30, 30), st.floats(-3, 3)),
+    heading_sigmas=st.tuples(st.floats(0, 1e5), st.floats(0, 1e5)),
+    base_sigma=st.floats(0.01, 1.0),
 )
 def test_the_covariance_is_capped_at_that_of_unknown_headings(
-    place: tuple[float, float, float], turns: tuple[float, float], rest: float
+    peer_pose: tuple[float, float, float], heading_sigmas: tuple[float, float], base_sigma: float
 ) -> None:
-    pose = np.array(place)
+    pose = np.array(peer_pose)
     ego, peer = np.array([-pose[1], pose[0], 1.0]), np.array([0.0, 0.0, 1.0])
-    straight = rest**2 * np.eye(3) + turns[0] ** 2 * np.outer(ego, ego) + turns[1] ** 2 * np.outer(peer, peer)
-    given = seen(pose, straight)
-    found = limit_to_uniform_heading(given)
-    if straight[2, 2] <= UNIFORM_ANGLE_VARIANCE:
-        assert found is given
+    linear = (
+        base_sigma**2 * np.eye(3)
+        + heading_sigmas[0] ** 2 * np.outer(ego, ego)
+        + heading_sigmas[1] ** 2 * np.outer(peer, peer)
+    )
+    original = relative_with(pose, linear)
+    result = limit_to_uniform_heading(original)
+    if linear[2, 2] <= UNIFORM_ANGLE_VARIANCE:
+        assert result is original
         return
-    np.testing.assert_array_equal(found.tangent, found.tangent.T)
-    told = first_order(pose, found.tangent)
+    np.testing.assert_array_equal(result.tangent, result.tangent.T)
+    capped = first_order(pose, result.tangent)
     distance = np.hypot(*pose[:2])
-    assert np.linalg.eigvalsh(told)[0] > 0.0
-    assert told[2, 2] <= UNIFORM_ANGLE_VARIANCE * (1 + 1e-6) + 1e-14 * np.trace(
-        straight
+    assert np.linalg.eigvalsh(capped)[0] > 0.0
+    assert capped[2, 2] <= UNIFORM_ANGLE_VARIANCE * (1 + 1e-6) + 1e-14 * np.trace(
+        linear
     )  # The subtraction leaves a rounding error.
-    assert np.sqrt(np.linalg.eigvalsh(found.covariance[:2, :2])[-1]) <= 2.0 * distance + 2 * rest
-    assert np.linalg.eigvalsh(straight - told)[0] > -1e-6 * np.trace(straight)
+    assert np.sqrt(np.linalg.eigvalsh(result.covariance[:2, :2])[-1]) <= 2.0 * distance + 2 * base_sigma
+    assert np.linalg.eigvalsh(linear - capped)[0] > -1e-6 * np.trace(linear)

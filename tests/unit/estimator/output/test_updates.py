@@ -13,11 +13,11 @@ from dgorl.measurements import Measurement, Start, known_at, start_prior
 from dgorl.replay import known_starts
 
 TEAMS: dict[str, dict[str, Any]] = {
-    "signals": {"sensors": ("rssi",)},
-    "worn wheels": {"sensors": ("range", "bearing"), "wheel_scale": 1.1, "wheel_lag": 0.2},
+    "rssi": {"sensors": ("rssi",)},
+    "odometry errors": {"sensors": ("range", "bearing"), "wheel_scale": 1.1, "wheel_lag": 0.2},
     "antennas": {"sensors": ("range",), "antennas": 2},
     "beacons": {"sensors": ("range", "bearing"), "beacons": 2},
-    "carried": {"sensors": ("range",), "teleport": "r2@32:8"},
+    "kidnapped": {"sensors": ("range",), "teleport": "r2@32:8"},
 }
 
 
@@ -40,10 +40,10 @@ def estimates(team: str, known: bool) -> Iterator[tuple[Estimate, bool]]:
 @pytest.mark.parametrize("known", [True, False])
 @pytest.mark.parametrize("team", TEAMS)
 def test_the_core_and_python_paths_are_bit_identical(team: str, known: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    short = list(estimates(team, known))
-    assert sum(one_call for _, one_call in short) >= 5
+    in_core = list(estimates(team, known))
+    assert sum(one_call for _, one_call in in_core) >= 5
     monkeypatch.setattr(updates, "core_suffices", lambda _: False)
-    for (first, _), (second, one_call) in zip(short, estimates(team, known), strict=True):
+    for (first, _), (second, one_call) in zip(in_core, estimates(team, known), strict=True):
         assert not one_call
         assert first == second
         assert first.graph == second.graph  # The first graph is built lazily, long after its update.

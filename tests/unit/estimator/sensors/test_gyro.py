@@ -17,6 +17,7 @@ BIAS = 0.01
 
 
 def drive(fusion, start, seconds, v, reported, true, *, has_gyro=True):
+    """Return the fused odometry for the turn rate ``reported`` by odometry and the ``true`` one of a biased gyro."""
     fused = []
     for k in range(round(10 * start), round(10 * (start + seconds))):
         if has_gyro:
@@ -27,40 +28,40 @@ def drive(fusion, start, seconds, v, reported, true, *, has_gyro=True):
 
 def test_the_bias_is_measured_at_standstill_and_removed_while_driving():
     fusion = GyroFusion()
-    assert {row.omega for row in drive(fusion, 0, 3, 0.0, 0.0, 0.0)} == {0.0}
-    (row,) = drive(fusion, 3, 0.1, 0.5, 0.8, 0.5)
-    assert row.gyro_aided
-    assert (row.v, row.omega) == (0.5, pytest.approx(0.5, abs=1e-4))
+    assert {odometry.omega for odometry in drive(fusion, 0, 3, 0.0, 0.0, 0.0)} == {0.0}
+    (odometry,) = drive(fusion, 3, 0.1, 0.5, 0.8, 0.5)
+    assert odometry.gyro_aided
+    assert (odometry.v, odometry.omega) == (0.5, pytest.approx(0.5, abs=1e-4))
 
 
-def test_a_rotation_that_the_wheels_miss_is_not_taken_for_bias():
+def test_a_rotation_that_the_odometry_misses_is_not_taken_for_bias():
     fusion = GyroFusion()
     drive(fusion, 0, 3, 0.0, 0.0, 0.0)
     assert drive(fusion, 3, 1, 0.0, 0.0, 0.3)[-1].omega == pytest.approx(0.3, abs=1e-4)
     assert fusion.state.bias == pytest.approx(BIAS, abs=1e-4)
 
 
-def test_a_dropout_falls_back_to_the_wheels_with_their_measured_ratio():
+def test_a_dropout_falls_back_to_the_odometry_with_its_measured_ratio():
     fusion = GyroFusion()
     drive(fusion, 0, 3, 0.0, 0.0, 0.0)
     drive(fusion, 3, 3, 0.5, 0.8, 0.5)
-    row = drive(fusion, 6, 2, 0.5, 0.4, 0.25, has_gyro=False)[-1]
-    assert row.dtheta == pytest.approx(0.025, rel=0.1)
-    assert row.covariance[5] > 1e-4
+    odometry = drive(fusion, 6, 2, 0.5, 0.4, 0.25, has_gyro=False)[-1]
+    assert odometry.dtheta == pytest.approx(0.025, rel=0.1)
+    assert odometry.covariance[5] > 1e-4
 
 
 def test_odometry_without_any_gyro_sample_is_unchanged():
-    row = Odometry("r1", 0.0, 0.1, 0.5, 0.2)
-    assert GyroFusion().fuse(row) is row
+    odometry = Odometry("r1", 0.0, 0.1, 0.5, 0.2)
+    assert GyroFusion().fuse(odometry) is odometry
 
 
 def test_a_stated_position_covariance_is_kept():
     fusion = GyroFusion()
     fusion.add(YawRate("r1", 0.0, 0.2))
-    row = fusion.fuse(Displacement("r1", 0.0, 0.5, 0.25, 0.0, 0.3, (0.01, 0.0, 0.0, 0.02, 0.0, 0.01)))
-    assert row.dtheta == pytest.approx(0.1)
-    assert row.covariance[:5] == (0.01, 0.0, 0.0, 0.02, 0.0)
-    assert row.covariance[5] < 1e-4
+    odometry = fusion.fuse(Displacement("r1", 0.0, 0.5, 0.25, 0.0, 0.3, (0.01, 0.0, 0.0, 0.02, 0.0, 0.01)))
+    assert odometry.dtheta == pytest.approx(0.1)
+    assert odometry.covariance[:5] == (0.01, 0.0, 0.0, 0.02, 0.0)
+    assert odometry.covariance[5] < 1e-4
 
 
 def test_a_supplied_setting_overrides_the_odometry_type_even_at_its_default_value():
@@ -78,12 +79,12 @@ def skid_team():
 
 
 def test_late_and_shuffled_samples_and_ranges_give_bit_identical_results(skid_team):
-    everything = [*start_priors(skid_team.starts), *skid_team.measurements]
+    measurements = [*start_priors(skid_team.starts), *skid_team.measurements]
     in_order, late = Localizer("r1"), Localizer("r1")
-    for measurement in everything:
+    for measurement in measurements:
         in_order.add(measurement)
-    chance = random.Random(1)
-    arrivals = [(known_at(m) + chance.uniform(0, 4) + 3 * isinstance(m, YawRate), m) for m in everything]
+    rng = random.Random(1)
+    arrivals = [(known_at(m) + rng.uniform(0, 4) + 3 * isinstance(m, YawRate), m) for m in measurements]
     for now in range(2, 40, 2):
         for arrival, measurement in arrivals:
             if now - 4 < arrival <= now:  # each arrives twice

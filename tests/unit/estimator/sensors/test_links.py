@@ -21,8 +21,8 @@ def distance(t, speed=0.5):
 def team_with(measurements, speed=0.5, configuration=None):
     team = Team(configuration or Configuration(calibration=False))
     poses = start_priors({"r1": Start(0.0, (0.0, 0.0, 0.0)), "r2": Start(0.0, (4.0, 3.0, 0.0))})
-    wheels = [Odometry(r, k / 10, (k + 1) / 10, v, 0.0) for r, v in (("r1", 0.0), ("r2", speed)) for k in range(200)]
-    for measurement in (*poses, *wheels, *measurements):
+    odometry = [Odometry(r, k / 10, (k + 1) / 10, v, 0.0) for r, v in (("r1", 0.0), ("r2", speed)) for k in range(200)]
+    for measurement in (*poses, *odometry, *measurements):
         team.add(measurement)
     return team
 

@@ -130,10 +130,10 @@ def test_resampled_trajectories_have_the_odometry_noise_and_keep_their_final_pos
     np.testing.assert_allclose(np.cov(white.T), np.eye(3), atol=0.06)
 
 
-@pytest.mark.parametrize("noise", ["wheels", "paper"])
+@pytest.mark.parametrize("noise", ["default", "paper"])
 def test_generated_odometry_has_its_stated_noise(noise: str) -> None:
     """Half of the robots are stationary."""
-    setting = excitation.Setting("range", 20, 40, noise=noise)
+    setting = excitation.Trial("range", 20, 40, noise=noise)
     rng = np.random.default_rng(0)
     truth = excitation.random_walk(setting, rng)
     truth[10:] = truth[10:, :1]
@@ -148,12 +148,12 @@ def test_generated_odometry_has_its_stated_noise(noise: str) -> None:
     turn, distance = np.abs(step[:, 2]), np.hypot(*step[:, :2].T)
     heading = m.heading_per_second**2 / 2 + m.heading_per_radian**2 * turn + m.heading_per_metre**2 * distance
     paper = np.where(step.any(axis=1), np.radians(0.5), 1e-3) ** 2
-    np.testing.assert_allclose(variance[:, 2], heading if noise == "wheels" else paper, rtol=1e-5)
+    np.testing.assert_allclose(variance[:, 2], heading if noise == "default" else paper, rtol=1e-5)
 
 
 def team(kind: str, robots: int = 3) -> tuple[Problem, Array, Array, list[str]]:
     """Return a noisy window whose odometry is linearized at the ground truth."""
-    setting = excitation.Setting("range", robots, 12, 20.0, 1.0)
+    setting = excitation.Trial("range", robots, 12, 20.0, 1.0)
     rng = np.random.default_rng(4)
     truth = excitation.random_walk(setting, rng) if kind == "random" else excitation.degenerate(setting, kind, rng)
     problem, current = excitation.window(setting, truth, rng)
@@ -197,7 +197,7 @@ def test_priors_the_world_frame_and_robust_kernels_do_not_affect_the_result() ->
 
 
 def test_measured_relative_poses_make_stationary_robots_observable() -> None:
-    problem, poses, current, names = team("all stand", 2)
+    problem, poses, current, names = team("all stationary", 2)
     assert not excited(problem, poses, current, names).excited
     i, j = current[:1], current[1:]
     zero = np.zeros((1, 3))
@@ -208,7 +208,7 @@ def test_measured_relative_poses_make_stationary_robots_observable() -> None:
 
 
 def test_null_motions_identify_the_rotating_robot() -> None:
-    problem, poses, current, names = team("one stands")  # r1 is stationary.
+    problem, poses, current, names = team("one stationary")  # r1 is stationary.
     order = [1, 0, 2]  # r2 is the ego.
     result = excited(problem, poses, current[order], [names[k] for k in order])
     assert not result.excited
@@ -252,7 +252,7 @@ VALUES = ("margin", "smallest")
 
 def areas(sensor: str, robots: int, steps: int, trials: int) -> tuple[float, float]:
     """Return the areas under the ROC curves of the margin and of the smallest eigenvalue."""
-    random, degenerate = excitation.pairs(excitation.Setting(sensor, robots, steps), trials)
+    random, degenerate = excitation.pairs(excitation.Trial(sensor, robots, steps), trials)
     margin, smallest = (
         [np.array([getattr(e, of) for e in result]) for result in (random, degenerate)] for of in VALUES
     )
@@ -266,7 +266,7 @@ def test_random_and_degenerate_motion_are_distinguished(sensor: str, robots: int
 
 
 def test_the_sign_of_the_information_detects_excitation() -> None:
-    random, degenerate = excitation.pairs(excitation.Setting("range", 5, 20), 24)
+    random, degenerate = excitation.pairs(excitation.Trial("range", 5, 20), 24)
     assert sum(e.excited for e in random) >= 22
     assert sum(e.excited for e in degenerate) <= 4
 

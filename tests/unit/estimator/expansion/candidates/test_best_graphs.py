@@ -23,6 +23,7 @@ def draw(rng: np.random.Generator, shape: tuple[int, ...], trial: int) -> np.nda
 
 
 def tables(seed: int):
+    """Return random scores of up to six robots' candidate poses: unary by robot, and pairwise by pair of robots."""
     rng = np.random.default_rng(seed)
     n = rng.integers(1, 7)
     sizes = rng.integers(1, 5, n)
@@ -32,9 +33,10 @@ def tables(seed: int):
 
 
 def geometry(rng: np.random.Generator, n: int = 12, k: int = 5, sigma: float = 0.5, density: float = 1.0):
-    """Return scores from ranges for candidates on rings around the reference.
+    """Return unary and pairwise scores of ``k`` candidate poses for each of ``n`` robots, derived from ranges.
 
-    Each ring has a candidate near the true position and one near its mirror image.
+    A robot's candidates lie on a ring around the origin. One is near its true position, and one is near the mirror
+    image.
     """
     truth = rng.uniform(-30, 30, (n, 2))
     candidates = []
@@ -51,8 +53,8 @@ def geometry(rng: np.random.Generator, n: int = 12, k: int = 5, sigma: float = 0
         for j in range(i + 1, n):
             if rng.random() < density:
                 measured = np.hypot(*(truth[i] - truth[j])) + sigma * rng.normal()
-                apart = np.linalg.norm(candidates[i][:, None] - candidates[j][None], axis=2)
-                pairs[i, j] = -0.5 * (apart - measured) ** 2 / variance - 0.5 * np.log(2 * np.pi * variance)
+                distances = np.linalg.norm(candidates[i][:, None] - candidates[j][None], axis=2)
+                pairs[i, j] = -0.5 * (distances - measured) ** 2 / variance - 0.5 * np.log(2 * np.pi * variance)
     return [rng.normal(size=k) for _ in range(n)], pairs
 
 
@@ -66,9 +68,9 @@ def test_scores_are_the_sums_of_the_tables():
     for seed in range(0, 200, 7):
         unary, pairwise = tables(seed)
         for score, chosen in islice(best_graphs(unary, pairwise), 20):
-            parts = [u[a] for u, a in zip(unary, chosen, strict=True)]
-            parts += [theta[chosen[i], chosen[j]] for (i, j), theta in pairwise.items()]
-            assert score == pytest.approx(sum(parts), rel=1e-12, abs=1e-9)
+            terms = [u[a] for u, a in zip(unary, chosen, strict=True)]
+            terms += [theta[chosen[i], chosen[j]] for (i, j), theta in pairwise.items()]
+            assert score == pytest.approx(sum(terms), rel=1e-12, abs=1e-9)
 
 
 @pytest.mark.parametrize("density", [1.0, 0.4])
@@ -76,9 +78,9 @@ def test_few_partial_graphs_are_expanded(density):
     expanded = []
     for seed in range(25):
         graphs = best_graphs(*geometry(np.random.default_rng(seed), density=density))
-        found = list(islice(graphs, 10))
-        assert all(a[0] >= b[0] for a, b in successive(found))
-        assert len({chosen for _, chosen in found}) == 10
+        result = list(islice(graphs, 10))
+        assert all(a[0] >= b[0] for a, b in successive(result))
+        assert len({chosen for _, chosen in result}) == 10
         expanded.append(graphs.expanded)
     assert np.median(expanded) <= 1000
 
@@ -87,17 +89,17 @@ def reference_beam(unary, pairwise, width):
     """Return the result of a plain beam search, which keeps the partial graphs with the highest bounds."""
 
     def bound(chosen):
-        """The bound is the score so far plus the best possible contribution of each remaining member."""
+        """The bound is the score so far plus the best possible contribution of each remaining robot."""
         total = sum(unary[i][a] for i, a in enumerate(chosen))
         total += sum(t[chosen[i], chosen[j]] for (i, j), t in pairwise.items() if j < len(chosen))
         for j in range(len(chosen), len(unary)):
-            able = unary[j].copy()
+            best_scores = unary[j].copy()
             for (a, b), t in pairwise.items():
                 if b == j and a < len(chosen):
-                    able = able + t[chosen[a]]
+                    best_scores = best_scores + t[chosen[a]]
                 elif a == j:
-                    able = able + t.max(axis=1)
-            total += able.max()
+                    best_scores = best_scores + t.max(axis=1)
+            total += best_scores.max()
         return -total, chosen
 
     graphs = [()]
@@ -124,7 +126,7 @@ def test_beyond_the_expansion_limit_results_stay_sorted_distinct_and_correctly_s
     reached = 0
     for seed in range(300):
         unary, pairwise = tables(seed)
-        every = brute_force(unary, pairwise)
+        all_graphs = brute_force(unary, pairwise)
         graphs = best_graphs(unary, pairwise, limit, width)
         exact = []
         for graph in graphs:
@@ -135,8 +137,8 @@ def test_beyond_the_expansion_limit_results_stay_sorted_distinct_and_correctly_s
             exact.append(graph)
         else:
             rest = []
-        assert exact == every[: len(exact)], seed
-        scores = {chosen: score for score, chosen in every}
+        assert exact == all_graphs[: len(exact)], seed
+        scores = {chosen: score for score, chosen in all_graphs}
         assert all(scores[chosen] == score for score, chosen in rest), seed
         assert rest == sorted(rest, key=lambda graph: (-graph[0], graph[1])), seed
         assert len({chosen for _, chosen in exact + rest}) == len(exact) + len(rest), seed
@@ -148,8 +150,8 @@ def test_beyond_the_expansion_limit_results_stay_sorted_distinct_and_correctly_s
 def test_beyond_the_expansion_limit_the_search_is_a_beam_search(width):
     for seed in range(100):
         unary, pairwise = integer_tables(seed)
-        found = [(-score, chosen) for score, chosen in best_graphs(unary, pairwise, 0, width)]
-        assert found == reference_beam(unary, pairwise, width), seed
+        result = [(-score, chosen) for score, chosen in best_graphs(unary, pairwise, 0, width)]
+        assert result == reference_beam(unary, pairwise, width), seed
 
 
 def test_a_beam_that_drops_nothing_is_exact():
@@ -165,11 +167,11 @@ def test_a_large_team_with_nearly_tied_scores_respects_the_expansion_limit():
         unary, pairwise = geometry(rng, n=n, density=0.3)
         pairwise = {pair: np.maximum(t, -2.0) for pair, t in pairwise.items()}
         graphs = best_graphs(unary, pairwise)
-        found = list(islice(graphs, 20))
+        result = list(islice(graphs, 20))
         assert SEARCH.max_expansions < graphs.expanded <= SEARCH.max_expansions + SEARCH.fallback_beam_width * n
-        assert len({chosen for _, chosen in found}) == 20
-        assert all(a[0] >= b[0] for a, b in successive(found))
-        assert all(len(chosen) == n for _, chosen in found)
+        assert len({chosen for _, chosen in result}) == 20
+        assert all(a[0] >= b[0] for a, b in successive(result))
+        assert all(len(chosen) == n for _, chosen in result)
 
 
 def test_ties_are_yielded_lazily_in_candidate_order():

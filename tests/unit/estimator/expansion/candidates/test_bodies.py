@@ -1,4 +1,8 @@
-"""Binned measurements between rigid bodies, their σ including odometry noise, and mirror images of bodies."""
+"""The search for candidate poses treats each trajectory as a rigid body.
+
+These tests cover how measurements between the bodies are averaged in time bins, how odometry noise inflates their σ,
+and how the bodies are mirrored.
+"""
 
 from __future__ import annotations
 
@@ -34,11 +38,13 @@ def problem(*scalars: Scalars, sigma: float = 0.0) -> Problem:
     return Problem(slots, fixed, np.concatenate([a, b]), odometry, tuple(scalars), radio=RADIO)
 
 
-def readings(rng: np.random.Generator, kind: str, per_pose: int = 1, swap: float = 0.5) -> tuple[Scalars, Array]:
+def random_measurements(
+    rng: np.random.Generator, kind: str, per_pose: int = 1, swap: float = 0.5
+) -> tuple[Scalars, Array]:
     """Return measurements in both directions between the trajectories, at random offsets, and their timestamps."""
     k = np.repeat(np.arange(COUNT), per_pose)
-    turned = rng.random(len(k)) < swap
-    i, j = np.where(turned, COUNT + k, k), np.where(turned, k, COUNT + k)
+    swapped = rng.random(len(k)) < swap
+    i, j = np.where(swapped, COUNT + k, k), np.where(swapped, k, COUNT + k)
     at_i, at_j = 0.1 * rng.normal(size=(2, len(k), 3))
     low, high = {"range": (3, 9), "rssi": (-65, -50), "bearing": (-3, 3)}[kind]
     value, sigma = rng.uniform(low, high, len(k)), rng.uniform(0.1, 0.3, len(k))
@@ -47,99 +53,101 @@ def readings(rng: np.random.Generator, kind: str, per_pose: int = 1, swap: float
 
 
 BODY = np.repeat([0, 1], COUNT)
-TRACKS = [(0, COUNT), (COUNT, COUNT)]
+SEGMENTS = [(0, COUNT), (COUNT, COUNT)]
 
 
 @pytest.mark.parametrize("kind", ["range", "rssi"])
 def test_measurements_in_a_bin_are_averaged(kind):
     """Points, heights and values are averaged, σ falls with √n, and i is the body with the lower index."""
     rng = np.random.default_rng(0)
-    s, stamps = readings(rng, kind, per_pose=2)
+    s, stamps = random_measurements(rng, kind, per_pose=2)
     p = problem(s)
-    (found,) = sightings(p, (stamps,), BODY, p.initial, drift(p, TRACKS))
-    assert (found.i == 0).all()
-    assert (found.j == 1).all()
+    (binned,) = sightings(p, (stamps,), BODY, p.initial, drift(p, SEGMENTS))
+    assert (binned.i == 0).all()
+    assert (binned.j == 1).all()
     width = max(np.ptp(stamps) / SEARCH.time_bins, SEARCH.min_bin_width_s)
     bins = np.floor(stamps / width).astype(int)
-    assert len(found.value) == len(set(bins)) < len(stamps)
+    assert len(binned.value) == len(set(bins)) < len(stamps)
     end_i, end_j = se2.compose(p.initial[s.i], s.at_i), se2.compose(p.initial[s.j], s.at_j)
     forward = (s.i < s.j)[:, None]
     on_a, on_b = np.where(forward, end_i, end_j), np.where(forward, end_j, end_i)
     height = np.where(forward[:, 0], s.height, -s.height)  # The height of body a's point above body b's.
     for row, b in enumerate(sorted(set(bins))):
-        of = bins == b
-        np.testing.assert_allclose(found.value[row], s.value[of].mean())
-        np.testing.assert_allclose(found.point_i[row], on_a[of].mean(axis=0), atol=1e-12)
-        np.testing.assert_allclose(found.point_j[row], on_b[of].mean(axis=0), atol=1e-12)
-        np.testing.assert_allclose(found.height[row], height[of].mean())
-        np.testing.assert_allclose(found.sigma[row], np.sqrt(np.sum(s.sigma[of] ** 2)) / of.sum(), rtol=1e-6)
-    meant = found.value if kind == "range" else 10 ** ((RADIO[0] - found.value) / (10 * RADIO[1]))
-    np.testing.assert_allclose(found.distance, meant)
-    expected = 1.0 if kind == "range" else 10 * RADIO[1] / np.log(10) / meant
-    np.testing.assert_allclose(found.slope, np.broadcast_to(expected, len(meant)))
+        rows = bins == b
+        np.testing.assert_allclose(binned.value[row], s.value[rows].mean())
+        np.testing.assert_allclose(binned.point_i[row], on_a[rows].mean(axis=0), atol=1e-12)
+        np.testing.assert_allclose(binned.point_j[row], on_b[rows].mean(axis=0), atol=1e-12)
+        np.testing.assert_allclose(binned.height[row], height[rows].mean())
+        np.testing.assert_allclose(binned.sigma[row], np.sqrt(np.sum(s.sigma[rows] ** 2)) / rows.sum(), rtol=1e-6)
+    distance = binned.value if kind == "range" else 10 ** ((RADIO[0] - binned.value) / (10 * RADIO[1]))
+    np.testing.assert_allclose(binned.distance, distance)
+    expected = 1.0 if kind == "range" else 10 * RADIO[1] / np.log(10) / distance
+    np.testing.assert_allclose(binned.slope, np.broadcast_to(expected, len(distance)))
 
 
 def test_bearings_are_subsampled_and_keep_their_observer():
     rng = np.random.default_rng(1)
-    s, stamps = readings(rng, "bearing")
+    s, stamps = random_measurements(rng, "bearing")
     p = problem(s)
-    (found,) = sightings(p, (stamps,), BODY, p.initial, drift(p, TRACKS))
-    assert {(0, 1), (1, 0)} == set(zip(found.i.tolist(), found.j.tolist(), strict=True))
-    for i, value, sigma, point in zip(found.i, found.value, found.sigma, found.point_i, strict=True):
-        (of,) = np.flatnonzero((s.value == value) & (BODY[s.i] == i))
-        assert sigma == pytest.approx(s.sigma[of])
-        np.testing.assert_allclose(point, se2.compose(p.initial[s.i[of]], s.at_i[of]))
-    assert np.isnan(found.distance).all()
+    (binned,) = sightings(p, (stamps,), BODY, p.initial, drift(p, SEGMENTS))
+    assert {(0, 1), (1, 0)} == set(zip(binned.i.tolist(), binned.j.tolist(), strict=True))
+    for i, value, sigma, point in zip(binned.i, binned.value, binned.sigma, binned.point_i, strict=True):
+        (rows,) = np.flatnonzero((s.value == value) & (BODY[s.i] == i))
+        assert sigma == pytest.approx(s.sigma[rows])
+        np.testing.assert_allclose(point, se2.compose(p.initial[s.i[rows]], s.at_i[rows]))
+    assert np.isnan(binned.distance).all()
 
 
 def test_only_measurements_between_two_different_bodies_are_used():
     rng = np.random.default_rng(2)
-    s, stamps = readings(rng, "range")
+    s, stamps = random_measurements(rng, "range")
     p = problem(s)
-    noise = drift(p, TRACKS)
+    noise = drift(p, SEGMENTS)
     assert sightings(p, (stamps,), np.zeros_like(BODY), p.initial, noise) == []
     assert sightings(p, (stamps,), np.where(BODY == 0, 0, -1), p.initial, noise) == []
 
 
 def test_drift_accumulates_along_each_segment():
     p = problem(sigma=0.1)
-    found = drift(p, TRACKS)
-    for first, count in TRACKS:
-        np.testing.assert_allclose(found.position[first : first + count], 0.01 * np.arange(count), atol=1e-12)
-        np.testing.assert_allclose(found.heading[first : first + count], 0.01 * np.arange(count), atol=1e-12)
-        assert (found.middle[first : first + count] == first + count // 2).all()
+    binned = drift(p, SEGMENTS)
+    for first, count in SEGMENTS:
+        np.testing.assert_allclose(binned.position[first : first + count], 0.01 * np.arange(count), atol=1e-12)
+        np.testing.assert_allclose(binned.heading[first : first + count], 0.01 * np.arange(count), atol=1e-12)
+        assert (binned.middle[first : first + count] == first + count // 2).all()
 
 
 @pytest.mark.parametrize("kind", ["range", "rssi"])
 def test_sigma_includes_odometry_noise(kind):
     """The added variance is smallest at the middle of the trajectories. For RSSI, it is converted to dB."""
     rng = np.random.default_rng(3)
-    s, stamps = readings(rng, kind, swap=0.0)
+    s, stamps = random_measurements(rng, kind, swap=0.0)
     p = problem(s)
-    quiet = drift(p, TRACKS)
+    noise_free = drift(p, SEGMENTS)
     growth = 0.01 * np.arange(COUNT)
-    noisy = Drift(np.tile(growth, 2), np.zeros(2 * COUNT), quiet.middle)
-    (plain,) = sightings(p, (stamps,), BODY, p.initial, quiet)
+    noisy = Drift(np.tile(growth, 2), np.zeros(2 * COUNT), noise_free.middle)
+    (plain,) = sightings(p, (stamps,), BODY, p.initial, noise_free)
     (wide,) = sightings(p, (stamps,), BODY, p.initial, noisy)
-    more = (wide.sigma**2 - plain.sigma**2) / plain.slope**2
+    added_variance = (wide.sigma**2 - plain.sigma**2) / plain.slope**2
     width = max(np.ptp(stamps) / SEARCH.time_bins, SEARCH.min_bin_width_s)
     bins = np.floor(stamps / width).astype(int)
     from_middle = np.abs(growth - growth[COUNT // 2])
     expected = [2 * SEARCH.odometry_variance_factor * from_middle[bins == b].mean() for b in sorted(set(bins))]
-    np.testing.assert_allclose(more, expected, atol=1e-9)
+    np.testing.assert_allclose(added_variance, expected, atol=1e-9)
 
 
 def test_heading_noise_increases_sigma_far_from_the_middle_of_a_segment():
     rng = np.random.default_rng(4)
-    s, stamps = readings(rng, "range", swap=0.0)
+    s, stamps = random_measurements(rng, "range", swap=0.0)
     p = problem(s)
-    quiet = drift(p, TRACKS)
-    turning = Drift(quiet.position, np.tile(0.01 * np.arange(COUNT), 2), quiet.middle)
-    (plain,) = sightings(p, (stamps,), BODY, p.initial, quiet)
+    noise_free = drift(p, SEGMENTS)
+    turning = Drift(noise_free.position, np.tile(0.01 * np.arange(COUNT), 2), noise_free.middle)
+    (plain,) = sightings(p, (stamps,), BODY, p.initial, noise_free)
     (wide,) = sightings(p, (stamps,), BODY, p.initial, turning)
-    more = wide.sigma**2 - plain.sigma**2
-    assert more[len(more) // 2] < 0.01 * more[0]
-    assert more[0] == pytest.approx(2 * SEARCH.odometry_variance_factor * 0.2 * (0.25 * COUNT / 2) ** 2 / 2, rel=0.1)
+    added_variance = wide.sigma**2 - plain.sigma**2
+    assert added_variance[len(added_variance) // 2] < 0.01 * added_variance[0]
+    assert added_variance[0] == pytest.approx(
+        2 * SEARCH.odometry_variance_factor * 0.2 * (0.25 * COUNT / 2) ** 2 / 2, rel=0.1
+    )
 
 
 @pytest.mark.parametrize("kind", ["range", "rssi", "bearing"])
@@ -157,21 +165,21 @@ def test_slopes_are_derivatives(kind):
 def test_the_body_graph_weights_measurements_by_their_sigma(kind):
     """The cost is ½ Σ (e/σ)². An inflation in m² is scaled by the squared slope and added to σ²."""
     rng = np.random.default_rng(5)
-    s, stamps = readings(rng, kind)
+    s, stamps = random_measurements(rng, kind)
     p = problem(s)
-    (found,) = sightings(p, (stamps,), BODY, p.initial, drift(p, TRACKS))
-    places = np.array([[0.0, 0.0, 0.0], [4.0, 3.0, 0.7]])
-    end_i, end_j = se2.compose(places[found.i], found.point_i), se2.compose(places[found.j], found.point_j)
-    d = np.hypot(np.linalg.norm((end_i - end_j)[:, :2], axis=1), found.height)
+    (binned,) = sightings(p, (stamps,), BODY, p.initial, drift(p, SEGMENTS))
+    body_poses = np.array([[0.0, 0.0, 0.0], [4.0, 3.0, 0.7]])
+    end_i, end_j = se2.compose(body_poses[binned.i], binned.point_i), se2.compose(body_poses[binned.j], binned.point_j)
+    d = np.hypot(np.linalg.norm((end_i - end_j)[:, :2], axis=1), binned.height)
     if kind == "bearing":
-        seen = se2.between(end_i, end_j)
-        e = se2.wrap(np.arctan2(seen[:, 1], seen[:, 0]) - found.value)
+        relative = se2.between(end_i, end_j)
+        e = se2.wrap(np.arctan2(relative[:, 1], relative[:, 0]) - binned.value)
     else:
-        e = (d if kind == "range" else RADIO[0] - 10 * RADIO[1] * np.log10(d)) - found.value
+        e = (d if kind == "range" else RADIO[0] - 10 * RADIO[1] * np.log10(d)) - binned.value
     inflate = rng.uniform(0, 2, len(e))
-    for more in (None, inflate):
-        sigma = np.sqrt(found.sigma**2 + (0 if more is None else found.slope**2 * more))
-        cost = body_graph([found], 2, RADIO, more).cost(places)
+    for added_variance in (None, inflate):
+        sigma = np.sqrt(binned.sigma**2 + (0 if added_variance is None else binned.slope**2 * added_variance))
+        cost = body_graph([binned], 2, RADIO, added_variance).cost(body_poses)
         assert cost == pytest.approx(np.sum((e / sigma) ** 2) / 2, rel=1e-9)
 
 
@@ -179,10 +187,10 @@ def test_the_body_graph_weights_measurements_by_their_sigma(kind):
 
 
 def shapes_of(starts: Array, reverse: tuple[bool, ...], curve: float = 0.0) -> Shapes:
-    """Straight paths of 10 poses from ``starts`` (m, 3), driven forwards or backwards."""
+    """Return straight paths of 10 poses from ``starts`` (m, 3), driven forward or in ``reverse``, as rigid bodies."""
     poses = []
-    for start, back in zip(starts, reverse, strict=True):
-        step = [-0.5 if back else 0.5, 0.0, curve]
+    for start, is_reversed in zip(starts, reverse, strict=True):
+        step = [-0.5 if is_reversed else 0.5, 0.0, curve]
         path = [start]
         for _ in range(9):
             path.append(se2.compose(path[-1], step))
@@ -228,8 +236,8 @@ def test_initial_guesses_do_not_move_the_world_frame():
     starts = np.array([[0.0, 0.0, 0.0], [3.0, 4.0, 1.0]])
     shapes = shapes_of(starts, (False, False))
     shapes.graph.window.world = 10  # The first pose of body 1 represents the world frame.
-    draft = np.array([[[1.0, 2.0, 0.3], [-4.0, 5.0, -1.0]]])
-    (found,) = shapes.starts(draft)
-    np.testing.assert_allclose(found[10:], shapes.poses[10:], atol=1e-12)
-    expected = se2.compose(se2.between(draft[0, 1], draft[0, 0]), shapes.poses[:10])
-    np.testing.assert_allclose(found[:10], expected, atol=1e-12)
+    guess = np.array([[[1.0, 2.0, 0.3], [-4.0, 5.0, -1.0]]])
+    (binned,) = shapes.starts(guess)
+    np.testing.assert_allclose(binned[10:], shapes.poses[10:], atol=1e-12)
+    expected = se2.compose(se2.between(guess[0, 1], guess[0, 0]), shapes.poses[:10])
+    np.testing.assert_allclose(binned[:10], expected, atol=1e-12)

@@ -1,4 +1,7 @@
-"""The compatibility θ of two bodies' candidate poses equals a log density computed with finite differences."""
+"""The pairwise score θ of two rigid trajectories' candidate poses is the log density of their measurements.
+
+The reference computes that density with finite differences.
+"""
 
 from __future__ import annotations
 
@@ -17,13 +20,13 @@ RADIO = (-38.0, 2.7)
 BODIES = (2, 5)
 
 
-def places(rng: np.random.Generator, count: int, spread: float) -> Candidates:
+def random_candidates(rng: np.random.Generator, count: int, spread: float) -> Candidates:
     poses = np.column_stack([rng.uniform(-6, 6, (count, 2)), rng.uniform(-3, 3, count)])
     return Candidates(poses, np.zeros(count), spread * np.linalg.inv(random_information(rng, count)))
 
 
-def sightings(rng: np.random.Generator, kind: str, count: int) -> Sightings:
-    """Return plausible measurements in both directions. Two of the rows involve other bodies."""
+def random_measurements(rng: np.random.Generator, kind: str, count: int) -> Sightings:
+    """Return plausible measurements in both directions. Two of them involve trajectories other than BODIES."""
     i = np.where(rng.random(count) < 0.5, *BODIES)
     j = np.where(i == BODIES[0], BODIES[1], BODIES[0])
     i[[0, -1]], j[[0, -1]] = [0, BODIES[0]], [BODIES[1], 1]
@@ -31,26 +34,26 @@ def sightings(rng: np.random.Generator, kind: str, count: int) -> Sightings:
     value = rng.uniform(low, high, count)
     points = rng.normal(size=(2, count, 3)) * 2
     height = rng.normal(size=count) if kind != "bearing" else np.zeros(count)
-    nothing = np.full(count, np.nan)
-    return Sightings(kind, i, j, *points, height, value, rng.uniform(0.2, 0.5, count), nothing, nothing, Loss())
+    unused = np.full(count, np.nan)
+    return Sightings(kind, i, j, *points, height, value, rng.uniform(0.2, 0.5, count), unused, unused, Loss())
 
 
 def residuals(s: Sightings, rows: Array, T_a: Array, T_b: Array) -> Array:
-    """Return expected minus measured values (M,) with the bodies at T_a and T_b."""
-    found = []
+    """Return expected minus measured values (M,) with the two trajectories at T_a and T_b."""
+    result = []
     for m in rows:
         T_i, T_j = (T_a, T_b) if s.i[m] == BODIES[0] else (T_b, T_a)
         end_i, end_j = se2.compose(T_i, s.point_i[m]), se2.compose(T_j, s.point_j[m])
         d = np.hypot(np.hypot(*(end_i - end_j)[:2]), s.height[m])
         match s.kind:
             case "range":
-                found.append(d - s.value[m])
+                result.append(d - s.value[m])
             case "rssi":
-                found.append(RADIO[0] - 10 * RADIO[1] * np.log10(d) - s.value[m])
+                result.append(RADIO[0] - 10 * RADIO[1] * np.log10(d) - s.value[m])
             case _:
                 x, y, _ = se2.between(end_i, end_j)
-                found.append(se2.wrap(np.arctan2(y, x) - s.value[m]))
-    return np.array(found)
+                result.append(se2.wrap(np.arctan2(y, x) - s.value[m]))
+    return np.array(result)
 
 
 def log_density(s: Sightings, rows: Array, a: tuple[Array, Array], b: tuple[Array, Array]) -> float:
@@ -74,37 +77,39 @@ def log_density(s: Sightings, rows: Array, a: tuple[Array, Array], b: tuple[Arra
 @pytest.mark.parametrize("seed", range(3))
 def test_theta_is_the_log_density(kind, spread, seed):
     rng = np.random.default_rng(seed)
-    s = sightings(rng, kind, SEARCH.max_compared_measurements)
-    a, b = places(rng, 3, spread), places(rng, 4, spread)
+    s = random_measurements(rng, kind, SEARCH.max_compared_measurements)
+    a, b = random_candidates(rng, 3, spread), random_candidates(rng, 4, spread)
     rows = np.flatnonzero(np.isin(s.i, BODIES) & np.isin(s.j, BODIES))
     assert len(rows) == SEARCH.max_compared_measurements - 2
     expected = [
-        [log_density(s, rows, here, there) for there in zip(b.poses, b.covariance, strict=True)]
-        for here in zip(a.poses, a.covariance, strict=True)
+        [log_density(s, rows, pose_a, pose_b) for pose_b in zip(b.poses, b.covariance, strict=True)]
+        for pose_a in zip(a.poses, a.covariance, strict=True)
     ]
     np.testing.assert_allclose(compatibility([s], BODIES, a, b, RADIO), expected, rtol=1e-5, atol=1e-5)
 
 
 def test_compatibility_is_additive_over_sensors_and_symmetric_in_the_bodies():
     rng = np.random.default_rng(7)
-    found = [sightings(rng, kind, SEARCH.max_compared_measurements) for kind in ("range", "rssi", "bearing")]
-    a, b = places(rng, 3, 0.1), places(rng, 4, 0.1)
-    whole = compatibility(found, BODIES, a, b, RADIO)
-    np.testing.assert_allclose(whole, sum(compatibility([s], BODIES, a, b, RADIO) for s in found), rtol=1e-12)
-    np.testing.assert_allclose(whole, compatibility(found, BODIES[::-1], b, a, RADIO).T, rtol=1e-9)
+    result = [random_measurements(rng, kind, SEARCH.max_compared_measurements) for kind in ("range", "rssi", "bearing")]
+    a, b = random_candidates(rng, 3, 0.1), random_candidates(rng, 4, 0.1)
+    total = compatibility(result, BODIES, a, b, RADIO)
+    np.testing.assert_allclose(total, sum(compatibility([s], BODIES, a, b, RADIO) for s in result), rtol=1e-12)
+    np.testing.assert_allclose(total, compatibility(result, BODIES[::-1], b, a, RADIO).T, rtol=1e-9)
 
 
 def test_without_measurements_all_candidates_are_equally_compatible():
     rng = np.random.default_rng(0)
-    a, b = places(rng, 2, 0.1), places(rng, 3, 0.1)
-    np.testing.assert_array_equal(compatibility([sightings(rng, "range", 6)], (7, 8), a, b, RADIO), np.zeros((2, 3)))
+    a, b = random_candidates(rng, 2, 0.1), random_candidates(rng, 3, 0.1)
+    np.testing.assert_array_equal(
+        compatibility([random_measurements(rng, "range", 6)], (7, 8), a, b, RADIO), np.zeros((2, 3))
+    )
 
 
 def test_the_true_poses_are_the_most_compatible():
     """The pair of candidates from which the exact ranges were computed has the highest score."""
     rng = np.random.default_rng(3)
-    a, b = places(rng, 6, 1e-4), places(rng, 6, 1e-4)
-    s = sightings(rng, "range", 40)
+    a, b = random_candidates(rng, 6, 1e-4), random_candidates(rng, 6, 1e-4)
+    s = random_measurements(rng, "range", 40)
     fits = s.value + residuals(s, np.arange(40), a.poses[2], b.poses[4])
     s = Sightings(s.kind, s.i, s.j, s.point_i, s.point_j, s.height, fits, s.sigma, s.distance, s.slope, s.loss)
     theta = compatibility([s], BODIES, a, b, RADIO)

@@ -30,12 +30,12 @@ from tests.support.reference import retract
 from tests.unit.estimator.optimization.test_solvers import KERNELS, ROBOTS, STEPS, every_factor
 
 Array = np.ndarray
-NOBODY = np.zeros(0, np.int64)
+NO_POSES = np.zeros(0, np.int64)
 OWNER = np.repeat(np.arange(-1, ROBOTS), [1, *[STEPS] * ROBOTS])
 
 
 def optimum(problem: Problem) -> Array:
-    return native.solve(problem, NOBODY, 1e-10).poses
+    return native.solve(problem, NO_POSES, 1e-10).poses
 
 
 @pytest.mark.parametrize("kernel", KERNELS)
@@ -54,18 +54,18 @@ def test_late_duplicate_and_reordered_messages_do_no_harm() -> None:
     own = [np.flatnonzero((robot == OWNER) & ~problem.fixed) for robot in range(ROBOTS)]
     factors, rng = shared_factors(problem, OWNER), np.random.default_rng(0)
     robots = [TrajectoryOptimizer(k, factors, own, problem.initial, problem.slots) for k in range(ROBOTS)]
-    under_way: list[Belief] = []
+    in_transit: list[Belief] = []
     for _ in range(80):
         for robot in robots:
             robot.step()
-        under_way = [*under_way[-20:], *(robot.send() for robot in robots)]
+        in_transit = [*in_transit[-20:], *(robot.send() for robot in robots)]
         for robot in robots:
-            for at in rng.integers(len(under_way), size=5):
-                robot.receive(under_way[at])
-    found = np.array(problem.initial)
+            for at in rng.integers(len(in_transit), size=5):
+                robot.receive(in_transit[at])
+    result = np.array(problem.initial)
     for robot, rows in zip(robots, own, strict=True):
-        found[rows] = robot.poses
-    np.testing.assert_allclose(found, optimum(problem), atol=1e-6)
+        result[rows] = robot.poses
+    np.testing.assert_allclose(result, optimum(problem), atol=1e-6)
 
 
 def test_a_robot_holds_only_the_factors_that_involve_it() -> None:
@@ -73,10 +73,10 @@ def test_a_robot_holds_only_the_factors_that_involve_it() -> None:
     problem = every_factor(0, "cauchy")
     factors = shared_factors(problem, OWNER)
     assert {shared.members for shared in factors} == {(0,), (1,), (2,), (0, 1), (0, 2), (1, 2), (0, 1, 2)}
-    parted = sum(
+    partitioned = sum(
         0.5 * float(np.sum(s.at([problem.initial[poses] for poses in s.poses]).residual ** 2)) for s in factors
     )
-    assert parted == pytest.approx(linearization.cost(problem, problem.initial), rel=1e-12)
+    assert partitioned == pytest.approx(linearization.cost(problem, problem.initial), rel=1e-12)
     moved = np.where((OWNER == 2)[:, None], problem.initial + 5.0, problem.initial)
     for shared in factors:
         before, after = (shared.at([x[poses] for poses in shared.poses]).residual for x in (problem.initial, moved))
@@ -84,7 +84,7 @@ def test_a_robot_holds_only_the_factors_that_involve_it() -> None:
 
 
 def test_curvature_rows_match_the_cost_across_the_line_of_sight() -> None:
-    """Gauss–Newton plus these rows gives the exact Hessian when the estimated distance exceeds the measured one."""
+    """Gauss–Newton plus the curvature term gives the exact Hessian if the estimate exceeds the measured distance."""
     problem = every_factor(2, "none")
     for scalars in problem.scalars[:2]:
         name = scalars.kind
@@ -92,20 +92,20 @@ def test_curvature_rows_match_the_cost_across_the_line_of_sight() -> None:
         ends = problem.initial[[int(scalars.i[0]), int(scalars.j[0])]]
         one = replace(scalars, **{**first, "i": np.array([0]), "j": np.array([1]), "height": np.zeros(1)})
         one = replace(one, at_i=np.zeros((1, 3)), at_j=np.zeros((1, 3)))
-        far = float(np.hypot(*(ends[0] - ends[1])[:2]))
-        one = replace(one, value=np.array([far - 1.0 if name == "range" else -70.0]))
-        alone = replace(problem, initial=ends, scalars=(one,), priors=(), relative_poses=None)
-        bent = linearization.curvature(alone, one)(ends).jacobian[0, 0]
-        across = np.array([-(ends[0] - ends[1])[1], (ends[0] - ends[1])[0]]) / far
+        distance = float(np.hypot(*(ends[0] - ends[1])[:2]))
+        one = replace(one, value=np.array([distance - 1.0 if name == "range" else -70.0]))
+        single_factor = replace(problem, initial=ends, scalars=(one,), priors=(), relative_poses=None)
+        curvature_row = linearization.curvature(single_factor, one)(ends).jacobian[0, 0]
+        across = np.array([-(ends[0] - ends[1])[1], (ends[0] - ends[1])[0]]) / distance
         along = np.array([*se2.rotation(-ends[0, 2]) @ across, 0, 0, 0, 0])
-        part = linearization.readings(alone, one)
+        part = linearization.readings(single_factor, one)
 
         def cost(step: float, part: linearization.Part = part, ends: Array = ends, along: Array = along) -> float:
             return 0.5 * float(part(retract(ends, step * along.reshape(2, 3))).residual[0, 0] ** 2)
 
         h = 1e-3
         second = (cost(h) - 2 * cost(0) + cost(-h)) / h**2
-        assert (bent @ along) ** 2 == pytest.approx(max(second, 0.0), abs=1e-5, rel=1e-4)
+        assert (curvature_row @ along) ** 2 == pytest.approx(max(second, 0.0), abs=1e-5, rel=1e-4)
 
 
 @settings(max_examples=30, deadline=None)
@@ -115,9 +115,9 @@ def test_equal_knot_increments_move_the_trajectory_rigidly(count: int, seed: int
     poses, weights = rng.normal(size=(count, 3)) * 10, knot_weights(np.arange(5, 5 + count))
     np.testing.assert_allclose(weights.sum(axis=1), 1.0)
     middle, small = np.array([*poses[:, :2].mean(axis=0), 0.0]), np.array([2e-6, -1e-6, 3e-6])
-    alike = np.tile(small, weights.shape[1])
+    increments = np.tile(small, weights.shape[1])
     moved = se2.compose(middle, se2.compose(se2.exp(small), se2.compose(se2.inverse(middle), poses)))
-    expected = retract(poses, (interpolation(poses, weights) @ alike).reshape(-1, 3))
+    expected = retract(poses, (interpolation(poses, weights) @ increments).reshape(-1, 3))
     np.testing.assert_allclose(moved, expected, atol=1e-9)
 
 
@@ -131,12 +131,12 @@ def test_single_precision_messages_stay_accurate_at_utm_coordinates(count: int, 
         3, 7, poses, {(0, 3): Quadratic(root @ root.T, root[0]), (1, 2, 3): Quadratic(np.eye(3), np.ones(3))}
     )
     message = encode(belief)
-    told = decode(message)
-    assert (told.robot, told.round, told.costs.keys()) == (3, 7, belief.costs.keys())
-    np.testing.assert_allclose(told.poses, poses, atol=2e-5, rtol=0)
+    decoded = decode(message)
+    assert (decoded.robot, decoded.round, decoded.costs.keys()) == (3, 7, belief.costs.keys())
+    np.testing.assert_allclose(decoded.poses, poses, atol=2e-5, rtol=0)
     for members, cost in belief.costs.items():
-        np.testing.assert_allclose(told.costs[members].hessian, cost.hessian, rtol=1e-6, atol=1e-6)
-        np.testing.assert_allclose(told.costs[members].gradient, cost.gradient, rtol=1e-6, atol=1e-6)
+        np.testing.assert_allclose(decoded.costs[members].hessian, cost.hessian, rtol=1e-6, atol=1e-6)
+        np.testing.assert_allclose(decoded.costs[members].gradient, cost.gradient, rtol=1e-6, atol=1e-6)
     numbers = 3 * count + 9 + 3 * knots * (3 * knots + 3) // 2
     assert 4 * numbers < len(message) < 4 * numbers + 60
 

@@ -16,7 +16,7 @@ Robots = list[Averager] | list[PushSum]
 
 
 @st.composite
-def hearing(draw: st.DrawFn) -> Array:
+def communication_graphs(draw: st.DrawFn) -> Array:
     """Draw a directed communication graph, which may have one-way links and isolated robots."""
     n = draw(st.integers(1, 9))
     return np.array(draw(st.lists(st.lists(st.booleans(), min_size=n, max_size=n), min_size=n, max_size=n)))
@@ -26,17 +26,17 @@ def ring(n: int) -> Array:
     return np.roll(np.eye(n, dtype=bool), 1, axis=1) | np.roll(np.eye(n, dtype=bool), -1, axis=1)
 
 
-def failing(links: Array, loss: float, rng: np.random.Generator, one_way: bool) -> Array:
-    """The links that work in a round."""
+def working_links(links: Array, loss: float, rng: np.random.Generator, one_way: bool) -> Array:
+    """Return the links (n, n) that work in one round. Unless ``one_way`` is set, both directions fail together."""
     up = rng.random(links.shape) >= loss
     return links & (up if one_way else np.triu(up) | np.triu(up).T)
 
 
-def exchange(robots: Robots, hears: Array, round: int) -> None:
+def exchange(robots: Robots, receives: Array, round: int) -> None:
     """Run one round in which every robot sends, receives over its working links, and steps."""
     sent = [robot.send(round) for robot in robots]
     for i, robot in enumerate(robots):
-        for j in np.flatnonzero(hears[i]):
+        for j in np.flatnonzero(receives[i]):
             robot.receive(sent[j], round)  # type: ignore[arg-type]
     for robot in robots:
         if isinstance(robot, Averager):
@@ -47,34 +47,34 @@ def averagers(values: Array) -> list[Averager]:
     return [Averager(f"r{k}", value) for k, value in enumerate(values)]
 
 
-def row_by_row(robots: list[Averager]) -> Array:
-    """A(t) of the last step."""
+def weight_matrix(robots: list[Averager]) -> Array:
+    """Return the consensus weights A(t) that the robots used in their last step."""
     return np.array([[robot.weights.get(peer.robot, 0.0) for peer in robots] for robot in robots])
 
 
 @settings(max_examples=50, deadline=None)
-@given(hearing())
-def test_weights_are_doubly_stochastic_for_any_communication_graph(hears: Array) -> None:
-    weights, n = metropolis_weights(hears), len(hears)
+@given(communication_graphs())
+def test_weights_are_doubly_stochastic_for_any_communication_graph(receives: Array) -> None:
+    weights, n = metropolis_weights(receives), len(receives)
     np.testing.assert_allclose(weights.sum(axis=0), 1.0, atol=1e-12)
     np.testing.assert_allclose(weights.sum(axis=1), 1.0, atol=1e-12)
-    links = hears & hears.T & ~np.eye(n, dtype=bool)
+    links = receives & receives.T & ~np.eye(n, dtype=bool)
     assert (weights[links] >= 1 / n - 1e-12).all()
     assert (np.diag(weights) >= 1 / n - 1e-12).all()
     assert not weights[~links & ~np.eye(n, dtype=bool)].any()
 
 
 @settings(max_examples=30, deadline=None)
-@given(hearing())
-def test_robots_compute_the_metropolis_weights_locally(hears: Array) -> None:
-    links = hears & hears.T
+@given(communication_graphs())
+def test_robots_compute_the_metropolis_weights_locally(receives: Array) -> None:
+    links = receives & receives.T
     np.fill_diagonal(links, False)
     values = np.random.default_rng(0).normal(size=(len(links), 2))
     robots = averagers(values)
     for round in range(2):  # The first round discovers the neighbors.
         exchange(robots, links, round)
     weights = metropolis_weights(links)
-    np.testing.assert_allclose(row_by_row(robots), weights, atol=1e-15)
+    np.testing.assert_allclose(weight_matrix(robots), weights, atol=1e-15)
     np.testing.assert_allclose([robot.value for robot in robots], weights @ values, atol=1e-14)
 
 
@@ -85,8 +85,8 @@ def test_the_average_is_found_while_links_drop_in_both_directions(n: int, loss: 
     values = rng.normal(size=(n, 3)) * 100
     robots, monitor = averagers(values), AssumptionsMonitor(n, block=60)
     for round in range(480):
-        exchange(robots, failing(ring(n), loss, rng, one_way=False), round)
-        monitor.observe(row_by_row(robots))
+        exchange(robots, working_links(ring(n), loss, rng, one_way=False), round)
+        monitor.observe(weight_matrix(robots))
     np.testing.assert_allclose([robot.value for robot in robots], np.tile(values.mean(axis=0), (n, 1)), atol=1e-6)
     assert monitor.report().broken == ()
     assert monitor.report().blocks == 8
@@ -102,7 +102,7 @@ def test_only_the_union_of_links_over_t_rounds_has_to_be_connected() -> None:
         links[a, a + 1] = links[a + 1, a] = True
         exchange(robots, links, round)
         for monitor in (four, two):
-            monitor.observe(row_by_row(robots))
+            monitor.observe(weight_matrix(robots))
     np.testing.assert_allclose([robot.value for robot in robots], 2.0, atol=1e-9)
     assert four.report().broken == ()
     assert [reason[0] for reason in two.report().broken] == ["3"]
@@ -123,10 +123,10 @@ def test_one_way_loss_biases_plain_averaging_but_not_push_sum(seed: int) -> None
     plain, monitor = averagers(values), AssumptionsMonitor(5, block=60)
     pushing = [PushSum(f"r{k}", value) for k, value in enumerate(values)]
     for round in range(600):
-        hears = failing(ring(5), 0.3, rng, one_way=True)
-        exchange(plain, hears, round)
-        exchange(pushing, hears, round)
-        monitor.observe(row_by_row(plain))
+        receives = working_links(ring(5), 0.3, rng, one_way=True)
+        exchange(plain, receives, round)
+        exchange(pushing, receives, round)
+        monitor.observe(weight_matrix(plain))
     mean = values.mean(axis=0)
     ends = np.array([robot.value for robot in plain])
     np.testing.assert_allclose(ends, np.tile(ends[0], (5, 1)), atol=1e-9)  # they agree ...
@@ -139,9 +139,9 @@ def test_push_sum_conserves_weight_including_weight_in_transit() -> None:
     rng = np.random.default_rng(3)
     robots = [PushSum(f"r{k}", [float(k)]) for k in range(4)]
     for round in range(50):
-        exchange(robots, failing(ring(4), 0.4, rng, one_way=True), round)
-        under_way = 4 - sum(robot.weight for robot in robots)
-        assert -1e-12 <= under_way <= sum(robot.unconfirmed for robot in robots) + 1e-12
+        exchange(robots, working_links(ring(4), 0.4, rng, one_way=True), round)
+        in_transit = 4 - sum(robot.weight for robot in robots)
+        assert -1e-12 <= in_transit <= sum(robot.unconfirmed for robot in robots) + 1e-12
     for round in range(50, 53):  # Without loss, the weight in transit arrives and is acknowledged a round later.
         exchange(robots, ring(4), round)
     assert sum(robot.weight for robot in robots) == pytest.approx(4)
@@ -152,35 +152,35 @@ def test_a_robot_that_leaves_causes_a_deviation_within_the_reported_bound() -> N
     values = np.array([0.0, 1.0, 2.0, 30.0])
     robots = [PushSum(f"r{k}", [value]) for k, value in enumerate(values)]
     rng = np.random.default_rng(0)
-    everybody = ~np.eye(4, dtype=bool)
+    complete = ~np.eye(4, dtype=bool)
     for round in range(4):
-        exchange(robots, failing(everybody, 0.3, rng, one_way=True), round)
-    rest = robots[:3]
+        exchange(robots, working_links(complete, 0.3, rng, one_way=True), round)
+    remaining = robots[:3]
     for round in range(4, 400):
-        exchange(rest, ~np.eye(3, dtype=bool), round)
-    ends = np.array([robot.ratio[0] for robot in rest])
+        exchange(remaining, ~np.eye(3, dtype=bool), round)
+    ends = np.array([robot.ratio[0] for robot in remaining])
     np.testing.assert_allclose(ends, ends[0], atol=1e-9)
-    missing = 4 - sum(robot.weight for robot in rest)
+    missing = 4 - sum(robot.weight for robot in remaining)
     assert missing > 0.1
     bound = deviation_bound(missing, 4, float(np.ptp(values)))
     assert 1e-3 < abs(ends[0] - values.mean()) <= bound < np.ptp(values)
-    stayed = sum(robot.weight for robot in rest)
+    remaining_weight = sum(robot.weight for robot in remaining)
     for round in range(400, 450):  # No more weight is sent to the missing robot.
-        exchange(rest, ~np.eye(3, dtype=bool), round)
-    assert sum(robot.weight for robot in rest) == pytest.approx(stayed)
+        exchange(remaining, ~np.eye(3, dtype=bool), round)
+    assert sum(robot.weight for robot in remaining) == pytest.approx(remaining_weight)
 
 
 def test_late_duplicate_and_reordered_messages_do_no_harm() -> None:
     a, b = PushSum("a", [1.0]), PushSum("b", [3.0])
     sums = []
     for round in range(40):
-        for sender, taker in ((a, b), (b, a)):
+        for sender, receiver in ((a, b), (b, a)):
             message = sender.send(round)
-            sums.append((taker, message))
+            sums.append((receiver, message))
             for _ in range(2):
-                taker.receive(message, round)
-        taker, old = sums[round // 2]
-        taker.receive(old, round)
+                receiver.receive(message, round)
+        receiver, old = sums[round // 2]
+        receiver.receive(old, round)
     assert a.ratio == pytest.approx(2.0)
     assert a.weight + b.weight == pytest.approx(2.0)
     late, other = Averager("a", [1.0]), Averager("b", [3.0])
@@ -212,12 +212,12 @@ def test_the_cores_constrained_optimum_satisfies_the_kkt_conditions() -> None:
     problem = convergence.agreement(3, 0)
     zero = np.zeros_like(problem.start)
     excess, slopes = problem.costs[0].bounds(zero), problem.costs[0].slopes(zero)
-    reached = excess > -1e-6
-    assert 0 < reached.sum() < len(reached)
+    active = excess > -1e-6
+    assert 0 < active.sum() < len(active)
     force = sum(cost.gradient(zero) for cost in problem.costs)
-    multipliers, *_ = np.linalg.lstsq(slopes[reached].T, -force, rcond=None)
+    multipliers, *_ = np.linalg.lstsq(slopes[active].T, -force, rcond=None)
     assert (multipliers > 1e-3).all()
-    np.testing.assert_allclose(slopes[reached].T @ multipliers, -force, atol=1e-6)
+    np.testing.assert_allclose(slopes[active].T @ multipliers, -force, atol=1e-6)
     assert excess.max() < 1e-6
 
 
@@ -241,22 +241,22 @@ def test_slopes_and_gradients_match_differences_and_projection_keeps_bounds() ->
 def test_primal_dual_reaches_the_cores_constrained_optimum_as_fast_as_stated() -> None:
     """The cost gap and the violation shrink like K^−¼ or faster, with 30 % of the links down in every round."""
     problem, rounds = convergence.agreement(3, 0), (100, 400, 1600)
-    found = []
+    result = []
     for planned in rounds:
         team = convergence.primal_dual(problem, planned, np.random.default_rng(planned))
-        found.append(convergence.errors(problem, team))
+        result.append(convergence.errors(problem, team))
         for cost, robot in zip(problem.costs, team, strict=True):
             assert cost.bounds(robot.output).max() < 1e-9
             assert (robot.multipliers >= 0).all()
-    gaps, violations = zip(*found, strict=True)
+    gaps, violations = zip(*result, strict=True)
     assert convergence.slope(rounds, gaps) <= -0.25
     assert convergence.slope(rounds, violations) <= -0.25
     assert gaps[-1] < 0.25
     assert violations[-1] < 0.15
     # Without the multipliers, the mean would stay at the unconstrained optimum.
-    assert violations[-1] < 0.5 * problem.costs[0].bounds(plain_optimum(problem)).max()
+    assert violations[-1] < 0.5 * problem.costs[0].bounds(unconstrained_optimum(problem)).max()
 
 
-def plain_optimum(problem: object) -> Array:
+def unconstrained_optimum(problem: object) -> Array:
     costs = problem.costs  # type: ignore[attr-defined]
     return np.linalg.solve(sum(c.hessian for c in costs), -sum(c.gradient_at_0 for c in costs))
