@@ -24,19 +24,19 @@ def run_cold(*arguments: object, cwd: Path) -> subprocess.CompletedProcess[str]:
 @pytest.fixture(scope="session")
 def dgorl(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Dgorl]:
     """Return a function that runs a command. It alternates between two interpreters with different hash seeds."""
-    here = tmp_path_factory.mktemp("cwd")
-    starts = [WarmStart(tmp_path_factory.mktemp("output")) for _ in range(2)] if sys.platform == "linux" else []
-    turns = cycle([start.run for start in starts] or [run_cold])
-    yield lambda *arguments, cwd=here: next(turns)(*arguments, cwd=cwd)
-    for start in starts:
+    folder = tmp_path_factory.mktemp("cwd")
+    servers = [WarmStart(tmp_path_factory.mktemp("output")) for _ in range(2)] if sys.platform == "linux" else []
+    runners = cycle([start.run for start in servers] or [run_cold])
+    yield lambda *arguments, cwd=folder: next(runners)(*arguments, cwd=cwd)
+    for start in servers:
         start.close()
 
 
 @pytest.fixture(scope="session")
 def help_of(tmp_path_factory: pytest.TempPathFactory) -> Help:
     """Return a function that gives the cached ``--help`` output of a command, or of dgorl itself."""
-    here = tmp_path_factory.mktemp("cwd")
-    return cache(lambda name: run_cold(*name.split(), "--help", cwd=here))
+    folder = tmp_path_factory.mktemp("cwd")
+    return cache(lambda name: run_cold(*name.split(), "--help", cwd=folder))
 
 
 @pytest.fixture(scope="session")

@@ -29,11 +29,11 @@ def bag(tmp_path_factory: pytest.TempPathFactory) -> Path:
     types = store()
     messages = []
     for k in range(51):
-        at = START + k * 100_000_000
+        stamp = START + k * 100_000_000
         for name, x in (("a", 0.1 * k), ("b", 0.05 * k)):
-            messages.append(Recorded(f"/{name}/odom", at, odometry(types, at, x, 0.0, 0.0)))
-        values = {"header.stamp": at, "range": hypot(2.0, 0.05 * k)}
-        messages.append(Recorded("/uwb/n_1/n_2", at, message(types, "sensor_msgs/msg/Range", values)))
+            messages.append(Recorded(f"/{name}/odom", stamp, odometry(types, stamp, x, 0.0, 0.0)))
+        values = {"header.stamp": stamp, "range": hypot(2.0, 0.05 * k)}
+        messages.append(Recorded("/uwb/n_1/n_2", stamp, message(types, "sensor_msgs/msg/Range", values)))
     messages.append(Recorded("/\x1b[2J", START, message(types, "std_msgs/msg/String", {"data": "boo"})))
     return write_bag(tmp_path_factory.mktemp("bags") / "drive", types, messages)
 
@@ -77,7 +77,7 @@ def test_doctor_uses_a_map_and_calibrate_refuses_one_without_a_bag(
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "what"),
+    ("before", "after", "expected"),
     [
         ("ranges:", "rangs:", "map.yaml:4: unknown key `rangs`; did you mean `ranges`?"),
         ("value: range", "valeu: range", "did you mean `value`?"),
@@ -95,21 +95,21 @@ def test_doctor_uses_a_map_and_calibrate_refuses_one_without_a_bag(
     ],
 )
 def test_errors_in_a_map_are_located(
-    dgorl: Dgorl, bag: Path, tmp_path: Path, before: str, after: str, what: str
+    dgorl: Dgorl, bag: Path, tmp_path: Path, before: str, after: str, expected: str
 ) -> None:
     assert before in MAP
     (tmp_path / "map.yaml").write_text(MAP.replace(before, after))
-    assert what in error_line(dgorl("run", bag, "--map", tmp_path / "map.yaml", "--out", tmp_path / "out"))
+    assert expected in error_line(dgorl("run", bag, "--map", tmp_path / "map.yaml", "--out", tmp_path / "out"))
 
 
 def test_unreadable_files_are_refused_by_name(dgorl: Dgorl, bag: Path, tmp_path: Path) -> None:
-    whole = next(bag.glob("*.db3")).read_bytes()
-    old = store(1)
-    messages = [Recorded("/a/odom", START + k, odometry(old, START + k, 0.0, 0.0, 0.0)) for k in range(20)]
-    old_whole = write_bag(tmp_path / "old", old, messages, "ros1").read_bytes()
+    complete = next(bag.glob("*.db3")).read_bytes()
+    ros1_types = store(1)
+    messages = [Recorded("/a/odom", START + k, odometry(ros1_types, START + k, 0.0, 0.0, 0.0)) for k in range(20)]
+    ros1_complete = write_bag(tmp_path / "old", ros1_types, messages, "ros1").read_bytes()
     for name, content in {
-        "empty.bag": b"", "empty.db3": b"", "empty.mcap": b"", "cut.db3": whole[:2000],
-        "cut.bag": old_whole[: len(old_whole) // 2],
+        "empty.bag": b"", "empty.db3": b"", "empty.mcap": b"", "cut.db3": complete[:2000],
+        "cut.bag": ros1_complete[: len(ros1_complete) // 2],
         "text.bag": b"hello\n", "text.mcap": b"hello" * 9, "half.db3.zstd": b"\x28\xb5\x2f\xfd\x00",
     }.items():  # fmt: skip
         (tmp_path / name).write_bytes(content)
@@ -122,23 +122,23 @@ def test_unreadable_files_are_refused_by_name(dgorl: Dgorl, bag: Path, tmp_path:
 
 def test_undefined_types_need_msg_files(dgorl: Dgorl, tmp_path: Path) -> None:
     """SQLite bags of ROS 2 Humble store no message definitions."""
-    kind = "radios/msg/Hearing"
-    definition = "std_msgs/Header header\nstring who\nfloat64 metres\n"
+    kind = "radios/msg/Distance"
+    definition = "std_msgs/Header header\nstring peer\nfloat64 meters\n"
     types = store(2, {kind: definition})
-    messages = [Recorded("/a/odom", at, odometry(types, at, 0.0, 0.0, 0.0)) for at in (START, START + 10**8)]
-    values = {"header.stamp": START, "who": "b", "metres": 3.0}
-    messages.append(Recorded("/a/heard", START, message(types, kind, values)))
+    messages = [Recorded("/a/odom", stamp, odometry(types, stamp, 0.0, 0.0, 0.0)) for stamp in (START, START + 10**8)]
+    values = {"header.stamp": START, "peer": "b", "meters": 3.0}
+    messages.append(Recorded("/a/distance", START, message(types, kind, values)))
     path = next(write_bag(tmp_path / "bag", types, messages).glob("*.db3"))
     with sqlite3.connect(path) as file:
         file.execute("DELETE FROM message_definitions")
     file.close()
     (tmp_path / "map.yaml").write_text(
-        "robots: {a: {odometry: /a/odom}, b: {}}\nranges: {/a/heard: {value: metres, from: a, to: who}}\n"
+        "robots: {a: {odometry: /a/odom}, b: {}}\nranges: {/a/distance: {value: meters, from: a, to: peer}}\n"
     )
     arguments = ("run", path, "--map", tmp_path / "map.yaml", "--out", tmp_path / "out")
     assert "give its .msg files with --msgs DIR" in error_line(dgorl(*arguments))
     (tmp_path / "radios").mkdir()
-    (tmp_path / "radios/Hearing.msg").write_text(definition)
+    (tmp_path / "radios/Distance.msg").write_text(definition)
     done = dgorl(*arguments, "--msgs", tmp_path / "radios", "--no-report")
     assert done.returncode == 0, done.stderr
     assert json.loads((tmp_path / "out/summary.json").read_text())["measurements"] == ["range"]
@@ -146,6 +146,6 @@ def test_undefined_types_need_msg_files(dgorl: Dgorl, tmp_path: Path) -> None:
 
 def test_without_rosbags_it_says_what_to_install(bag: Path) -> None:
     program = "import sys; sys.modules['rosbags'] = None; from dgorl.cli.main import main; sys.exit(main(sys.argv[1:]))"
-    words = [sys.executable, "-c", program, "inspect", str(bag)]
-    done = subprocess.run(words, env=ENVIRONMENT, capture_output=True, text=True, check=False)
+    argv = [sys.executable, "-c", program, "inspect", str(bag)]
+    done = subprocess.run(argv, env=ENVIRONMENT, capture_output=True, text=True, check=False)
     assert "pip install rosbags" in error_line(done)

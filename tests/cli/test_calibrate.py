@@ -49,8 +49,12 @@ def test_stdout_holds_only_the_settings(dgorl: Dgorl, lab: Path) -> None:
     assert done.returncode == 0, done.stderr
     merge(Configuration(), yaml.safe_load(done.stdout), "stdout")
     # These settings have no interval.
-    given = ("_covariance", "reciprocity")
-    values = [line for line in done.stdout.splitlines() if line.startswith("  ") and not any(g in line for g in given)]
+    without_interval = ("_covariance", "reciprocity")
+    values = [
+        line
+        for line in done.stdout.splitlines()
+        if line.startswith("  ") and not any(g in line for g in without_interval)
+    ]
     assert all(" to " in line for line in values)
     assert "95 % interval" in done.stderr
 
@@ -114,9 +118,9 @@ def test_unusable_inputs_and_outputs_are_explained(dgorl: Dgorl, lab: Path, tmp_
         (without_truth / f"{name}.csv").write_text(
             "".join((lab / f"{name}.csv").read_text().splitlines(keepends=True)[:3])
         )
-    about = yaml.safe_load((lab / "team.yaml").read_text())
+    team_settings = yaml.safe_load((lab / "team.yaml").read_text())
     (without_truth / "team.yaml").write_text(
-        yaml.safe_dump({key: value for key, value in about.items() if "start" not in key})
+        yaml.safe_dump({key: value for key, value in team_settings.items() if "start" not in key})
     )
     assert "add --truth FILE" in error_line(dgorl("calibrate", without_truth))
     assert "no such file or folder" in error_line(dgorl("calibrate", tmp_path / "nowhere"))

@@ -128,7 +128,7 @@ def test_demo_of_a_log(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
 )
 def test_an_interrupt_while_modules_are_imported(name: str, module: str) -> None:
     """The signal is sent when the command first imports this module."""
-    interrupted = """
+    template = """
 import os, runpy, signal, sys
 from importlib.abc import MetaPathFinder
 
@@ -142,7 +142,7 @@ sys.meta_path.insert(0, Interrupting())
 sys.argv = ["dgorl", COMMAND, "--help"]
 runpy.run_module("dgorl", run_name="__main__", alter_sys=True)
 """
-    program = interrupted.replace("MODULE", repr(module)).replace("COMMAND", repr(name))
+    program = template.replace("MODULE", repr(module)).replace("COMMAND", repr(name))
     done = subprocess.run([sys.executable, "-c", program], env=INTERRUPTED, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout, done.stderr) == (130, "", "interrupted\n")
 

@@ -20,8 +20,8 @@ def test_an_mcap_file_gives_the_same_estimates(dgorl: Dgorl, small: Path, tmp_pa
     tables = [sorted((tmp_path / out).glob("relative/*/*.csv")) for out in ("folder", "mcap")]
     assert len(tables[0]) == len(tables[1]) >= 6
     assert [path.read_bytes() for path in tables[0]] == [path.read_bytes() for path in tables[1]]
-    given = dgorl("convert", small, tmp_path / "given.mcap", "--estimates", tmp_path / "folder")
-    assert given.returncode == 0, given.stderr
+    with_estimates = dgorl("convert", small, tmp_path / "given.mcap", "--estimates", tmp_path / "folder")
+    assert with_estimates.returncode == 0, with_estimates.stderr
     listed = [json.loads(dgorl("inspect", tmp_path / name, "--json").stdout) for name in ("small.mcap", "given.mcap")]
     counts = [{one["name"]: one["count"] for one in listing["series"]} for listing in listed]
     assert counts[0] == counts[1]
@@ -45,7 +45,7 @@ def test_data_that_a_format_cannot_store_is_listed(dgorl: Dgorl, small: Path, tm
 
 
 @pytest.mark.parametrize(
-    ("arguments", "what"),
+    ("arguments", "message"),
     [
         (["out.csv"], "cannot write .csv files"),
         (["out", "--drop", "rsi"], "contains no `rsi` to drop; did you mean `rssi`?"),
@@ -56,10 +56,10 @@ def test_data_that_a_format_cannot_store_is_listed(dgorl: Dgorl, small: Path, tm
     ],
 )
 def test_wrong_arguments_write_nothing(
-    dgorl: Dgorl, small: Path, tmp_path: Path, arguments: list[str], what: str
+    dgorl: Dgorl, small: Path, tmp_path: Path, arguments: list[str], message: str
 ) -> None:
     (tmp_path / "file").write_text("")
-    assert what in error_line(dgorl("convert", small, *arguments, cwd=tmp_path))
+    assert message in error_line(dgorl("convert", small, *arguments, cwd=tmp_path))
     assert [path.name for path in tmp_path.iterdir()] == ["file"]
 
 

@@ -43,18 +43,18 @@ def test_a_valid_log_passes_and_is_summarized(dgorl: Dgorl, log: Path) -> None:
     assert done.returncode == 0, done.stderr
     result = json.loads(done.stdout)
     assert result["well"] is True
-    what = [finding["what"] for finding in result["findings"] if finding["area"] == "log"]
-    assert f"{log}: 3 robots (r1, r2, r3)" in what[0]
-    assert {line.split(":")[0] for line in what} >= {"rssi", "range", "bearing", "r1", "r2", "r3"}
+    messages = [finding["what"] for finding in result["findings"] if finding["area"] == "log"]
+    assert f"{log}: 3 robots (r1, r2, r3)" in messages[0]
+    assert {line.split(":")[0] for line in messages} >= {"rssi", "range", "bearing", "r1", "r2", "r3"}
 
 
 def test_a_robot_without_links_is_a_problem(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
-    odd = tmp_path / "log"
-    shutil.copytree(log, odd)
+    modified = tmp_path / "log"
+    shutil.copytree(log, modified)
     for name in ("rssi.csv", "ranges.csv", "bearings.csv"):
-        head, *rows = (odd / name).read_text().splitlines(keepends=True)
-        (odd / name).write_text(head + "".join(row for row in rows if "r3" not in row.split(",")[1:3]))
-    done = dgorl("doctor", odd)
+        header, *rows = (modified / name).read_text().splitlines(keepends=True)
+        (modified / name).write_text(header + "".join(row for row in rows if "r3" not in row.split(",")[1:3]))
+    done = dgorl("doctor", modified)
     assert done.returncode == 1
     assert "✗ log     no measurement links r3 to the rest" in done.stdout
     assert done.stderr.startswith("dgorl: 1 problem found, starting with log: no measurement links r3")
@@ -71,25 +71,25 @@ def test_a_problem_is_shown_once_on_a_terminal(tmp_path: Path) -> None:
 
 def test_a_warning_is_reported_without_failing(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
     """An odometry gap of two seconds gives a warning and exit code 0."""
-    odd = tmp_path / "log"
-    shutil.copytree(log, odd)
-    head, *rows = (odd / "odometry.csv").read_text().splitlines(keepends=True)
-    gone = [row for row in rows if "r2" in row and 1.9 < float(row.split(",")[0]) < 3.9]
-    (odd / "odometry.csv").write_text(head + "".join(row for row in rows if row not in gone))
-    done = dgorl("doctor", odd)
+    modified = tmp_path / "log"
+    shutil.copytree(log, modified)
+    header, *rows = (modified / "odometry.csv").read_text().splitlines(keepends=True)
+    removed = [row for row in rows if "r2" in row and 1.9 < float(row.split(",")[0]) < 3.9]
+    (modified / "odometry.csv").write_text(header + "".join(row for row in rows if row not in removed))
+    done = dgorl("doctor", modified)
     assert done.returncode == 0
     assert "! log     r2: the odometry has 1 gap of more than 1 s" in done.stdout
     assert "No problem was found." not in done.stdout
     assert "see the 1 warning marked with !" in done.stdout.splitlines()[-1]
-    assert json.loads(dgorl("doctor", odd, "--json").stdout)["well"] is False
+    assert json.loads(dgorl("doctor", modified, "--json").stdout)["well"] is False
 
 
 def test_a_robot_without_odometry_is_a_problem(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
-    odd = tmp_path / "log"
-    shutil.copytree(log, odd)
-    head, *rows = (odd / "odometry.csv").read_text().splitlines(keepends=True)
-    (odd / "odometry.csv").write_text(head + "".join(row for row in rows if "r3" not in row))
-    done = dgorl("doctor", odd)
+    modified = tmp_path / "log"
+    shutil.copytree(log, modified)
+    header, *rows = (modified / "odometry.csv").read_text().splitlines(keepends=True)
+    (modified / "odometry.csv").write_text(header + "".join(row for row in rows if "r3" not in row))
+    done = dgorl("doctor", modified)
     assert done.returncode == 1
     assert "✗ log     r3: there is no odometry" in done.stdout
     assert "No problem was found." not in done.stdout
@@ -109,13 +109,13 @@ def test_unreadable_inputs_are_reported(dgorl: Dgorl, tmp_path: Path) -> None:
 def test_a_missing_network_is_reported(tmp_path: Path) -> None:
     """The command runs in a network namespace that has only a loopback interface."""
     (tmp_path / "team.yaml").write_text("team: lab\ninsecure: true\nrobots: [r1, r2]\ntransport: {multicast: true}\n")
-    apart = ["unshare", "-rn"]
+    unshare = ["unshare", "-rn"]
     try:
-        if done := subprocess.run([*apart, "true"], capture_output=True, text=True, check=False).stderr:
+        if done := subprocess.run([*unshare, "true"], capture_output=True, text=True, check=False).stderr:
             pytest.skip(f"network namespaces are unavailable: {done.strip()}")
     except FileNotFoundError:
         pytest.skip("network namespaces are unavailable: no unshare")
-    words = [*apart, *command("doctor", "--team", tmp_path / "team.yaml", "--seconds", "0.5")]
-    result = subprocess.run(words, capture_output=True, text=True, env=ENVIRONMENT, timeout=120, check=False)
+    argv = [*unshare, *command("doctor", "--team", tmp_path / "team.yaml", "--seconds", "0.5")]
+    result = subprocess.run(argv, capture_output=True, text=True, env=ENVIRONMENT, timeout=120, check=False)
     assert result.returncode == 1
     assert "✗ network this machine has no network: no interface has an address" in result.stdout

@@ -65,8 +65,8 @@ def test_an_unknown_name_is_a_usage_error(dgorl: Dgorl, small: Path) -> None:
 def test_trn_requires_a_terrain_map_and_known_initial_poses(
     dgorl: Dgorl, small: Path, hilly: Path, tmp_path: Path
 ) -> None:
-    needs = error_line(dgorl("run", small, "--estimator", "trn", "--initial", "known", "--out", tmp_path))
-    assert f"{small}: trn needs an elevation map, terrain.npz" in needs
+    error = error_line(dgorl("run", small, "--estimator", "trn", "--initial", "known", "--out", tmp_path))
+    assert f"{small}: trn needs an elevation map, terrain.npz" in error
     assert "trn needs `--initial known`" in error_line(dgorl("run", hilly, "--estimator", "trn", "--out", tmp_path))
     assert not (tmp_path / "summary.json").exists()
 
@@ -78,18 +78,20 @@ def summary(folder: Path) -> dict:
 def test_belief_propagation_matches_the_centralized_estimate(
     dgorl: Dgorl, small: Path, results: Path, tmp_path: Path
 ) -> None:
-    alone, together = results, tmp_path / "together"
-    done = dgorl("run", small, "--initial", "known", "--distribution", "gbp", "--out", together)
-    distribution = summary(together)["distribution"]
-    assert "distribution" not in summary(alone)
+    centralized, distributed = results, tmp_path / "together"
+    done = dgorl("run", small, "--initial", "known", "--distribution", "gbp", "--out", distributed)
+    distribution = summary(distributed)["distribution"]
+    assert "distribution" not in summary(centralized)
     assert distribution["way"] == "gbp"
-    assert distribution["optimisations"] == summary(together)["ticks"]
+    assert distribution["optimisations"] == summary(distributed)["ticks"]
     assert 0 < distribution["cost_gap"]["largest"] < 0.01
     assert 3 <= distribution["rounds"]["median"] <= 20
     assert distribution["bytes_per_robot"]["median"] > 100
-    ours, theirs = (summary(folder)["team"]["position_rmse_m"] for folder in (together, alone))
-    assert ours == pytest.approx(theirs, abs=0.01)
-    assert ours != theirs
+    distributed_rmse, centralized_rmse = (
+        summary(folder)["team"]["position_rmse_m"] for folder in (distributed, centralized)
+    )
+    assert distributed_rmse == pytest.approx(centralized_rmse, abs=0.01)
+    assert distributed_rmse != centralized_rmse
     assert "Distributed optimization (gbp) took" in done.stdout
     assert "Assumptions" not in done.stdout
 
@@ -99,7 +101,11 @@ def test_consensus_reports_violated_network_assumptions(dgorl: Dgorl, small: Pat
     done = dgorl("run", small, "--initial", "known", "--distribution", "consensus", "--out", tmp_path, "--no-report")
     distribution = summary(tmp_path)["distribution"]
     assert distribution["rounds"] == {"median": 100, "largest": 100}
-    assert {number: seen["broken"] for number, seen in distribution["assumptions"].items()} == {"1": 0, "2": 0, "3": 12}
+    assert {number: counts["broken"] for number, counts in distribution["assumptions"].items()} == {
+        "1": 0,
+        "2": 0,
+        "3": 12,
+    }
     assert "Assumptions on the network: 3 did not hold in 12 of 12" in done.stdout
 
 

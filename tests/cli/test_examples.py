@@ -37,8 +37,8 @@ def test_systemd_accepts_the_unit(tmp_path):
     unit = tmp_path / "dgorl-agent@r1.service"
     unit.write_text(UNIT.read_text(encoding="utf-8").replace("/opt/dgorl/bin/dgorl", sys.executable), encoding="utf-8")
     done = subprocess.run(["systemd-analyze", "verify", "--man=no", unit], capture_output=True, text=True, timeout=60)
-    ours = [line for line in done.stderr.splitlines() if "dgorl-agent" in line]
-    assert not ours, done.stderr
+    complaints = [line for line in done.stderr.splitlines() if "dgorl-agent" in line]
+    assert not complaints, done.stderr
 
 
 def test_the_feed_example_sends_measurements_and_receives_estimates(tmp_path):

@@ -31,6 +31,7 @@ def contents(folder: Path) -> dict[str, bytes]:
 
 
 def put(folder: Path, *names: str) -> dict[str, bytes]:
+    """Create files that stand for the user's own, and return their contents by name."""
     for name in names:
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(b"mine")
@@ -38,7 +39,7 @@ def put(folder: Path, *names: str) -> dict[str, bytes]:
 
 
 @pytest.fixture
-def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.chdir(tmp_path)
     return tmp_path
 
@@ -54,10 +55,10 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_a_users_file_in_the_way_is_refused_by_name(
     small: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str, file: str
 ) -> None:
-    mine = put(tmp_path, file, "figures/photo.png")
+    user_files = put(tmp_path, file, "figures/photo.png")
     assert main([name, *(["--log"] if name == "demo" else []), str(small), "-o", str(tmp_path)]) == 1
     assert f"{tmp_path / file}: the output would overwrite" in capsys.readouterr().err
-    assert contents(tmp_path) == mine
+    assert contents(tmp_path) == user_files
 
 
 @pytest.mark.parametrize("has_manifest", [True, False], ids=["this release", "earlier release"])
@@ -65,13 +66,13 @@ def test_a_second_run_replaces_only_the_first(small: Path, results: Path, tmp_pa
     out = Path(shutil.copytree(results, tmp_path / "out"))
     if not has_manifest:
         (out / MANIFEST).unlink()
-    mine = put(out, "figures/photo.png", "figures/error_r2.png", "relative/r2/notes.csv", "live/rover.key")
+    user_files = put(out, "figures/photo.png", "figures/error_r2.png", "relative/r2/notes.csv", "live/rover.key")
     assert run(small, "-o", out) == 0
     after = contents(out)
-    assert mine.items() <= after.items()
+    assert user_files.items() <= after.items()
     pairs = {f"relative/r1/{peer}.{end}" for peer in ("r2", "r3", "world") for end in ("csv", "tum", "truth.tum")}
     tables = {"summary.json", "formation.csv", "calibration.csv", "links.csv"}
-    assert after.keys() - mine.keys() == {MANIFEST, *tables, *pairs}
+    assert after.keys() - user_files.keys() == {MANIFEST, *tables, *pairs}
 
 
 def test_an_edited_result_of_an_earlier_release_is_kept(small: Path, results: Path, tmp_path: Path) -> None:
@@ -97,52 +98,52 @@ def test_a_full_disk_keeps_earlier_results(
     assert contents(out) == contents(results)
 
 
-def test_too_many_result_tables_are_refused(here: Path, small: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_too_many_result_tables_are_refused(workdir: Path, small: Path, capsys: pytest.CaptureFixture[str]) -> None:
     shutil.copytree(small, "log")
-    (here / "log/team.yaml").write_text(f"robots: [{', '.join(f'r{k}' for k in range(1, 201))}]\n")
+    (workdir / "log/team.yaml").write_text(f"robots: [{', '.join(f'r{k}' for k in range(1, 201))}]\n")
     assert main(["run", "log"]) == 1
     assert "40,000 result tables" in capsys.readouterr().err
 
 
-def test_logs_with_the_same_name_get_separate_folders(small: Path, here: Path) -> None:
+def test_logs_with_the_same_name_get_separate_folders(small: Path, workdir: Path) -> None:
     for day in ("monday", "tuesday"):
-        shutil.copytree(small, here / day / "lab")
+        shutil.copytree(small, workdir / day / "lab")
     for log in ("monday/lab", "tuesday/lab", "monday/lab/../../tuesday/lab"):
         assert run(log) == 0
-    logs = {path.parent.name: json.loads(path.read_text())["log"] for path in here.glob("out/*/summary.json")}
+    logs = {path.parent.name: json.loads(path.read_text())["log"] for path in workdir.glob("out/*/summary.json")}
     assert {name: Path(log).resolve().parent.name for name, log in logs.items()} == {
         "lab": "monday",
         "lab-2": "tuesday",
     }
 
 
-def test_the_default_folder_avoids_a_log_and_another_programs_summary(small: Path, here: Path) -> None:
-    shutil.copytree(small, here / "out/lab")
-    put(here, "out/lab-2/summary.json")
-    before = contents(here)
+def test_the_default_folder_avoids_a_log_and_another_programs_summary(small: Path, workdir: Path) -> None:
+    shutil.copytree(small, workdir / "out/lab")
+    put(workdir, "out/lab-2/summary.json")
+    before = contents(workdir)
     assert run("out/lab") == 0
-    assert before.items() <= contents(here).items()
-    assert (here / "out/lab-3/summary.json").exists()
+    assert before.items() <= contents(workdir).items()
+    assert (workdir / "out/lab-3/summary.json").exists()
 
 
-def test_the_current_folder_can_be_the_log(small: Path, here: Path) -> None:
-    shutil.copytree(small, here, dirs_exist_ok=True)
+def test_the_current_folder_can_be_the_log(small: Path, workdir: Path) -> None:
+    shutil.copytree(small, workdir, dirs_exist_ok=True)
     assert run(".") == run(".") == 0
-    assert [path.name for path in here.glob("out/*")] == [here.name]
+    assert [path.name for path in workdir.glob("out/*")] == [workdir.name]
 
 
 @pytest.mark.parametrize("out", ["base", "another/../base/", "base/results/one", "link", "link/results", "another"])
 @pytest.mark.parametrize("name", ["run", "demo", "fleet"])
 def test_results_are_not_written_into_a_log(
-    small: Path, here: Path, capsys: pytest.CaptureFixture[str], name: str, out: str
+    small: Path, workdir: Path, capsys: pytest.CaptureFixture[str], name: str, out: str
 ) -> None:
-    shutil.copytree(small, here / "base")
-    shutil.copytree(small, here / "another")
-    (here / "link").symlink_to("base")
-    before = contents(here)
+    shutil.copytree(small, workdir / "base")
+    shutil.copytree(small, workdir / "another")
+    (workdir / "link").symlink_to("base")
+    before = contents(workdir)
     assert main([name, *(["--log"] if name == "demo" else []), "base", "--out", out]) == 1
     assert "results would mix with its files" in capsys.readouterr().err
-    assert contents(here) == before
+    assert contents(workdir) == before
 
 
 @pytest.fixture(scope="module")
@@ -180,21 +181,21 @@ def test_a_signal_keeps_earlier_results(
     assert not any(out.glob(f"{STAGING_PREFIX}*"))
 
 
-def test_heights_are_empty_for_a_peer_that_reports_none(here: Path) -> None:
+def test_heights_are_empty_for_a_peer_that_reports_none(workdir: Path) -> None:
     options = ("--robots", "3", "--drones", "1", "--steps", "4", "--area", "15", "--sensors", "range")
     assert main(["simulate", *options, "--out", "log"]) == 0
     assert run("log") == 0
     for peer, is_drone in (("r2", False), ("r3", True)):
-        header, *rows = (here / f"out/log/relative/r1/{peer}.csv").read_text(encoding="utf-8").splitlines()
+        header, *rows = (workdir / f"out/log/relative/r1/{peer}.csv").read_text(encoding="utf-8").splitlines()
         assert header.endswith(",var_tangent_tt,z,z_sigma,vx,vy,omega,reason_code,jumps")
         z, sigma = rows[-1].split(",")[-7:-5]
         assert (0.5 < float(z) < 4.5 and float(sigma) == 0.1) if is_drone else (z, sigma) == ("", "")
 
 
-def test_one_bag_per_robot_is_run_as_one_log(here: Path) -> None:
+def test_one_bag_per_robot_is_run_as_one_log(workdir: Path) -> None:
     messages = odometry() + ranges()
-    bags = [write_file(here / f"{robot}.mcap", [m for m in messages if robot in m.topic]) for robot in ROBOTS]
+    bags = [write_file(workdir / f"{robot}.mcap", [m for m in messages if robot in m.topic]) for robot in ROBOTS]
     assert main(["run", *map(str, bags), "--no-report"]) == 0
-    summary = json.loads((here / "out" / ROBOTS[0] / "summary.json").read_text())
+    summary = json.loads((workdir / "out" / ROBOTS[0] / "summary.json").read_text())
     assert summary["robots"] == list(ROBOTS)
     assert summary["logs"] == list(map(str, bags))

@@ -75,7 +75,7 @@ def test_with_json_stdout_holds_only_the_summary(dgorl: Dgorl, small: Path, tmp_
 @pytest.mark.skipif(sys.platform == "win32", reason="no pseudoterminal")
 def test_progress_is_shown_only_on_a_terminal(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     shown = on_terminal("run", small, "--out", tmp_path / "a", "--no-report")
-    localized, writing, done = (shown.rindex(what) for what in ("12/12", "writing results …", "Results:"))
+    localized, writing, done = (shown.rindex(text) for text in ("12/12", "writing results …", "Results:"))
     assert localized < writing < done
     piped = dgorl("run", small, "--out", tmp_path / "b", "--no-report")
     assert piped.stderr == ""
@@ -161,9 +161,9 @@ def test_initial_poses_are_unknown_by_default(dgorl: Dgorl, small: Path, tmp_pat
     summary = json.loads(done.stdout)
     assert summary["initial"] == "unknown"
     assert not (tmp_path / "relative/r1/world.csv").exists()
-    seen = summary["egos"]["r1"]["peers"]["r2"]
-    assert seen["status"] not in ("position", "tracked")
-    assert seen["reason"]
+    peer = summary["egos"]["r1"]["peers"]["r2"]
+    assert peer["status"] not in ("position", "tracked")
+    assert peer["reason"]
     assert "Not located at the end" in done.stderr
     assert "r1" in done.stderr
     assert "No ground truth" not in done.stderr
@@ -206,9 +206,9 @@ def test_without_ground_truth_the_errors_are_null(dgorl: Dgorl, small: Path, tmp
     assert (tmp_path / "o/figures/trajectories.png").exists()
     with truth.open("a", encoding="utf-8") as file:
         file.write("99.0,r1,nan,nan,nan\n")
-    seen = dgorl("run", log, "--initial", "known", "--out", tmp_path / "o", "--json", "--no-report", "--truth", truth)
-    assert json.loads(seen.stdout)["team"]["position_rmse_m"] is not None
-    assert "Left out 1: " in seen.stderr
+    scored = dgorl("run", log, "--initial", "known", "--out", tmp_path / "o", "--json", "--no-report", "--truth", truth)
+    assert json.loads(scored.stdout)["team"]["position_rmse_m"] is not None
+    assert "Left out 1: " in scored.stderr
 
 
 def test_dead_reckoning_without_measurements(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
@@ -247,7 +247,7 @@ def test_empty_log(dgorl: Dgorl, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("options", "what"),
+    ("options", "message"),
     [
         (["--candidates", "0"], "candidates must be at least 1"),
         (["--ego", "r9"], "r9"),
@@ -258,8 +258,10 @@ def test_empty_log(dgorl: Dgorl, tmp_path: Path) -> None:
         (["--config", "nowhere.yaml"], "nowhere.yaml: cannot be read"),
     ],
 )
-def test_known_failures_are_one_line(dgorl: Dgorl, small: Path, tmp_path: Path, options: list[str], what: str) -> None:
-    assert what in error_line(dgorl("run", small, "--out", tmp_path / "o", *options))
+def test_known_failures_are_one_line(
+    dgorl: Dgorl, small: Path, tmp_path: Path, options: list[str], message: str
+) -> None:
+    assert message in error_line(dgorl("run", small, "--out", tmp_path / "o", *options))
 
 
 def test_an_unknown_setting_suggests_the_closest_match(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:

@@ -43,9 +43,9 @@ def start_and_interrupt(arguments: list[str], folder: Path) -> str:
         first_line = process.stdout.readline()
         assert first_line, arguments
         process.send_signal(signal.SIGINT)
-        rest, _ = process.communicate(timeout=120)
+        remaining_output, _ = process.communicate(timeout=120)
     assert process.returncode in (0, 130)
-    return first_line + rest
+    return first_line + remaining_output
 
 
 def run_command(dgorl: Dgorl, line: str, folder: Path, *, should_fail: bool) -> str:

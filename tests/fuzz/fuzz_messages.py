@@ -28,25 +28,25 @@ from dgorl.protocol.bundles.bundle import track_epoch
 ROSTER = Roster("t", {"r1": None, "r2": None, "r3": None}, insecure=True)
 CONFIGURATION = bytes(8)
 CHANNELS = ("digest", "requests", "bundles", "bundle")
-HEAD = ("t", "r2", 7, 1.0, 0, CONFIGURATION)
+HEADER = ("t", "r2", 7, 1.0, 0, CONFIGURATION)
 COVARIANCE = (1.0, 0.0, 0.0, 1.0, 0.0, 1.0)
 
 
-def a_bundle(number: int) -> Bundle:
-    """Return a bundle with odometry, RSSI, range, bearing and clock rows."""
-    at = track_epoch(7, 0)
+def example_bundle(number: int) -> Bundle:
+    """Return a bundle with odometry, RSSI, range, bearing and clock measurements."""
+    epoch = track_epoch(7, 0)
     return Bundle(
         "t", "r2", 7, number, 0, 1.5,
-        (Odometry("r2", 0.0, 0.25, 0.5, 0.1, at), Displacement("r2", 0.25, 0.5, 0.5, 0.1, 0.2, COVARIANCE, at)),
+        (Odometry("r2", 0.0, 0.25, 0.5, 0.1, epoch), Displacement("r2", 0.25, 0.5, 0.5, 0.1, 0.2, COVARIANCE, epoch)),
         (Rssi("r1", "r2", 0.5, -60.5), Range("r2", "r3", 0.5, 1.5, 0.1, 5), Bearing("r2", "r3", 0.5, 1.5, 0.1)),
         (ClockReading("r2", 7, "r1", 1, 0.5, 0.75),),
     )  # fmt: skip
 
 
-KNOWN = seal(a_bundle(0), UNSIGNED)
+KNOWN = seal(example_bundle(0), UNSIGNED)
 
 
-def one(data: bytes) -> None:
+def fuzz_one_input(data: bytes) -> None:
     """Process one fuzzer input."""
     kind, rest = data[0] if data else 0, data[1:]
     channel = CHANNELS[kind % 4]
@@ -69,20 +69,20 @@ def one(data: bytes) -> None:
 
 def seeds() -> list[bytes]:
     """Return one valid input of each kind."""
-    sealed = seal(a_bundle(1), UNSIGNED).data
-    digest = write(Digest(*HEAD, [("r2", 7, [0, 3]), ("r3", 5, [2, 9])], ["r1", "r3"]), UNSIGNED)
-    requests = write(Requests(*HEAD, [("r1", [("r2", 7, [0, 3])])]), UNSIGNED)
-    bundles = write(Bundles(*HEAD, [sealed]), UNSIGNED)
-    whole = [digest, requests, bundles, sealed]
-    bodies = [unwrap(payload, LIMITS.message)[1] for payload in whole]
-    assert bodies[3] == encode(a_bundle(1))
-    return [bytes([k]) + body for k, body in enumerate(bodies)] + [bytes([4 + k]) + p for k, p in enumerate(whole)]
+    sealed = seal(example_bundle(1), UNSIGNED).data
+    digest = write(Digest(*HEADER, [("r2", 7, [0, 3]), ("r3", 5, [2, 9])], ["r1", "r3"]), UNSIGNED)
+    requests = write(Requests(*HEADER, [("r1", [("r2", 7, [0, 3])])]), UNSIGNED)
+    bundles = write(Bundles(*HEADER, [sealed]), UNSIGNED)
+    payloads = [digest, requests, bundles, sealed]
+    bodies = [unwrap(payload, LIMITS.message)[1] for payload in payloads]
+    assert bodies[3] == encode(example_bundle(1))
+    return [bytes([k]) + body for k, body in enumerate(bodies)] + [bytes([4 + k]) + p for k, p in enumerate(payloads)]
 
 
 if __name__ == "__main__":
     for k, seed in enumerate(seeds()):
-        one(seed)
+        fuzz_one_input(seed)
         if Path(sys.argv[-1]).is_dir():
             (Path(sys.argv[-1]) / f"seed{k}").write_bytes(seed)
-    atheris.Setup(sys.argv, one)
+    atheris.Setup(sys.argv, fuzz_one_input)
     atheris.Fuzz()

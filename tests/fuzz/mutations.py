@@ -52,7 +52,7 @@ def mutations(messages: Sequence[Message], count: int, seed: int) -> Iterator[Me
 
 
 def record_messages(network: Network, robot: str) -> list[Message]:
-    """Run the network for ``SAID`` seconds, and return the messages that the other robots sent."""
+    """Run the network for ``RECORDED_S`` seconds, and return the messages that the other robots sent."""
     sent: list[tuple[str, Outgoing]] = []
     network.taps.append(lambda sender, out: sent.append((sender, out)))
     network.run(RECORDED_S)
@@ -79,23 +79,24 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--messages", type=int, default=1_000_000)
     parser.add_argument("--seed", type=int, default=1)
-    given = parser.parse_args()
+    options = parser.parse_args()
     network = Network(3, signed=True)
     network.start(*network.names)
     network.run(6.0)
     messages, robot = record_messages(network, "r1"), network.robots["r1"]
-    holds, counted, now = robot.gossip.holds(), Counter[str](), network.now
-    part = max(given.messages // 10, 1)
-    print(f"{len(messages)} messages overheard; {resident():.1f} MB")
-    began = time.process_time()
-    for k in range(-(-given.messages // part)):
-        count = min(part, given.messages - k * part)
-        counted += deliver(robot, mutations(messages, count, given.seed + k), now)
+    holdings, counted, now = robot.gossip.holds(), Counter[str](), network.now
+    batch_size = max(options.messages // 10, 1)
+    print(f"{len(messages)} messages recorded; {resident():.1f} MB")
+    start_time = time.process_time()
+    for k in range(-(-options.messages // batch_size)):
+        count = min(batch_size, options.messages - k * batch_size)
+        counted += deliver(robot, mutations(messages, count, options.seed + k), now)
         now += SPACING * count
         print(
-            f"{counted.total()} rejected, {resident():.1f} MB, {time.process_time() - began:.0f} s of CPU", flush=True
+            f"{counted.total()} rejected, {resident():.1f} MB, {time.process_time() - start_time:.0f} s of CPU",
+            flush=True,
         )
-    assert robot.gossip.holds() == holds
+    assert robot.gossip.holds() == holdings
     for reason, number in counted.most_common():
         print(f"{reason:20} {number}")
 

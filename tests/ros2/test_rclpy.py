@@ -198,7 +198,10 @@ def test_sensors_are_received_behind_a_discovery_server(
             imu(stamp | {"angular_velocity.z": 0.25})
             uwb(stamp | {"range": 2.5, "variance": 0.25})
 
-        lines = {line["type"]: line for line in inbox.until(lambda got: len({m["type"] for m in got}) == 3, publish)}
+        lines = {
+            line["type"]: line
+            for line in inbox.until(lambda received: len({m["type"] for m in received}) == 3, publish)
+        }
     assert lines["displacement"]["dx"] / (
         lines["displacement"]["end"] - lines["displacement"]["start"]
     ) == pytest.approx(0.5)

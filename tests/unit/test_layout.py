@@ -47,7 +47,7 @@ def imported(path: Path) -> Iterator[str]:
         if isinstance(node, ast.Import):
             names = [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom) and node.module:
-            assert not node.level, f"{path}: imports are written out"
+            assert not node.level, f"{path}: use an absolute import"
             names = [f"{node.module}.{alias.name}" for alias in node.names]
         else:
             continue
@@ -92,10 +92,10 @@ def test_localization_loads_no_large_numpy_submodules(tmp_path: Path) -> None:
     """The first call of `unique`, `median` or `default_rng` loads numpy.ma or numpy.random, 8 MB together."""
     log = simulate(Scenario(robots=3, area=10.0, steps=90, sensors=("range", "rssi")))
     (tmp_path / "log").write_bytes(pickle.dumps(list(log.measurements)))
-    what = (
+    program = (
         "import sys, numpy; before = set(sys.modules); import pickle, dgorl.live.agent.process;"
         "robot = dgorl.Localizer('r1'); [robot.add(m) for m in pickle.load(open('log', 'rb'))];"
         "assert robot.update(44.0)['r2'].pose is not None; print(*set(sys.modules) - before)"
     )
-    done = subprocess.run([sys.executable, "-c", what], capture_output=True, text=True, check=True, cwd=tmp_path)
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, cwd=tmp_path)
     assert not {"numpy.ma", "numpy.random"} & set(done.stdout.split())

@@ -23,7 +23,7 @@ VALID: list[tuple[type, dict[str, Any]]] = [
                     "covariance": IDENTITY}),
     (ClockReading, {"robot": "a", "epoch": 1, "peer": "b", "peer_epoch": 2, "sent": 1.0, "received": 1.1}),
 ]  # fmt: skip
-WHOLE = {"epoch", "peer_epoch"}
+INTEGER_FIELDS = {"epoch", "peer_epoch"}
 FIELDS = [(kind, valid, name) for kind, valid in VALID for name in valid if name != "covariance"]
 
 
@@ -32,10 +32,12 @@ def test_every_field_refuses_other_types(kind: type, valid: dict[str, Any], name
     value = valid[name]
     wrong = (1, b"a", None) if isinstance(value, str) else (True, np.array([value]), np.array(value), str(value))
     for given in wrong:
-        with pytest.raises(MeasurementError, match=f"^{'' if isinstance(value, str) or name in WHOLE else name}"):
+        with pytest.raises(
+            MeasurementError, match=f"^{'' if isinstance(value, str) or name in INTEGER_FIELDS else name}"
+        ):
             kind(**{**valid, name: given})
     if not isinstance(value, str):
-        numpy = (np.int64,) if name in WHOLE else (np.float64, np.float32)
+        numpy = (np.int64,) if name in INTEGER_FIELDS else (np.float64, np.float32)
         for number in numpy:
             assert getattr(kind(**{**valid, name: number(value)}), name) == number(value)
 
@@ -56,7 +58,7 @@ def test_epochs_and_exchange_numbers_must_be_integers(kind: type, fields: dict[s
 
 
 @pytest.mark.parametrize(
-    ("stamp", "pose", "what"),
+    ("stamp", "pose", "message"),
     [
         (True, (0.0, 0.0, 0.0), "stamp must be a number"),
         (0.0, (0.0, 0.0), "must be a tuple"),
@@ -64,6 +66,6 @@ def test_epochs_and_exchange_numbers_must_be_integers(kind: type, fields: dict[s
         (0.0, (0.0, "1", 0.0), "y must be a number"),
     ],
 )
-def test_an_initial_pose_needs_a_valid_timestamp_and_pose(stamp: Any, pose: Any, what: str) -> None:
-    with pytest.raises(MeasurementError, match=what):
+def test_an_initial_pose_needs_a_valid_timestamp_and_pose(stamp: Any, pose: Any, message: str) -> None:
+    with pytest.raises(MeasurementError, match=message):
         Start(stamp, pose)

@@ -21,7 +21,7 @@ READERS = (load, read_team, TeamFile.read)
 
 @pytest.mark.parametrize("reader", READERS)
 @pytest.mark.parametrize(
-    ("text", "line", "what"),
+    ("text", "line", "message"),
     [
         ("robots: [r1]\nradio: &mine {sigma_db: 2.0}\n", 2, "an anchor (`&`) is not supported"),
         ("robots: [r1]\n\nradio: *mine\n", 3, "an alias (`*`) is not supported"),
@@ -33,14 +33,14 @@ READERS = (load, read_team, TeamFile.read)
     ],
 )
 def test_errors_name_file_and_line(
-    tmp_path: Path, reader: Callable[[Path], object], text: str, line: int, what: str
+    tmp_path: Path, reader: Callable[[Path], object], text: str, line: int, message: str
 ) -> None:
     path = tmp_path / "any.yaml"
     path.write_text(text)
     with pytest.raises(DgorlError) as caught:
         reader(path)
     assert str(caught.value).startswith(f"{path}:{line}: not YAML")
-    assert what in str(caught.value)
+    assert message in str(caught.value)
 
 
 def test_repeated_values_survive_a_round_trip() -> None:

@@ -30,12 +30,12 @@ UNPRINTABLE = st.sampled_from(
      ":x:", "\x1b]0;title\x07", "\ud800", "\x00", "\x85✗", "\t"]
 )  # fmt: skip
 TEXT = st.lists(st.one_of(UNPRINTABLE, st.text(max_size=8)), max_size=6).map("".join)
-CLEAN = {"\n"}
+ALLOWED = {"\n"}
 
 
-def shown(text: str, own_marks: int = 0) -> None:
+def assert_printable(text: str, own_marks: int = 0) -> None:
     """Assert that the text is printable and contains exactly ``own_marks`` status marks."""
-    assert all(c.isprintable() or c in CLEAN for c in text), repr(text)
+    assert all(c.isprintable() or c in ALLOWED for c in text), repr(text)
     assert sum(text.count(mark) for mark in MARKS) == own_marks, repr(text)
 
 
@@ -49,7 +49,7 @@ def printed(act: Callable[[], object]) -> str:
 @given(TEXT)
 def test_escaping_is_idempotent_and_keeps_printable_text(text: str) -> None:
     escaped = printable(text)
-    shown(escaped)
+    assert_printable(escaped)
     assert printable(escaped) == escaped
     if text.isprintable() and not set(text) & set(MARKS):
         assert escaped == text
@@ -58,7 +58,7 @@ def test_escaping_is_idempotent_and_keeps_printable_text(text: str) -> None:
 @given(TEXT, TEXT)
 def test_escaped_json_decodes_to_the_same_value(key: str, value: str) -> None:
     line = json_line({key: [value]})
-    shown(line)
+    assert_printable(line)
     assert json.loads(line) == {key: [value]}
 
 
@@ -69,7 +69,7 @@ def test_doctor_findings_are_escaped(what: str, advice: str) -> None:
         doctor._show(problem("network", what, advice), console)
 
     text = printed(act)
-    shown(text, own_marks=1)
+    assert_printable(text, own_marks=1)
     assert text.count("\n") == 1
     assert text.startswith("✗ ")
 
@@ -99,7 +99,7 @@ def test_monitor_tables_are_escaped(text: str) -> None:
         for ego in (None, "r1"):
             terminal(width=200).print(watch_table.tables(state, ego))
 
-    shown(printed(act))
+    assert_printable(printed(act))
 
 
 @settings(deadline=None, max_examples=30)
@@ -113,7 +113,7 @@ def test_the_run_summary_is_escaped(text: str) -> None:
     summary = {"robots": [text, "b"], "ticks": 3, "egos": {text: figures, "b": figures}, "team": figures}
     for robots in ([text, "b"], [text]):
         given_summary = {**summary, "robots": robots, "measurements": ["range"], "initial": "known"}
-        shown(printed(lambda given=given_summary: table.print_summary(given, terminal(width=200))))
+        assert_printable(printed(lambda given=given_summary: table.print_summary(given, terminal(width=200))))
 
 
 @given(TEXT, TEXT)
@@ -121,10 +121,10 @@ def test_agent_logs_and_error_lines_are_escaped(event: str, value: str) -> None:
     record = logging.LogRecord("dgorl.agent", logging.WARNING, "", 0, event.replace("%", ""), None, None)
     record.fields = {"what": value}
     line = JsonLines("r1").format(record)
-    shown(line)
+    assert_printable(line)
     assert "\n" not in line
     complaint = ErrorLine(value, "").text() if "\ud800" not in value else b"{}"
-    shown(printable_line(complaint).decode())
+    assert_printable(printable_line(complaint).decode())
 
 
 def test_the_agents_output_stream_is_escaped() -> None:
@@ -135,7 +135,7 @@ def test_the_agents_output_stream_is_escaped() -> None:
     os.close(writing)
     with os.fdopen(reading, "rb") as end:
         output = end.read().decode()
-    shown(output)
+    assert_printable(output)
     assert json.loads(output)["line"] == "\x9b31m\x7f ✓ \x1b[2J"
 
 
@@ -152,8 +152,8 @@ FILES: dict[str, Callable[[str], str]] = {
 @settings(deadline=None, max_examples=20)
 @given(text=TEXT, name=TEXT)
 def test_file_names_and_contents_are_escaped_in_errors(kind: str, text: str, name: str) -> None:
-    with TemporaryDirectory() as place:
-        folder = Path(place) / (name.replace("/", "").replace("\x00", "").replace("\ud800", "")[:40] or "log")
+    with TemporaryDirectory() as temporary:
+        folder = Path(temporary) / (name.replace("/", "").replace("\x00", "").replace("\ud800", "")[:40] or "log")
         folder.mkdir(exist_ok=True)
         content = FILES[kind](text).encode(errors="replace")
         path = folder / ("odometry.csv" if kind == "header.csv" else "team.yaml" if kind == "names.yaml" else kind)
@@ -167,4 +167,4 @@ def test_file_names_and_contents_are_escaped_in_errors(kind: str, text: str, nam
                 main(command)
             output = out.getvalue()
             own = sum(line.startswith(("✓", "✗")) for line in output.splitlines()) if command[0] == "doctor" else 0
-            shown(output, own)
+            assert_printable(output, own)

@@ -34,8 +34,8 @@ def ticks(log: dgorl.Log) -> list[dgorl.Tick]:
 
 def test_every_public_name_exists_and_has_a_docstring() -> None:
     for name in dgorl.__all__:
-        thing = getattr(dgorl, name)
-        assert name.startswith("__") or name in ("WORLD", "Measurement") or thing.__doc__, name
+        value = getattr(dgorl, name)
+        assert name.startswith("__") or name in ("WORLD", "Measurement") or value.__doc__, name
     assert set(dgorl.__all__) <= set(dir(dgorl))
     with pytest.raises(AttributeError, match="no attribute 'nobody'"):
         _ = dgorl.nobody
@@ -48,8 +48,8 @@ def test_a_star_import_does_not_shadow_the_builtin_open() -> None:
 
 
 def test_importing_the_package_imports_nothing_large() -> None:
-    what = "import sys, dgorl; print('numpy' in sys.modules, sum(name.startswith('dgorl') for name in sys.modules))"
-    done = subprocess.run([sys.executable, "-c", what], capture_output=True, text=True, check=True)
+    program = "import sys, dgorl; print('numpy' in sys.modules, sum(name.startswith('dgorl') for name in sys.modules))"
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     assert done.stdout.split() == ["False", "1"]
 
 
@@ -185,9 +185,9 @@ def test_settings_logs_and_estimates_can_be_copied_and_pickled(log: dgorl.Log, t
 def test_copying_a_localizer_or_replay_fails_and_suggests_an_alternative(log: dgorl.Log) -> None:
     localizer = Localizer("r1")
     for copied in (copy.copy, copy.deepcopy, pickle.dumps):
-        for thing, kind in ((localizer, "Localizer"), (localizer.team, "Team")):
+        for value, kind in ((localizer, "Localizer"), (localizer.team, "Team")):
             with pytest.raises(TypeError, match=f"a {kind} cannot be copied: keep its measurements, and add them to"):
-                copied(thing)
+                copied(value)
         with pytest.raises(TypeError, match=r"copy its log instead, or its updates as list\(ticks\)"):
             copied(dgorl.localize(log))
 
@@ -196,9 +196,9 @@ def test_objects_with_arrays_are_compared_by_value(log: dgorl.Log, ticks: list[d
     estimate = ticks[-1].estimates["r1"]
     terrain = dgorl.simulate(Scenario(robots=2, steps=4, terrain=True))
     calibration = dgorl.TeamCalibration(1.0, (), (), np.eye(2))
-    for thing in (log, terrain, ticks[-1], estimate, estimate["r2"], estimate.graph, calibration):
-        assert thing == copy.deepcopy(thing)
-        assert thing != ticks[0]
+    for value in (log, terrain, ticks[-1], estimate, estimate["r2"], estimate.graph, calibration):
+        assert value == copy.deepcopy(value)
+        assert value != ticks[0]
     assert terrain.terrain == copy.deepcopy(terrain.terrain)
     moved = {**log.truth, "r1": log.truth["r1"] + 1e-9}
     assert log != replace(log, truth=moved)

@@ -16,14 +16,14 @@ from dgorl.screening import PoseScreen, PoseVerdict, StreamScreen, invalid_value
 Screen = Callable[[Sequence[Measurement]], list[Measurement]]
 
 
-def recorded(measurements: Sequence[Measurement]) -> list[Measurement]:
+def screen_log(measurements: Sequence[Measurement]) -> list[Measurement]:
     skipped = Counter[str]()
     kept = screen(measurements, skipped)
     assert len(kept) + skipped.total() == len(measurements)
     return kept
 
 
-def live(measurements: Sequence[Measurement]) -> list[Measurement]:
+def screen_stream(measurements: Sequence[Measurement]) -> list[Measurement]:
     stream = StreamScreen()
     kept = list(filter(stream.accept, measurements))
     assert len(kept) + stream.skipped.total() == len(measurements)
@@ -48,13 +48,13 @@ def test_range_sentinels(value: float | None) -> None:
     assert invalid_value("range", value)
 
 
-@pytest.mark.parametrize("method", [recorded, live])
+@pytest.mark.parametrize("method", [screen_log, screen_stream])
 def test_rssi_sentinels_and_stray_positive_values(method: Screen) -> None:
     kept = method(drive([-60, 127, -61, 0, -128, 42, 255, -99], kind=Rssi))
     assert [m.dbm for m in kept if isinstance(m, Rssi)] == [-60, -61, -99]
 
 
-@pytest.mark.parametrize(("method", "passed"), [(recorded, 0), (live, 1)])
+@pytest.mark.parametrize(("method", "passed"), [(screen_log, 0), (screen_stream, 1)])
 def test_stale_ranges_are_left_out(method: Screen, passed: int) -> None:
     values = noisy(3)
     values[200:300] = values[199]
@@ -64,17 +64,17 @@ def test_stale_ranges_are_left_out(method: Screen, passed: int) -> None:
 
 def test_an_isolated_rssi_floor_is_left_out() -> None:
     values = noisy(0, sigma=2.0, mean=-60.0)
-    kept = recorded(drive([*values, -110], kind=Rssi))
+    kept = screen_log(drive([*values, -110], kind=Rssi))
     assert [m.dbm for m in kept if isinstance(m, Rssi)] == list(values)
 
 
 def test_clipped_ranges_are_left_out() -> None:
     values = noisy(3)
     values[::25] = 7.5
-    assert [m.range for m in recorded(drive(values)) if isinstance(m, Range)] == [v for v in values if v != 7.5]
+    assert [m.range for m in screen_log(drive(values)) if isinstance(m, Range)] == [v for v in values if v != 7.5]
 
 
-@pytest.mark.parametrize("method", [recorded, live])
+@pytest.mark.parametrize("method", [screen_log, screen_stream])
 @pytest.mark.parametrize(
     "measurements",
     [

@@ -33,8 +33,8 @@ def test_the_gate_fails_on_a_regression(dgorl: Dgorl, tmp_path: Path) -> None:
     options = ("bench", *TINY, "--peers", "none", "--baseline", path)
     done = dgorl(*options, "--write-baseline", "--json")
     assert done.returncode == 0, done.stderr
-    (ours,) = json.loads(done.stdout)["cases"]["5x10"]["solvers"]
-    assert (ours["solver"], ours["graphs"], ours["reached"]) == ("native", 1, 1)
+    (native,) = json.loads(done.stdout)["cases"]["5x10"]["solvers"]
+    assert (native["solver"], native["graphs"], native["reached"]) == ("native", 1, 1)
     (graph,) = read(path)["5x10"]
 
     # No machine is as fast as the first baseline or as slow as the second.
@@ -58,7 +58,7 @@ def test_an_unavailable_reference_solver_is_skipped(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("arguments", "what"),
+    ("arguments", "message"),
     [
         (("--graphs", 0), "--graphs must be at least 1, got 0"),
         (("--repeats", 0), "--repeats must be at least 1 without --instructions, got 0"),
@@ -67,8 +67,8 @@ def test_an_unavailable_reference_solver_is_skipped(tmp_path: Path) -> None:
         (("--gate", "--baseline", "none.json"), "none.json: No such file"),
     ],
 )
-def test_invalid_options_are_explained(dgorl: Dgorl, arguments: tuple[object, ...], what: str) -> None:
-    assert what in error_line(dgorl("bench", *arguments))
+def test_invalid_options_are_explained(dgorl: Dgorl, arguments: tuple[object, ...], message: str) -> None:
+    assert message in error_line(dgorl("bench", *arguments))
 
 
 def test_help_names_every_case(help_of: Help) -> None:

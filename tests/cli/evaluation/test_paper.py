@@ -52,7 +52,7 @@ if not {with_figures}:
     paper.write_figures = lambda *_: []
 sys.exit(start())
 """
-"""The command without the convergence curves of twenty robots. They and the figures take most of its time."""
+"""A script that runs the command without its slowest parts: the 20-robot network and, optionally, the figures."""
 
 
 def command(out: Path, *arguments: object, with_figures: bool = False) -> list[str]:
@@ -62,9 +62,9 @@ def command(out: Path, *arguments: object, with_figures: bool = False) -> list[s
 
 def paper(out: Path, *arguments: object, with_figures: bool = False) -> subprocess.CompletedProcess[str]:
     """Run a tiny experiment without a compiler, because compiling g2o takes half a minute."""
-    words = command(out, *arguments, with_figures=with_figures)
+    argv = command(out, *arguments, with_figures=with_figures)
     return subprocess.run(
-        words, cwd=out.parent, env=WITHOUT_COMPILER, capture_output=True, text=True, timeout=600, check=False
+        argv, cwd=out.parent, env=WITHOUT_COMPILER, capture_output=True, text=True, timeout=600, check=False
     )
 
 
@@ -103,8 +103,8 @@ def test_every_claim_has_its_row(folder: Path) -> None:
     for figure in ("4.2 m", "8 %", "23 %", "10.2 ± 2.7 ms", "143 ± 49 %"):
         assert figure in page
     assert "| solver g2o | – | – | – | – | – | – | – | not measured: g2o in C++ needs a C++17 compiler" in page
-    asked = [name for name in result if result[name]["asked"]]
-    assert all(result[name]["met"] in (True, False) for name in asked)
+    with_target = [name for name in result if result[name]["asked"]]
+    assert all(result[name]["met"] in (True, False) for name in with_target)
 
 
 def test_a_second_run_reuses_the_cache_and_gives_the_same_result(folder: Path, tmp_path: Path) -> None:
@@ -148,7 +148,7 @@ def test_an_interrupted_run_keeps_finished_trials(folder: Path, tmp_path: Path) 
 
 
 @pytest.mark.parametrize(
-    ("arguments", "what"),
+    ("arguments", "message"),
     [
         (("--trials", 0), "--trials must be at least 1, got 0"),
         (("--workers", 0), "--workers must be at least 1, got 0"),
@@ -156,8 +156,8 @@ def test_an_interrupted_run_keeps_finished_trials(folder: Path, tmp_path: Path) 
         (("--seed", -1), "--seed must be at least 0, got -1"),
     ],
 )
-def test_bad_arguments(dgorl: Dgorl, tmp_path: Path, arguments: tuple[object, ...], what: str) -> None:
-    assert what in error_line(dgorl("paper", "--out", tmp_path / "out", *arguments))
+def test_bad_arguments(dgorl: Dgorl, tmp_path: Path, arguments: tuple[object, ...], message: str) -> None:
+    assert message in error_line(dgorl("paper", "--out", tmp_path / "out", *arguments))
     assert not (tmp_path / "out").exists()
 
 

@@ -35,15 +35,15 @@ def peer_at(x: float, y: float, status: Status = Status.TRACKED, age: float = 0.
 
 def example_snapshot(x: float = 3.0, title: str = "lab") -> dict[str, Any]:
     candidate = PeerHypothesis(0.7, np.array([0.0, -3.0, 0.0]), np.eye(3))
-    stuck = PeerEstimate(
-        None, None, Status.AMBIGUOUS, 0.7, 0.1, "two places fit", "r3: drive a circle", (candidate, candidate)
+    ambiguous = PeerEstimate(
+        None, None, Status.AMBIGUOUS, 0.7, 0.1, "two poses fit", "r3: drive a circle", (candidate, candidate)
     )
-    r1 = RobotView({"r2": peer_at(x, 0.0), "r3": stuck, "r4": peer_at(-2.0, 1.0, age=9.0)}, losses={"r2": 0.1})
+    r1 = RobotView({"r2": peer_at(x, 0.0), "r3": ambiguous, "r4": peer_at(-2.0, 1.0, age=9.0)}, losses={"r2": 0.1})
     r2 = RobotView({"r1": peer_at(-x, 0.0)}, age=6.0)
     return snapshot(title, TEAM, {"r1": r1, "r2": r2}, "2 of 4 robots are reporting", ["r4: silent <b>"])
 
 
-@pytest.mark.parametrize(("size", "scheme"), [(DESKTOP, "dark"), (PHONE, "light")], ids=["desk", "phone"])
+@pytest.mark.parametrize(("size", "scheme"), [(DESKTOP, "dark"), (PHONE, "light")], ids=["desktop", "phone"])
 def test_the_page_shows_each_new_snapshot(browser: Browser, size: tuple[int, int], scheme: str) -> None:
     with served() as page, opened(browser, page.url, size, scheme, offline=False) as tab:
         page.show(example_snapshot())
@@ -54,7 +54,7 @@ def test_the_page_shows_each_new_snapshot(browser: Browser, size: tuple[int, int
         assert "Distance 3.0 m, bearing 0°" in rows[0]
         assert "Position within 0.49 m (95 %)" in rows[0]
         assert "Heading 29° left, within 12° (95 %)" in rows[0]
-        assert "two places fit\nSuggestion: r3: drive a circle" in rows[1]
+        assert "two poses fit\nSuggestion: r3: drive a circle" in rows[1]
         assert "tracked, 9 s old" in rows[2]
         assert tab.locator("#peers li.late").count() == 1
         assert tab.locator("#warnings p").inner_text() == "r4: silent <b>"
@@ -86,9 +86,15 @@ def http_status(url: str) -> int:
 def test_requests_without_the_token_are_refused() -> None:
     with served() as page:
         page.show(example_snapshot())
-        bare = page.url.partition("?")[0]
+        base_url = page.url.partition("?")[0]
         assert http_status(page.url) == 200
-        for refused in (bare, f"{bare}?token=", f"{bare}?token=x", f"{bare}?token=%FF", f"{bare}autoload.js"):
+        for refused in (
+            base_url,
+            f"{base_url}?token=",
+            f"{base_url}?token=x",
+            f"{base_url}?token=%FF",
+            f"{base_url}autoload.js",
+        ):
             assert http_status(refused) in (400, 403), refused
         port = urlsplit(page.url).port
         with (
@@ -106,8 +112,8 @@ def test_a_live_team(browser: Browser, tmp_path: Path) -> None:
     with live_team(tmp_path) as team:
         team.start("r1")
         team.start("r2")
-        words = command("monitor", "--team", team.file, "--browser", "--robot", "r2")
-        process = subprocess.Popen(words, env=INTERRUPTED, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        argv = command("monitor", "--team", team.file, "--browser", "--robot", "r2")
+        process = subprocess.Popen(argv, env=INTERRUPTED, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         with killed_afterward(process):
             assert process.stdout is not None
             url = process.stdout.readline().split()[-1]

@@ -27,7 +27,7 @@ def text(page: Page, selector: str) -> str:
     return page.locator(selector).first.inner_text()
 
 
-@pytest.mark.parametrize(("size", "scheme"), [(DESKTOP, "light"), (PHONE, "dark")], ids=["desk", "phone"])
+@pytest.mark.parametrize(("size", "scheme"), [(DESKTOP, "light"), (PHONE, "dark")], ids=["desktop", "phone"])
 def test_playback_and_viewpoint_selection(browser: Browser, results: Path, size: tuple[int, int], scheme: str) -> None:
     with opened(browser, (results / "report.html").as_uri(), size, scheme) as page:
         ready(page)

@@ -27,7 +27,7 @@ from tests.support.live.real_team import STARTUP_REJECTIONS, agents, play, prepa
 pytestmark = pytest.mark.long
 
 
-def counted(report: Report) -> Counter[str]:
+def rejections(report: Report) -> Counter[str]:
     """Return an agent's rejection counts, without those that are normal at startup."""
     return Counter({reason: count for reason, count in report.rejected.items() if reason not in STARTUP_REJECTIONS})
 
@@ -55,8 +55,8 @@ def test_messages_from_a_non_member_are_counted_and_change_nothing(tmp_path: Pat
     reports = reports_of(fleet)
     assert min(intruder.expected_rejections.values()) >= 5
     for robot in others:
-        assert counted(reports[robot][-1]) == intruder.expected_rejections
-    assert counted(reports[victim][-1]) == {"unknown robot": intruder.expected_rejections["unknown robot"]}
+        assert rejections(reports[robot][-1]) == intruder.expected_rejections
+    assert rejections(reports[victim][-1]) == {"unknown robot": intruder.expected_rejections["unknown robot"]}
 
     # The non-member has no effect: all bundles match the log, and the final estimates match a replay exactly.
     result = check(fleet, reports)
@@ -67,8 +67,8 @@ def test_messages_from_a_non_member_are_counted_and_change_nothing(tmp_path: Pat
         assert peers_of(estimate) == peers_of(last.estimates[robot])
         for report in reports[robot][-3:]:
             assert [name for name, _ in sorted(read_data_column(report.data))] == list(fleet.log.robots)
-            words = (report.data, report.stamp, robot, fleet.configuration, start_priors(fleet.starts))
-            assert report.peers == peers_of(recompute([fleet.journal(robot)], *words))
+            arguments = (report.data, report.stamp, robot, fleet.configuration, start_priors(fleet.starts))
+            assert report.peers == peers_of(recompute([fleet.journal(robot)], *arguments))
 
 
 def test_agents_survive_a_flood(tmp_path: Path) -> None:
@@ -90,30 +90,30 @@ def test_agents_survive_a_flood(tmp_path: Path) -> None:
             intruder.close()
 
     reports = reports_of(fleet)
-    due = (fleet.last - fleet.first) / fleet.configuration.period
+    expected_updates = (fleet.last - fleet.first) / fleet.configuration.period
     for robot in others:
-        rejected = counted(reports[robot][-1])
+        rejected = rejections(reports[robot][-1])
         assert rejected.keys() <= {"too fast", "malformed", "bad signature"}
         assert 1000 < sum(rejected.values()) < sent, "the sender's connection dropped the remaining messages"
         assert rejected["too fast"] > 0.9 * sum(rejected.values())
-        assert len(reports[robot]) > due / 2
-        left = json.loads(fleet.messages(robot).read_text().splitlines()[-1])
-        assert left["peak_rss_mb"] < 90.0
+        assert len(reports[robot]) > expected_updates / 2
+        exit_record = json.loads(fleet.messages(robot).read_text().splitlines()[-1])
+        assert exit_record["peak_rss_mb"] < 90.0
     result = check(fleet, reports)
     assert (result.robots, result.data, result.estimates) == (fleet.log.robots, True, True), result.differences
 
 
 def test_under_tls_a_non_member_receives_nothing(tmp_path: Path) -> None:
     fleet = simulated(tmp_path, seconds=4.0, settle=3.0)
-    given = addresses(*fleet.log.robots, protocol="tls")
+    endpoints = addresses(*fleet.log.robots, protocol="tls")
     files = {"authority": "ca.pem", "certificate": "{robot}.pem", "key": "{robot}.key.pem"}
-    prepare(fleet, addresses=given, tls=files)
+    prepare(fleet, addresses=endpoints, tls=files)
     certificates.make(tmp_path, fleet.log.robots)
     intercepted: list[str] = []
     settings = {
         "mode": "peer",
         "listen/endpoints": [],
-        "connect/endpoints": list(given.values()),
+        "connect/endpoints": list(endpoints.values()),
         "connect/timeout_ms": -1,
         "connect/exit_on_failure": False,
         "scouting/multicast/enabled": False,
@@ -128,6 +128,8 @@ def test_under_tls_a_non_member_receives_nothing(tmp_path: Path) -> None:
     reports = reports_of(fleet)
     result = check(fleet, reports)
     assert (result.data, result.estimates) == (True, True), result.differences
-    assert all(len(read_data_column(history[-1].data)) == len(fleet.log.robots) for history in reports.values())
-    assert all(counted(history[-1]) == {} for history in reports.values())
+    assert all(
+        len(read_data_column(robot_reports[-1].data)) == len(fleet.log.robots) for robot_reports in reports.values()
+    )
+    assert all(rejections(robot_reports[-1]) == {} for robot_reports in reports.values())
     assert set(intercepted) == {"dgorl/fleet/r9/bundles"}  # only its own messages

@@ -48,14 +48,16 @@ def test_agents_in_separate_network_namespaces_agree(ethernet: Ethernet, tmp_pat
     assert 0.8 * LOSS < ethernet.lost / (ethernet.lost + ethernet.forwarded) < 1.2 * LOSS
 
     reports = reports_of(fleet)
-    for robot, history in reports.items():
+    for robot, robot_reports in reports.items():
         others = tuple(sorted(set(fleet.log.robots) - {robot}))
-        assert [name for name, _ in sorted(read_data_column(history[-1].data))] == list(fleet.log.robots)
-        assert all(history[-1].peers[other].pose is not None for other in others)
-        assert history[-1].rejected.keys() <= STARTUP_REJECTIONS
+        assert [name for name, _ in sorted(read_data_column(robot_reports[-1].data))] == list(fleet.log.robots)
+        assert all(robot_reports[-1].peers[other].pose is not None for other in others)
+        assert robot_reports[-1].rejected.keys() <= STARTUP_REJECTIONS
         # This does not hold at every update: a peer counts as absent after 3 s of silence, and TCP's
         # exponential backoff stalls that long when four frames or acknowledgments in a row are lost.
-        assert any(set(report.present) == set(others) for report in history), {report.present for report in history}
+        assert any(set(report.present) == set(others) for report in robot_reports), {
+            report.present for report in robot_reports
+        }
     result = check(fleet, reports)
     assert (result.robots, result.data, result.estimates) == (fleet.log.robots, True, True), result.differences
 
@@ -75,10 +77,10 @@ def test_an_agent_joins_when_its_address_appears(tmp_path: Path) -> None:
     processes = []
     try:
         for robot, address in addresses.items():
-            words = ["agent", "--robot", robot, "--team", "team.yaml", "--key", f"{robot}.key"]
-            words += ["--journal", f"{robot}.journal"]
+            argv = ["agent", "--robot", robot, "--team", "team.yaml", "--key", f"{robot}.key"]
+            argv += ["--journal", f"{robot}.journal"]
             with (tmp_path / f"{robot}.jsonl").open("wb") as out, (tmp_path / f"{robot}.log").open("wb") as errors:
-                command = ethernet.command(address, sys.executable, "-m", "dgorl", *words)
+                command = ethernet.command(address, sys.executable, "-m", "dgorl", *argv)
                 processes.append(subprocess.Popen(command, stdout=out, stderr=errors, cwd=tmp_path))
         assert until(lambda: all("no network" in (tmp_path / f"{robot}.log").read_text() for robot in ("r2", "r3")))
         lease.touch()

@@ -22,7 +22,7 @@ from tests.support.live import certificates
 from tests.support.live.ports import free_port
 
 EXAMPLES = Path(__file__).parents[3] / "examples" / "networks"
-QUIET = 0.3
+DELIVERY_S = 0.3
 """The time [s] after which any message on loopback has arrived."""
 ROBOTS = ("r1", "r2", "r3", "r4", "r5")
 Join = Callable[..., ZenohTransport]
@@ -46,10 +46,10 @@ def addresses(*robots: str, protocol: str = "tcp") -> dict[str, str]:
     return {robot: f"{protocol}/127.0.0.1:{free_port()}" for robot in robots}
 
 
-def until(holds: Callable[[], object], seconds: float = 10.0) -> bool:
+def until(condition: Callable[[], object], seconds: float = 10.0) -> bool:
     """Return whether the condition becomes true within ``seconds``."""
     deadline = time.monotonic() + seconds
-    while not holds():
+    while not condition():
         if time.monotonic() > deadline:
             return False
         time.sleep(0.01)
@@ -70,8 +70,8 @@ def assert_fully_connected(robots: dict[str, ZenohTransport]) -> None:
     for name, transport in robots.items():
         transport.send("bundles", name.encode())
     for name, transport in robots.items():
-        wanted = sorted(("bundles", other, other.encode()) for other in names - {name})
-        assert sorted(receive(transport, len(wanted))) == wanted
+        expected = sorted(("bundles", other, other.encode()) for other in names - {name})
+        assert sorted(receive(transport, len(expected))) == expected
 
 
 def test_robots_connect_by_fixed_addresses(join: Join) -> None:
@@ -146,11 +146,11 @@ def test_only_monitors_receive_telemetry(join: Join) -> None:
     first.send("bundles", b"what")
     assert receive(second) == [("bundles", "r1", b"what")]
     assert first.traffic.sent_messages == 1
-    seen: list[bytes] = []
+    received: list[bytes] = []
     with open_session({"mode": "client", "connect/endpoints": [network.addresses["r1"]]}) as monitor:
-        monitor.declare_subscriber("dgorl/lab/*/estimate", lambda sample: seen.append(sample.payload.to_bytes()))
-        assert until(lambda: first.send("estimate", b"there") or seen)
-    assert seen[0] == b"there"
+        monitor.declare_subscriber("dgorl/lab/*/estimate", lambda sample: received.append(sample.payload.to_bytes()))
+        assert until(lambda: first.send("estimate", b"there") or received)
+    assert received[0] == b"there"
 
 
 def test_a_full_queue_drops_and_counts(join: Join, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -162,8 +162,8 @@ def test_a_full_queue_drops_and_counts(join: Join, monkeypatch: pytest.MonkeyPat
         second.send("bundles", bytes([k]))
     assert until(lambda: first.traffic.dropped == 3)
     assert [message.payload for message in first.poll()] == [bytes([k]) for k in range(5)]
-    second.send("bundles", b"room again")
-    assert receive(first) == [("bundles", "r2", b"room again")]
+    second.send("bundles", b"after the overflow")
+    assert receive(first) == [("bundles", "r2", b"after the overflow")]
 
 
 def test_a_hung_robot_blocks_no_peer(join: Join) -> None:
@@ -199,12 +199,14 @@ class TestTls:
     def test_robots_connect_over_tls(self, join: Join, network: Network, tmp_path: Path) -> None:
         assert_fully_connected({name: join(name, network, tmp_path) for name in ("r1", "r2")})
 
-    @pytest.mark.parametrize("own", [False, True], ids=["without certificate", "of another authority"])
-    def test_a_non_member_has_no_access(self, join: Join, network: Network, tmp_path: Path, own: bool) -> None:
+    @pytest.mark.parametrize("has_certificate", [False, True], ids=["without certificate", "of another authority"])
+    def test_a_non_member_has_no_access(
+        self, join: Join, network: Network, tmp_path: Path, has_certificate: bool
+    ) -> None:
         robots = {name: join(name, network, tmp_path) for name in ("r1", "r2")}
         certificates.make(tmp_path / "other", ("mallory",), "other")
         tls = {"root_ca_certificate": str(tmp_path / "ca.pem"), "verify_name_on_connect": False}
-        if own:
+        if has_certificate:
             tls |= {
                 "enable_mtls": True,
                 "connect_certificate": str(tmp_path / "other" / "mallory.pem"),
@@ -226,9 +228,9 @@ class TestTls:
             outsider.declare_subscriber("**", lambda sample: intercepted.append(str(sample.key_expr)))
             outsider.put("dgorl/lab/r9/bundles", b"forged")
             assert_fully_connected(robots)
-            time.sleep(QUIET)
+            time.sleep(DELIVERY_S)
             outsider.put("dgorl/lab/r9/bundles", b"forged")
-            time.sleep(QUIET)
+            time.sleep(DELIVERY_S)
             assert outsider.info.peers_zid() == []
         assert set(intercepted) == {"dgorl/lab/r9/bundles"}  # only its own messages
         assert [robot.poll() for robot in robots.values()] == [[], []]
@@ -270,7 +272,7 @@ def test_foreign_messages_are_ignored(join: Join) -> None:
         outsider.delete("dgorl/lab/r2/bundles")
         outsider.put("dgorl/lab/r2/bundles", b"well formed")
         assert receive(robot)[-1] == ("bundles", "r2", b"well formed")
-        time.sleep(QUIET)
+        time.sleep(DELIVERY_S)
     assert robot.poll() == []
 
 

@@ -11,7 +11,7 @@ import pytest
 
 from dgorl.live.transport.network import Network, Tls, zenoh_settings
 from dgorl.live.transport.zenoh import ZenohTransport, open_session
-from tests.integration.network.test_zenoh import QUIET, ROBOTS, addresses, receive, until
+from tests.integration.network.test_zenoh import DELIVERY_S, ROBOTS, addresses, receive, until
 from tests.support.live import certificates
 from tests.support.live.ports import free_port
 
@@ -31,33 +31,33 @@ def join() -> Iterator[Join]:
         yield enter
 
 
-def assert_watched(robots: dict[str, ZenohTransport], watcher: ZenohTransport) -> None:
-    """Assert that the monitor receives all digests and bulletins, and that robots neither get bulletins nor see it."""
-    assert until(lambda: watcher.present() == set(robots))
+def assert_watched(robots: dict[str, ZenohTransport], monitor: ZenohTransport) -> None:
+    """Assert that the monitor receives each robot's digests and telemetry, and that it is invisible to the robots."""
+    assert until(lambda: monitor.present() == set(robots))
     for robot, transport in robots.items():
         others = set(robots) - {robot}
         assert until(lambda t=transport, others=others: t.present() == others)
     received: set[tuple[str, str, bytes]] = set()
-    wanted = {(channel, robot, channel.encode()) for channel in ("digest", "estimate") for robot in robots}
+    expected = {(channel, robot, channel.encode()) for channel in ("digest", "estimate") for robot in robots}
 
     def has_received_all() -> bool:
         for transport in robots.values():
             for channel in ("digest", "estimate", "bundles"):
                 transport.send(channel, channel.encode())
         time.sleep(0.05)
-        received.update(message[:3] for message in watcher.poll())
-        return wanted <= received
+        received.update(message[:3] for message in monitor.poll())
+        return expected <= received
 
     assert until(has_received_all)
-    assert received == wanted
-    time.sleep(QUIET)
+    assert received == expected
+    time.sleep(DELIVERY_S)
     for robot, transport in robots.items():
         messages = transport.poll()
         assert {message.channel for message in messages} == {"digest", "bundles"}
         assert {message.sender for message in messages} == set(robots) - {robot}
         assert transport.present() == set(robots) - {robot}
-    watcher.send("digest", b"nothing")
-    assert watcher.traffic.sent_messages == 0
+    monitor.send("digest", b"nothing")
+    assert monitor.traffic.sent_messages == 0
 
 
 def test_a_monitor_connects_by_fixed_addresses(join: Join) -> None:
@@ -88,20 +88,20 @@ def test_a_monitor_connects_with_its_own_certificate(join: Join, tmp_path: Path)
     assert_watched(robots, join("monitor", network, tmp_path, watching=True))
 
 
-def test_bulletins_cost_nothing_unless_watched(join: Join) -> None:
+def test_telemetry_is_sent_only_to_a_monitor(join: Join) -> None:
     network = Network(addresses("r1", "r2"), multicast=False)
     first, second = join("r1", network), join("r2", network)
     assert until(lambda: second.present() and first.present())
     first.send("estimate", b"to nobody")
     assert (first.traffic.sent_messages, first.traffic.dropped) == (0, 0)
-    watcher = join("monitor", network, watching=True)
+    monitor = join("monitor", network, watching=True)
 
     def counts() -> int:
         first.send("estimate", b"to somebody")
         return first.traffic.sent_messages
 
     assert until(counts)
-    watcher.close()
+    monitor.close()
     assert until(lambda: (before := counts()) == counts() == before)
 
 

@@ -21,6 +21,7 @@ def log() -> Log:
 
 @pytest.fixture
 def lab(tmp_path: Path, log: Log) -> Iterator[type]:
+    """Return a function that creates a WatchedTeam. Its agents are stopped at teardown."""
     with ExitStack() as stack:
 
         def make(faults: Faults | None = None, **changes: object) -> WatchedTeam:

@@ -11,16 +11,16 @@ from dgorl.live.transport.faults import Faults
 from tests.support.live.watched_team import ROBOTS, started
 
 
-@pytest.mark.parametrize("off", [-20.0, -7.0, 33.0])
+@pytest.mark.parametrize("clock_offset", [-20.0, -7.0, 33.0])
 @pytest.mark.parametrize("robots", [2, 3])
-def test_a_clock_that_is_wrong_is_named(lab: type, off: float, robots: int) -> None:
+def test_a_clock_that_is_wrong_is_named(lab: type, clock_offset: float, robots: int) -> None:
     team = lab()
     for robot in ROBOTS[:robots]:
-        team.start(robot, offset=off if robot == "r2" else 0.0)
+        team.start(robot, offset=clock_offset if robot == "r2" else 0.0)
     team.run(6.0)
-    named = [f for f in team.findings() if f.area == "clocks" and f.level == Level.PROBLEM]
-    assert any(f.what.startswith(f"r2: its clock is {off:+.0f}"[:-1]) for f in named), named
-    assert robots == 2 or len(named) == 1
+    problems = [f for f in team.findings() if f.area == "clocks" and f.level == Level.PROBLEM]
+    assert any(f.what.startswith(f"r2: its clock is {clock_offset:+.0f}"[:-1]) for f in problems), problems
+    assert robots == 2 or len(problems) == 1
 
 
 @pytest.mark.parametrize("lag", [20.0, 11.0])
@@ -30,18 +30,18 @@ def test_sensors_with_timestamps_in_the_past_are_reported(lab: type, lag: float)
     for robot in ROBOTS:
         team.start(robot)
     team.run(12.0)
-    (what,) = (what for what in team.problems() if "odometry of r2" in what)
-    assert what.startswith("odometry of r2 is stamped about ")
-    assert abs(float(what.split()[6]) - lag) < 3.0
-    assert what.endswith(" s in the past, according to all peers")
+    (problem,) = (problem for problem in team.problems() if "odometry of r2" in problem)
+    assert problem.startswith("odometry of r2 is stamped about ")
+    assert abs(float(problem.split()[6]) - lag) < 3.0
+    assert problem.endswith(" s in the past, according to all peers")
 
 
 def test_stopped_odometry_is_not_reported_as_a_wrong_clock(lab: type) -> None:
     team = started(lab())
     team.lags["r2"] = inf
     team.run(9.0)
-    (what,) = (what for what in team.problems() if "odometry of r2" in what)
-    assert what.startswith("odometry of r2 has stopped: the newest that its peers have is 9 s old")
+    (problem,) = (problem for problem in team.problems() if "odometry of r2" in problem)
+    assert problem.startswith("odometry of r2 has stopped: the newest that its peers have is 9 s old")
 
 
 def test_clocks_that_differ_are_named(lab: type) -> None:

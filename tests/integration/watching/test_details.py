@@ -37,15 +37,15 @@ def state_of(lab: Lab, messages):
     return snapshot(lab.team, observer, lab.team.robots, lab.air.now)
 
 
-def test_details_reach_the_monitor_and_belong_to_one_bulletin(tmp_path, monkeypatch):
+def test_details_reach_the_monitor_and_belong_to_one_telemetry_message(tmp_path, monkeypatch):
     monkeypatch.setattr(MemoryTransport, "is_watched", lambda _: True, raising=False)
     lab, messages = watch(tmp_path, 5.0)
     state, exact = state_of(lab, messages), lab.reports["r1"][-1].peers["r2"]
-    says = state["robots"]["r1"]["says"]
-    assert says["peers"]["r2"]["reason_code"] == exact.reason_code
-    assert says["peers"]["r2"]["velocity"] == pytest.approx(exact.velocity, abs=1e-3)
+    telemetry = state["robots"]["r1"]["says"]
+    assert telemetry["peers"]["r2"]["reason_code"] == exact.reason_code
+    assert telemetry["peers"]["r2"]["velocity"] == pytest.approx(exact.velocity, abs=1e-3)
     assert not lab.reports["r1"][-1].rejected.keys() & {"malformed"}
-    assert says["links"] == {"r2": "stale"}
+    assert telemetry["links"] == {"r2": "stale"}
     assert "r1: its ranges to r2 repeat a stale value" in remarks(state)
 
     outdated = state_of(lab, [m for m in messages if m.channel != DETAILS or m.at < 4.0])["robots"]["r1"]["says"]

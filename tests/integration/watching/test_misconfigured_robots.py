@@ -20,9 +20,9 @@ def test_robot_with_another_key_is_reported_and_its_data_ignored(lab: type) -> N
     team.start("r1")
     team.start("r2", replace(team.file, robots=keys))
     team.run(3.0)
-    seen = team.watch.robots["r2"]
-    assert (seen.bulletin, seen.digest, seen.epoch) == (None, None, None)
-    assert seen.rejected[Reason.SIGNATURE] > 2
+    observed = team.watch.robots["r2"]
+    assert (observed.bulletin, observed.digest, observed.epoch) == (None, None, None)
+    assert observed.rejected[Reason.SIGNATURE] > 2
     assert any(p.startswith("r2 is on the network, but signs with a key that differs") for p in team.problems())
 
 
@@ -41,8 +41,8 @@ def test_repeated_messages_change_nothing(lab: type) -> None:
     team.stop("r1")
     team.start("r1", journal="new.journal")  # another epoch
     team.run(2.0)
-    seen = team.watch.robots["r1"]
-    before, epoch = seen.bulletin, seen.epoch
+    observed = team.watch.robots["r1"]
+    before, epoch = observed.bulletin, observed.epoch
     assert epoch == team.agents["r1"].journal.epoch
     team.watch.take([message._replace(at=team.air.now) for message in old])
     again = team.watch.robots["r1"]
@@ -59,8 +59,8 @@ def test_two_machines_with_one_name_are_reported(lab: type) -> None:
         team.agents["r2"], first = first, team.agents["r2"]
         team.run(1.0)
     first.close()
-    seen = team.watch.robots["r2"]
-    assert (seen.returns, seen.turns) == (1, 4)  # five epoch changes, of which the first was to a new epoch
+    observed = team.watch.robots["r2"]
+    assert (observed.returns, observed.turns) == (1, 4)  # five epoch changes, of which the first was to a new epoch
     assert "two robots use the name r2: their messages alternated 4 times in 5 s" in team.problems()
     assert not any("started a new epoch" in problem for problem in team.problems())
     warning = "two robots use this name, they took turns 4 times"

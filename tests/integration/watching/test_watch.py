@@ -24,15 +24,15 @@ def test_a_healthy_team_has_no_problems(lab: type) -> None:
     state = team.state()
     assert json.loads(json.dumps(state, allow_nan=False)) == state
     for robot in ROBOTS:
-        seen = state["robots"][robot]
+        observed = state["robots"][robot]
         others = {*ROBOTS} - {robot}
-        assert (seen["present"], seen["same_team_file"], seen["rejected_here"]) == (True, True, {})
-        assert set(seen["says"]["peers"]) >= others
-        assert seen["says"]["loss"] == dict.fromkeys(sorted(others), 0.0)
-        assert seen["says"]["sent_bytes_per_s"] > 0
-        assert seen["clock"]["ahead_s"] == 0.0
-        assert seen["says"]["s_ago"] <= 1.1
-        assert seen["says"]["present"] == sorted({*others, "monitor"})
+        assert (observed["present"], observed["same_team_file"], observed["rejected_here"]) == (True, True, {})
+        assert set(observed["says"]["peers"]) >= others
+        assert observed["says"]["loss"] == dict.fromkeys(sorted(others), 0.0)
+        assert observed["says"]["sent_bytes_per_s"] > 0
+        assert observed["clock"]["ahead_s"] == 0.0
+        assert observed["says"]["s_ago"] <= 1.1
+        assert observed["says"]["present"] == sorted({*others, "monitor"})
     assert team.problems() == []
     assert any("hash" in f.what for f in team.findings() if f.level == Level.OK)
 
@@ -54,9 +54,9 @@ def test_a_missing_robot_is_named_with_the_reason(lab: type) -> None:
     # r3 is there, but only others can see it.
     team.start("r3")
     team.run(3.0)
-    watch = Observer(team.file.roster)
-    watch.take([message for message in team.heard if message.sender != "r3"])
-    unseen = Heard(team.file, watch, team.present - {"r3"}, team.air.now, 5.0)
+    observer = Observer(team.file.roster)
+    observer.take([message for message in team.heard if message.sender != "r3"])
+    unseen = Heard(team.file, observer, team.present - {"r3"}, team.air.now, 5.0)
     (missing,) = (f for f in diagnosis(unseen) if f.level == Level.PROBLEM)
     assert missing.what == "this machine receives nothing from r3, but r3 is connected to r1, r2"
 
@@ -71,18 +71,22 @@ def test_a_departed_robot_is_named(lab: type) -> None:
     assert problem.startswith("r2 has left the network; its last message came ")
 
 
-@pytest.mark.parametrize("gone", [False, True], ids=["its token stays", "its token goes"])
-def test_rows_of_a_dead_robot_turn_gray_within_five_seconds(lab: type, gone: bool) -> None:
+@pytest.mark.parametrize(
+    "closes_transport", [False, True], ids=["liveliness token remains", "liveliness token removed"]
+)
+def test_rows_of_a_dead_robot_turn_gray_within_five_seconds(lab: type, closes_transport: bool) -> None:
     team = started(lab(), *ROBOTS)
     assert gray_rows(team) == set()
     dead = team.agents.pop("r2")
-    if gone:
+    if closes_transport:
         dead.transport.close()
     team.run(4.9)
     assert gray_rows(team) == {("r1", "r2"), ("r2", "r1"), ("r2", "r3"), ("r3", "r2")}
     plain = shown(team, "").lower()
     assert "2 of 3 robots are reporting" in plain
-    assert ("r2: left the network; its last message" if gone else "r2: is silent; its last message") in plain
+    assert (
+        "r2: left the network; its last message" if closes_transport else "r2: is silent; its last message"
+    ) in plain
     dead.close()
 
 
@@ -126,20 +130,20 @@ def test_another_team_file_is_named(lab: type) -> None:
     team.run(5.0)
     assert team.state()["robots"]["r3"]["same_team_file"] is False
     problems = team.problems()
-    theirs, ours = other.configuration_hash.hex(), team.file.configuration_hash.hex()
-    named = f"r3: a different team.yaml is in use (hash {theirs}, but {ours} on this machine)"
-    assert named in problems
+    other_hash, local_hash = other.configuration_hash.hex(), team.file.configuration_hash.hex()
+    expected = f"r3: a different team.yaml is in use (hash {other_hash}, but {local_hash} on this machine)"
+    assert expected in problems
     assert any(p.startswith("r1 rejected") and p.endswith(": other configuration") for p in problems)
     # Seen with r3's own file, r1 and r2 differ.
     changed = team.problems(configuration=other.configuration)
     assert any(p.startswith("r1, r2: a different team.yaml") for p in changed)
     # If no robot has the local team file, the local file is reported as the wrong one.
     team.stop("r3")
-    alone = Observer(team.file.roster)
-    alone.take([message for message in team.heard if message.sender != "r3"])
+    partial_view = Observer(team.file.roster)
+    partial_view.take([message for message in team.heard if message.sender != "r3"])
     outsider = replace(team.file, substep=1.0)
-    what = [f.what for f in diagnosis(Heard(outsider, alone, {"r1", "r2"}, team.air.now, 5.0))]
-    assert "team.yaml on this machine differs from the team file of r1, r2" in what
+    messages = [f.what for f in diagnosis(Heard(outsider, partial_view, {"r1", "r2"}, team.air.now, 5.0))]
+    assert "team.yaml on this machine differs from the team file of r1, r2" in messages
 
 
 def test_an_insecure_team_gets_a_note(lab: type) -> None:

@@ -53,25 +53,27 @@ def test_expected_values_follow_the_geometry() -> None:
     """The antennas are 4 m apart with a height difference of 3 m, and the target is to the left."""
     poses = np.array([[1.0, 1.0, np.pi / 2], [1.0, 5.0, 0.0]])
     batch = make_measurement(["rssi", "range", "bearing"], np.random.default_rng(0))
-    still = np.zeros((3, 3))
-    batch = replace(batch, at_a=still, at_b=still, height=np.full(3, 3.0), value=np.array([-61.0, 5.5, 0.1]))
+    zero_offsets = np.zeros((3, 3))
+    batch = replace(
+        batch, at_a=zero_offsets, at_b=zero_offsets, height=np.full(3, 3.0), value=np.array([-61.0, 5.5, 0.1])
+    )
     residual, _ = linearize(batch, poses, RADIO)
     np.testing.assert_allclose(residual, [-61.0 - (-40.0 - 30.0 * np.log10(5.0)), 0.5, 0.1])
 
 
-def one_track() -> Segment:
-    history = MeasurementStore(Configuration())
+def arc_segment() -> Segment:
+    store = MeasurementStore(Configuration())
     for k in range(8):
         noise = (0.01, 0.001, 0.0, 0.02, 0.0, 0.0004)
-        history.add(Displacement("r1", 0.5 * k, 0.5 * k + 0.5, 0.4, 0.01, 0.2, noise))
-    history.accept(4.0, checkpoint_due=True)
-    return history.trajectories["r1"].segments[0]
+        store.add(Displacement("r1", 0.5 * k, 0.5 * k + 0.5, 0.4, 0.01, 0.2, noise))
+    store.accept(4.0, checkpoint_due=True)
+    return store.trajectories["r1"].segments[0]
 
 
 def test_odometry_noise_is_independent() -> None:
     """The covariance matches many noisy drives, and the dependent part only rotates."""
     start, p = np.array([1.0, 2.0, 0.5]), np.diag([0.04, 0.09, 0.01])
-    belief = advance(initial_belief(one_track(), 0.0, start, p), 6)
+    belief = advance(initial_belief(arc_segment(), 0.0, start, p), 6)
     rng = np.random.default_rng(1)
     q = np.array([[0.01, 0.001, 0.0], [0.001, 0.02, 0.0], [0.0, 0.0, 0.0004]])
     poses = se2.compose(start, se2.exp(rng.multivariate_normal(np.zeros(3), p, 40_000)))
@@ -94,24 +96,24 @@ def slope_map(rise: float) -> Terrain:
 
 def test_on_a_slope_an_altimeter_is_a_kalman_filter() -> None:
     a = np.array([[1.0, 0.2, 0.1], [0.2, 2.0, -0.3], [0.1, -0.3, 0.2]])
-    belief = Belief(one_track(), 0, np.array([3.0, -1.0, 0.7]), 0.7 * a, 0.3 * a)
-    seen = altimeter_update(belief, np.zeros(3), Altitude("r1", 0.0, 0.5 * 3.8, 0.4), slope_map(0.5))
+    belief = Belief(arc_segment(), 0, np.array([3.0, -1.0, 0.7]), 0.7 * a, 0.3 * a)
+    posterior = altimeter_update(belief, np.zeros(3), Altitude("r1", 0.0, 0.5 * 3.8, 0.4), slope_map(0.5))
     h = np.array([0.5 * np.cos(0.7), -0.5 * np.sin(0.7), 0.0])
     gain = a @ h / (h @ a @ h + 0.16)
     left = np.eye(3) - np.outer(gain, h)
-    correction = se2.log(se2.between(belief.pose, seen.pose))
+    correction = se2.log(se2.between(belief.pose, posterior.pose))
     np.testing.assert_allclose(correction, gain * 0.4, atol=2e-3)
-    np.testing.assert_allclose(seen.covariance, left @ a, atol=5e-3)
-    np.testing.assert_allclose(seen.dependent, left @ (0.7 * a) @ left.T, atol=5e-3)
+    np.testing.assert_allclose(posterior.covariance, left @ a, atol=5e-3)
+    np.testing.assert_allclose(posterior.dependent, left @ (0.7 * a) @ left.T, atol=5e-3)
 
 
 def test_an_altitude_outside_the_map_carries_no_information() -> None:
     a = np.eye(3)
     flat = Terrain(np.array([0.0, 1.0]), np.array([0.0, 1.0]), np.zeros((2, 2)))
-    belief = Belief(one_track(), 0, np.array([30.0, 30.0, 0.0]), a, np.zeros((3, 3)))
-    seen = altimeter_update(belief, np.zeros(3), Altitude("r1", 0.0, 0.0, 0.1), flat)
-    np.testing.assert_allclose(seen.pose, belief.pose, atol=1e-9)
-    np.testing.assert_allclose(seen.covariance, a, atol=2e-3)
+    belief = Belief(arc_segment(), 0, np.array([30.0, 30.0, 0.0]), a, np.zeros((3, 3)))
+    posterior = altimeter_update(belief, np.zeros(3), Altitude("r1", 0.0, 0.0, 0.1), flat)
+    np.testing.assert_allclose(posterior.pose, belief.pose, atol=1e-9)
+    np.testing.assert_allclose(posterior.covariance, a, atol=2e-3)
 
 
 def test_moments_on_rough_ground() -> None:
@@ -121,14 +123,14 @@ def test_moments_on_rough_ground() -> None:
     x, y = np.meshgrid(line, line)
     rough = Terrain(line, line, np.sin(0.7 * x) + 0.5 * np.cos(0.9 * y + 0.3 * x))
     p: Array = np.array([[1.0, 0.3, 0.1], [0.3, 0.8, -0.05], [0.1, -0.05, 0.04]])
-    belief = Belief(one_track(), 0, np.array([2.0, 1.0, -0.4]), p, np.zeros((3, 3)))
-    reading = Altitude("r1", 0.0, 1.1, 0.3)
-    seen = altimeter_update(belief, np.array([0.2, 0.0, 0.0]), reading, rough)
+    belief = Belief(arc_segment(), 0, np.array([2.0, 1.0, -0.4]), p, np.zeros((3, 3)))
+    altitude = Altitude("r1", 0.0, 1.1, 0.3)
+    posterior = altimeter_update(belief, np.array([0.2, 0.0, 0.0]), altitude, rough)
     xi = rng.multivariate_normal(np.zeros(3), p, 400_000)
     # The filter's own model: points move linearly with ξ, which at this heading's σ is nearly exact.
-    turn = se2.rotation(-0.4)
-    points = np.array([2.0, 1.0]) + (xi[:, :2] + np.outer(xi[:, 2], [0.0, 0.2]) + [0.2, 0.0]) @ turn.T
-    mass = np.exp(-0.5 * ((reading.height - rough.at(points)) / reading.sigma) ** 2)
-    mean = np.average(xi, axis=0, weights=mass)
-    np.testing.assert_allclose(se2.log(se2.between(belief.pose, seen.pose)), mean, atol=0.05)
-    np.testing.assert_allclose(seen.covariance, np.cov(xi.T, aweights=mass), atol=0.02)
+    rotation = se2.rotation(-0.4)
+    points = np.array([2.0, 1.0]) + (xi[:, :2] + np.outer(xi[:, 2], [0.0, 0.2]) + [0.2, 0.0]) @ rotation.T
+    weights = np.exp(-0.5 * ((altitude.height - rough.at(points)) / altitude.sigma) ** 2)
+    mean = np.average(xi, axis=0, weights=weights)
+    np.testing.assert_allclose(se2.log(se2.between(belief.pose, posterior.pose)), mean, atol=0.05)
+    np.testing.assert_allclose(posterior.covariance, np.cov(xi.T, aweights=weights), atol=0.02)

@@ -36,7 +36,7 @@ ANTENNAS = {"default": [0.2, 0.1, 0.3], "r2": [-0.3, 0.1, 0.6]}
 State = SmootherState | TeamNow
 
 
-def recorded(seed: int = 10001, **changes: Any) -> Log:
+def simulated_log(seed: int = 10001, **changes: Any) -> Log:
     options: dict[str, Any] = {"robots": 3, "steps": 24, "area": 30.0, "sensors": ("range",), "seed": seed}
     return simulate(Scenario(**(options | changes)))
 
@@ -61,12 +61,15 @@ def measurements_of(log: Log) -> list[Measurement]:
     return [*known_starts(log), *log.measurements]
 
 
-def differences(log: Log, ours: Team, theirs: FixedLagTeam) -> Array:
+def differences(log: Log, dgorl_team: Team, smoother: FixedLagTeam) -> Array:
     """Return the largest differences in position, heading and relative covariance at the last update."""
-    (now, mine), (_, other) = feed(ours, measurements_of(log))[-1], feed(theirs, measurements_of(log))[-1]
+    (now, dgorl_state), (_, other) = (
+        feed(dgorl_team, measurements_of(log))[-1],
+        feed(smoother, measurements_of(log))[-1],
+    )
     result = []
     for ego in log.robots:
-        a, b = ours.view(ego, mine, now), theirs.view(ego, other, now)  # type: ignore[arg-type]
+        a, b = dgorl_team.view(ego, dgorl_state, now), smoother.view(ego, other, now)  # type: ignore[arg-type]
         assert sorted(a) == sorted(b) == sorted({*log.robots, WORLD} - {ego})
         for peer in a:
             p, q = a[peer], b[peer]
@@ -74,9 +77,9 @@ def differences(log: Log, ours: Team, theirs: FixedLagTeam) -> Array:
             assert q.pose is not None
             assert p.covariance is not None
             assert q.covariance is not None
-            turned = abs(float(se2.wrap(p.pose[2] - q.pose[2])))
+            heading_error = abs(float(se2.wrap(p.pose[2] - q.pose[2])))
             spread = float(np.abs(p.covariance - q.covariance).max() / np.abs(p.covariance).max())
-            result.append((float(np.hypot(*(p.pose - q.pose)[:2])), turned, spread))
+            result.append((float(np.hypot(*(p.pose - q.pose)[:2])), heading_error, spread))
             assert p.status == q.status
     return np.asarray(np.max(result, axis=0))
 
@@ -87,42 +90,42 @@ class TestSameOptimum:
 
     @pytest.mark.parametrize("incremental", [True, False])
     def test_ranges(self, incremental: bool) -> None:
-        log = recorded()
+        log = simulated_log()
         configuration = configured(log, window="all")
-        theirs = FixedLagTeam(configuration, incremental=incremental, **EXACT)
-        assert np.all(differences(log, Team(configuration), theirs) < (1e-3, 1e-4, 2e-3))
+        smoother = FixedLagTeam(configuration, incremental=incremental, **EXACT)
+        assert np.all(differences(log, Team(configuration), smoother) < (1e-3, 1e-4, 2e-3))
 
     def test_rssi_callback_factors_match(self) -> None:
-        log = recorded(sensors=("rssi",))
+        log = simulated_log(sensors=("rssi",))
         configuration = configured(log, window="all")
-        theirs = FixedLagTeam(configuration, rssi="callback", **EXACT)
-        assert np.all(differences(log, Team(configuration), theirs) < (1e-4, 1e-5, 2e-3))
+        smoother = FixedLagTeam(configuration, rssi="callback", **EXACT)
+        assert np.all(differences(log, Team(configuration), smoother) < (1e-4, 1e-5, 2e-3))
 
     def test_native_rssi_factors_match_approximately(self) -> None:
-        log = recorded(sensors=("rssi",))
+        log = simulated_log(sensors=("rssi",))
         configuration = configured(log, window="all")
         assert np.all(differences(log, Team(configuration), FixedLagTeam(configuration, **EXACT)) < (0.03, 1e-3, 0.01))
 
     def test_measurements_between_keyframes_and_antenna_offsets_match(self) -> None:
-        log = recorded(sensors=("range", "bearing"), period=0.3)
+        log = simulated_log(sensors=("range", "bearing"), period=0.3)
         configuration = configured(log, window="all", antennas=ANTENNAS)
         assert np.all(differences(log, Team(configuration), FixedLagTeam(configuration, **EXACT)) < (1e-3, 1e-4, 2e-3))
 
     def test_a_kernel_that_gtsam_does_not_have(self) -> None:
-        log = recorded(sensors=("rssi",), period=0.3)
+        log = simulated_log(sensors=("rssi",), period=0.3)
         configuration = configured(log, window="all", radio={"kernel": "huber_negative"})
         assert np.all(differences(log, Team(configuration), FixedLagTeam(configuration, **EXACT)) < (1e-3, 1e-4, 2e-3))
 
     @pytest.mark.parametrize("sensors", [("range",), ("rssi",)])
     def test_default_settings_and_a_short_window_match_approximately(self, sensors: tuple[str, ...]) -> None:
-        log = recorded(sensors=sensors, steps=40)
+        log = simulated_log(sensors=sensors, steps=40)
         configuration = configured(log, window=10)
         assert np.all(differences(log, Team(configuration), FixedLagTeam(configuration)) < (0.2, 0.01, 0.05))
 
 
 @needs_gtsam
 def test_the_window_stays_bounded_and_so_does_the_bookkeeping() -> None:
-    log = recorded(steps=60)
+    log = simulated_log(steps=60)
     team = FixedLagTeam(configured(log, window=5))
     feed(team, measurements_of(log))
     chains, existing = team._additions.chains, set(team._smoother.timestamps())
@@ -132,18 +135,18 @@ def test_the_window_stays_bounded_and_so_does_the_bookkeeping() -> None:
 
 @needs_gtsam
 def test_a_robot_without_odometry_in_the_window_is_isolated() -> None:
-    log = recorded(steps=40)
+    log = simulated_log(steps=40)
     kept = [m for m in measurements_of(log) if not (isinstance(m, Displacement) and m.robot == "r3" and m.end > 3.0)]
     team = FixedLagTeam(configured(log, window=5, status={"age": 100.0}))
-    seen = {now: team.view("r1", state, now)["r3"] for now, state in feed(team, kept) if now}  # type: ignore[arg-type]
-    assert seen[8.0].pose is not None
-    assert seen[20.0].status is Status.ISOLATED
-    assert "stopped before the window" in seen[20.0].reason
+    estimates = {now: team.view("r1", state, now)["r3"] for now, state in feed(team, kept) if now}  # type: ignore[arg-type]
+    assert estimates[8.0].pose is not None
+    assert estimates[20.0].status is Status.ISOLATED
+    assert "stopped before the window" in estimates[20.0].reason
 
 
 @needs_gtsam
 def test_the_smoother_is_deterministic() -> None:
-    log = recorded(sensors=("rssi", "range", "bearing"), steps=40)
+    log = simulated_log(sensors=("rssi", "range", "bearing"), steps=40)
     states = []
     for _ in range(2):
         _, state = feed(FixedLagTeam(configured(log, window=10)), measurements_of(log))[-1]
@@ -155,7 +158,7 @@ def test_the_smoother_is_deterministic() -> None:
 
 @needs_gtsam
 def test_a_measurement_added_twice_counts_once() -> None:
-    log = recorded()
+    log = simulated_log()
     once, twice = (FixedLagTeam(configured(log)) for _ in range(2))
     _, a = feed(once, measurements_of(log))[-1]
     _, b = feed(twice, measurements_of(log) * 2)[-1]
@@ -166,7 +169,7 @@ def test_a_measurement_added_twice_counts_once() -> None:
 
 @needs_gtsam
 def test_a_robot_is_isolated_until_its_initial_pose_arrives() -> None:
-    log = recorded()
+    log = simulated_log()
     starts = known_starts(log)
     truth = log.truth["r3"]
     x, y, theta = truth[13, 1:].tolist()
@@ -174,11 +177,13 @@ def test_a_robot_is_isolated_until_its_initial_pose_arrives() -> None:
     rest = [*(s for s in starts if s.robot != "r3"), *log.measurements, late]
     team = FixedLagTeam(configured(log))
     states = feed(team, rest)
-    seen = {now: team.view("r1", state, now)["r3"] for now, state in states if isinstance(state, SmootherState) and now}
-    assert {seen[now].status for now in (1.0, 6.0)} == {Status.ISOLATED}
-    assert "no initial pose" in seen[6.0].reason
-    assert seen[6.0].pose is None
-    pose = seen[7.0].pose
+    estimates = {
+        now: team.view("r1", state, now)["r3"] for now, state in states if isinstance(state, SmootherState) and now
+    }
+    assert {estimates[now].status for now in (1.0, 6.0)} == {Status.ISOLATED}
+    assert "no initial pose" in estimates[6.0].reason
+    assert estimates[6.0].pose is None
+    pose = estimates[7.0].pose
     assert pose is not None
     expected = se2.between(log.truth["r1"][14, 1:], truth[14, 1:])
     assert np.hypot(*(pose - expected)[:2]) < 1.0
@@ -189,9 +194,9 @@ def test_a_relative_pose_initializes_a_robot() -> None:
     covariance = (1e-4, 0.0, 0.0, 1e-4, 0.0, 1e-4)
     steps = [Displacement(r, k / 2, k / 2 + 0.5, 0.5, 0.0, 0.0) for r in ("a", "b") for k in range(4)]
     start = RelativePose(WORLD, "a", 0.0, 0.0, 0.0, 0.0, covariance, prior=True)
-    seen = RelativePose("a", "b", 1.0, 3.0, 4.0, 0.5, covariance)
+    relative_pose = RelativePose("a", "b", 1.0, 3.0, 4.0, 0.5, covariance)
     team = FixedLagTeam()
-    now, state = feed(team, [start, *steps, seen, Range("a", "b", 1.5, 5.0, 0.1)])[-1]
+    now, state = feed(team, [start, *steps, relative_pose, Range("a", "b", 1.5, 5.0, 0.1)])[-1]
     assert isinstance(state, SmootherState)
     peer = team.view("a", state, now)["b"]
     assert peer.pose is not None
@@ -208,7 +213,7 @@ def test_the_first_measurement_of_a_thinning_interval_is_used() -> None:
         RelativePose(WORLD, r, 0.0, x, 0.0, 0.0, covariance, prior=True) for r, x in (("a", 0.0), ("b", 5.0))
     ]  # fmt: skip
     ranges = [Range(r, "b" if r == "a" else "a", k / 2, 5.0, 0.1) for k, r in enumerate("abababab", start=1)]
-    team = FixedLagTeam(configured(recorded(), window="all", ranging={"thinning": 2.0}))
+    team = FixedLagTeam(configured(simulated_log(), window="all", ranging={"thinning": 2.0}))
     feed(team, [*starts, *steps, *ranges])
     factors = team._smoother.getFactors()
     kinds = [type(factors.at(k)).__name__ for k in range(factors.size())]
@@ -219,7 +224,7 @@ def test_the_first_measurement_of_a_thinning_interval_is_used() -> None:
 
 @needs_gtsam
 def test_cpu_time_is_recorded_by_stage() -> None:
-    log = recorded(steps=6)
+    log = simulated_log(steps=6)
     team = FixedLagTeam(configured(log))
     feed(team, measurements_of(log))
     assert team.smoother_s > 0.0

@@ -13,30 +13,30 @@ JOINTS = 2000
 TOLERANCE = 1e-9
 """Relative tolerance for negative eigenvalues of the claimed minus the true covariance."""
 
-NONE = np.zeros((3, 3))
+ZERO = np.zeros((3, 3))
 
 
-def spread(rng: np.random.Generator, size: int = 3) -> Array:
+def random_covariance(rng: np.random.Generator, size: int = 3) -> Array:
     """Return a random covariance whose eigenvalues span several orders of magnitude."""
     a = rng.normal(size=(size, size)) * np.exp(rng.normal(0.0, 1.5, size))
     return a @ a.T + 1e-6 * np.eye(size)
 
 
-def random_joint(rng: np.random.Generator, parts: list[Array]) -> Array:
+def random_joint(rng: np.random.Generator, blocks: list[Array]) -> Array:
     """Return a random, often singular joint covariance with the given diagonal blocks."""
-    size = 3 * len(parts)
+    size = 3 * len(blocks)
     factor = rng.normal(size=(size, rng.integers(1, size + 1)))
     any_joint = factor @ factor.T + 1e-9 * np.eye(size)
-    whole = np.zeros((size, size))
+    joint_covariance = np.zeros((size, size))
     scale = []
-    for k, part in enumerate(parts):
+    for k, diagonal_block in enumerate(blocks):
         block = any_joint[3 * k : 3 * k + 3, 3 * k : 3 * k + 3]
-        scale.append(np.linalg.cholesky(part) @ np.linalg.inv(np.linalg.cholesky(block)))
+        scale.append(np.linalg.cholesky(diagonal_block) @ np.linalg.inv(np.linalg.cholesky(block)))
     for i, left in enumerate(scale):
         for j, right in enumerate(scale):
             block = any_joint[3 * i : 3 * i + 3, 3 * j : 3 * j + 3]
-            whole[3 * i : 3 * i + 3, 3 * j : 3 * j + 3] = left @ block @ right.T
-    return whole
+            joint_covariance[3 * i : 3 * i + 3, 3 * j : 3 * j + 3] = left @ block @ right.T
+    return joint_covariance
 
 
 def random_ranges(rng: np.random.Generator, n: int) -> tuple[Array, Array]:
@@ -54,7 +54,7 @@ def random_ranges(rng: np.random.Generator, n: int) -> tuple[Array, Array]:
     return np.array(rows), np.array(noise)
 
 
-def least_gap(claimed: Array, true: Array) -> float:
+def smallest_margin(claimed: Array, true: Array) -> float:
     """Return the smallest relative eigenvalue of claimed minus true covariance. Negative means overconfident."""
     return float(np.linalg.eigvalsh(claimed - true)[0] / np.linalg.eigvalsh(claimed)[-1])
 
@@ -67,8 +67,8 @@ def test_fusion_is_consistent_for_any_correlation(split: bool, objective: Object
     worst = np.inf
     for _ in range(JOINTS // 4):
         n = int(rng.integers(2, 5))
-        dependent = np.array([spread(rng) for _ in range(n)])
-        independent = np.array([spread(rng) if split else NONE for _ in range(n)])
+        dependent = np.array([random_covariance(rng) for _ in range(n)])
+        independent = np.array([random_covariance(rng) if split else ZERO for _ in range(n)])
         true = random_joint(rng, list(dependent))
         for k in range(n):
             true[3 * k : 3 * k + 3, 3 * k : 3 * k + 3] += independent[k]
@@ -77,7 +77,7 @@ def test_fusion_is_consistent_for_any_correlation(split: bool, objective: Object
         joint = bound(dependent, independent, omega)
         size = 3 * n
         assert omega.sum() == pytest.approx(1.0, abs=1e-12)
-        assert least_gap(joint.reshape(size, size), true) > -TOLERANCE
+        assert smallest_margin(joint.reshape(size, size), true) > -TOLERANCE
 
         # Recover the gain from the corrections for unit residuals, and apply it to the true errors.
         gain = np.column_stack([fuse(joint, jacobian, noise, e, 0)[0][0] for e in np.eye(len(noise))])
@@ -85,7 +85,7 @@ def test_fusion_is_consistent_for_any_correlation(split: bool, objective: Object
         left[:, :3] += np.eye(3)
         error = left @ true @ left.T + (gain * noise) @ gain.T
         claimed = fuse(joint, jacobian, noise, np.zeros(len(noise)), 0)[1]
-        worst = min(worst, least_gap(claimed, error))
+        worst = min(worst, smallest_margin(claimed, error))
     assert worst > -TOLERANCE
 
 
@@ -94,7 +94,7 @@ def test_naive_fusion_is_overconfident() -> None:
     rng = np.random.default_rng(2)
     failed = 0
     for _ in range(200):
-        dependent = np.array([spread(rng) for _ in range(2)])
+        dependent = np.array([random_covariance(rng) for _ in range(2)])
         true = random_joint(rng, list(dependent))
         jacobian, noise = random_ranges(rng, 2)
         joint = bound(dependent, np.zeros((2, 3, 3)), np.ones(2))
@@ -102,7 +102,7 @@ def test_naive_fusion_is_overconfident() -> None:
         left = -gain @ jacobian.reshape(-1, 6)
         left[:, :3] += np.eye(3)
         error = left @ true @ left.T + (gain * noise) @ gain.T
-        failed += least_gap(fuse(joint, jacobian, noise, np.zeros(len(noise)), 0)[1], error) < -TOLERANCE
+        failed += smallest_margin(fuse(joint, jacobian, noise, np.zeros(len(noise)), 0)[1], error) < -TOLERANCE
     assert failed > 50
 
 
@@ -110,13 +110,13 @@ def test_one_range_matches_the_closed_form() -> None:
     """A = D_i/ω + I_i, B = D_j/(1 − ω) + I_j, S = uᵀAu + uᵀBu + σ², K = Au/S, P⁺ = A − KSKᵀ, ω = argmin det P⁺."""
     rng = np.random.default_rng(3)
     for _ in range(20):
-        dependent = np.array([spread(rng), spread(rng)])
-        independent = np.array([spread(rng), spread(rng)])
+        dependent = np.array([random_covariance(rng), random_covariance(rng)])
+        independent = np.array([random_covariance(rng), random_covariance(rng)])
         angle, sigma = rng.uniform(-np.pi, np.pi), np.exp(rng.normal())
         u = np.array([np.cos(angle), np.sin(angle), 0.0])
         jacobian = np.stack([-u, u])[None]
 
-        def by_the_formula(
+        def closed_form(
             omega: float, d: Array = dependent, i: Array = independent, u: Array = u, sigma: float = float(sigma)
         ) -> tuple[Array, Array]:
             a, b = d[0] / omega + i[0], d[1] / (1 - omega) + i[1]
@@ -125,12 +125,12 @@ def test_one_range_matches_the_closed_form() -> None:
             return a - s * np.outer(k, k), k
 
         grid = np.linspace(1e-3, 1 - 1e-3, 500)
-        best = min(np.linalg.det(by_the_formula(omega)[0]) for omega in grid)
+        best = min(np.linalg.det(closed_form(omega)[0]) for omega in grid)
         omega = optimal_weights(dependent, independent, jacobian, np.array([sigma**2]), 0)
         correction, covariance = fuse(
             bound(dependent, independent, omega), jacobian, np.array([sigma**2]), np.array([2.0]), 0
         )
-        expected, gain = by_the_formula(float(omega[0]))
+        expected, gain = closed_form(float(omega[0]))
         np.testing.assert_allclose(covariance, expected, rtol=1e-9, atol=1e-9 * np.trace(expected))
         np.testing.assert_allclose(correction[0], -2.0 * gain, rtol=1e-9, atol=1e-12)
         assert np.linalg.det(covariance) <= 1.02 * best
@@ -138,7 +138,7 @@ def test_one_range_matches_the_closed_form() -> None:
 
 def test_independent_robots_are_fused_as_a_kalman_filter_does() -> None:
     rng = np.random.default_rng(4)
-    independent = np.array([spread(rng) for _ in range(3)])
+    independent = np.array([random_covariance(rng) for _ in range(3)])
     jacobian, noise = random_ranges(rng, 3)
     none = np.zeros((3, 3, 3))
     omega = optimal_weights(none, independent, jacobian, noise, 0)
@@ -147,14 +147,14 @@ def test_independent_robots_are_fused_as_a_kalman_filter_does() -> None:
     for k in range(3):
         information[3 * k : 3 * k + 3, 3 * k : 3 * k + 3] = np.linalg.inv(independent[k])
     h = jacobian.reshape(-1, 9)
-    whole = np.linalg.inv(information + h.T @ np.diag(1 / noise) @ h)
-    np.testing.assert_allclose(covariance, whole[:3, :3], rtol=1e-6, atol=1e-9)
+    joint_covariance = np.linalg.inv(information + h.T @ np.diag(1 / noise) @ h)
+    np.testing.assert_allclose(covariance, joint_covariance[:3, :3], rtol=1e-6, atol=1e-9)
 
 
 def test_relative_covariance_bounds_any_correlation() -> None:
     rng = np.random.default_rng(5)
     difference = np.hstack([-np.eye(3), np.eye(3)])
     for _ in range(500):
-        parts = [spread(rng), spread(rng)]
-        error = difference @ random_joint(rng, parts) @ difference.T
-        assert least_gap(tightest(*parts), error) > -TOLERANCE
+        blocks = [random_covariance(rng), random_covariance(rng)]
+        error = difference @ random_joint(rng, blocks) @ difference.T
+        assert smallest_margin(tightest(*blocks), error) > -TOLERANCE

@@ -34,7 +34,7 @@ def test_a_gyro_corrects_the_heading_of_a_baseline(estimator: str) -> None:
     assert with_gyro < 6 < 15 < without
 
 
-def test_calibration_fits_the_turn_scale_of_the_wheels_despite_a_gyro() -> None:
+def test_calibration_fits_the_turn_scale_of_the_odometry_despite_a_gyro() -> None:
     fit = fit_motion(simulate(replace(SKID, steps=300, gyro=True, gyro_rate=4.0)))
     assert fit.values["angular_scale"].value == pytest.approx(1 / 1.6, abs=0.1)
     assert fit.values["linear_scale"].value == pytest.approx(1.0, abs=0.06)

@@ -31,7 +31,7 @@ def survey(seed: int, radios: int = 5, sets: int = 3, rows: int = 40) -> Table:
 def assert_as_scipy(values, distance, rssi):
     dof = len(rssi) - 2
     line = linregress(-10 * np.log10(distance), rssi)
-    reach = t.ppf(0.975, dof)
+    quantile = t.ppf(0.975, dof)
     for name, value, error in (
         ("rssi_at_1m_dbm", line.intercept, line.intercept_stderr),
         ("path_loss_exponent", line.slope, line.stderr),
@@ -39,7 +39,7 @@ def assert_as_scipy(values, distance, rssi):
         result = values[name]
         np.testing.assert_allclose(
             (result.value, result.low, result.high),
-            (value, value - reach * error, value + reach * error),
+            (value, value - quantile * error, value + quantile * error),
             rtol=1e-4,
             atol=1e-4,
         )
@@ -60,7 +60,7 @@ def test_similar_radios_are_not_outliers():
 
 
 @pytest.mark.parametrize(
-    ("change", "why"),
+    ("change", "reason"),
     [
         (lambda d, site: 25.0 * (site == "hall1"), "dB stronger in hall1 than"),
         (lambda d, site: -20.0, "weaker than the others"),
@@ -69,39 +69,41 @@ def test_similar_radios_are_not_outliers():
     ],
 )  # fmt: skip
 @pytest.mark.parametrize("radios", [3, 8])
-def test_an_outlier_radio_is_reported_with_the_reason(change, why, radios):
+def test_an_outlier_radio_is_reported_with_the_reason(change, reason, radios):
     table = survey(1, radios)
-    mine = table.radios == "r1"
-    table.rssi[mine] += change(table.distance[mine], table.sets[mine])
-    odd = find_outlier_radios(table)
-    assert list(odd) == ["r1"]
-    assert why in odd["r1"]
-    together = fit_table(table)[0]
-    assert together.rows == (~mine).sum()
-    assert together.notes[0].startswith("Radio r1 is left out: ")
+    of_r1 = table.radios == "r1"
+    table.rssi[of_r1] += change(table.distance[of_r1], table.sets[of_r1])
+    outliers = find_outlier_radios(table)
+    assert list(outliers) == ["r1"]
+    assert reason in outliers["r1"]
+    joint_fit = fit_table(table)[0]
+    assert joint_fit.rows == (~of_r1).sum()
+    assert joint_fit.notes[0].startswith("Radio r1 is left out: ")
 
 
 def test_fits_to_recorded_wifi_match_scipy_and_exclude_the_outlier_radio():
     table = read_table(recording("rssi/wsr_wifi.csv"))
-    together, *others = fit_table(table)
-    (note,) = together.notes
+    joint_fit, *others = fit_table(table)
+    (note,) = joint_fit.notes
     assert note.startswith("Radio 00:21:6a:b2:6e:fa is left out: its residuals")
     assert "25 dB stronger in NLOS_Set_B than in LOS_Set_B" in note
     good = table.radios != "00:21:6a:b2:6e:fa"
-    assert_as_scipy(together.values, table.distance[good], table.rssi[good])
-    laws = {fit.of: fit.values for fit in others}
+    assert_as_scipy(joint_fit.values, table.distance[good], table.rssi[good])
+    models = {fit.of: fit.values for fit in others}
     for name in np.unique(table.sets):
-        here = table.sets == name
-        assert_as_scipy(laws[name], table.distance[here], table.rssi[here])
-        if (here & ~good).any():
-            assert_as_scipy(laws[f"{name}, without outliers"], table.distance[here & good], table.rssi[here & good])
+        in_set = table.sets == name
+        assert_as_scipy(models[name], table.distance[in_set], table.rssi[in_set])
+        if (in_set & ~good).any():
+            assert_as_scipy(
+                models[f"{name}, without outliers"], table.distance[in_set & good], table.rssi[in_set & good]
+            )
 
 
 ROWS = "".join(f"{d},{-40 - 2 * d}\n" for d in range(1, 12))
 
 
 @pytest.mark.parametrize(
-    ("text", "what"),
+    ("text", "message"),
     [
         ("", ":1: the file is empty"),
         ("t,from,to,rssi\n", ":1: the header `t,from,to,rssi` has no column for `distance`"),
@@ -114,12 +116,12 @@ ROWS = "".join(f"{d},{-40 - 2 * d}\n" for d in range(1, 12))
         ("distance,rssi,mac\n" + "".join(f"{d},-50,a\n" for d in range(1, 20)), ": RSSI does not fall with distance"),
     ],
 )
-def test_an_invalid_table_is_refused_with_its_line(tmp_path, text, what):
+def test_an_invalid_table_is_refused_with_its_line(tmp_path, text, message):
     path = tmp_path / "table.csv"
     path.write_text(text)
     with pytest.raises(LogError) as error:
         fit_table(read_table(path))
-    assert str(error.value).startswith(f"{path}{what}")
+    assert str(error.value).startswith(f"{path}{message}")
 
 
 def test_a_spreadsheet_export_is_read_and_left_out_rows_are_reported(tmp_path):

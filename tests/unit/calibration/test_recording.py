@@ -21,7 +21,7 @@ from tests.support.teams import simulated
 pytestmark = pytest.mark.long
 
 
-def shares(truth, fits):
+def coverage(truth, fits):
     """Return, for each setting, how often its interval contained the true value."""
     return {name: np.mean([fit[name].low <= value <= fit[name].high for fit in fits]) for name, value in truth.items()}
 
@@ -30,9 +30,9 @@ def shares(truth, fits):
 def test_odometry_intervals_contain_the_true_values():
     fits = [fit_recording(odometry_log(seed, seconds=300.0))[0].values for seed in range(12)]
     truth = {name: getattr(ODOMETRY_MODEL, name) for name in fits[0]}
-    held = shares(truth, fits)
-    assert min(held.values()) >= 0.75
-    assert np.mean(list(held.values())) >= 0.9
+    coverages = coverage(truth, fits)
+    assert min(coverages.values()) >= 0.75
+    assert np.mean(list(coverages.values())) >= 0.9
     for name, (value, within) in {
         "linear_scale": (0.95, 0.005),
         "angular_scale": (1.04, 0.01),
@@ -57,22 +57,22 @@ def test_sensor_intervals_contain_the_true_values():
         for fit in fit_recording(replace(log, measurements=tuple(raw))):
             if fit.section in truth:
                 result[fit.section].append(fit.values)
-    held = [share for section in truth for share in shares(truth[section], result[section]).values()]
-    assert min(held) >= 0.75
-    assert np.mean(held) >= 0.9
+    coverages = [share for section in truth for share in coverage(truth[section], result[section]).values()]
+    assert min(coverages) >= 0.75
+    assert np.mean(coverages) >= 0.9
 
 
 def test_sigma_excludes_the_offsets_of_pairs_and_observers():
     log = simulated(robots=4, steps=400, sensors=("range", "bearing"))
     bias = {"r1r2": 0.0, "r1r3": 1.0, "r1r4": 0.5, "r2r3": 0.9, "r2r4": 0.1, "r3r4": 0.4}
-    turned = {"r1": -0.3, "r2": 0.2, "r3": 0.0, "r4": 0.1}
+    bearing_offsets = {"r1": -0.3, "r2": 0.2, "r3": 0.0, "r4": 0.1}
 
-    def off(m):
+    def with_offset(m):
         if isinstance(m, Range):
             return replace(m, range=m.range + bias["".join(sorted((m.robot, m.peer)))])
-        return replace(m, bearing=m.bearing + turned[m.observer]) if isinstance(m, Bearing) else m
+        return replace(m, bearing=m.bearing + bearing_offsets[m.observer]) if isinstance(m, Bearing) else m
 
-    fits = fit_recording(replace(log, measurements=tuple(map(off, log.measurements))))
+    fits = fit_recording(replace(log, measurements=tuple(map(with_offset, log.measurements))))
     result = settings(fits)
     assert result["ranging"]["sigma"] == pytest.approx(0.1, rel=0.2)
     assert result["ranging"]["scale"] == pytest.approx(1.0, abs=0.01)

@@ -42,7 +42,7 @@ def test_sigma_grows_with_distance():
 
 def test_intervals_are_valid_for_correlated_errors():
     """With errors correlated over 20 samples, least-squares intervals would cover only a third."""
-    held = []
+    covered = []
     for seed in range(100):
         rng = np.random.default_rng(seed)
         x, error = rng.uniform(0, 10, 2000), np.zeros(2000)
@@ -54,8 +54,8 @@ def test_intervals_are_valid_for_correlated_errors():
         value, half = jackknife(
             lambda keep, a=design, b=y: np.linalg.lstsq(a[keep], b[keep], rcond=None)[0], np.arange(2000)
         )
-        held.append(np.abs(value - (1.0, 2.0)) <= half)
-    assert (np.mean(held, axis=0) >= 0.88).all()
+        covered.append(np.abs(value - (1.0, 2.0)) <= half)
+    assert (np.mean(covered, axis=0) >= 0.88).all()
 
 
 def test_unobservable_coefficients_keep_their_defaults():
@@ -63,7 +63,9 @@ def test_unobservable_coefficients_keep_their_defaults():
     distance = rng.uniform(5.0, 5.1, 500)
     design, stamps = np.column_stack([np.ones(500), distance]), np.arange(500)
     measured = 0.3 + distance + rng.normal(0, 0.1, 500)
-    usual, vague = np.array([0.0, 1.0]), np.array([np.inf, 0.1])
-    assert observable_coefficients(design, measured, stamps, usual, vague).tolist() == [True, False]
+    defaults, max_uncertainty = np.array([0.0, 1.0]), np.array([np.inf, 0.1])
+    assert observable_coefficients(design, measured, stamps, defaults, max_uncertainty).tolist() == [True, False]
     design[:, 1] *= np.linspace(1, 3, 500)
-    assert observable_coefficients(design, design.sum(axis=1) + rng.normal(0, 0.1, 500), stamps, usual, vague).all()
+    assert observable_coefficients(
+        design, design.sum(axis=1) + rng.normal(0, 0.1, 500), stamps, defaults, max_uncertainty
+    ).all()

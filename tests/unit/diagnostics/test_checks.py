@@ -26,7 +26,7 @@ from tests.support.driven import log_of
 ROBOTS = "r1", "r2", "r3"
 
 
-def driven(robot: str, first: float = 0.0, last: float = 20.0) -> list[Odometry]:
+def odometry(robot: str, first: float = 0.0, last: float = 20.0) -> list[Odometry]:
     return [Odometry(robot, first + k, first + k + 1.0, 0.2, 0.0) for k in range(int(last - first))]
 
 
@@ -36,8 +36,8 @@ def rssi(a: str, b: str, first: float = 0.0, last: float = 20.0) -> list[Rssi]:
 
 
 PAIRS = [(a, b) for a in ROBOTS for b in ROBOTS if a != b]
-MOVES = [row for robot in ROBOTS for row in driven(robot)]
-READINGS = [row for a, b in PAIRS for row in rssi(a, b)]
+ODOMETRY = [row for robot in ROBOTS for row in odometry(robot)]
+RSSI = [row for a, b in PAIRS for row in rssi(a, b)]
 
 
 def log(*measurements: object, robots: tuple[str, ...] = ROBOTS, **changes: object) -> Log:
@@ -49,12 +49,14 @@ def texts(findings: tuple[Finding, ...], level: Level) -> list[str]:
     return [f.what for f in findings if f.level == level]
 
 
-JUMPED = log(*MOVES, *READINGS, *driven("r1", 20.0, 60.0), *driven("r3", 20.0, 60.0), *driven("r2", 1e6 + 20, 1e6 + 60))
+JUMPED = log(
+    *ODOMETRY, *RSSI, *odometry("r1", 20.0, 60.0), *odometry("r3", 20.0, 60.0), *odometry("r2", 1e6 + 20, 1e6 + 60)
+)
 
 
 @pytest.mark.parametrize("pause", [20_000.0, 43_200.0, 3e6])
 def test_a_pause_of_the_team_is_not_a_clock_jump(pause: float) -> None:
-    findings = check_log(log(*MOVES, *READINGS, *(m for robot in ROBOTS for m in driven(robot, pause, pause + 20))))
+    findings = check_log(log(*ODOMETRY, *RSSI, *(m for robot in ROBOTS for m in odometry(robot, pause, pause + 20))))
     assert texts(findings, Level.PROBLEM) == texts(findings, Level.WARNING) == []
     assert any(line.startswith("the recording has 1 pause") for line in texts(findings, Level.NOTE))
 
@@ -69,7 +71,7 @@ def test_gyro_units_and_signs(rate: float, expected: list[str]) -> None:
 
 
 def test_a_clean_log_is_only_described() -> None:
-    findings = check_log(log(*MOVES, *READINGS, truth={"r1": np.zeros((1, 4))}))
+    findings = check_log(log(*ODOMETRY, *RSSI, truth={"r1": np.zeros((1, 4))}))
     assert texts(findings, Level.PROBLEM) == texts(findings, Level.NOTE) == []
     lines = texts(findings, Level.OK)
     assert lines[0] == "lab: 3 robots (r1, r2, r3), 20.0 s from t = 0 s"
@@ -78,82 +80,84 @@ def test_a_clean_log_is_only_described() -> None:
 
 
 @pytest.mark.parametrize(
-    ("odd", "level", "what"),
+    ("faulty_log", "level", "what"),
     [
         (log(), Level.PROBLEM, "lab: the log has no measurements"),
         (
-            log(*MOVES, *READINGS, *(Rssi("r1", "r2", 3.0 + k / 80, -60.0 - k) for k in range(1, 80))),
+            log(*ODOMETRY, *RSSI, *(Rssi("r1", "r2", 3.0 + k / 80, -60.0 - k) for k in range(1, 80))),
             Level.NOTE,
             "rssi: r2 measured r1 up to 80 times in a second, but only 50 per second are used",
         ),
-        (log(*driven("r1"), robots=("r1",)), Level.PROBLEM, "the log has only one robot"),
-        (log(*MOVES), Level.PROBLEM, "the log has no measurements between robots"),
-        (log(*MOVES, *rssi("r1", "r2")), Level.PROBLEM, "no measurement links r3 to the rest"),
+        (log(*odometry("r1"), robots=("r1",)), Level.PROBLEM, "the log has only one robot"),
+        (log(*ODOMETRY), Level.PROBLEM, "the log has no measurements between robots"),
+        (log(*ODOMETRY, *rssi("r1", "r2")), Level.PROBLEM, "no measurement links r3 to the rest"),
         (
-            log(*MOVES, *rssi("r1", "r2"), *rssi("r2", "r3")),
+            log(*ODOMETRY, *rssi("r1", "r2"), *rssi("r2", "r3")),
             Level.NOTE,
             "there are no direct measurements between r1 and r3",
         ),
-        (log(*MOVES, *rssi("r1", "r2"), *rssi("r2", "r3")), Level.NOTE, "r1 never measures r2"),
-        (log(*driven("r1"), *driven("r2"), *READINGS), Level.PROBLEM, "r3: there is no odometry"),
+        (log(*ODOMETRY, *rssi("r1", "r2"), *rssi("r2", "r3")), Level.NOTE, "r1 never measures r2"),
+        (log(*odometry("r1"), *odometry("r2"), *RSSI), Level.PROBLEM, "r3: there is no odometry"),
         (
-            log(*MOVES, *driven("r1", 25.5, 40.0), *READINGS),
+            log(*ODOMETRY, *odometry("r1", 25.5, 40.0), *RSSI),
             Level.WARNING,
             "r1: the odometry has 1 gap of more than 1 s; the longest lasts 5.5 s from t = 20 s",
         ),
         (
-            log(*MOVES, *READINGS, starts={"r1": Start(0.0, (0.0, 0.0, 0.0))}),
+            log(*ODOMETRY, *RSSI, starts={"r1": Start(0.0, (0.0, 0.0, 0.0))}),
             Level.NOTE,
             "there is no initial pose for r2, r3",
         ),
-        (log(*MOVES, *READINGS), Level.NOTE, "there is no ground truth"),
-        (log(*MOVES, *READINGS, skipped={"landmarks": 7}), Level.WARNING, "7 left out: landmarks"),
-        (log(*MOVES, *READINGS, unread={"a.csv": "unknown"}), Level.WARNING, "a.csv is not read: unknown"),
+        (log(*ODOMETRY, *RSSI), Level.NOTE, "there is no ground truth"),
+        (log(*ODOMETRY, *RSSI, skipped={"landmarks": 7}), Level.WARNING, "7 left out: landmarks"),
+        (log(*ODOMETRY, *RSSI, unread={"a.csv": "unknown"}), Level.WARNING, "a.csv is not read: unknown"),
         (
-            log(*driven("r1"), *driven("r2"), *driven("r3", 1000.0, 1020.0), *rssi("r1", "r3", 1000.0, 1010.0)),
+            log(*odometry("r1"), *odometry("r2"), *odometry("r3", 1000.0, 1020.0), *rssi("r1", "r3", 1000.0, 1010.0)),
             Level.PROBLEM,
             "r3: recorded from 1000 to 1020 s, but the team from 1 to 20 s; the clocks differ by 999 s",
         ),
         (JUMPED, Level.PROBLEM, "r2: its clock jumps by 1000001 s at 20 s"),
         (
-            log(*MOVES[:40], *driven("r3", 12.0, 33.0), *rssi("r1", "r2"), *rssi("r3", "r2", 14.0, 17.0)),
+            log(*ODOMETRY[:40], *odometry("r3", 12.0, 33.0), *rssi("r1", "r2"), *rssi("r3", "r2", 14.0, 17.0)),
             Level.WARNING,
             "r3: recorded from 13 to 33 s, but the team from 1 to 20 s",
         ),
         (
-            log(*MOVES, *READINGS, *driven("r2", 21.0, 50.0)),
+            log(*ODOMETRY, *RSSI, *odometry("r2", 21.0, 50.0)),
             Level.NOTE,
             "r2: recorded from 0 to 50 s, but the team from 0 to 20 s",
         ),
     ],
 )
-def test_findings_about_a_log(odd: Log, level: Level, what: str) -> None:
-    assert any(line.startswith(what) for line in texts(check_log(odd), level)), check_log(odd)
+def test_findings_about_a_log(faulty_log: Log, level: Level, what: str) -> None:
+    assert any(line.startswith(what) for line in texts(check_log(faulty_log), level)), check_log(faulty_log)
 
 
 def test_a_range_links_two_robots_in_both_directions() -> None:
     ranges = [Range("r1", "r2", 1.0, 3.0, 0.1), Range("r2", "r3", 1.0, 3.0, 0.1), Range("r3", "r1", 2.0, 3.0, 0.1)]
     assert not any(
-        "never" in line or "no direct" in line for line in texts(check_log(log(*MOVES, *ranges)), Level.NOTE)
+        "never" in line or "no direct" in line for line in texts(check_log(log(*ODOMETRY, *ranges)), Level.NOTE)
     )
 
 
 def test_clock_offsets_are_accepted_if_clocks_are_estimated() -> None:
-    odd = log(*driven("r1"), *driven("r2", 1000.0, 1020.0), *rssi("r1", "r2"), configuration={"clock": "estimated"})
-    assert not any("clocks differ" in line for line in texts(check_log(odd), Level.PROBLEM))
+    faulty_log = log(
+        *odometry("r1"), *odometry("r2", 1000.0, 1020.0), *rssi("r1", "r2"), configuration={"clock": "estimated"}
+    )
+    assert not any("clocks differ" in line for line in texts(check_log(faulty_log), Level.PROBLEM))
 
 
-@pytest.mark.parametrize("by", [-4000.0, 95.0, 7205.0])
-def test_odometry_of_one_robot_on_a_different_clock_is_reported(by: float) -> None:
-    odd = log(*driven("r1"), *driven("r2", by, by + 20), *driven("r3"), *READINGS)
-    (line,) = (line for line in texts(check_log(odd), Level.PROBLEM) if line.startswith("odometry of r2"))
-    assert line.endswith(f"do not overlap: the clocks differ by {abs(by):.0f} s")
+@pytest.mark.parametrize("offset", [-4000.0, 95.0, 7205.0])
+def test_odometry_of_one_robot_on_a_different_clock_is_reported(offset: float) -> None:
+    faulty_log = log(*odometry("r1"), *odometry("r2", offset, offset + 20), *odometry("r3"), *RSSI)
+    (line,) = (line for line in texts(check_log(faulty_log), Level.PROBLEM) if line.startswith("odometry of r2"))
+    assert line.endswith(f"do not overlap: the clocks differ by {abs(offset):.0f} s")
 
 
 @pytest.mark.parametrize("by", [-900.0, 3600.0])
 def test_odometry_of_all_robots_on_a_different_clock_is_reported(by: float) -> None:
-    odd = log(*driven("r1", by, by + 20), *driven("r2", by, by + 20), *READINGS)
-    lines = [line for line in texts(check_log(odd), Level.PROBLEM) if line.startswith("odometry of r")]
+    faulty_log = log(*odometry("r1", by, by + 20), *odometry("r2", by, by + 20), *RSSI)
+    lines = [line for line in texts(check_log(faulty_log), Level.PROBLEM) if line.startswith("odometry of r")]
     assert lines
     for line in lines:
         offset = float(line.rsplit("the clocks differ by ", 1)[1].removesuffix(" s"))
@@ -161,30 +165,30 @@ def test_odometry_of_all_robots_on_a_different_clock_is_reported(by: float) -> N
 
 
 BOTH = [*rssi("r1", "r2"), *rssi("r2", "r1")]
-LATER_ODOMETRY = driven("r3", 1000.0, 1020.0)
-LATER = [*driven("r2", 95.0, 115.0), *rssi("r1", "r2", 95.0, 115.0)]
-IN_MS = [Odometry(m.robot, 1e3 * m.start, 1e3 * m.start + 1.0, m.v, m.omega) for m in MOVES]
+LATER_ODOMETRY = odometry("r3", 1000.0, 1020.0)
+LATER = [*odometry("r2", 95.0, 115.0), *rssi("r1", "r2", 95.0, 115.0)]
+IN_MS = [Odometry(m.robot, 1e3 * m.start, 1e3 * m.start + 1.0, m.v, m.omega) for m in ODOMETRY]
 
 
 @pytest.mark.parametrize(
-    ("odd", "what"),
+    ("faulty_log", "what"),
     [
         # Only the odometry of r3 is on another clock.
-        (log(*MOVES[:40], *LATER_ODOMETRY, *BOTH, *rssi("r3", "r1")), "r3: recorded from 1001 to 1020 s"),
+        (log(*ODOMETRY[:40], *LATER_ODOMETRY, *BOTH, *rssi("r3", "r1")), "r3: recorded from 1001 to 1020 s"),
         (JUMPED, "r2: its clock jumps"),
         # The median of the other robots' periods would be a time without any data.
         (
-            log(*MOVES[:40], *LATER_ODOMETRY, *BOTH, *rssi("r1", "r3", 1000.0, 1010.0)),
+            log(*ODOMETRY[:40], *LATER_ODOMETRY, *BOTH, *rssi("r1", "r3", 1000.0, 1010.0)),
             "r3: recorded from 1000 to 1020 s",
         ),
         # With two robots, neither is the majority.
-        (log(*driven("r1"), *rssi("r2", "r1"), *LATER, robots=("r1", "r2")), "r1: recorded from 0 to 20 s"),
+        (log(*odometry("r1"), *rssi("r2", "r1"), *LATER, robots=("r1", "r2")), "r1: recorded from 0 to 20 s"),
         # The odometry is compared with several kinds of measurements.
-        (log(*IN_MS, *READINGS, *(Range(m.receiver, m.transmitter, m.stamp, 3.0) for m in READINGS)), "odometry: "),
+        (log(*IN_MS, *RSSI, *(Range(m.receiver, m.transmitter, m.stamp, 3.0) for m in RSSI)), "odometry: "),
     ],
 )
-def test_one_error_gives_one_finding(odd: Log, what: str) -> None:
-    (line,) = texts(check_log(odd), Level.PROBLEM)
+def test_one_error_gives_one_finding(faulty_log: Log, what: str) -> None:
+    (line,) = texts(check_log(faulty_log), Level.PROBLEM)
     assert line.startswith(what)
 
 

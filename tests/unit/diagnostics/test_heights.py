@@ -15,8 +15,8 @@ from dgorl.measurements import Height, Measurement, Range
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
-FLAT = Scenario(robots=5, area=20.0, sensors=("range",), steps=120)
-FLYING = replace(FLAT, drones=3)
+PLANAR = Scenario(robots=5, area=20.0, sensors=("range",), steps=120)
+FLYING = replace(PLANAR, drones=3)
 
 
 def texts(log: Log) -> list[str]:
@@ -39,14 +39,14 @@ def test_ranges_that_contradict_a_plane(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(4))
 def test_planar_teams_are_accepted(seed: int) -> None:
-    flat = simulate(replace(FLAT, seed=seed))
-    assert texts(flat) == []
-    assert texts(changed(flat, lambda m: replace(m, range=m.range + 0.3) if isinstance(m, Range) else m)) == []
-    assert texts(simulate(replace(FLAT, seed=seed, nlos=0.3))) == []
+    planar = simulate(replace(PLANAR, seed=seed))
+    assert texts(planar) == []
+    assert texts(changed(planar, lambda m: replace(m, range=m.range + 0.3) if isinstance(m, Range) else m)) == []
+    assert texts(simulate(replace(PLANAR, seed=seed, nlos=0.3))) == []
 
 
 def test_unused_heights_are_reported() -> None:
     log = simulate(replace(FLYING, sensors=("bearing",), steps=4))
     assert texts(log) == ["the heights are not used, because the log has no ranges or RSSI"]
-    ground = replace(simulate(replace(FLAT, steps=4)), altitudes=(Altitude("r1", 1.0, 12.0, 0.1),))
+    ground = replace(simulate(replace(PLANAR, steps=4)), altitudes=(Altitude("r1", 1.0, 12.0, 0.1),))
     assert texts(ground) == ["altitude.csv holds terrain heights, which only the baseline `trn` uses"]

@@ -28,8 +28,8 @@ def team() -> Log:
 
 
 def changed(log: Log, change: object) -> Log:
-    made: Iterable[Measurement | None] = (change(m) for m in log.measurements)  # type: ignore[operator]
-    return replace(log, measurements=in_order(m for m in made if m is not None))
+    results: Iterable[Measurement | None] = (change(m) for m in log.measurements)  # type: ignore[operator]
+    return replace(log, measurements=in_order(m for m in results if m is not None))
 
 
 def complaints(log: Log) -> list[tuple[Level, str, str]]:
@@ -50,7 +50,7 @@ def test_noise_larger_than_the_stated_sigma_is_noted() -> None:
 
 
 @pytest.mark.parametrize(
-    ("change", "what", "advice", "level_of"),
+    ("change", "what", "advice", "expected_level"),
     [
         (
             lambda m: replace(m, range=m.range * 1000) if isinstance(m, Range) else m,
@@ -134,10 +134,10 @@ def test_noise_larger_than_the_stated_sigma_is_noted() -> None:
         ),
     ],
 )
-def test_wrong_units_are_reported(team: Log, change: object, what: str, advice: str, level_of: Level) -> None:
+def test_wrong_units_are_reported(team: Log, change: object, what: str, advice: str, expected_level: Level) -> None:
     lines = complaints(changed(team, change))
     assert any(w.startswith(what) and a.startswith(advice) for _, w, a in lines), lines
-    assert {level for level, _, _ in lines} - {Level.NOTE} == {level_of}
+    assert {level for level, _, _ in lines} - {Level.NOTE} == {expected_level}
 
 
 def test_information_matrices_given_as_covariances_are_reported(team: Log) -> None:
@@ -149,24 +149,25 @@ def test_information_matrices_given_as_covariances_are_reported(team: Log) -> No
     assert len(complaints(changed(team, stated))) == 3
 
 
-def set_forward(m: Measurement, robot: str, since: float, by: float, everything: bool) -> Measurement:
+def with_clock_step(m: Measurement, robot: str, since: float, step_s: float, includes_ranges: bool) -> Measurement:
     """Apply a clock step to a robot's odometry, or to all its measurements."""
     if isinstance(m, Displacement) and m.robot == robot and m.start >= since - 1e-9:
-        return replace(m, start=m.start + by, end=m.end + by)
-    if everything and isinstance(m, Range) and m.robot == robot and m.stamp > since:
-        return replace(m, stamp=m.stamp + by)
+        return replace(m, start=m.start + step_s, end=m.end + step_s)
+    if includes_ranges and isinstance(m, Range) and m.robot == robot and m.stamp > since:
+        return replace(m, stamp=m.stamp + step_s)
     return m
 
 
-@pytest.mark.parametrize("everything", [False, True])
-@pytest.mark.parametrize(("robot", "since", "by"), [("r1", 30.0, 3.0), ("r3", 42.0, 8.0)])
-def test_a_clock_step_is_reported(team: Log, robot: str, since: float, by: float, everything: bool) -> None:
-    stepped = changed(team, lambda m: set_forward(m, robot, since, by, everything))
+@pytest.mark.parametrize("includes_ranges", [False, True])
+@pytest.mark.parametrize(("robot", "since", "step_s"), [("r1", 30.0, 3.0), ("r3", 42.0, 8.0)])
+def test_a_clock_step_is_reported(team: Log, robot: str, since: float, step_s: float, includes_ranges: bool) -> None:
+    stepped = changed(team, lambda m: with_clock_step(m, robot, since, step_s, includes_ranges))
     problems = [what for level, what, _ in complaints(stepped) if level == Level.PROBLEM]
-    named = (
-        f"odometry of {robot} and the ranges that involve {robot} disagree in time by {by:.1f} s from t = {since:g} s"
+    expected = (
+        f"odometry of {robot} and the ranges that involve {robot} disagree in time "
+        f"by {step_s:.1f} s from t = {since:g} s"
     )
-    assert [what.partition(":")[0] for what in problems] == [named]
+    assert [what.partition(":")[0] for what in problems] == [expected]
 
 
 @pytest.mark.parametrize(("robot", "since", "length"), [("r1", 30.0, 3.0), ("r3", 42.0, 8.0), ("r2", 25.0, 1.6)])
@@ -174,8 +175,8 @@ def test_a_gap_is_not_a_clock_step(team: Log, robot: str, since: float, length: 
     """The ranges after such a gap fit the odometry as recorded."""
 
     def lost(m: Measurement) -> Measurement | None:
-        gone = isinstance(m, Displacement) and m.robot == robot and since <= m.start + 1e-9 < since + length
-        return None if gone else m
+        is_missing = isinstance(m, Displacement) and m.robot == robot and since <= m.start + 1e-9 < since + length
+        return None if is_missing else m
 
     assert [what for level, what, _ in complaints(changed(team, lost)) if level == Level.PROBLEM] == []
 

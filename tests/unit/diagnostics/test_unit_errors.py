@@ -51,13 +51,13 @@ def problems(log: Log) -> list[tuple[str, str]]:
     return [(f.what, f.advice) for f in check_log(log) if f.level in (Level.PROBLEM, Level.WARNING)]
 
 
-def located(log: Log, settings: dict[str, Any]) -> float:
+def located_share(log: Log, settings: dict[str, Any]) -> float:
     """Return the share of updates at which peers are localized, and assert that none of those is wrong."""
     records = collect(replay(log, merge(Configuration(), settings, "advice"), initial="unknown"), log.truth)
     for record in records.between_robots():
-        off = np.hypot(*position_error(record).T)
+        errors = np.hypot(*position_error(record).T)
         sigma = np.sqrt(np.linalg.eigvalsh(record.covariance[:, :2, :2])[:, -1])
-        assert not (record.located & (off > np.maximum(1.0, 4 * sigma))).any()
+        assert not (record.located & (errors > np.maximum(1.0, 4 * sigma))).any()
     return float(np.mean([record.located.mean() for record in records.between_robots()]))
 
 
@@ -81,14 +81,14 @@ def test_a_clean_log_has_no_unit_error(team: Log) -> None:
     ids=["cm", "mm", "feet", "km/h", "mph", "mm/s", "degrees", "rpm", "sigma in degrees"],
 )
 def test_the_suggested_settings_make_the_log_usable(team: Log, kind: type, change: Change) -> None:
-    odd = changed(team if kind is Bearing else without_bearings(team), kind, change)
+    faulty_log = changed(team if kind is Bearing else without_bearings(team), kind, change)
     settings: dict[str, Any] = {}
-    for _, advice in problems(odd):
+    for _, advice in problems(faulty_log):
         for setting in re.findall(r"`(\w+: \{.*?\})`", advice):
             for section, values in yaml.safe_load(setting).items():
                 settings.setdefault(section, {}).update(values)
     assert settings
-    assert located(odd, settings) > (0.7 if kind is Bearing else 0.25)
+    assert located_share(faulty_log, settings) > (0.7 if kind is Bearing else 0.25)
 
 
 @pytest.mark.parametrize(

@@ -29,19 +29,19 @@ from tests.support.work import CpuClock
 def test_a_slower_solver_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     clock = CpuClock(monkeypatch, step=0.001)
     task = ("5x10", Effort(graphs=2, repeats=3, peers=()))
-    usual = measure(task).figures
-    quick = native.build
+    before = measure(task).figures
+    build = native.build
 
     def slow(problem: Problem) -> object:
         clock.spend(0.03)
-        return quick(problem)
+        return build(problem)
 
     monkeypatch.setattr(native, "build", slow)
     slowed = measure(task).figures
-    (change,) = changes(usual, slowed)
+    (change,) = changes(before, slowed)
     assert change.worse
     assert str(change).startswith("5x10: ")
-    (change,) = changes(slowed, usual)
+    (change,) = changes(slowed, before)
     assert not change.worse
 
 
@@ -86,8 +86,8 @@ def test_the_committed_baseline_has_every_case() -> None:
 def test_graphs_have_the_connectivity_of_their_case() -> None:
     def adjacency(case: str) -> np.ndarray:
         ((graph, _),) = team_graphs(1, 0, "range", GRAPHS[case])
-        readings, matrix = graph.problem.scalars[0], np.zeros((50, 50), bool)
-        i, j = (ends // 20 for ends in (readings.i, readings.j))
+        ranges, matrix = graph.problem.scalars[0], np.zeros((50, 50), bool)
+        i, j = (ends // 20 for ends in (ranges.i, ranges.j))
         matrix[i, j] = matrix[j, i] = True
         assert len(graph.newest) == 50
         assert np.count_nonzero(~graph.problem.fixed) == 50 * 20
@@ -110,10 +110,10 @@ def test_benchmark_errors_match_a_replay() -> None:
         settings = {"calibration": calibration, "ranging": {"offset": 0.0}}
         configuration = merge(merge(Configuration(), log.configuration, "log"), settings, "here")
         records = collect(replay(log, configuration, initial="known", egos=["r1"]), log.truth)
-        seen = [pair for (_, peer), pair in records.pairs.items() if peer in log.robots]
-        off = np.concatenate([(pair.pose - pair.truth)[pair.t > ticks.WARM_UP_S, :2] for pair in seen])
-        assert len(off) == 2 * 20
-        assert row.rmse_m == pytest.approx(np.sqrt(np.mean(np.sum(off**2, axis=1))))
+        peer_records = [pair for (_, peer), pair in records.pairs.items() if peer in log.robots]
+        errors = np.concatenate([(pair.pose - pair.truth)[pair.t > ticks.WARM_UP_S, :2] for pair in peer_records])
+        assert len(errors) == 2 * 20
+        assert row.rmse_m == pytest.approx(np.sqrt(np.mean(np.sum(errors**2, axis=1))))
         assert row.mean_ms > 0
 
 
@@ -129,8 +129,8 @@ def test_only_the_solvers_instructions_are_counted() -> None:
 @pytest.mark.long
 @pytest.mark.skipif(shutil.which("valgrind") is None, reason="valgrind is not installed")
 def test_a_checkpoint_takes_more_instructions_than_an_update() -> None:
-    ticking = ticks.update_job(Scenario(robots=3, steps=40, sensors=("range",)), full=10.0)
-    assert (len(ticking.stamps), ticking.counted) == (30, 10)
-    counted = count_update_instructions(ticking)
+    job = ticks.update_job(Scenario(robots=3, steps=40, sensors=("range",)), full=10.0)
+    assert (len(job.stamps), job.counted) == (30, 10)
+    counted = count_update_instructions(job)
     assert 1e6 < counted.tick < counted.node
     assert counted.node + 8 * counted.tick < 5 * counted.second < counted.node + 13 * counted.tick

@@ -15,7 +15,7 @@ from tests.support.commandline import is_alive, wait_for
 
 COMPILER = ("sh", "-c", "sleep 100 & echo $$ $! > pids.new; mv pids.new pids; wait")
 """A fake compiler that starts a child process, as real compilers do."""
-WAITS = f"from dgorl.evaluation.solvers.compiled import _compile; from pathlib import Path; {COMPILER=}"
+PREAMBLE = f"from dgorl.evaluation.solvers.compiled import _compile; from pathlib import Path; {COMPILER=}"
 MAIN = "_compile(COMPILER, Path('out.so'))"
 THREAD = "import threading, sys; threading.Thread(target=lambda: {}, daemon=True).start(); sys.stdin.read()"
 
@@ -31,8 +31,8 @@ THREAD = "import threading, sys; threading.Thread(target=lambda: {}, daemon=True
     ],
 )
 def test_the_compiler_ends_with_its_parent(tmp_path: Path, program: str, end: signal.Signals | None) -> None:
-    words = [sys.executable, "-c", f"{WAITS}\n{program}"]
-    with subprocess.Popen(words, cwd=tmp_path, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
+    argv = [sys.executable, "-c", f"{PREAMBLE}\n{program}"]
+    with subprocess.Popen(argv, cwd=tmp_path, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
         try:
             wait_for(lambda: (tmp_path / "pids").exists())
             started = [int(pid) for pid in (tmp_path / "pids").read_text().split()]
@@ -50,6 +50,6 @@ def test_the_compiler_ends_with_its_parent(tmp_path: Path, program: str, end: si
 
 def test_compiler_errors_are_reported(tmp_path: Path) -> None:
     with pytest.raises(MissingExtraError, match=r"does not compile: a.cpp:1: error: no \(command: sh -c"):
-        _compile(("sh", "-c", "echo well; echo a.cpp:1: error: no >&2; exit 1"), tmp_path / "out.so")
+        _compile(("sh", "-c", "echo compiling; echo a.cpp:1: error: no >&2; exit 1"), tmp_path / "out.so")
     _compile(("sh", "-c", "echo done > $2", "compiler"), tmp_path / "out.so")
     assert [path.name for path in tmp_path.iterdir()] == ["out.so"]

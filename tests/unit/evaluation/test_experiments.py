@@ -52,11 +52,11 @@ def errors(outcomes: list[Outcome]) -> Columns:
 
 
 @pytest.fixture
-def kept(tmp_path: Path, outcomes: list[Outcome]) -> FinishedTrials:
-    parts = FinishedTrials(tmp_path / "parts")
+def filled_cache(tmp_path: Path, outcomes: list[Outcome]) -> FinishedTrials:
+    cache = FinishedTrials(tmp_path / "parts")
     for trial, outcome in zip(TRIALS, outcomes, strict=True):
-        parts.keep(trial, outcome)
-    return parts
+        cache.keep(trial, outcome)
+    return cache
 
 
 def test_rows_match_an_independently_scored_replay(errors: Columns) -> None:
@@ -64,17 +64,17 @@ def test_rows_match_an_independently_scored_replay(errors: Columns) -> None:
     records = collect(replay(log, merge(Configuration(), log.configuration, "")), log.truth)
     rows = TrialRows(errors, "known")
     assert len(rows) == 2 * 3 * 12  # trials, robots, steps
-    mine = (rows["seed"] == 0) & (rows["robot"] == "r2")
+    selected = (rows["seed"] == 0) & (rows["robot"] == "r2")
     pairs = [records.pairs["r2", peer] for peer in ("r1", "r3")]
-    off = [((p.pose - p.truth)[:, :2] ** 2).sum(axis=1) for p in pairs]
-    assert rows["posed_square"][mine] == pytest.approx(sum(off))
-    assert rows["distance"][mine] == pytest.approx(np.mean([np.hypot(*p.truth[:, :2].T) for p in pairs], axis=0))
-    assert (rows["posed"][mine] == 2).all()
-    assert rows["tracked"][mine].tolist() == sum(p.having("tracked") for p in pairs).tolist()
+    squares = [((p.pose - p.truth)[:, :2] ** 2).sum(axis=1) for p in pairs]
+    assert rows["posed_square"][selected] == pytest.approx(sum(squares))
+    assert rows["distance"][selected] == pytest.approx(np.mean([np.hypot(*p.truth[:, :2].T) for p in pairs], axis=0))
+    assert (rows["posed"][selected] == 2).all()
+    assert rows["tracked"][selected].tolist() == sum(p.having("tracked") for p in pairs).tolist()
     assert rows["nees_by_peer"].shape == (72, 2)
     world = records.pairs["r2", "world"]
     position = transform([0, 0, -world.pose[-1, 2]], -world.pose[-1, :2])
-    assert rows["absolute_square"][mine][-1] == pytest.approx(np.sum((position - log.truth["r2"][-1, 1:3]) ** 2))
+    assert rows["absolute_square"][selected][-1] == pytest.approx(np.sum((position - log.truth["r2"][-1, 1:3]) ** 2))
     assert rows["aligned_square"].sum() < rows["absolute_square"].sum()
 
 
@@ -87,11 +87,11 @@ def test_unknown_initial_poses_give_no_world_pose_and_no_initial_bound(errors: C
 
 def test_the_bound_is_computed_only_at_the_requested_steps() -> None:
     sparse = run(Trial(SMALL, bound_every=5)).errors
-    every = run(Trial(SMALL)).errors
+    dense = run(Trial(SMALL)).errors
     at = np.isin(sparse["step"], (2, 7, 12))
     assert (sparse["compared"][at] == 2).all()
     assert (sparse["compared"][~at] == 0).all()
-    assert sparse["compared_bound"][at] == pytest.approx(every["compared_bound"][at])
+    assert sparse["compared_bound"][at] == pytest.approx(dense["compared_bound"][at])
 
 
 def test_a_run_is_aligned_by_one_rigid_motion() -> None:
@@ -121,21 +121,21 @@ def test_teams_of_any_size_share_a_table() -> None:
     np.testing.assert_array_equal(table["nees_by_peer"], [[1, 1], [1, 1], [1, np.nan], [1, np.nan]])
 
 
-def test_the_cache_reuses_only_matching_trials(kept: FinishedTrials, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert all(kept.holds(trial) for trial in TRIALS)
+def test_the_cache_reuses_only_matching_trials(filled_cache: FinishedTrials, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert all(filled_cache.holds(trial) for trial in TRIALS)
     other = replace(TRIALS[0], scenario=replace(SMALL, shadowing_db=3.0))
-    assert not kept.holds(other)
-    assert not kept.holds(replace(TRIALS[0], estimators=("dgorl",)))
+    assert not filled_cache.holds(other)
+    assert not filled_cache.holds(replace(TRIALS[0], estimators=("dgorl",)))
     monkeypatch.setattr(results, "program", lambda: "dgorl of yesterday")
-    assert not any(kept.holds(trial) for trial in TRIALS)
+    assert not any(filled_cache.holds(trial) for trial in TRIALS)
 
 
-def test_a_damaged_cache_file_is_ignored(kept: FinishedTrials) -> None:
-    path = kept.folder / f"{results.key(TRIALS[1])}.errors.parquet"
+def test_a_damaged_cache_file_is_ignored(filled_cache: FinishedTrials) -> None:
+    path = filled_cache.folder / f"{results.key(TRIALS[1])}.errors.parquet"
     path.write_bytes(path.read_bytes()[:-20])
-    assert [kept.holds(trial) for trial in TRIALS] == [True, False, True, True]
-    (kept.folder / f"{results.key(TRIALS[2])}.timings.parquet").unlink()
-    assert not kept.holds(TRIALS[2])
+    assert [filled_cache.holds(trial) for trial in TRIALS] == [True, False, True, True]
+    (filled_cache.folder / f"{results.key(TRIALS[2])}.timings.parquet").unlink()
+    assert not filled_cache.holds(TRIALS[2])
 
 
 def test_an_interrupted_write_leaves_no_file(tmp_path: Path) -> None:
@@ -145,53 +145,53 @@ def test_an_interrupted_write_leaves_no_file(tmp_path: Path) -> None:
     assert not list(tmp_path.iterdir())
 
 
-def test_the_table_is_independent_of_the_workers(tmp_path: Path, kept: FinishedTrials) -> None:
+def test_the_table_is_independent_of_the_workers(tmp_path: Path, filled_cache: FinishedTrials) -> None:
     tables = []
-    combine(TRIALS, kept, tmp_path, "alone")
+    combine(TRIALS, filled_cache, tmp_path, "alone")
     tables.append((tmp_path / "alone.parquet").read_bytes())
     for workers in (1, 2):
-        parts = FinishedTrials(tmp_path / f"{workers}")
-        assert sorted(map(results.key, compute(TRIALS, parts, workers))) == sorted(map(results.key, TRIALS))
-        combine(TRIALS, parts, tmp_path, f"by{workers}")
+        cache = FinishedTrials(tmp_path / f"{workers}")
+        assert sorted(map(results.key, compute(TRIALS, cache, workers))) == sorted(map(results.key, TRIALS))
+        combine(TRIALS, cache, tmp_path, f"by{workers}")
         tables.append((tmp_path / f"by{workers}.parquet").read_bytes())
     assert tables[0] == tables[1] == tables[2]
 
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")  # Dask emits warnings of its own.
-def test_a_dask_cluster_gives_the_same_table(tmp_path: Path, kept: FinishedTrials) -> None:
+def test_a_dask_cluster_gives_the_same_table(tmp_path: Path, filled_cache: FinishedTrials) -> None:
     distributed = pytest.importorskip("distributed")
-    combine(TRIALS, kept, tmp_path, "alone")
+    combine(TRIALS, filled_cache, tmp_path, "alone")
     with distributed.LocalCluster(
         n_workers=2, threads_per_worker=1, dashboard_address=None, host="127.0.0.1"
     ) as cluster:
-        parts = FinishedTrials(tmp_path / "cluster")
-        list(compute(TRIALS, parts, 1, cluster.scheduler_address))
-        combine(TRIALS, parts, tmp_path, "cluster")
+        cache = FinishedTrials(tmp_path / "cluster")
+        list(compute(TRIALS, cache, 1, cluster.scheduler_address))
+        combine(TRIALS, cache, tmp_path, "cluster")
     assert (tmp_path / "alone.parquet").read_bytes() == (tmp_path / "cluster.parquet").read_bytes()
 
 
 def test_an_interrupted_experiment_resumes(
-    tmp_path: Path, kept: FinishedTrials, outcomes: list[Outcome], monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, filled_cache: FinishedTrials, outcomes: list[Outcome], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    given = dict(zip(TRIALS, outcomes, strict=True))
-    asked: list[Trial] = []
+    known_outcomes = dict(zip(TRIALS, outcomes, strict=True))
+    requested: list[Trial] = []
 
-    def alone(work: object, tasks: list[Trial], workers: int) -> Iterator[tuple[Trial, tuple[str, Outcome]]]:
+    def in_this_process(work: object, tasks: list[Trial], workers: int) -> Iterator[tuple[Trial, tuple[str, Outcome]]]:
         for task in tasks:
-            asked.append(task)
-            if len(asked) == 3:
+            requested.append(task)
+            if len(requested) == 3:
                 raise KeyboardInterrupt
-            yield task, (results.program(), given[task])
+            yield task, (results.program(), known_outcomes[task])
 
-    monkeypatch.setattr(experiments, "on_processes", alone)
-    parts = FinishedTrials(tmp_path / "interrupted")
+    monkeypatch.setattr(experiments, "on_processes", in_this_process)
+    cache = FinishedTrials(tmp_path / "interrupted")
     with pytest.raises(KeyboardInterrupt):
-        list(compute(TRIALS, parts, 1))
-    assert sum(parts.holds(trial) for trial in TRIALS) == 2
-    assert set(compute(TRIALS, parts, 1)) == set(TRIALS)
-    assert len(asked) == 5  # Only the interrupted third trial runs twice.
-    for name, folder in (("all", kept), ("resumed", parts)):
+        list(compute(TRIALS, cache, 1))
+    assert sum(cache.holds(trial) for trial in TRIALS) == 2
+    assert set(compute(TRIALS, cache, 1)) == set(TRIALS)
+    assert len(requested) == 5  # Only the interrupted third trial runs twice.
+    for name, folder in (("all", filled_cache), ("resumed", cache)):
         combine(TRIALS, folder, tmp_path, name)
     assert (tmp_path / "all.parquet").read_bytes() == (tmp_path / "resumed.parquet").read_bytes()
 
@@ -235,9 +235,9 @@ def test_the_stopwatch_changes_nothing_and_counts_each_stage_once(monkeypatch: p
 
 
 def test_claims_are_computed_from_the_rows(errors: Columns, outcomes: list[Outcome]) -> None:
-    ours, theirs = TrialRows(errors, "known"), TrialRows(errors, "known", "naive")
-    late = ours["step"] >= 10
-    expected = np.sqrt(ours["posed_square"][late].sum() / theirs["posed_square"][late].sum())
+    dgorl_rows, naive_rows = TrialRows(errors, "known"), TrialRows(errors, "known", "naive")
+    late = dgorl_rows["step"] >= 10
+    expected = np.sqrt(dgorl_rows["posed_square"][late].sum() / naive_rows["posed_square"][late].sum())
     result = {claim.claim: claim for claim in answers.comparison(errors)}
     claim = result["relative RMSE lower than that of naive fusion, same inputs, known initial poses"]
     assert claim.ratio == pytest.approx(expected)
@@ -245,18 +245,18 @@ def test_claims_are_computed_from_the_rows(errors: Columns, outcomes: list[Outco
     assert (claim.note == "the baseline is better") == (expected > 1)
     first = answers.accuracy(errors)[0]
     assert first.value == pytest.approx(
-        np.sqrt(ours["compared_square"][late].sum() / ours["compared_bound"][late].sum())
+        np.sqrt(dgorl_rows["compared_square"][late].sum() / dgorl_rows["compared_bound"][late].sum())
     )
     assert first.met == (first.value <= 1.05)
     mean = answers.absolute(errors)[0]
-    assert mean.value == pytest.approx(np.sqrt(ours["absolute_square"]).mean())
+    assert mean.value == pytest.approx(np.sqrt(dgorl_rows["absolute_square"]).mean())
     assert mean.ratio == pytest.approx(mean.value / 4.2)
     assert answers.absolute(errors)[1].value == pytest.approx(100 * mean.value / 20)
 
 
 def test_a_missed_target_is_reported() -> None:
-    of = {"value": 1.2, "low": 1.0, "high": 1.3}
-    assert kept_limit(of, "≤ 1.05", lambda x: x <= 1.05) == {
+    interval = {"value": 1.2, "low": 1.0, "high": 1.3}
+    assert kept_limit(interval, "≤ 1.05", lambda x: x <= 1.05) == {
         "asked": "≤ 1.05", "met": False, "note": "the interval includes the target",
     }  # fmt: skip
     row = Claim("c", "4.2 m", 1.2, "m", 1.0, 1.3, trials=3, asked="≤ 1.05", met=False)
@@ -297,6 +297,6 @@ def test_the_plan_matches_the_paper() -> None:
     assert all(replace(t.scenario, seed=0, terrain=False) == defaults for t in plan[:3])
     assert plan[0].estimators[0] == "dgorl"
     assert not paper.sweeps()
-    around = replace(paper, sweep=True).sweeps()
-    assert {json.loads(results.definition(t))["name"].split("=")[0] for t in around} == set(experiments.SWEEPS)
-    assert len({results.key(t) for t in (*plan, *around)}) == len(plan) + len(around)
+    sweeps = replace(paper, sweep=True).sweeps()
+    assert {json.loads(results.definition(t))["name"].split("=")[0] for t in sweeps} == set(experiments.SWEEPS)
+    assert len({results.key(t) for t in (*plan, *sweeps)}) == len(plan) + len(sweeps)

@@ -64,8 +64,8 @@ def test_heading_error_wraps() -> None:
 def test_position_error_is_in_the_ego_frame() -> None:
     """The ego robot is turned by 90°, and the error is given along its own axes."""
     truth = {"a": np.array([[0.0, 0, 0, np.pi / 2]]), "b": np.array([[0.0, 0, 5, 0]])}
-    seen = PeerEstimate(np.array([5.5, 0.25, -np.pi / 2]), np.eye(3), T, 1.0, 0.0)
-    r = collect([tick(0.0, {"a": {"b": seen}})], truth).pairs["a", "b"]
+    peer_result = PeerEstimate(np.array([5.5, 0.25, -np.pi / 2]), np.eye(3), T, 1.0, 0.0)
+    r = collect([tick(0.0, {"a": {"b": peer_result}})], truth).pairs["a", "b"]
     assert r.truth[0] == pytest.approx([5, 0, -np.pi / 2])
     assert metrics.position_error(r)[0] == pytest.approx([0.5, 0.25])
 
@@ -101,9 +101,9 @@ def test_nees_uses_the_whole_covariance() -> None:
 
 
 def test_the_bound_is_the_semi_major_axis_of_the_95_percent_ellipse() -> None:
-    turn = np.array([[0.8, -0.6], [0.6, 0.8]])
+    rotation = np.array([[0.8, -0.6], [0.6, 0.8]])
     covariance = np.eye(3)
-    covariance[:2, :2] = turn @ np.diag([4.0, 0.25]) @ turn.T
+    covariance[:2, :2] = rotation @ np.diag([4.0, 0.25]) @ rotation.T
     r = record([(0, 0, 0)], [T], covariance=covariance[None])
     assert metrics.bound_95(r) == pytest.approx([2 * np.sqrt(stats.chi2.ppf(0.95, 2))])
 
@@ -138,8 +138,8 @@ def test_ratio_of_predicted_to_measured_error() -> None:
 
 
 def test_bootstrap_resamples_whole_trials() -> None:
-    alike = [np.array([1.0, 9.0]), np.array([9.0, 1.0])]
-    assert metrics.bootstrap_rmse(alike) == pytest.approx((np.sqrt(5), np.sqrt(5)))
+    identical = [np.array([1.0, 9.0]), np.array([9.0, 1.0])]
+    assert metrics.bootstrap_rmse(identical) == pytest.approx((np.sqrt(5), np.sqrt(5)))
     rng = np.random.default_rng(0)
     trials = [rng.normal(size=40) ** 2 * rng.uniform(0.5, 2) for _ in range(30)]
     low, high = metrics.bootstrap_rmse(trials)
@@ -170,8 +170,8 @@ def test_ground_truth_of_the_world_frame_and_of_unknown_robots() -> None:
 
 
 def test_a_peer_is_isolated_before_it_is_first_observed() -> None:
-    here = PeerEstimate(np.array([1.0, 0, 0]), np.eye(3), T, 1.0, 0.0)
-    r = collect([tick(0.0, {"a": {}}), tick(0.5, {"a": {"b": here}})], {}).pairs["a", "b"]
+    located = PeerEstimate(np.array([1.0, 0, 0]), np.eye(3), T, 1.0, 0.0)
+    r = collect([tick(0.0, {"a": {}}), tick(0.5, {"a": {"b": located}})], {}).pairs["a", "b"]
     assert r.t.tolist() == [0.0, 0.5]
     assert r.status == (I, T)
     assert np.isnan(r.pose[0]).all()
@@ -182,44 +182,50 @@ def test_a_peer_is_isolated_before_it_is_first_observed() -> None:
 def test_the_summary_gives_the_final_status_and_reason() -> None:
     lost = PeerEstimate(None, None, I, 0.0, 12.0, "no odometry from b for 12 s", "restore the link")
     ticks = [tick(0.5 * k, {"a": {"b": lost}}) for k in range(2)]
-    seen = metrics.summarize(collect(iter(ticks), {}))["egos"]["a"]["peers"]["b"]
-    assert (seen["status"], seen["reason"], seen["resolve_by"]) == ("isolated", lost.reason, lost.resolve_by)
-    assert seen["time_to_track_s"] is None
+    peer_result = metrics.summarize(collect(iter(ticks), {}))["egos"]["a"]["peers"]["b"]
+    assert (peer_result["status"], peer_result["reason"], peer_result["resolve_by"]) == (
+        "isolated",
+        lost.reason,
+        lost.resolve_by,
+    )
+    assert peer_result["time_to_track_s"] is None
 
 
 def test_hypotheses_are_recorded_per_update() -> None:
     hypotheses = tuple(PeerHypothesis(p, np.array([x, 0, 0]), np.eye(3)) for p, x in ((0.7, 1.0), (0.3, 2.0)))
     uncertain = PeerEstimate(hypotheses[0].pose, np.eye(3), Status.AMBIGUOUS, 0.7, 0.0, hypotheses=hypotheses)
-    here = PeerEstimate(np.array([1.0, 0, 0]), np.eye(3), T, 1.0, 0.0)
-    record = collect([tick(0.5 * k, {"a": {"b": seen}}) for k, seen in enumerate((here, uncertain))], {}).pairs[
-        "a", "b"
-    ]
+    located = PeerEstimate(np.array([1.0, 0, 0]), np.eye(3), T, 1.0, 0.0)
+    record = collect(
+        [tick(0.5 * k, {"a": {"b": peer_result}}) for k, peer_result in enumerate((located, uncertain))], {}
+    ).pairs["a", "b"]
     assert record.hypotheses == {1: hypotheses}
     assert not record.located[1]
     assert record.pose[1, 0] == 1.0
 
 
 def test_summary_leaves_the_world_out() -> None:
-    here = PeerEstimate(np.array([1.0, 0, 0]), np.eye(3), T, 1.0, 0.0)
-    gone = PeerEstimate(None, None, I, 0.0, np.inf, "nothing heard", "come closer")
-    ticks = [tick(0.5 * k, {"a": {"b": here if k else gone, WORLD: here}}) for k in range(4)]
+    located = PeerEstimate(np.array([1.0, 0, 0]), np.eye(3), T, 1.0, 0.0)
+    isolated = PeerEstimate(None, None, I, 0.0, np.inf, "no data", "come closer")
+    ticks = [tick(0.5 * k, {"a": {"b": located if k else isolated, WORLD: located}}) for k in range(4)]
     truth = {"a": np.array([[0.0, 0, 0, 0], [1.0, 0, 0, 0]]), "b": np.array([[0.0, 1, 0, 0], [1.0, 1, 0, 0]])}
     records: Records = collect(iter(ticks), truth)
     summary = metrics.summarize(records)
     assert summary["ticks"] == 4
     assert list(summary["egos"]) == ["a"]
     assert list(summary["egos"]["a"]["peers"]) == ["b"]
-    seen = summary["egos"]["a"]["peers"]["b"]
-    assert seen["time_to_track_s"] == 0.5
-    assert (seen["status"], seen["reason"], seen["resolve_by"]) == ("tracked", "", "")
-    assert seen["truth_fraction"] == 0.75
+    peer_result = summary["egos"]["a"]["peers"]["b"]
+    assert peer_result["time_to_track_s"] == 0.5
+    assert (peer_result["status"], peer_result["reason"], peer_result["resolve_by"]) == ("tracked", "", "")
+    assert peer_result["truth_fraction"] == 0.75
     assert summary["egos"]["a"]["tick_ms"] == pytest.approx({"median": 2.0, "p99": 2.0})
     assert summary["egos"]["a"]["rejected"] == {"too late": 2}
     assert summary["team"]["position_rmse_m"] == 0.0
     assert summary["team"]["tracked_fraction"] == 0.75
 
 
-def tick(stamp: float, seen: Mapping[str, Mapping[str, PeerEstimate]]) -> Any:
-    nothing = OptimizedGraph({}, (), np.zeros((0, 0)))
-    estimates = {ego: Estimate(ego, stamp, peers, {"too late": 2}, lambda: nothing) for ego, peers in seen.items()}
-    return SimpleNamespace(stamp=stamp, estimates=estimates, cpu_s=dict.fromkeys(seen, 0.002), exchanges=())
+def tick(stamp: float, peer_result: Mapping[str, Mapping[str, PeerEstimate]]) -> Any:
+    empty_graph = OptimizedGraph({}, (), np.zeros((0, 0)))
+    estimates = {
+        ego: Estimate(ego, stamp, peers, {"too late": 2}, lambda: empty_graph) for ego, peers in peer_result.items()
+    }
+    return SimpleNamespace(stamp=stamp, estimates=estimates, cpu_s=dict.fromkeys(peer_result, 0.002), exchanges=())

@@ -35,7 +35,7 @@ def record() -> PairRecord:
         ego="r1", peer="r2", t=np.array([0.1, 0.6, 1.1, 1.6]), pose=pose, covariance=covariance,
         status=STATUS, probability=np.array([0.0, 0.4, 1.0, 1.0]),
         age=np.array([np.inf, 0.1, 0.1, 0.2]),
-        reason=("nothing heard", 'two places, "left" or right', "", ""),
+        reason=("no data", 'two poses, "left" or right', "", ""),
         resolve_by=("", "turn, then go on", "", ""),
         truth=truth, tangent=2.0 * covariance, velocity=0.5 * pose,
         reason_code=(ReasonCode.NO_DATA, *[ReasonCode.NONE] * 3), jumps=(0, 0, 1, 1),

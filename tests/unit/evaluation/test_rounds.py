@@ -56,9 +56,9 @@ def test_lossless_gossip_takes_as_many_rounds_as_the_diameter_of_the_ring() -> N
     sizes = rounds.bundle_sizes(log)
     team = GossipTeam(window.problem, rounds.owners(window, log.robots), links, sizes)
     assert (links == ring(5)).all()
-    for held in (3, 5):
+    for expected_count in (3, 5):
         team.round(links)
-        assert (team._held.sum(axis=1) == held).all()
+        assert (team._held.sum(axis=1) == expected_count).all()
     assert (team.sent > sizes).all()
 
 
@@ -68,13 +68,14 @@ def test_curves_are_cached_and_plotted(
     known = dict(curves)
     monkeypatch.setattr("dgorl.evaluation.experiment.rounds.settings", lambda trials, seed: list(known))
     monkeypatch.setattr(
-        "dgorl.evaluation.experiment.rounds.on_processes", lambda run, wanted, workers: [(s, known[s]) for s in wanted]
+        "dgorl.evaluation.experiment.rounds.on_processes",
+        lambda run, requested, workers: [(s, known[s]) for s in requested],
     )
-    parts = FinishedTrials(tmp_path / "parts")
-    first = measure_all(parts, 1, 0, 1)
+    cache = FinishedTrials(tmp_path / "parts")
+    first = measure_all(cache, 1, 0, 1)
     # The second call uses the cache.
     known.update(dict.fromkeys(known, Curve((0.0,), (0.0,))))
-    again = measure_all(parts, 1, 0, 1)
+    again = measure_all(cache, 1, 0, 1)
     assert [setting.way for setting, _ in again] == list(ROUNDS)
     for (_, curve), (_, kept) in zip(first, again, strict=True):
         np.testing.assert_array_equal(curve.gap, kept.gap)

@@ -24,8 +24,8 @@ def test_there_is_one_row_per_checkpoint_and_parameter() -> None:
         LearnedParameter("range_bias", ("r1", 'the "old" one'), 0.1 + 0.2, 0.05, False),
         LearnedParameter("speed_scale", ("r1",), 0.95, 0.01, True),
     )
-    nodes = [TeamCalibration(stamp, parameters, noise("range", 1.5)) for stamp in (5.0, 10.0)]
-    rows = list(csv.DictReader(calibration_lines(nodes)))
+    checkpoints = [TeamCalibration(stamp, parameters, noise("range", 1.5)) for stamp in (5.0, 10.0)]
+    rows = list(csv.DictReader(calibration_lines(checkpoints)))
     assert [row["t"] for row in rows] == ["5.0"] * 4 + ["10.0"] * 4
     assert [(row["robot"], row["peer"], row["parameter"], row["released"]) for row in rows[:4]] == [
         ("", "", "path_loss_exponent", "1"),

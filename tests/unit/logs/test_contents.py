@@ -146,10 +146,10 @@ def test_select_keeps_odometry_and_the_named_kinds(tmp_path: Path) -> None:
 
 def test_later_ground_truth_does_not_reach_the_estimator(tmp_path: Path) -> None:
     truth = "t,robot,x,y,theta\n0,r1,2,2,2\n0.5,r1,9,9,9\n0.7,r2,3,3,3\n0.9,r2,9,9,9\n"
-    whole = formats.read(folder(tmp_path, **{"groundtruth.csv": truth}))
+    original = formats.read(folder(tmp_path, **{"groundtruth.csv": truth}))
     corrupt = formats.read(folder(tmp_path, **{"groundtruth.csv": truth.replace("9,9,9", "-1,77,3")}))
-    assert same_for_the_estimator(whole, corrupt)
-    assert not np.array_equal(whole.truth["r1"], corrupt.truth["r1"])
+    assert same_for_the_estimator(original, corrupt)
+    assert not np.array_equal(original.truth["r1"], corrupt.truth["r1"])
 
 
 MRCLAM = {
@@ -270,10 +270,10 @@ def test_pyfg_landmark_sightings(tmp_path: Path) -> None:
     file.write_text(PYFG + "VERTEX_XY M1 3 3\nEDGE_SE2_XY 10.5 A101 M1 0 2 0.04 0 0.01\n")
     log = formats.read(file)
     assert log.members == ("A", "B", "L", "M")
-    seen = [m for m in log.measurements if "M" in robots_of(m)]
-    assert [type(m) for m in seen] == [Range, Bearing]
-    assert (seen[0].range, seen[0].sigma) == pytest.approx((2.0, 0.1))
-    assert (seen[1].bearing, seen[1].sigma) == pytest.approx((pi / 2, 0.1))
+    to_landmark = [m for m in log.measurements if "M" in robots_of(m)]
+    assert [type(m) for m in to_landmark] == [Range, Bearing]
+    assert (to_landmark[0].range, to_landmark[0].sigma) == pytest.approx((2.0, 0.1))
+    assert (to_landmark[1].bearing, to_landmark[1].sigma) == pytest.approx((pi / 2, 0.1))
     assert not log.skipped.keys() - {"ground truth pose with a repeated timestamp"}
 
 
@@ -294,13 +294,13 @@ def test_a_relative_position_is_converted_conservatively(
 ) -> None:
     """The range and the bearing together must not claim a smaller uncertainty in any direction."""
     rotation = se2.rotation(turn)
-    given_ = rotation @ np.diag([along**2, across**2]) @ rotation.T
+    covariance = rotation @ np.diag([along**2, across**2]) @ rotation.T
     x, y = 5 * np.cos(angle), 5 * np.sin(angle)
-    distance, bearing = relative_position("a", "b", 0.0, x, y, (given_[0, 0], given_[0, 1], given_[1, 1]))
+    distance, bearing = relative_position("a", "b", 0.0, x, y, (covariance[0, 0], covariance[0, 1], covariance[1, 1]))
     assert distance.range == pytest.approx(5)
     assert bearing.bearing == pytest.approx(angle)
     assert distance.sigma is not None
     assert bearing.sigma is not None
-    sight = se2.rotation(angle)
-    claimed = sight @ np.diag([distance.sigma**2, (5 * bearing.sigma) ** 2]) @ sight.T
-    assert np.linalg.eigvalsh(claimed - given_)[0] >= -1e-9
+    line_of_sight = se2.rotation(angle)
+    claimed = line_of_sight @ np.diag([distance.sigma**2, (5 * bearing.sigma) ** 2]) @ line_of_sight.T
+    assert np.linalg.eigvalsh(claimed - covariance)[0] >= -1e-9

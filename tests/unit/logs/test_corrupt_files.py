@@ -39,7 +39,7 @@ EDGE_RANGE 0.5 A1 L0 3.0 0.01
 """
 
 
-def make(folder: Path, files: dict[str, str]) -> Path:
+def write_files(folder: Path, files: dict[str, str]) -> Path:
     for name, text in files.items():
         (folder / name).write_text(text)
     return folder
@@ -51,7 +51,7 @@ def replace_line(text: str, line: int, new: str) -> str:
     return "\n".join(lines)
 
 
-def refused(path: Path, *fragments: str) -> None:
+def assert_refused(path: Path, *fragments: str) -> None:
     with pytest.raises(LogError) as caught:
         formats.read(path)
     for fragment in fragments:
@@ -65,13 +65,13 @@ def test_the_unmodified_fixtures_are_valid(tmp_path: Path) -> None:
         ("intervals", FOLDER | {"odometry.csv": INTERVALS}),
     ):
         (tmp_path / name).mkdir()
-        assert formats.read(make(tmp_path / name, files)).measurements
+        assert formats.read(write_files(tmp_path / name, files)).measurements
     (tmp_path / "a.pyfg").write_text(PYFG)
     assert formats.read(tmp_path / "a.pyfg").measurements
 
 
 @pytest.mark.parametrize(
-    ("file", "line", "new", "what"),
+    ("file", "line", "new", "message"),
     [
         ("odometry.csv", 4, "1.0,r1,0.5", "expected 4 fields"),
         ("odometry.csv", 4, "1.0,r1,0.5,0.1,9", "expected 4 fields"),
@@ -92,13 +92,13 @@ def test_the_unmodified_fixtures_are_valid(tmp_path: Path) -> None:
         ("groundtruth.csv", 4, "1.0,r7,0,0,0", "unknown robot `r7`"),
     ],
 )
-def test_dgorl_folder(tmp_path: Path, file: str, line: int, new: str, what: str) -> None:
-    make(tmp_path, FOLDER | {file: replace_line(FOLDER[file], line, new)})
-    refused(tmp_path, f"{file}:{line}: ", what)
+def test_dgorl_folder(tmp_path: Path, file: str, line: int, new: str, message: str) -> None:
+    write_files(tmp_path, FOLDER | {file: replace_line(FOLDER[file], line, new)})
+    assert_refused(tmp_path, f"{file}:{line}: ", message)
 
 
 @pytest.mark.parametrize(
-    ("new", "what"),
+    ("new", "message"),
     [
         ("1,2,r1,0.5,0", "expected 6 fields"),
         ("1,2,r1,0.5,0,0,1,0,0,1,0", "expected 6 fields"),
@@ -109,13 +109,13 @@ def test_dgorl_folder(tmp_path: Path, file: str, line: int, new: str, what: str)
         ("1,2,r1,0.5,0,0,1,0,0,nan,0,1", "covariance must be positive definite"),
     ],
 )
-def test_odometry_intervals(tmp_path: Path, new: str, what: str) -> None:
-    make(tmp_path, FOLDER | {"odometry.csv": INTERVALS + new + "\n"})
-    refused(tmp_path, "odometry.csv:4: ", what)
+def test_odometry_intervals(tmp_path: Path, new: str, message: str) -> None:
+    write_files(tmp_path, FOLDER | {"odometry.csv": INTERVALS + new + "\n"})
+    assert_refused(tmp_path, "odometry.csv:4: ", message)
 
 
 @pytest.mark.parametrize(
-    ("text", "where", "what"),
+    ("text", "location", "message"),
     [
         ("- r1\n", ":1: ", "must hold keys and values"),
         ("robots: []\n", ":1: ", "`robots` must list"),
@@ -147,13 +147,13 @@ def test_odometry_intervals(tmp_path: Path, new: str, what: str) -> None:
         ("robots: [r1, r2]\nwindow: 30\n", ":2: ", "unknown key `window`"),
     ],
 )
-def test_team(tmp_path: Path, text: str, where: str, what: str) -> None:
-    make(tmp_path, FOLDER | {"team.yaml": text})
-    refused(tmp_path, f"team.yaml{where}", what)
+def test_team(tmp_path: Path, text: str, location: str, message: str) -> None:
+    write_files(tmp_path, FOLDER | {"team.yaml": text})
+    assert_refused(tmp_path, f"team.yaml{location}", message)
 
 
 @pytest.mark.parametrize(
-    ("file", "line", "new", "what"),
+    ("file", "line", "new", "message"),
     [
         ("Barcodes.dat", 3, "2", "expected 2 fields (subject barcode), found 1"),
         ("Barcodes.dat", 3, "2 5", "barcode 5 appears twice"),
@@ -170,13 +170,13 @@ def test_team(tmp_path: Path, text: str, where: str, what: str) -> None:
         ("Robot1_Groundtruth.dat", 2, "-0.1 0 0 0", "time runs backwards"),
     ],
 )
-def test_mrclam(tmp_path: Path, file: str, line: int, new: str, what: str) -> None:
-    make(tmp_path, MRCLAM | {file: replace_line(MRCLAM[file], line, new)})
-    refused(tmp_path, f"{file}:{line}: ", what)
+def test_mrclam(tmp_path: Path, file: str, line: int, new: str, message: str) -> None:
+    write_files(tmp_path, MRCLAM | {file: replace_line(MRCLAM[file], line, new)})
+    assert_refused(tmp_path, f"{file}:{line}: ", message)
 
 
 @pytest.mark.parametrize(
-    ("line", "new", "what"),
+    ("line", "new", "message"),
     [
         (1, "VERTEX_SE2 0.0 A0 0 0", "VERTEX_SE2 needs 6 fields, found 5 (theta is missing)"),
         (1, "VERTEX_SE2 0.0 A0 0 0 nan", "`theta` must be a finite number"),
@@ -197,59 +197,59 @@ def test_mrclam(tmp_path: Path, file: str, line: int, new: str, what: str) -> No
         (8, "EDGE_RANGE 0.5 A1 B9 3.0 0.01", "no vertex is called B9"),
     ],
 )
-def test_pyfg(tmp_path: Path, line: int, new: str, what: str) -> None:
+def test_pyfg(tmp_path: Path, line: int, new: str, message: str) -> None:
     file = tmp_path / "log.pyfg"
     file.write_text(replace_line(PYFG, line, new))
-    refused(file, f"log.pyfg:{line}: ", what)
+    assert_refused(file, f"log.pyfg:{line}: ", message)
 
 
 @pytest.mark.parametrize("name", ["rssi.csv", "ranges.csv", "bearings.csv", "odometry.csv", "groundtruth.csv"])
 def test_empty_file(tmp_path: Path, name: str) -> None:
-    make(tmp_path, FOLDER | {name: ""})
-    refused(tmp_path, f"{name}:1: the file is empty; its first line must name the columns")
+    write_files(tmp_path, FOLDER | {name: ""})
+    assert_refused(tmp_path, f"{name}:1: the file is empty; its first line must name the columns")
 
 
 def test_missing_and_unknown_paths(tmp_path: Path) -> None:
-    refused(tmp_path / "nowhere", "nowhere: no such file or folder")
-    refused(tmp_path, "an empty folder; a log folder holds odometry.csv")
+    assert_refused(tmp_path / "nowhere", "nowhere: no such file or folder")
+    assert_refused(tmp_path, "an empty folder; a log folder holds odometry.csv")
     (tmp_path / "notes.txt").write_text("hello")
-    refused(tmp_path, "not a log; a log folder holds odometry.csv")
-    refused(tmp_path / "notes.txt", "notes.txt: not a log")
+    assert_refused(tmp_path, "not a log; a log folder holds odometry.csv")
+    assert_refused(tmp_path / "notes.txt", "notes.txt: not a log")
 
 
 def test_no_odometry(tmp_path: Path) -> None:
-    make(tmp_path, FOLDER | {"odometry.csv": "t,robot,v,omega\n0.0,r1,0.5,0.1\n"})
-    refused(tmp_path, "odometry.csv: holds no odometry")
+    write_files(tmp_path, FOLDER | {"odometry.csv": "t,robot,v,omega\n0.0,r1,0.5,0.1\n"})
+    assert_refused(tmp_path, "odometry.csv: holds no odometry")
     (tmp_path / "odometry.csv").unlink()
-    refused(tmp_path, "odometry.csv: no such file; a log needs odometry.csv")
+    assert_refused(tmp_path, "odometry.csv: no such file; a log needs odometry.csv")
     (tmp_path / "empty.pyfg").write_text("")
-    refused(tmp_path / "empty.pyfg", "empty.pyfg: holds no odometry")
+    assert_refused(tmp_path / "empty.pyfg", "empty.pyfg: holds no odometry")
 
 
 def test_no_odometry_in_mrclam(tmp_path: Path) -> None:
-    make(tmp_path, {"Barcodes.dat": "1 5\n"})
-    refused(tmp_path, "holds no RobotN_Odometry.dat")
-    make(tmp_path, {"Robot1_Odometry.dat": "# none\n", "Robot1_Measurement.dat": "# none\n"})
-    refused(tmp_path, "holds no odometry")
+    write_files(tmp_path, {"Barcodes.dat": "1 5\n"})
+    assert_refused(tmp_path, "holds no RobotN_Odometry.dat")
+    write_files(tmp_path, {"Robot1_Odometry.dat": "# none\n", "Robot1_Measurement.dat": "# none\n"})
+    assert_refused(tmp_path, "holds no odometry")
     (tmp_path / "Robot1_Measurement.dat").unlink()
-    refused(tmp_path, "Robot1_Measurement.dat: no such file")
+    assert_refused(tmp_path, "Robot1_Measurement.dat: no such file")
 
 
 def test_no_measurements_between_robots(tmp_path: Path) -> None:
-    make(tmp_path, {name: FOLDER[name] for name in ("team.yaml", "odometry.csv")})
-    refused(tmp_path, "add one of rssi.csv, ranges.csv, bearings.csv")
+    write_files(tmp_path, {name: FOLDER[name] for name in ("team.yaml", "odometry.csv")})
+    assert_refused(tmp_path, "add one of rssi.csv, ranges.csv, bearings.csv")
 
 
 def test_odometry_of_pyfg_runs_backwards(tmp_path: Path) -> None:
     edges = "EDGE_SE2 0.5 A0 A1 1 0 0 1 0 0 1 0 1\nEDGE_SE2 0.45 A1 A2 1 0 0 1 0 0 1 0 1\n"
     vertices = "".join(f"VERTEX_SE2 {0.5 * k} A{k} 0 0 0\n" for k in range(3))
     (tmp_path / "a.pyfg").write_text(vertices + edges)
-    refused(tmp_path / "a.pyfg", "a.pyfg:5: odometry must end after it starts, got 0.5 to 0.45")
+    assert_refused(tmp_path / "a.pyfg", "a.pyfg:5: odometry must end after it starts, got 0.5 to 0.45")
 
 
 def test_landmark_and_robot_share_a_letter(tmp_path: Path) -> None:
     (tmp_path / "a.pyfg").write_text(PYFG.replace("L0", "A7"))
-    refused(tmp_path / "a.pyfg", "landmark A7 and robot A share a letter")
+    assert_refused(tmp_path / "a.pyfg", "landmark A7 and robot A share a letter")
 
 
 HEIGHTS = "t,robot,z,sigma\n0.5,r1,2.0,0.1\n"
@@ -257,7 +257,7 @@ NAMED = "t,from,to,range,sigma,from_antenna,to_antenna\n0.5,r1,r2,3.0,,left,\n"
 
 
 @pytest.mark.parametrize(
-    ("file", "text", "what"),
+    ("file", "text", "message"),
     [
         ("heights.csv", HEIGHTS + "0.6,r5,2.0,0.1", "unknown robot `r5`"),
         ("ranges.csv", NAMED + "0.6,r1,r2,3.0,,roof,", "r1 has no antenna `roof`; its antennas are left, right"),
@@ -265,7 +265,7 @@ NAMED = "t,from,to,range,sigma,from_antenna,to_antenna\n0.5,r1,r2,3.0,,left,\n"
         ("ranges.csv", NAMED + "0.6,r1,r2,3.0,left", "expected 7 fields"),
     ],
 )
-def test_heights_and_antennas(tmp_path: Path, file: str, text: str, what: str) -> None:
+def test_heights_and_antennas(tmp_path: Path, file: str, text: str, message: str) -> None:
     team = "robots: [r1, r2]\nantennas: {r1: {left: [0, 0.2], right: [0, -0.2]}}\n"
-    make(tmp_path, FOLDER | {"team.yaml": team, file: text + "\n"})
-    refused(tmp_path, f"{file}:3: ", what)
+    write_files(tmp_path, FOLDER | {"team.yaml": team, file: text + "\n"})
+    assert_refused(tmp_path, f"{file}:3: ", message)

@@ -24,10 +24,14 @@ SMALL = Scenario(robots=3, steps=40, terrain=True, seed=20_000)
 
 def test_terrain_does_not_affect_the_rest_of_the_simulation() -> None:
     """Adding terrain does not change the measurements, initial poses or ground truth of a seed."""
-    bare, log = simulate(replace(SMALL, terrain=False)), simulate(SMALL)
-    assert (bare.altitudes, bare.terrain) == ((), None)
-    assert (bare.measurements, bare.starts, bare.configuration) == (log.measurements, log.starts, log.configuration)
-    assert all(np.array_equal(bare.truth[robot], log.truth[robot]) for robot in bare.robots)
+    without_terrain, log = simulate(replace(SMALL, terrain=False)), simulate(SMALL)
+    assert (without_terrain.altitudes, without_terrain.terrain) == ((), None)
+    assert (without_terrain.measurements, without_terrain.starts, without_terrain.configuration) == (
+        log.measurements,
+        log.starts,
+        log.configuration,
+    )
+    assert all(np.array_equal(without_terrain.truth[robot], log.truth[robot]) for robot in without_terrain.robots)
 
 
 def test_altimeters_measure_the_terrain_height_with_the_configured_noise() -> None:
@@ -85,7 +89,7 @@ def test_terrain_and_altitudes_round_trip(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("row", "what"),
+    ("row", "message"),
     [
         ("1.0,r1,2.0", "altitude.csv:3: expected 4 fields"),
         ("1.0,r9,2.0,0.1", "altitude.csv:3: unknown robot `r9`"),
@@ -94,16 +98,16 @@ def test_terrain_and_altitudes_round_trip(tmp_path: Path) -> None:
         ("1.0,r1,1e11,1", "altitude.csv:3: height must be finite and within"),
     ],
 )
-def test_bad_altitudes(tmp_path: Path, row: str, what: str) -> None:
+def test_bad_altitudes(tmp_path: Path, row: str, message: str) -> None:
     write_folder(simulate(replace(SMALL, steps=2)), tmp_path)
     (tmp_path / "altitude.csv").write_text(f"t,robot,height,sigma\n0.5,r1,1.0,0.1\n{row}\n")
     with pytest.raises(LogError) as caught:
         formats.read(tmp_path)
-    assert what in str(caught.value)
+    assert message in str(caught.value)
 
 
 @pytest.mark.parametrize(
-    ("arrays", "what"),
+    ("arrays", "message"),
     [
         (None, "not an .npz file"),
         ({"x": LINE, "y": LINE}, "holds no array `height`"),
@@ -117,7 +121,7 @@ def test_bad_altitudes(tmp_path: Path, row: str, what: str) -> None:
         ({"x": LINE, "y": LINE, "height": np.array([{}])}, "array `height` must hold numbers"),
     ],
 )
-def test_bad_maps(tmp_path: Path, arrays: dict[str, Any] | None, what: str) -> None:
+def test_bad_maps(tmp_path: Path, arrays: dict[str, Any] | None, message: str) -> None:
     write_folder(simulate(replace(SMALL, steps=2)), tmp_path)
     buffer = io.BytesIO(b"PK is no zip")
     if arrays is not None:
@@ -126,7 +130,7 @@ def test_bad_maps(tmp_path: Path, arrays: dict[str, Any] | None, what: str) -> N
     with pytest.raises(LogError) as caught:
         formats.read(tmp_path)
     assert "terrain.npz: " in str(caught.value)
-    assert what in str(caught.value)
+    assert message in str(caught.value)
 
 
 def test_invalid_values_are_refused() -> None:

@@ -17,7 +17,7 @@ from dgorl.logs.account import account_of
 from dgorl.logs.log import Log
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import Displacement, Odometry, Range, Rssi, YawRate
-from tests.unit.logs.test_corrupt_files import refused
+from tests.unit.logs.test_corrupt_files import assert_refused
 
 TIMES = [k / 10 for k in range(60)]
 UNIX = 1_700_000_000
@@ -101,7 +101,7 @@ def test_timestamps_in_smaller_units(tmp_path: Path, begin: int, odometry_unit: 
     assert "the timestamps are read as" in log.notes[0]
 
 
-def both(rows: Iterable[tuple[float, ...]]) -> list[tuple[object, ...]]:
+def for_both_robots(rows: Iterable[tuple[float, ...]]) -> list[tuple[object, ...]]:
     return [(t, robot, *rest) for t, *rest in rows for robot in ("r1", "r2")]
 
 
@@ -112,11 +112,11 @@ DEGREES = [(t, x, y, degrees(yaw)) for t, x, y, yaw in POSES]
 @pytest.mark.parametrize(
     "odometry",
     [
-        {"odometry.csv": table("t,robot,x,y,theta", both(POSES))},
-        {"odometry.csv": table("t,robot,x,y,yaw_deg", both(DEGREES))},
-        {"odometry.csv": table("t,robot,x,y,heading", both(DEGREES))},
-        {"odometry.csv": table("t,robot,x,y,z,qx,qy,qz,qw", both(QUATERNIONS))},
-        {"odometry.csv": table("t,robot,dx,dy,dtheta", both((t, *STEP) for t in TIMES[1:]))},
+        {"odometry.csv": table("t,robot,x,y,theta", for_both_robots(POSES))},
+        {"odometry.csv": table("t,robot,x,y,yaw_deg", for_both_robots(DEGREES))},
+        {"odometry.csv": table("t,robot,x,y,heading", for_both_robots(DEGREES))},
+        {"odometry.csv": table("t,robot,x,y,z,qx,qy,qz,qw", for_both_robots(QUATERNIONS))},
+        {"odometry.csv": table("t,robot,dx,dy,dtheta", for_both_robots((t, *STEP) for t in TIMES[1:]))},
         {"r1.tum": table("", QUATERNIONS, " "), "r2.tum": table("# timestamp tx ty tz qx qy qz qw", QUATERNIONS, " ")},
     ],
     ids=["poses", "degrees", "undeclared degrees", "quaternions", "increments", "TUM"],
@@ -130,23 +130,32 @@ def test_poses_become_displacements(tmp_path: Path, odometry: dict[str, str]) ->
 def test_lost_tracking_leaves_a_gap(tmp_path: Path) -> None:
     lost = [(t, 0, 0, 0, 0, 0, 0, 0) for t in TIMES[30:40]]
     restarted = [(t, *pose[1:]) for t, pose in zip(TIMES[40:], QUATERNIONS[1:], strict=False)]
-    odometry = table("t,robot,x,y,z,qx,qy,qz,qw", both(QUATERNIONS[:30] + lost + restarted))
+    odometry = table("t,robot,x,y,z,qx,qy,qz,qw", for_both_robots(QUATERNIONS[:30] + lost + restarted))
     log = read(tmp_path, CLEAN | {"odometry.csv": odometry})
     assert [m.end for m in of_type(log, Displacement) if m.robot == "r1"] == TIMES[1:30] + TIMES[41:]
     assert log.skipped == {"invalid odometry pose (tracking was lost) (first at odometry.csv:62)": 20}
 
 
 def test_lateral_speed_is_kept(tmp_path: Path) -> None:
-    log = read(tmp_path, CLEAN | {"odometry.csv": table("t,robot,vx,vy,wz", both((t, 0, 0.5, 0) for t in TIMES))})
+    log = read(
+        tmp_path, CLEAN | {"odometry.csv": table("t,robot,vx,vy,wz", for_both_robots((t, 0, 0.5, 0) for t in TIMES))}
+    )
     assert sum(m.dy for m in of_type(log, Displacement) if m.robot == "r1") == pytest.approx(2.95)
 
 
 @pytest.mark.parametrize(
-    ("files", "what"),
+    ("files", "message"),
     [
-        ({"odometry.csv": table("t,robot,x,y,theta", both((t, x, y, -a) for t, x, y, a in POSES))}, "turn clockwise"),
         (
-            {"odometry.csv": table("t,robot,x,y,z,qx,qy,qz,qw", both((*q[:4], 0, q[6], 0, q[7]) for q in QUATERNIONS))},
+            {"odometry.csv": table("t,robot,x,y,theta", for_both_robots((t, x, y, -a) for t, x, y, a in POSES))},
+            "turn clockwise",
+        ),
+        (
+            {
+                "odometry.csv": table(
+                    "t,robot,x,y,z,qx,qy,qz,qw", for_both_robots((*q[:4], 0, q[6], 0, q[7]) for q in QUATERNIONS)
+                )
+            },
             "camera (optical) or NED axes",
         ),
         (
@@ -160,8 +169,8 @@ def test_lateral_speed_is_kept(tmp_path: Path) -> None:
         ({"team.yaml": f"robots: {[f'r{k}' for k in range(501)]}"}, "team.yaml:1: 501 robots exceed the limit"),
     ],
 )
-def test_ambiguous_logs_are_refused(tmp_path: Path, files: dict[str, str], what: str) -> None:
-    refused(save(tmp_path, CLEAN | files), what)
+def test_ambiguous_logs_are_refused(tmp_path: Path, files: dict[str, str], message: str) -> None:
+    assert_refused(save(tmp_path, CLEAN | files), message)
 
 
 def test_the_input_summary_lists_invalid_rows_and_unread_files(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Held twists give the same gaps as odometry with explicit intervals."""
+"""A twist without an end time is held until the next row. Missing rows give the same gaps as explicit intervals do."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from dgorl.simulation.scenario import Scenario
 from dgorl.times import MAX_ODOMETRY_GAP_S
 
 RANGES = "t,from,to,range,sigma\n0.5,a,b,3,0.1\n"
-NOTHING = "t,from,to,range,sigma\n"
+NO_RANGES = "t,from,to,range,sigma\n"
 
 
 def read(odometry: str, ranges: str = RANGES) -> Log:
@@ -53,9 +53,9 @@ def test_missing_rows_give_the_same_gap_in_every_form(period: float, silences: l
             end = t + (row if last and silence else period)
             explicit += f"{t!r},{end!r},a,0.5,0.1\n{t!r},{end!r},b,0.5,0.1\n"
             t = end + (silence if last else 0.0)
-    result, wanted = gaps(read(held, NOTHING)), gaps(read(explicit, NOTHING))
+    result, expected = gaps(read(held, NO_RANGES)), gaps(read(explicit, NO_RANGES))
     assert len(result) == len(silences)
-    assert [value for gap in result for value in gap] == pytest.approx([v for gap in wanted for v in gap], abs=1e-5)
+    assert [value for gap in result for value in gap] == pytest.approx([v for gap in expected for v in gap], abs=1e-5)
 
 
 def test_a_robot_that_repeats_its_twist_once_a_second_has_no_gaps() -> None:
@@ -70,14 +70,16 @@ def test_a_robot_that_repeats_its_twist_once_a_second_has_no_gaps() -> None:
 def test_doctor_reports_the_whole_gap() -> None:
     stamps = [0.1 * k for k in range(50)] + [7.0 + 0.1 * k for k in range(50)]
     log = read("t,robot,v,omega\n" + "".join(f"{t!r},{robot},0.5,0.1\n" for t in stamps for robot in "ab"))
-    lost = [f.what for f in check_log(log) if f.level == Level.WARNING]
-    assert lost == [f"{r}: the odometry has 1 gap of more than 1 s; the longest lasts 2.0 s from t = 5 s" for r in "ab"]
+    warnings = [f.what for f in check_log(log) if f.level == Level.WARNING]
+    assert warnings == [
+        f"{r}: the odometry has 1 gap of more than 1 s; the longest lasts 2.0 s from t = 5 s" for r in "ab"
+    ]
 
 
 def test_doctor_detects_a_clock_step() -> None:
     """The gap must be exactly as long as the clock step, or the ranges would not fit after closing it."""
     log = simulate(Scenario(robots=2, area=12.0, sensors=("range",), steps=180, odometry_noise=0.1, seed=4))
-    odometry, ranges = "t,robot,v,omega\n", NOTHING
+    odometry, ranges = "t,robot,v,omega\n", NO_RANGES
     for m in log.measurements:
         if isinstance(m, Displacement):
             stamp, robot = m.start + (3.0 if m.robot == "r1" and m.start > 29.9 else 0.0), "ab"[m.robot == "r2"]

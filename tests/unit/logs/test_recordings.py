@@ -114,7 +114,7 @@ def test_ground_truth_does_not_leak_into_the_estimator_input(name: str, tmp_path
     source = recording(name)
     if source.is_dir():
         source = _beginning(source, tmp_path / "beginning")
-    whole = formats.read(source)
+    original = formats.read(source)
     copy = tmp_path / source.name
     if source.is_dir():
         copy = tmp_path / "corrupt"
@@ -125,11 +125,11 @@ def test_ground_truth_does_not_leak_into_the_estimator_input(name: str, tmp_path
     else:
         copy.write_text(_corrupt_pyfg(source.read_text()))
     corrupt = formats.read(copy)
-    assert corrupt.measurements == whole.measurements
-    assert corrupt.starts == whole.starts
-    assert corrupt.configuration == whole.configuration
-    robot = whole.robots[0]
-    assert not np.array_equal(corrupt.truth[robot][-1], whole.truth[robot][-1])
+    assert corrupt.measurements == original.measurements
+    assert corrupt.starts == original.starts
+    assert corrupt.configuration == original.configuration
+    robot = original.robots[0]
+    assert not np.array_equal(corrupt.truth[robot][-1], original.truth[robot][-1])
 
 
 def _beginning(source: Path, out: Path) -> Path:

@@ -37,7 +37,7 @@ def assert_same(a: Log, b: Log) -> None:
         np.testing.assert_array_equal(rows, b.truth[robot])
 
 
-def again(log: Log) -> Log:
+def round_trip(log: Log) -> Log:
     with TemporaryDirectory() as folder:
         write_folder(log, folder)
         return formats.read(folder)
@@ -69,12 +69,12 @@ def small_logs(draw: st.DrawFn) -> Log:
     signed, unsigned, exchange = numbers, st.floats(1e-3, 60), st.none() | st.integers(0, 2**64)
     antenna = st.sampled_from([None, "left", "right"])
     for a, b in draw(st.lists(pairs, max_size=8)):
-        readings = (
+        link_measurements = (
             st.builds(Rssi, st.just(a), st.just(b), stamps, st.floats(-120, -2)),
             st.builds(Range, st.just(a), st.just(b), stamps, unsigned, sigma, exchange, antenna, antenna),
             st.builds(Bearing, st.just(a), st.just(b), stamps, signed, sigma),
         )
-        measurements.append(draw(st.one_of(readings)))
+        measurements.append(draw(st.one_of(link_measurements)))
     height = st.builds(Height, st.sampled_from(robots), stamps, signed, sigma)
     measurements += draw(st.lists(height, max_size=4))
     # More timestamps that are this far apart would be taken for another unit.
@@ -101,7 +101,7 @@ def small_logs(draw: st.DrawFn) -> Log:
 @given(small_logs())
 @settings(max_examples=40, deadline=None, derandomize=True)
 def test_small_logs(log: Log) -> None:
-    assert_same(log, again(log))
+    assert_same(log, round_trip(log))
 
 
 @given(small_logs(), st.randoms())
@@ -128,7 +128,7 @@ def test_sorting_does_not_depend_on_the_input_order(log: Log, random: Any) -> No
 )
 def test_simulated_logs(scenario: Scenario) -> None:
     log = simulate(scenario)
-    assert_same(log, again(log))
+    assert_same(log, round_trip(log))
 
 
 def test_writing_a_log_replaces_the_previous_one(tmp_path: Path) -> None:
@@ -145,7 +145,7 @@ POSE = RelativePose("r1", "r2", 0.0, 0.0, 0.0, 0.0, (1.0, 0.0, 0.0, 1.0, 0.0, 1.
 
 
 @pytest.mark.parametrize(
-    ("robots", "measurements", "configuration", "what"),
+    ("robots", "measurements", "configuration", "message"),
     [
         (("r1", "r 2"), [STEP], {}, "cannot name a robot `r 2`"),
         (("r1", "r2"), [STEP, POSE], {}, "holds known initial poses only in team.yaml"),
@@ -165,10 +165,10 @@ POSE = RelativePose("r1", "r2", 0.0, 0.0, 0.0, 0.0, (1.0, 0.0, 0.0, 1.0, 0.0, 1.
     ],
 )
 def test_unsupported_content_is_refused(
-    tmp_path: Path, robots: tuple[str, ...], measurements: list[Measurement], configuration: Any, what: str
+    tmp_path: Path, robots: tuple[str, ...], measurements: list[Measurement], configuration: Any, message: str
 ) -> None:
     log = Log(Path("made"), robots, tuple(measurements), {}, {}, configuration, {})
-    with pytest.raises(LogError, match=what):
+    with pytest.raises(LogError, match=message):
         write_folder(log, tmp_path / "log")
     assert not (tmp_path / "log").exists()
 

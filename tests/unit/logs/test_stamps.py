@@ -14,22 +14,22 @@ from dgorl.logs.truth import read_truth
 from dgorl.measurements import Displacement, Odometry
 from dgorl.text import QUOTED
 from tests.support.recordings import case
-from tests.unit.logs.test_corrupt_files import FOLDER, MRCLAM, PYFG, make, refused, replace_line
+from tests.unit.logs.test_corrupt_files import FOLDER, MRCLAM, PYFG, assert_refused, replace_line, write_files
 
 UNIX = 1_650_000_000.0
 ALTITUDE = "t,robot,height,sigma\n0.5,r1,1,1\n1.0,r2,1,1\n"
 TWISTS = "start,end,robot,v,omega\n0.0,0.5,r1,0.5,0\n0.0,0.5,r2,0.5,0\n0.5,1.0,r1,0.5,0\n0.5,1.0,r2,0.5,0\n"
 STEPS = "start,end,robot,dx,dy,dtheta\n0.0,0.5,r1,0.5,0,0\n0.0,0.5,r2,0.5,0,0\n0.5,1.0,r1,0.5,0,0\n"
-WHOLE = {**FOLDER, "altitude.csv": ALTITUDE}
+ALL_FILES = {**FOLDER, "altitude.csv": ALTITUDE}
 
 
-def later(text: str, by: float, columns: int = 1) -> str:
-    """Return a table whose first ``columns`` columns are later by ``by`` seconds."""
+def later(text: str, shift_s: float, columns: int = 1) -> str:
+    """Return a table whose first ``columns`` columns are later by ``shift_s`` seconds."""
     header, *rows = text.rstrip("\n").split("\n")
     moved = []
     for row in rows:
         fields = row.split(",")
-        moved.append(",".join([*(repr(float(f) + by) for f in fields[:columns]), *fields[columns:]]))
+        moved.append(",".join([*(repr(float(f) + shift_s) for f in fields[:columns]), *fields[columns:]]))
     return "\n".join([header, *moved]) + "\n"
 
 
@@ -38,80 +38,86 @@ def on_unix_time(files: dict[str, str]) -> dict[str, str]:
 
 
 def test_a_log_entirely_in_unix_time_is_read(tmp_path: Path) -> None:
-    assert formats.read(make(tmp_path, on_unix_time(WHOLE))).measurements
+    assert formats.read(write_files(tmp_path, on_unix_time(ALL_FILES))).measurements
 
 
 @pytest.mark.parametrize("name", ["odometry.csv", "rssi.csv", "ranges.csv", "bearings.csv", "altitude.csv"])
 @pytest.mark.parametrize("stamp", [0.0, 12.5, UNIX - 1.01 * OTHER_CLOCK_S, -5e8])
 @pytest.mark.parametrize("odometry", [FOLDER["odometry.csv"], TWISTS, STEPS], ids=["held", "twists", "steps"])
 def test_one_row_on_another_clock_is_refused(tmp_path: Path, name: str, stamp: float, odometry: str) -> None:
-    files = on_unix_time({**WHOLE, "odometry.csv": odometry})
+    files = on_unix_time({**ALL_FILES, "odometry.csv": odometry})
     fields = files[name].split("\n")[1].split(",")
     width = 2 if fields[1][0].isdigit() else 1
     row = ",".join([*(repr(stamp + 0.5 * k) for k in range(width)), *fields[width:]])
-    make(tmp_path, files | {name: replace_line(files[name], 2, row)})
-    refused(
+    write_files(tmp_path, files | {name: replace_line(files[name], 2, row)})
+    assert_refused(
         tmp_path, f"{name}:2: ", f" {stamp!r} lies ", "from the rest (odometry 16500000", "put all files on one clock"
     )
 
 
 @pytest.mark.parametrize("name", ["rssi.csv", "ranges.csv", "bearings.csv", "altitude.csv"])
-@pytest.mark.parametrize("by", [UNIX, 1.5 * OTHER_CLOCK_S, -1e6])
-def test_a_whole_file_on_another_clock_is_refused(tmp_path: Path, name: str, by: float) -> None:
-    make(tmp_path, WHOLE | {name: later(WHOLE[name], by)})
-    refused(tmp_path, f"{name}:2: t {0.5 + by!r} lies ", "from the rest (odometry 0 to 1)")
+@pytest.mark.parametrize("shift_s", [UNIX, 1.5 * OTHER_CLOCK_S, -1e6])
+def test_a_whole_file_on_another_clock_is_refused(tmp_path: Path, name: str, shift_s: float) -> None:
+    write_files(tmp_path, ALL_FILES | {name: later(ALL_FILES[name], shift_s)})
+    assert_refused(tmp_path, f"{name}:2: t {0.5 + shift_s!r} lies ", "from the rest (odometry 0 to 1)")
 
 
 def test_the_error_names_the_minority(tmp_path: Path) -> None:
     """If only the odometry is on another clock, the error names the odometry."""
-    others = on_unix_time({name: text for name, text in WHOLE.items() if name != "odometry.csv"})
-    make(tmp_path, {**WHOLE, **others})
-    refused(tmp_path, "odometry.csv:2: t 0.0 lies 1.7e9 s from the rest (rssi 1650000000.5 to 1650000001)")
+    others = on_unix_time({name: text for name, text in ALL_FILES.items() if name != "odometry.csv"})
+    write_files(tmp_path, {**ALL_FILES, **others})
+    assert_refused(tmp_path, "odometry.csv:2: t 0.0 lies 1.7e9 s from the rest (rssi 1650000000.5 to 1650000001)")
 
 
 def test_a_pause_of_hours_is_not_filled(tmp_path: Path) -> None:
     odometry = FOLDER["odometry.csv"] + "80000.0,r1,0.5,0.1\n80000.5,r1,0.5,0.1\n"
-    log = formats.read(make(tmp_path, FOLDER | {"odometry.csv": odometry}))
+    log = formats.read(write_files(tmp_path, FOLDER | {"odometry.csv": odometry}))
     ends = [m.end for m in log.measurements if isinstance(m, Odometry) and m.robot == "r1" and m.end < 80000]
     assert max(ends) == 2.0
     assert len(log.measurements) < 60
 
 
 @pytest.mark.parametrize(
-    ("text", "line", "what"),
+    ("text", "line", "message"),
     [
         (f"start: {{r1: [0, 0, 0]}}\nstart_stamp: {UNIX}\n", 3, "`start_stamp.r1` 1650000000.0 lies"),
         (f"start: {{r1: [0, 0, 0]}}\nstart_stamp:\n  r1: {-UNIX}\n", 4, "`start_stamp.r1` -1650000000.0 lies"),
         (f"epochs:\n  r1: [0.5]\n  r2: [0.5, {UNIX}]\n", 4, "`epochs.r2` 1650000000.0 lies"),
     ],
 )
-def test_times_in_team_yaml(tmp_path: Path, text: str, line: int, what: str) -> None:
-    make(tmp_path, FOLDER | {"team.yaml": "robots: [r1, r2]\n" + text})
-    refused(tmp_path, f"team.yaml:{line}: ", what, "from the odometry (0 to 1)")
+def test_times_in_team_yaml(tmp_path: Path, text: str, line: int, message: str) -> None:
+    write_files(tmp_path, FOLDER | {"team.yaml": "robots: [r1, r2]\n" + text})
+    assert_refused(tmp_path, f"team.yaml:{line}: ", message, "from the odometry (0 to 1)")
 
 
-@pytest.mark.parametrize("by", [UNIX, -3600.0, 7200.0, 1e18])
-def test_ground_truth_on_another_clock_is_refused(tmp_path: Path, by: float) -> None:
+@pytest.mark.parametrize("shift_s", [UNIX, -3600.0, 7200.0, 1e18])
+def test_ground_truth_on_another_clock_is_refused(tmp_path: Path, shift_s: float) -> None:
     """This applies to a whole file, to one robot's rows, and to a file outside the log folder."""
-    truth = later(FOLDER["groundtruth.csv"], by)
-    refused(
-        make(tmp_path, FOLDER | {"groundtruth.csv": truth}), "groundtruth.csv:2: ground truth of r1 from ", "does not"
+    truth = later(FOLDER["groundtruth.csv"], shift_s)
+    assert_refused(
+        write_files(tmp_path, FOLDER | {"groundtruth.csv": truth}),
+        "groundtruth.csv:2: ground truth of r1 from ",
+        "does not",
     )
     lines = FOLDER["groundtruth.csv"].split("\n")
-    of_one = "\n".join([*lines[:2], f"{by!r},r2,1,0,0", lines[3]]) + "\n"
-    refused(make(tmp_path, {"groundtruth.csv": of_one}), "groundtruth.csv:3: ground truth of r2", "does not overlap")
+    of_one = "\n".join([*lines[:2], f"{shift_s!r},r2,1,0,0", lines[3]]) + "\n"
+    assert_refused(
+        write_files(tmp_path, {"groundtruth.csv": of_one}), "groundtruth.csv:3: ground truth of r2", "does not overlap"
+    )
     with pytest.raises(LogError, match="does not overlap the odometry"):
         read_truth(tmp_path / "groundtruth.csv", ("r1", "r2"), (0.0, 1.0))
 
 
 def test_one_ground_truth_row_on_another_clock_is_refused(tmp_path: Path) -> None:
     stray = FOLDER["groundtruth.csv"].replace("0.0,r1", f"{-UNIX!r},r1", 1)
-    refused(make(tmp_path, FOLDER | {"groundtruth.csv": stray}), "groundtruth.csv:2: t -1650000000.0 lies")
+    assert_refused(
+        write_files(tmp_path, FOLDER | {"groundtruth.csv": stray}), "groundtruth.csv:2: t -1650000000.0 lies"
+    )
 
 
 def test_ground_truth_may_hold_only_the_initial_poses(tmp_path: Path) -> None:
     truth = "t,robot,x,y,theta\n-8,r1,1,2,0\n-8,r2,3,4,0\n"
-    assert formats.read(make(tmp_path, FOLDER | {"groundtruth.csv": truth})).starts["r2"].pose == (3.0, 4.0, 0.0)
+    assert formats.read(write_files(tmp_path, FOLDER | {"groundtruth.csv": truth})).starts["r2"].pose == (3.0, 4.0, 0.0)
 
 
 @pytest.mark.parametrize(
@@ -124,13 +130,13 @@ def test_ground_truth_may_hold_only_the_initial_poses(tmp_path: Path) -> None:
     ],
 )
 def test_mrclam(tmp_path: Path, file: str, line: int, row: str) -> None:
-    make(tmp_path, MRCLAM | {file: replace_line(MRCLAM[file], line, row)})
-    refused(tmp_path, f"{file}:{line}: t ", "lies 1.6e9 s from the rest (odometry 0 to 0.1)")
+    write_files(tmp_path, MRCLAM | {file: replace_line(MRCLAM[file], line, row)})
+    assert_refused(tmp_path, f"{file}:{line}: t ", "lies 1.6e9 s from the rest (odometry 0 to 0.1)")
 
 
 def test_mrclam_truth(tmp_path: Path) -> None:
-    make(tmp_path, MRCLAM | {"Robot1_Groundtruth.dat": f"{UNIX} 0 0 0\n{UNIX + 1} 0 0 0\n"})
-    refused(tmp_path, "Robot1_Groundtruth.dat:1: ground truth from", "does not overlap the odometry")
+    write_files(tmp_path, MRCLAM | {"Robot1_Groundtruth.dat": f"{UNIX} 0 0 0\n{UNIX + 1} 0 0 0\n"})
+    assert_refused(tmp_path, "Robot1_Groundtruth.dat:1: ground truth from", "does not overlap the odometry")
 
 
 @pytest.mark.parametrize("line", [2, 6, 8, 9])
@@ -140,11 +146,11 @@ def test_pyfg(tmp_path: Path, line: int) -> None:
     fields[1] = repr(UNIX)
     file = tmp_path / "log.pyfg"
     file.write_text(replace_line(PYFG, line, " ".join(fields)))
-    refused(file, f"log.pyfg:{line}: t 1650000000.0 lies")
+    assert_refused(file, f"log.pyfg:{line}: t 1650000000.0 lies")
 
 
 @pytest.mark.parametrize(
-    ("name", "what"),
+    ("name", "message"),
     [
         ("stamp0_range", "ranges.csv:2: t 0.0 lies 1.7e9 s from the rest (odometry 1700000000 to 170000000"),
         ("stamp0_held", "odometry.csv:2: t 0.0 lies 1.7e9 s from the rest (odometry 1700000000 to"),
@@ -156,8 +162,8 @@ def test_pyfg(tmp_path: Path, line: int) -> None:
         ),
     ],
 )
-def test_sample_logs_with_errors_are_refused(name: str, what: str) -> None:
-    refused(case(name), what)
+def test_sample_logs_with_errors_are_refused(name: str, message: str) -> None:
+    assert_refused(case(name), message)
 
 
 @pytest.mark.parametrize("begin", [0.0, 1_234_567_890.0, 9.9e9])
@@ -169,17 +175,19 @@ def test_overlaps_from_rounding_are_accepted(tmp_path: Path, begin: float, perio
     text = "start,end,robot,v,omega\n" + "".join(f"{a!r},{b!r},r1,0.5,0.1\n" for a, b in rows)
     ranges = f"t,from,to,range,sigma\n{begin + 1},r1,r2,3,\n"
     files = {"team.yaml": "robots: [r1, r2]\n", "odometry.csv": text, "ranges.csv": ranges}
-    read = [m for m in formats.read(make(tmp_path, files)).measurements if isinstance(m, Odometry)]
+    read = [m for m in formats.read(write_files(tmp_path, files)).measurements if isinstance(m, Odometry)]
     assert [(m.start, m.end) for m in read] == rows
 
 
 def test_real_overlaps_are_refused(tmp_path: Path) -> None:
     text = f"start,end,robot,v,omega\n{UNIX},{UNIX + 1},r1,0.5,0\n{UNIX + 0.99},{UNIX + 2},r1,0.5,0\n"
-    refused(make(tmp_path, FOLDER | {"odometry.csv": text}), "odometry.csv:3: the odometry of r1 overlaps")
+    assert_refused(
+        write_files(tmp_path, FOLDER | {"odometry.csv": text}), "odometry.csv:3: the odometry of r1 overlaps"
+    )
 
 
-@pytest.mark.parametrize(("overlap", "fine"), [(0.0003, True), (0.001, True), (0.004, False)])
-def test_overlaps_of_up_to_one_millisecond_are_accepted(tmp_path: Path, overlap: float, fine: bool) -> None:
+@pytest.mark.parametrize(("overlap", "is_accepted"), [(0.0003, True), (0.001, True), (0.004, False)])
+def test_overlaps_of_up_to_one_millisecond_are_accepted(tmp_path: Path, overlap: float, is_accepted: bool) -> None:
     """The timestamps are corrected, and the displacements stay whole."""
     folder = tmp_path / "log"
     folder.mkdir()
@@ -187,7 +195,7 @@ def test_overlaps_of_up_to_one_millisecond_are_accepted(tmp_path: Path, overlap:
     rows = [f"{0.1 * k - (overlap if k else 0.0):.4f},{0.1 * (k + 1):.4f},a,0.05,0,0.01" for k in range(20)]
     (folder / "odometry.csv").write_text("\n".join(["start,end,robot,dx,dy,dtheta", *rows]) + "\n")
     (folder / "ranges.csv").write_text("t,from,to,range,sigma\n1.0,a,b,3.0,0.1\n")
-    if not fine:
+    if not is_accepted:
         with pytest.raises(LogError, match=r"odometry.csv:3: the odometry of a overlaps"):
             formats.read(folder)
         return
@@ -221,7 +229,7 @@ LONG = "x\x1b[31m" * 4000
     ],
 )
 def test_quoted_input_is_short_and_escaped(tmp_path: Path, file: str, line: int, new: str) -> None:
-    make(tmp_path, FOLDER | {file: replace_line(FOLDER[file], line, new)})
+    write_files(tmp_path, FOLDER | {file: replace_line(FOLDER[file], line, new)})
     with pytest.raises(LogError) as caught:
         formats.read(tmp_path)
     assert str(caught.value).isprintable()
@@ -239,7 +247,7 @@ def test_pyfg_and_mrclam_quote_input_safely(tmp_path: Path) -> None:
             formats.read(tmp_path / "a.pyfg")
         assert str(caught.value).isprintable()
         assert len(str(caught.value)) < len(str(tmp_path)) + 200 + QUOTED
-    make(tmp_path, MRCLAM | {"Robot1_Odometry.dat": f"0.0 {LONG} 0\n"})
+    write_files(tmp_path, MRCLAM | {"Robot1_Odometry.dat": f"0.0 {LONG} 0\n"})
     with pytest.raises(LogError) as caught:
         formats.read(tmp_path)
     assert str(caught.value).isprintable()
@@ -255,7 +263,7 @@ def test_late_mrclam_rows_are_left_out(tmp_path: Path) -> None:
     """The published data set has single late rows and short runs of them."""
     stamps = [5.0, 5.1, 4.0, 5.2, 5.3, 5.25, 5.28, 5.4, 5.5]
     rows = "# t v omega\n" + "".join(f"{t} {k} 0\n" for k, t in enumerate(stamps))
-    log = formats.read(make(tmp_path, MRCLAM | {"Robot1_Odometry.dat": rows}))
+    log = formats.read(write_files(tmp_path, MRCLAM | {"Robot1_Odometry.dat": rows}))
     own = [(m.start, m.v) for m in log.measurements if isinstance(m, Odometry) and m.robot == "r1"]
     assert own == [(5.0, 0.0), (5.1, 1.0), (5.2, 3.0), (5.3, 4.0), (5.4, 7.0)]
     reason = "odometry row out of order (first at Robot1_Odometry.dat:4)"
@@ -265,7 +273,9 @@ def test_late_mrclam_rows_are_left_out(tmp_path: Path) -> None:
 
 def test_a_clock_that_was_set_back_is_refused(tmp_path: Path) -> None:
     rows = "".join(f"{t} 0.1 0\n" for t in (5.0, 5.1, 3.0, 3.1, 3.2))
-    refused(make(tmp_path, MRCLAM | {"Robot1_Odometry.dat": rows}), "Robot1_Odometry.dat:4: time runs backwards: 3.1")
+    assert_refused(
+        write_files(tmp_path, MRCLAM | {"Robot1_Odometry.dat": rows}), "Robot1_Odometry.dat:4: time runs backwards: 3.1"
+    )
 
 
 def test_a_pyfg_odometry_edge_longer_than_60_s_becomes_a_gap(tmp_path: Path) -> None:

@@ -138,7 +138,7 @@ def test_markers_are_missing_values(marker: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "what"),
+    ("text", "message"),
     [
         (f"{HEADER}1,a,b,3\n2,a\n3,a,b,3\n", "ranges.csv:3: expected 4 fields (t,from,to,range), found 2"),
         (f"{HEADER}1,a,b,3,5\n", "ranges.csv:2: expected 4 fields (t,from,to,range), found 5; correct or remove this"),
@@ -154,7 +154,7 @@ def test_markers_are_missing_values(marker: str) -> None:
         pytest.param(HEADER + "1" * (LINE_BYTES.maximum + 1), "ranges.csv:2: this line is longer than", id="long"),
     ],
 )
-def test_corrupt_and_ambiguous_tables_are_refused(text: str, what: str) -> None:
+def test_corrupt_and_ambiguous_tables_are_refused(text: str, message: str) -> None:
     with pytest.raises(LogError) as caught:
         read(text)
-    assert what in str(caught.value)
+    assert message in str(caught.value)

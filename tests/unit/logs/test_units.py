@@ -16,7 +16,7 @@ from dgorl.measurements import Odometry, Range
 
 UNITS = [(1e3, "ms"), (1e6, "µs"), (1e9, "ns")]
 TIMES = [0.1 * k for k in range(1, 200)]
-BEGINNINGS = [0.0, 1.6e9]
+START_TIMES = [0.0, 1.6e9]
 
 
 def folder(path: Path, odometry: Callable[[float], str], ranges: Callable[[float], str], held: bool) -> Path:
@@ -34,11 +34,11 @@ def folder(path: Path, odometry: Callable[[float], str], ranges: Callable[[float
 @pytest.mark.parametrize(("factor", "unit"), UNITS[:2])
 def test_the_doctor_reports_the_unit(factor: float, unit: str) -> None:
     """A log that was built in memory bypasses the readers, so the doctor must notice the unit."""
-    driven = [Odometry(robot, t, t + 0.1, 0.3, 0.1) for t in TIMES for robot in ("a", "b")]
+    odometry = [Odometry(robot, t, t + 0.1, 0.3, 0.1) for t in TIMES for robot in ("a", "b")]
     ranges = [Range("a", "b", t * factor, 3.0, 0.1) for t in TIMES]
-    log = Log(Path("lab"), ("a", "b"), (*driven, *ranges))
-    asked = [f.advice for f in check_log(log) if f.level == Level.PROBLEM]
-    assert f"if they are in {unit}, divide them by {factor:.0e}" in asked
+    log = Log(Path("lab"), ("a", "b"), (*odometry, *ranges))
+    advice = [f.advice for f in check_log(log) if f.level == Level.PROBLEM]
+    assert f"if they are in {unit}, divide them by {factor:.0e}" in advice
 
 
 @pytest.mark.parametrize(("factor", "unit"), UNITS)
@@ -49,7 +49,7 @@ def test_ground_truth_timestamps_are_converted_to_seconds(tmp_path: Path, factor
     assert formats.read(log).truth["a"][:, 0] == pytest.approx([t for t in TIMES if t > 5.0])
 
 
-@pytest.mark.parametrize("begin", BEGINNINGS)
+@pytest.mark.parametrize("begin", START_TIMES)
 @pytest.mark.parametrize(("factor", "unit"), UNITS)
 def test_mrclam(tmp_path: Path, factor: float, unit: str, begin: float) -> None:
     (tmp_path / "Barcodes.dat").write_text("".join(f"{k} {9 * k + 5}\n" for k in (1, 2)))
@@ -98,7 +98,7 @@ def test_slow_odometry_stays_in_seconds(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("file", "line", "text", "what"),
+    ("file", "line", "text", "message"),
     [
         ("team.yaml", 2, "start: {a: [1.0e+200, 0, 0]}", "`start.a` must hold numbers within ±1e+10, got 1e+200"),
         ("team.yaml", 2, "beacons: {door: [0, 1.0e+300]}", "`beacons.door` must be a list of 2 numbers within ±1e+10"),
@@ -106,11 +106,11 @@ def test_slow_odometry_stays_in_seconds(tmp_path: Path) -> None:
         ("groundtruth.csv", 2, "1.0,a,0,-1e300,0", "`x` and `y` must be in meters, but they are 0 and -1e+300"),
     ],
 )
-def test_impossible_positions_are_refused(tmp_path: Path, file: str, line: int, text: str, what: str) -> None:
+def test_impossible_positions_are_refused(tmp_path: Path, file: str, line: int, text: str, message: str) -> None:
     log = folder(tmp_path / "log", repr, repr, held=False)
     first = {"team.yaml": "robots: [a, b]", "groundtruth.csv": "t,robot,x,y,theta"}[file]
     (log / file).write_text(f"{first}\n{text}\n")
     with pytest.raises(LogError) as caught:
         formats.read(log)
     assert f"{file}:{line}: " in str(caught.value)
-    assert what in str(caught.value)
+    assert message in str(caught.value)

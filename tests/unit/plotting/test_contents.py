@@ -30,8 +30,8 @@ def test_an_ellipse_has_the_axes_of_its_covariance(x: float, y: float, correlati
     covariance[0, 1] = covariance[1, 0] = correlation * x * y
     major, minor, angle = ellipse(covariance)
     c, s = np.cos(angle), np.sin(angle)
-    turn = np.array([[c, -s], [s, c]])
-    assert turn @ np.diag([major**2, minor**2]) @ turn.T == pytest.approx(
+    rotation = np.array([[c, -s], [s, c]])
+    assert rotation @ np.diag([major**2, minor**2]) @ rotation.T == pytest.approx(
         5.991464547 * covariance[:2, :2], rel=1e-6, abs=1e-6 * major**2
     )
 
@@ -54,16 +54,16 @@ def test_pair_columns_match_the_records() -> None:
 
 def test_robots_with_different_update_times_share_one_time_axis() -> None:
     """r02 updates 0.2 s after the other robots and stops reporting at 2 s."""
-    whole = records()
-    some = slice(0, 4)
-    pairs = dict(whole.pairs)
-    for (ego, peer), each in whole.pairs.items():
+    complete = records()
+    first_updates = slice(0, 4)
+    pairs = dict(complete.pairs)
+    for (ego, peer), each in complete.pairs.items():
         if ego == "r02":
-            fields = {name: getattr(each, name)[some] for name in ("pose", "covariance", "status", "probability", "age",
-                      "reason", "resolve_by", "truth")}  # fmt: skip
-            pairs[ego, peer] = replace(each, t=each.t[some] + 0.2, tangent=None, **fields)
-    odd = replace(whole, pairs=pairs, tick_s={**whole.tick_s, "r02": whole.tick_s["r02"][some]})
-    data = contents(odd, summarize(odd))
+            names = ("pose", "covariance", "status", "probability", "age", "reason", "resolve_by", "truth")
+            fields = {name: getattr(each, name)[first_updates] for name in names}
+            pairs[ego, peer] = replace(each, t=each.t[first_updates] + 0.2, tangent=None, **fields)
+    staggered = replace(complete, pairs=pairs, tick_s={**complete.tick_s, "r02": complete.tick_s["r02"][first_updates]})
+    data = contents(staggered, summarize(staggered))
     assert data["pairs"]["r02"]["r01"]["status"] == "0000" + "4" * 6 + "00"
     assert data["update_ms"]["r02"][0] is None
     assert data["update_ms"]["r02"][1] == 1.0
@@ -98,8 +98,8 @@ def test_control_characters_are_escaped() -> None:
 
 
 def test_a_run_without_updates_writes_no_report(tmp_path: Path) -> None:
-    nothing = collect([], {})
-    assert write_report(nothing, {}, tmp_path / "report.html") is None
+    empty = collect([], {})
+    assert write_report(empty, {}, tmp_path / "report.html") is None
     assert not list(tmp_path.iterdir())
 
 

@@ -54,10 +54,10 @@ def records(n: int = 3, *, world: bool = True, truth: bool = True, located: bool
 
 
 def estimate(ego: str, stamp: float, poses: dict[str, Array], located: bool) -> Estimate:
-    seen = PeerEstimate(None, None, Status.ISOLATED, 0.0, np.inf, "nothing heard")
+    isolated = PeerEstimate(None, None, Status.ISOLATED, 0.0, np.inf, "no data")
     relative = {robot: between(poses[ego], pose) for robot, pose in poses.items()}
     peers = {
-        robot: PeerEstimate(pose, 0.1 * np.eye(3), Status.TRACKED, 1.0, 0.0) if located else seen
+        robot: PeerEstimate(pose, 0.1 * np.eye(3), Status.TRACKED, 1.0, 0.0) if located else isolated
         for robot, pose in relative.items()
         if robot != ego
     }
@@ -85,10 +85,10 @@ def unresolved(records: Records, peer: str, until: int = UPDATES) -> Records:
         pairs[ego, other] = replace(record, status=status, hypotheses=hypotheses)
         if until == UPDATES:
             pose, covariance = record.pose[-1], record.covariance[-1]
-            seen = PeerEstimate(
-                pose, covariance, Status.AMBIGUOUS, 0.8, 0.0, "two places", "turn", hypotheses[UPDATES - 1]
+            ambiguous = PeerEstimate(
+                pose, covariance, Status.AMBIGUOUS, 0.8, 0.0, "two poses", "turn", hypotheses[UPDATES - 1]
             )
-            last[ego] = replace(last[ego], peers={**last[ego].peers, peer: seen})
+            last[ego] = replace(last[ego], peers={**last[ego].peers, peer: ambiguous})
     return replace(records, pairs=pairs, last=last)
 
 
@@ -137,13 +137,13 @@ def test_all_hypotheses_are_drawn_where_the_ego_sees_them(tmp_path: Path) -> Non
             for line in axes.lines
             if line.get_marker() == "o" and line.get_markerfacecolor() == "white"
         }
-        words = {text.get_text() for text in axes.texts}
+        texts = {text.get_text() for text in axes.texts}
         label = axes.get_legend().get_texts()[-1].get_text()
     hypotheses = ambiguous.last["r01"]["r02"].hypotheses
     positions = [tuple(compose(view.ego_pose[-1], h.pose)[:2].tolist()) for h in hypotheses]
     assert set(rings) == set(positions)
     assert rings[positions[0]] > rings[positions[1]]
-    assert "r02? 80 %" in words
+    assert "r02? 80 %" in texts
     assert "candidate pose" in label
 
 
@@ -160,9 +160,9 @@ def test_huge_ellipses_do_not_enlarge_the_map(tmp_path: Path) -> None:
 
 def test_footnotes_give_the_reason_and_the_suggestion() -> None:
     ambiguous = unresolved(records(), "r02")
-    assert notes("r01", ambiguous.last["r01"]) == ["r01 → r02 ambiguous: two places — suggestion: turn"]
+    assert notes("r01", ambiguous.last["r01"]) == ["r01 → r02 ambiguous: two poses — suggestion: turn"]
     assert notes("r01", records().last["r01"]) == []
-    assert notes("r01", records(located=False).last["r01"]) == ["r01 → r02, r03 isolated: nothing heard"]
+    assert notes("r01", records(located=False).last["r01"]) == ["r01 → r02, r03 isolated: no data"]
     many = {f"r{k:02}": PeerEstimate(None, None, Status.ISOLATED, 0.0, 0.0, f"reason {k}") for k in range(20)}
     lines = notes("r99", many)
     assert len(lines) == MAX_LINES
@@ -172,8 +172,8 @@ def test_footnotes_give_the_reason_and_the_suggestion() -> None:
 def test_every_robot_is_drawn_in_its_color(tmp_path: Path) -> None:
     trajectories = pixels(write_figures(records(), tmp_path)[0])
     for color in colors_of(list(team(3))).values():
-        wanted = np.array([int(color[k : k + 2], 16) for k in (1, 3, 5)]) / 255
-        assert (np.abs(trajectories - wanted).max(axis=2) < 0.02).sum() > 50
+        expected = np.array([int(color[k : k + 2], 16) for k in (1, 3, 5)]) / 255
+        assert (np.abs(trajectories - expected).max(axis=2) < 0.02).sum() > 50
 
 
 def test_large_teams_and_single_robots(tmp_path: Path) -> None:
@@ -186,12 +186,12 @@ def test_large_teams_and_single_robots(tmp_path: Path) -> None:
 
 
 def test_estimates_and_truth_share_a_frame() -> None:
-    seen = team_view(records(), "r01")
-    placed = team_view(records(world=False), "r01")
-    assert seen.estimates["r02"][5] == pytest.approx(seen.truth["r02"][5] + [0.1, -0.1, 0.02])
-    assert placed.ego_pose == pytest.approx(placed.truth["r01"])
-    assert np.linalg.norm(placed.estimates["r02"][5] - placed.truth["r02"][5]) < 0.6
-    assert "r01" not in placed.estimates
+    in_world = team_view(records(), "r01")
+    in_ego_frame = team_view(records(world=False), "r01")
+    assert in_world.estimates["r02"][5] == pytest.approx(in_world.truth["r02"][5] + [0.1, -0.1, 0.02])
+    assert in_ego_frame.ego_pose == pytest.approx(in_ego_frame.truth["r01"])
+    assert np.linalg.norm(in_ego_frame.estimates["r02"][5] - in_ego_frame.truth["r02"][5]) < 0.6
+    assert "r01" not in in_ego_frame.estimates
 
 
 def test_names_do_not_overlap(tmp_path: Path) -> None:

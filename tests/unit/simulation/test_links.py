@@ -20,7 +20,7 @@ def distance(log: Log, a: str, b: str, stamp: float) -> float:
     return float(np.linalg.norm(log.truth[a][k, 1:3] - log.truth[b][k, 1:3]))
 
 
-def signal_errors(log: Log, exponent: float = 3.0) -> dict[tuple[str, str], dict[float, float]]:
+def rssi_errors(log: Log, exponent: float = 3.0) -> dict[tuple[str, str], dict[float, float]]:
     """Return the RSSI minus the model in dB, by direction and timestamp."""
     errors: dict[tuple[str, str], dict[float, float]] = defaultdict(dict)
     for m in log.measurements:
@@ -42,7 +42,7 @@ def range_errors(log: Log) -> list[float]:
 @pytest.mark.parametrize(("exponent", "sigma"), [(3.0, 2.0), (2.0, 5.0)])
 def test_rssi_follows_the_path_loss_model(exponent: float, sigma: float) -> None:
     log = simulate(Scenario(steps=600, path_loss_exponent=exponent, shadowing_db=sigma))
-    errors = all_of(signal_errors(log, exponent))
+    errors = all_of(rssi_errors(log, exponent))
     assert len(errors) > 5000
     assert np.mean(errors) == pytest.approx(0.0, abs=4 * sigma / len(errors) ** 0.5)
     assert np.std(errors) == pytest.approx(sigma, rel=0.03)
@@ -50,8 +50,8 @@ def test_rssi_follows_the_path_loss_model(exponent: float, sigma: float) -> None
 
 def test_there_is_one_rssi_per_direction_and_step_within_radio_range() -> None:
     log = simulate(Scenario(comm_range=25.0))
-    heard = {(m.transmitter, m.receiver, m.stamp) for m in log.measurements if isinstance(m, Rssi)}
-    assert len(heard) == sum(isinstance(m, Rssi) for m in log.measurements)
+    received = {(m.transmitter, m.receiver, m.stamp) for m in log.measurements if isinstance(m, Rssi)}
+    assert len(received) == sum(isinstance(m, Rssi) for m in log.measurements)
     expected = {
         (a, b, k * 0.5)
         for a in log.robots
@@ -59,7 +59,7 @@ def test_there_is_one_rssi_per_direction_and_step_within_radio_range() -> None:
         for k in range(1, 101)
         if a != b and distance(log, a, b, k * 0.5) <= 25.0
     }
-    assert heard == expected
+    assert received == expected
     assert 0 < len(expected) < 5 * 4 * 100
 
 
@@ -78,19 +78,19 @@ def test_the_robots_of_a_pair_measure_ranges_alternately() -> None:
 @pytest.mark.parametrize("reciprocity", [0.0, 0.6, 1.0])
 def test_reciprocity_is_the_correlation_of_the_two_directions(reciprocity: float) -> None:
     log = simulate(Scenario(steps=1000, reciprocity=reciprocity, comm_range=100.0))
-    errors = signal_errors(log)
-    there, back = [], []
+    errors = rssi_errors(log)
+    forward, backward = [], []
     for (a, b), link in errors.items():
         if a < b:
-            there += list(link.values())
-            back += list(errors[b, a].values())
-    assert np.corrcoef(there, back)[0, 1] == pytest.approx(reciprocity, abs=0.04)
-    assert np.std(there) == pytest.approx(2.0, rel=0.05)
+            forward += list(link.values())
+            backward += list(errors[b, a].values())
+    assert np.corrcoef(forward, backward)[0, 1] == pytest.approx(reciprocity, abs=0.04)
+    assert np.std(forward) == pytest.approx(2.0, rel=0.05)
     assert log.configuration["radio"]["reciprocity"] == reciprocity
 
 
 def test_rssi_is_independent_in_time_by_default() -> None:
-    errors = signal_errors(simulate(Scenario(steps=1000, comm_range=100.0)))
+    errors = rssi_errors(simulate(Scenario(steps=1000, comm_range=100.0)))
     lagged = [np.corrcoef(list(link.values())[:-1], list(link.values())[1:])[0, 1] for link in errors.values()]
     assert abs(np.mean(lagged)) < 0.03
 
@@ -116,7 +116,7 @@ def test_shadowing_is_constant_between_stationary_robots() -> None:
 
 
 def test_shadowing_in_a_whole_log_is_correlated() -> None:
-    errors = signal_errors(simulate(Scenario(steps=2000, shadowing_correlation=10.0, comm_range=100.0)))
+    errors = rssi_errors(simulate(Scenario(steps=2000, shadowing_correlation=10.0, comm_range=100.0)))
     lagged = [np.corrcoef(list(link.values())[:-1], list(link.values())[1:])[0, 1] for link in errors.values()]
     assert 0.85 < np.mean(lagged) < 0.97
 
@@ -125,7 +125,7 @@ def test_nlos_lengthens_ranges_and_weakens_rssi() -> None:
     scenario = Scenario(sensors=("rssi", "range"), steps=1000, comm_range=100.0)
     clear, some = simulate(scenario), simulate(dataclasses.replace(scenario, nlos=0.2))
     excess = np.subtract(range_errors(some), range_errors(clear))
-    loss = np.subtract(all_of(signal_errors(some)), all_of(signal_errors(clear)))
+    loss = np.subtract(all_of(rssi_errors(some)), all_of(rssi_errors(clear)))
     for blocked, mean in ((excess, 1.5), (-loss, 6.0)):
         assert blocked.min() > -1e-9
         hit = blocked > 1e-9

@@ -108,14 +108,14 @@ def test_a_gyro_measures_the_true_turn_with_a_constant_scale_and_bias() -> None:
 
 
 def test_gyro_noise_drift_and_dropouts_have_the_requested_size() -> None:
-    still = Scenario(robots=2, motion="static", gyro=True, gyro_noise=0.0, gyro_drift=0.0)
+    stationary = Scenario(robots=2, motion="static", gyro=True, gyro_noise=0.0, gyro_drift=0.0)
     noisy, drifting = (
-        values(simulate(replace(still, **{name: 1e-3})), YawRate, "yaw_rate", robot="r1")  # type: ignore[arg-type]
+        values(simulate(replace(stationary, **{name: 1e-3})), YawRate, "yaw_rate", robot="r1")  # type: ignore[arg-type]
         for name in ("gyro_noise", "gyro_drift")
     )
     assert noisy.std() == pytest.approx(1e-3 * np.sqrt(50), rel=0.05)
     assert np.diff(drifting).std() == pytest.approx(1e-3 / np.sqrt(50), rel=0.05)
-    stamps = values(simulate(replace(still, gyro_dropouts=0.3)), YawRate, "stamp", robot="r1")
+    stamps = values(simulate(replace(stationary, gyro_dropouts=0.3)), YawRate, "stamp", robot="r1")
     assert 0.4 < len(stamps) / len(noisy) < 0.95
     assert np.diff(stamps).max() > 1.0
 

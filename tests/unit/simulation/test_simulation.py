@@ -17,7 +17,7 @@ from dgorl.se2 import Array
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
-STANDING = (1e-6, 0.0, 0.0, 1e-6, 0.0, 1e-6)
+STATIONARY_COVARIANCE = (1e-6, 0.0, 0.0, 1e-6, 0.0, 1e-6)
 LONG = Scenario(steps=4000, seed=1)
 
 
@@ -79,10 +79,10 @@ def test_the_team_stays_in_the_area(motion: Any, lag: float) -> None:
     area = 20.0
     for seed in range(3):
         log = simulate(Scenario(steps=2000, seed=seed, motion=motion, wheel_lag=lag, area=area))
-        places = np.concatenate([rows[:, 1:3] for rows in log.truth.values()])
-        assert places.min() >= 0.0
-        assert places.max() <= area
-        assert np.ptp(places, axis=0).min() > area / 3
+        positions = np.concatenate([rows[:, 1:3] for rows in log.truth.values()])
+        assert positions.min() >= 0.0
+        assert positions.max() <= area
+        assert np.ptp(positions, axis=0).min() > area / 3
 
 
 def test_formations_keep_their_shape_as_commanded() -> None:
@@ -104,7 +104,7 @@ def test_static_robots_do_not_move() -> None:
     for robot, rows in log.truth.items():
         assert np.ptp(rows[:, 1:], axis=0).max() == 0.0
         assert not twists(log, robot).any()
-    assert {m.covariance for m in log.measurements if isinstance(m, Displacement)} == {STANDING}
+    assert {m.covariance for m in log.measurements if isinstance(m, Displacement)} == {STATIONARY_COVARIANCE}
 
 
 def test_the_same_seed_gives_the_same_log_another_seed_another() -> None:
@@ -119,9 +119,9 @@ def test_the_same_seed_gives_the_same_log_another_seed_another() -> None:
 
 def test_one_sensor_does_not_disturb_another() -> None:
     alone = simulate(Scenario(sensors=("range",), steps=20))
-    beside = simulate(Scenario(sensors=("rssi", "range", "bearing"), steps=20))
+    with_others = simulate(Scenario(sensors=("rssi", "range", "bearing"), steps=20))
     assert [m for m in alone.measurements if isinstance(m, Range)] == [
-        m for m in beside.measurements if isinstance(m, Range)
+        m for m in with_others.measurements if isinstance(m, Range)
     ]
 
 
@@ -176,7 +176,7 @@ def test_teleport_moves_one_robot_once_and_odometry_does_not_notice() -> None:
 
 
 @pytest.mark.parametrize(
-    ("changes", "what"),
+    ("changes", "message"),
     [
         ({"robots": 1}, "robots must be at least 2, got 1"),
         ({"steps": 0}, "steps must be at least 1"),
@@ -215,8 +215,8 @@ def test_teleport_moves_one_robot_once_and_odometry_does_not_notice() -> None:
         ({"teleport": "r2@20:0"}, "teleport must be over a distance of 0 to 60 m"),
     ],
 )
-def test_invalid_options_are_refused(changes: dict[str, Any], what: str) -> None:
-    with pytest.raises(ConfigurationError, match=what.replace("(", r"\(")):
+def test_invalid_options_are_refused(changes: dict[str, Any], message: str) -> None:
+    with pytest.raises(ConfigurationError, match=message.replace("(", r"\(")):
         Scenario(**changes)
 
 
@@ -230,8 +230,8 @@ def test_bearings_are_in_the_observers_body_frame() -> None:
     errors = []
     for m in bearings:
         a, b = (log.truth[robot][round(m.stamp / 0.5), 1:] for robot in (m.observer, m.target))
-        seen = se2.transform(se2.inverse(a), b[:2])
-        errors.append(m.bearing - np.arctan2(seen[1], seen[0]))
+        relative = se2.transform(se2.inverse(a), b[:2])
+        errors.append(m.bearing - np.arctan2(relative[1], relative[0]))
     assert {m.sigma for m in bearings} == {0.05}
     assert np.std(se2.wrap(errors)) == pytest.approx(0.05, rel=0.05)
     assert all(-pi < m.bearing <= pi for m in bearings)

@@ -37,31 +37,31 @@ def by_dense_schur(problem: Problem, poses: Array, current: Array) -> Array:
 
 def test_information_matches_the_dense_hessian() -> None:
     problem, poses, current, _ = team("random")
-    result, wanted = (
+    result, expected = (
         NewestPoseInformation(measured(problem), current).information(poses),
         by_dense_schur(problem, poses, current),
     )
-    np.testing.assert_allclose(result, wanted, rtol=0, atol=1e-3 * np.abs(wanted).max())
+    np.testing.assert_allclose(result, expected, rtol=0, atol=1e-3 * np.abs(expected).max())
 
 
 def test_weakening_odometry_equals_strengthening_measurements() -> None:
     problem, poses, current, _ = team("random")
     (s,) = problem.scalars
-    sharp = replace(problem, scalars=(replace(s, sigma=s.sigma / 5),))
-    result, wanted = (
+    precise_ranges = replace(problem, scalars=(replace(s, sigma=s.sigma / 5),))
+    result, expected = (
         NewestPoseInformation(measured(problem), current, 25.0).information(poses),
-        by_dense_schur(sharp, poses, current),
+        by_dense_schur(precise_ranges, poses, current),
     )
-    wanted = np.linalg.inv(wanted)
-    np.testing.assert_allclose(np.linalg.inv(result), wanted, rtol=0, atol=1e-3 * wanted.max())
+    expected = np.linalg.inv(expected)
+    np.testing.assert_allclose(np.linalg.inv(result), expected, rtol=0, atol=1e-3 * expected.max())
 
 
 def test_the_margin_depends_on_motion_and_not_on_sensor_noise() -> None:
     """Ten times the range noise lowers the information, but not the margin."""
     problem, poses, current, names = team("random")
     (s,) = problem.scalars
-    blunt = replace(problem, scalars=(replace(s, sigma=10 * s.sigma),))
-    one, other = excited(problem, poses, current, names), excited(blunt, poses, current, names)
+    noisy_ranges = replace(problem, scalars=(replace(s, sigma=10 * s.sigma),))
+    one, other = excited(problem, poses, current, names), excited(noisy_ranges, poses, current, names)
     assert one.smallest > 3 * other.smallest > 0
     assert one.margin == pytest.approx(other.margin, abs=1e-3)
 
@@ -71,19 +71,19 @@ def test_measurements_are_scaled_up_to_the_precision_of_odometry() -> None:
     (s,) = problem.scalars
     position = np.linalg.inv(problem.odometry[3])[:, [0, 1], [0, 1]].mean(axis=1)
     assert sharper(problem, bars(problem, poses, current)) == pytest.approx(0.1**2 / np.median(position))
-    for sharp in (replace(problem, scalars=(replace(s, sigma=s.sigma / 1000),)), replace(problem, scalars=())):
-        assert sharper(sharp, bars(sharp, poses, current)) == 1.0
+    for precise_ranges in (replace(problem, scalars=(replace(s, sigma=s.sigma / 1000),)), replace(problem, scalars=())):
+        assert sharper(precise_ranges, bars(precise_ranges, poses, current)) == 1.0
 
 
 def test_a_robot_with_late_data_uses_its_last_pose() -> None:
     """The last four keyframes of r3 are missing."""
     problem, poses, current, _ = team("random")
-    gone = current[2] - np.arange(4)
-    keep = np.setdiff1d(np.arange(len(poses)), gone)  # r3's keyframes come last, so no index changes.
+    missing = current[2] - np.arange(4)
+    keep = np.setdiff1d(np.arange(len(poses)), missing)  # r3's keyframes come last, so no index changes.
     i, j, delta, information = problem.odometry
-    on = ~np.isin(j, gone)
+    on = ~np.isin(j, missing)
     (s,) = problem.scalars
-    kept = ~(np.isin(s.i, gone) | np.isin(s.j, gone))
+    kept = ~(np.isin(s.i, missing) | np.isin(s.j, missing))
     rows = (s.i, s.j, s.at_i, s.at_j, s.height, s.value, s.sigma)
     late = replace(
         problem,
@@ -95,8 +95,8 @@ def test_a_robot_with_late_data_uses_its_last_pose() -> None:
     )
     newest = np.array([*current[:2], current[2] - 4])
     result = NewestPoseInformation(measured(late), newest).information(poses[keep])
-    wanted = by_dense_schur(late, poses[keep], newest)
-    np.testing.assert_allclose(result, wanted, rtol=0, atol=1e-3 * np.abs(wanted).max())
+    expected = by_dense_schur(late, poses[keep], newest)
+    np.testing.assert_allclose(result, expected, rtol=0, atol=1e-3 * np.abs(expected).max())
 
 
 def test_debiasing_subtracts_the_information_from_resampling() -> None:
@@ -109,8 +109,8 @@ def test_debiasing_subtracts_the_information_from_resampling() -> None:
     chains = TrajectorySampler(measured(problem), poses, current, np.random.default_rng(9))
     drawn = [by_dense_schur(problem, chains.draw(), current) * np.outer(units, units) for _ in range(6)]
     assert np.linalg.eigvalsh(np.mean(drawn, axis=0))[0] > 1.0  # false information
-    wanted = 2 * once - np.mean(drawn, axis=0)
-    np.testing.assert_allclose(result.information, wanted, rtol=0, atol=5e-3 * np.abs(wanted).max())
+    expected = 2 * once - np.mean(drawn, axis=0)
+    np.testing.assert_allclose(result.information, expected, rtol=0, atol=5e-3 * np.abs(expected).max())
     assert result.smallest < -1.0
     assert not result.excited
     i, j, delta, information = problem.odometry
@@ -126,22 +126,22 @@ def test_resampled_trajectories_have_the_odometry_noise_and_keep_their_final_pos
     for trajectory in drawn:
         np.testing.assert_array_equal(trajectory[current], poses[current])
     error = np.array([se2.log(se2.between(delta, se2.between(x[i], x[j]))) for x in drawn])
-    white = np.einsum("kji,mkj->mki", np.linalg.cholesky(information), error).reshape(-1, 3)
-    np.testing.assert_allclose(np.cov(white.T), np.eye(3), atol=0.06)
+    whitened = np.einsum("kji,mkj->mki", np.linalg.cholesky(information), error).reshape(-1, 3)
+    np.testing.assert_allclose(np.cov(whitened.T), np.eye(3), atol=0.06)
 
 
 @pytest.mark.parametrize("noise", ["default", "paper"])
 def test_generated_odometry_has_its_stated_noise(noise: str) -> None:
     """Half of the robots are stationary."""
-    setting = excitation.Trial("range", 20, 40, noise=noise)
+    trial = excitation.Trial("range", 20, 40, noise=noise)
     rng = np.random.default_rng(0)
-    truth = excitation.random_walk(setting, rng)
+    truth = excitation.random_walk(trial, rng)
     truth[10:] = truth[10:, :1]
-    problem, _ = excitation.window(setting, truth, rng)
+    problem, _ = excitation.window(trial, truth, rng)
     i, j, delta, information = problem.odometry
     step = se2.between(truth.reshape(-1, 3)[i], truth.reshape(-1, 3)[j])
-    white = np.einsum("kji,kj->ki", np.linalg.cholesky(information), se2.log(se2.between(step, delta)))
-    for part in np.split(white, 2):
+    whitened = np.einsum("kji,kj->ki", np.linalg.cholesky(information), se2.log(se2.between(step, delta)))
+    for part in np.split(whitened, 2):
         np.testing.assert_allclose((part**2).mean(axis=0), 1.0, atol=0.2)
     variance = np.linalg.inv(information).diagonal(axis1=1, axis2=2)
     m = Motion()
@@ -153,17 +153,17 @@ def test_generated_odometry_has_its_stated_noise(noise: str) -> None:
 
 def team(kind: str, robots: int = 3) -> tuple[Problem, Array, Array, list[str]]:
     """Return a noisy window whose odometry is linearized at the ground truth."""
-    setting = excitation.Trial("range", robots, 12, 20.0, 1.0)
+    trial = excitation.Trial("range", robots, 12, 20.0, 1.0)
     rng = np.random.default_rng(4)
-    truth = excitation.random_walk(setting, rng) if kind == "random" else excitation.degenerate(setting, kind, rng)
-    problem, current = excitation.window(setting, truth, rng)
+    truth = excitation.random_walk(trial, rng) if kind == "random" else excitation.degenerate(trial, kind, rng)
+    problem, current = excitation.window(trial, truth, rng)
     flat = truth.reshape(-1, 3)
     i, j, _, information = problem.odometry
     problem = replace(problem, odometry=(i, j, se2.between(flat[i], flat[j]), information))
     return problem, flat, current, [f"r{k + 1}" for k in range(robots)]
 
 
-def same(a: Excitation, b: Excitation, rtol: float = 1e-9) -> None:
+def assert_same_information(a: Excitation, b: Excitation, rtol: float = 1e-9) -> None:
     np.testing.assert_allclose(a.information, b.information, rtol=rtol, atol=rtol * np.abs(a.information).max())
 
 
@@ -193,7 +193,7 @@ def test_priors_the_world_frame_and_robust_kernels_do_not_affect_the_result() ->
         priors=(*problem.priors, prior),
         scalars=scalars,
     )
-    same(plain, excited(known, np.vstack([poses, np.zeros(3)]), current, names))
+    assert_same_information(plain, excited(known, np.vstack([poses, np.zeros(3)]), current, names))
 
 
 def test_measured_relative_poses_make_stationary_robots_observable() -> None:
@@ -201,8 +201,8 @@ def test_measured_relative_poses_make_stationary_robots_observable() -> None:
     assert not excited(problem, poses, current, names).excited
     i, j = current[:1], current[1:]
     zero = np.zeros((1, 3))
-    seen = RelativePoses(i, j, zero, zero, se2.between(poses[i], poses[j]), np.eye(3)[None])
-    result = excited(replace(problem, relative_poses=seen), poses, current, names)
+    relative_poses = RelativePoses(i, j, zero, zero, se2.between(poses[i], poses[j]), np.eye(3)[None])
+    result = excited(replace(problem, relative_poses=relative_poses), poses, current, names)
     assert result.excited
     assert result.smallest > 0.001
 
@@ -254,7 +254,7 @@ def areas(sensor: str, robots: int, steps: int, trials: int) -> tuple[float, flo
     """Return the areas under the ROC curves of the margin and of the smallest eigenvalue."""
     random, degenerate = excitation.pairs(excitation.Trial(sensor, robots, steps), trials)
     margin, smallest = (
-        [np.array([getattr(e, of) for e in result]) for result in (random, degenerate)] for of in VALUES
+        [np.array([getattr(e, attribute) for e in result]) for result in (random, degenerate)] for attribute in VALUES
     )
     return excitation.area_under_roc(*margin), excitation.area_under_roc(*smallest)
 

@@ -11,21 +11,29 @@ from hypothesis import strategies as st
 
 from dgorl.evaluation.theory.geometry import Bars, edge_ranks, geometry
 from dgorl.evaluation.theory.structure import Structure, spanning_trees, structure
-from tests.unit.evaluation.theory.test_geometry import TIME, between_all, line, random_path, somewhere, still, unit
+from tests.unit.evaluation.theory.test_geometry import (
+    TIME,
+    all_pair_constraints,
+    line,
+    random_path,
+    random_position,
+    stationary,
+    unit,
+)
 
 
 def by_partitions(nodes: int, edges: list[tuple[int, int]], count: int) -> bool:
     """Apply the Nash-Williams theorem: each partition into p parts must be crossed by count * (p - 1) edges."""
     return all(
-        sum(home[a] != home[b] for a, b in edges) >= count * (len(set(home)) - 1)
-        for home in product(range(nodes), repeat=nodes)
+        sum(part_of[a] != part_of[b] for a, b in edges) >= count * (len(set(part_of)) - 1)
+        for part_of in product(range(nodes), repeat=nodes)
     )
 
 
 @given(st.integers(2, 5), st.data())
 def test_spanning_trees_against_all_partitions(nodes: int, data: st.DataObject) -> None:
-    every = list(combinations(range(nodes), 2))
-    edges = data.draw(st.lists(st.sampled_from(every), max_size=3 * (nodes - 1) + 4))
+    all_edges = list(combinations(range(nodes), 2))
+    edges = data.draw(st.lists(st.sampled_from(all_edges), max_size=3 * (nodes - 1) + 4))
     count = data.draw(st.integers(1, 3))
     assert spanning_trees(nodes, edges, count) == by_partitions(nodes, edges, count)
 
@@ -70,18 +78,18 @@ def test_structure_of_small_teams() -> None:
 
 
 def test_a_complete_graph_of_twelve_is_generically_rigid() -> None:
-    everyone = dict.fromkeys(combinations(range(12), 2), 1)
-    assert structure(12, everyone) == Structure(False, True)
+    complete = dict.fromkeys(combinations(range(12), 2), 1)
+    assert structure(12, complete) == Structure(False, True)
 
 
-@pytest.mark.parametrize(("moving", "observable"), [("parallel", False), ("translated", False), ("wild", True)])
+@pytest.mark.parametrize(("moving", "observable"), [("parallel", False), ("translated", False), ("random", True)])
 def test_formations_of_three(moving: str, observable: bool) -> None:
     """Edges of rank 2 pass the structural test, but the geometric test finds a common drift."""
     for seed in range(100):
         rng = np.random.default_rng(seed)
         path = {"parallel": 0.5 * TIME * unit(rng), "translated": random_path(rng)}.get(moving)
-        paths = np.array([random_path(rng) if path is None else somewhere(rng) + path for _ in range(3)])
-        b = between_all(paths)
+        paths = np.array([random_path(rng) if path is None else random_position(rng) + path for _ in range(3)])
+        b = all_pair_constraints(paths)
         ranks = edge_ranks(b)
         assert set(ranks.values()) == {3 if observable else 2}
         assert structure(3, ranks) == Structure(observable, True)
@@ -96,13 +104,21 @@ def test_failing_the_structural_test_implies_failing_the_geometric_test() -> Non
     failed = 0
     for seed in range(60):
         rng = np.random.default_rng(seed)
-        paths = np.array([(random_path, still, line)[rng.integers(3)](rng) for _ in range(4)])
-        whole = between_all(paths)
+        paths = np.array([(random_path, stationary, line)[rng.integers(3)](rng) for _ in range(4)])
+        complete_graph = all_pair_constraints(paths)
         pick = {pair for pair in combinations(range(4), 2) if rng.uniform() < 0.6}
-        on = np.array([pair in pick for pair in zip(whole.i.tolist(), whole.j.tolist(), strict=True)])
-        b = Bars(whole.i[on], whole.j[on], whole.a[on], whole.b[on], whole.weight[on], whole.origin, whole.height[on])
-        structural, known = structure(4, edge_ranks(b)), geometry(b).observable
+        on = np.array([pair in pick for pair in zip(complete_graph.i.tolist(), complete_graph.j.tolist(), strict=True)])
+        b = Bars(
+            complete_graph.i[on],
+            complete_graph.j[on],
+            complete_graph.a[on],
+            complete_graph.b[on],
+            complete_graph.weight[on],
+            complete_graph.origin,
+            complete_graph.height[on],
+        )
+        structural, is_observable = structure(4, edge_ranks(b)), geometry(b).observable
         failed += not structural.generic
-        assert structural.generic or not known
-        assert known or not structural.rigid
+        assert structural.generic or not is_observable
+        assert is_observable or not structural.rigid
     assert 10 < failed < 50

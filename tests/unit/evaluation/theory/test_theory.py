@@ -53,8 +53,8 @@ def two_robots(seed: int, straight: bool) -> tuple[_core.Graph, np.ndarray, np.n
     turns = np.zeros((2, steps)) if straight else rng.uniform(-0.8, 0.8, (2, steps))
     starts = np.array([[0.0, 0.0, 0.0], [2.0, 6.0, rng.uniform(-2.5, -0.5)]])
     paths = []
-    for start, turned in zip(starts, turns, strict=True):
-        deltas = np.column_stack([np.full(steps, 1.0), np.zeros(steps), turned])
+    for start, turn_steps in zip(starts, turns, strict=True):
+        deltas = np.column_stack([np.full(steps, 1.0), np.zeros(steps), turn_steps])
         paths.append(_core.chain(start, deltas))
     truth = np.concatenate(paths)
     mirrored = np.where(np.arange(len(truth))[:, None] > steps, truth * [1.0, -1.0, -1.0], truth)
@@ -65,9 +65,9 @@ def two_robots(seed: int, straight: bool) -> tuple[_core.Graph, np.ndarray, np.n
     information = np.tile(np.diag([100.0, 100.0, 400.0]), (len(i), 1, 1))
     graph.add_odometry(i, i + 1, se2.between(truth[i], truth[i + 1]), information)
     a, b = np.arange(steps + 1), steps + 1 + np.arange(steps + 1)
-    still, sigma = np.zeros((steps + 1, 2)), np.full(steps + 1, 0.1)
+    zero_offsets, sigma = np.zeros((steps + 1, 2)), np.full(steps + 1, 0.1)
     ranges = np.hypot(*(truth[a, :2] - truth[b, :2]).T)
-    graph.add_ranges(a, b, still, still, np.zeros(steps + 1), ranges, sigma)
+    graph.add_ranges(a, b, zero_offsets, zero_offsets, np.zeros(steps + 1), ranges, sigma)
     return graph, truth, mirrored
 
 
@@ -89,9 +89,9 @@ def test_damped_steps_never_increase_the_cost_and_converge_to_a_stationary_point
 def test_the_optimum_depends_on_the_initial_guess(seed: int) -> None:
     """For straight motion the reflected solution is also an optimum, and the solver stays there."""
     graph, truth, mirrored = two_robots(seed, straight=True)
-    off = np.random.default_rng(seed).normal(0.0, [0.3, 0.3, 0.05], truth.shape)
-    off[0] = 0.0
-    result = graph.optimize(np.stack([truth + off, mirrored + off]))
+    perturbation = np.random.default_rng(seed).normal(0.0, [0.3, 0.3, 0.05], truth.shape)
+    perturbation[0] = 0.0
+    result = graph.optimize(np.stack([truth + perturbation, mirrored + perturbation]))
     np.testing.assert_allclose(result.cost, 0.0, atol=1e-9)
     left, right = result.poses[:, truth[:, 1].argmax(), 1]
     assert left > 5 > -5 > right

@@ -78,12 +78,12 @@ def test_messages_that_arrive_one_at_a_time_are_converted_and_screened(tmp_path:
     def values(k: int) -> dict[str, float]:
         return {} if 30 <= k < 40 else spatial(pose(k if k < 30 else k - 39.5), FRD, FRD)
 
-    messages, options = odometry(["ugv1"], values, frames=("odom_ned", "base_link_frd")), ExtractedData()
+    messages, extracted = odometry(["ugv1"], values, frames=("odom_ned", "base_link_frd")), ExtractedData()
     with open_bag(write(tmp_path / "bag", messages)) as bag:
-        (take,) = message_callbacks(bag, BagMap(tmp_path, {"ugv1": Robot(PoseSource("/ugv1/odom"))}, ()), options)[
-            "/ugv1/odom"
-        ]
+        (callback,) = message_callbacks(
+            bag, BagMap(tmp_path, {"ugv1": Robot(PoseSource("/ugv1/odom"))}, ()), extracted
+        )["/ugv1/odom"]
     for one in messages:
-        take(one.message, one.log)
-    steps = tuple(displacements("ugv1", options.odometry["ugv1"], options.skipped, even=False))
+        callback(one.message, one.log)
+    steps = tuple(displacements("ugv1", extracted.odometry["ugv1"], extracted.skipped, even=False))
     assert_true_steps(Log(tmp_path, ("ugv1",), steps), count=29 + 19)

@@ -36,31 +36,31 @@ IDENTIFIED = "uint64 id\nsensor_msgs/Range range\nfloat64 variance\nfloat64 powe
 
 def read(
     folder: Path,
-    readings: list[tuple[str, str, Mapping[str, Any]]],
+    measurements: list[tuple[str, str, Mapping[str, Any]]],
     definitions: Mapping[str, str],
     robots: tuple[str, ...] = ("uav1", "uav2"),
-    form: Format = "sqlite3",
+    bag_format: Format = "sqlite3",
 ) -> Log:
     """Read a bag of moving robots with one measurement (topic, type and values) every 0.1 s."""
-    types = store(1 if form == "ros1" else 2, definitions)
+    types = store(1 if bag_format == "ros1" else 2, definitions)
     messages = []
     for k in range(30):
-        at = START + k * 100_000_000
-        messages += [Recorded(f"/{robot}/odom", at, odometry(types, at, 0.1 * k, 0.0, 0.0)) for robot in robots]
-    for k, (topic, kind, values) in enumerate(readings):
+        stamp = START + k * 100_000_000
+        messages += [Recorded(f"/{robot}/odom", stamp, odometry(types, stamp, 0.1 * k, 0.0, 0.0)) for robot in robots]
+    for k, (topic, kind, values) in enumerate(measurements):
         messages.append(Recorded(topic, START + k * 100_000_000 + 5_000_000, message(types, kind, values)))
-    return formats.read(write_bag(folder / "bag", types, messages, form))
+    return formats.read(write_bag(folder / "bag", types, messages, bag_format))
 
 
 def ranges(log: Log) -> list[tuple[str, str, float, float | None]]:
     return [(m.robot, m.peer, m.range, m.sigma) for m in log.measurements if isinstance(m, Range)]
 
 
-@pytest.mark.parametrize("form", ["sqlite3", "ros1"])
-def test_nooploop(tmp_path: Path, form: Format) -> None:
+@pytest.mark.parametrize("bag_format", ["sqlite3", "ros1"])
+def test_nooploop(tmp_path: Path, bag_format: Format) -> None:
     """There is no header, only the sender reveals the IDs, and a node that was not received has distance 0."""
     kinds = {"nlink_parser/msg/LinktrackNode2": NODE, "nlink_parser/msg/LinktrackNodeframe3": FRAME3}
-    types = store(1 if form == "ros1" else 2, kinds)
+    types = store(1 if bag_format == "ros1" else 2, kinds)
 
     def node(tag: int, distance: float) -> Any:
         return message(types, "nlink_parser/msg/LinktrackNode2", {"id": tag, "dis": distance})
@@ -70,7 +70,7 @@ def test_nooploop(tmp_path: Path, form: Format) -> None:
         ("/uav1/nodeframe3", frame, {"id": 7, "nodes": [node(4, 2.77), node(9, 5.0)]}),
         ("/uav2/nodeframe3", frame, {"id": 4, "nodes": [node(7, 2.75), node(9, 0.0)]}),
     ]
-    log = read(tmp_path, messages, kinds, form=form)
+    log = read(tmp_path, messages, kinds, bag_format=bag_format)
     assert ranges(log) == [("uav1", "uav2", 2.77, None), ("uav2", "uav1", 2.75, None)]
     assert log.skipped == {
         "ID 9, which belongs to no robot, on /uav1/nodeframe3": 1,

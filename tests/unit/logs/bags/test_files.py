@@ -22,16 +22,16 @@ from tests.support.bags.recorder import odometry as odometry_message
 from tests.support.bags.team import COUNT, ROBOTS, assert_true_steps, assert_whole_team, odometry, ranges
 
 
-def write_file(path: Path, messages: list[Recorded], form: Format = "mcap") -> Path:
+def write_file(path: Path, messages: list[Recorded], bag_format: Format = "mcap") -> Path:
     """Write a bag file without its folder."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    folder = team.write(path.parent / "unfinished", messages, form)
+    folder = team.write(path.parent / "unfinished", messages, bag_format)
     next(folder.glob("unfinished*")).rename(path)
     shutil.rmtree(folder)
     return path
 
 
-def bare(robot: str) -> list[Recorded]:
+def without_namespace(robot: str) -> list[Recorded]:
     """Return one robot's messages without a namespace. Its frame name makes them differ from the other robots'."""
     return odometry([robot], topic="/odom", frames=("odom", "{robot}_base")) + ranges([robot], "/uwb")
 
@@ -49,13 +49,15 @@ def test_consecutive_parts_form_one_recording(tmp_path: Path, names: tuple[str, 
 @pytest.mark.parametrize("name", ["{}.mcap", "{}_2026-01-01-10-00-00.mcap", "{}/bags/rosbag2_0.db3"])
 def test_bags_without_namespaces_are_named_after_their_paths(tmp_path: Path, name: str) -> None:
     for robot in ROBOTS:
-        write_file(tmp_path / name.format(robot), bare(robot), "sqlite3" if name.endswith("db3") else "mcap")
+        write_file(
+            tmp_path / name.format(robot), without_namespace(robot), "sqlite3" if name.endswith("db3") else "mcap"
+        )
     assert_whole_team(formats.read(tmp_path))
 
 
 def test_numbered_files_that_overlap_in_time_are_robots(tmp_path: Path) -> None:
     for robot in ROBOTS:
-        write_file(tmp_path / f"ugv_{robot[-1]}.mcap", bare(robot))
+        write_file(tmp_path / f"ugv_{robot[-1]}.mcap", without_namespace(robot))
     assert formats.read(tmp_path).robots == ("ugv_1", "ugv_2", "ugv_3")
 
 
@@ -69,10 +71,10 @@ def test_messages_that_several_robots_recorded_are_used_once(tmp_path: Path) -> 
 
 
 def test_recordings_far_apart_need_a_time_offset(tmp_path: Path) -> None:
-    late = [m._replace(log=m.log + 1000 * 10**9) for m in bare("ugv2")]
+    late = [m._replace(log=m.log + 1000 * 10**9) for m in without_namespace("ugv2")]
     for one in late:
         one.message.header.stamp.sec += 1000
-    for robot, messages in (("ugv1", bare("ugv1")), ("ugv2", late), ("ugv3", bare("ugv3"))):
+    for robot, messages in (("ugv1", without_namespace("ugv1")), ("ugv2", late), ("ugv3", without_namespace("ugv3"))):
         write_file(tmp_path / f"{robot}.mcap", messages)
     with pytest.raises(LogError, match=r"separate experiments.*`time_offset`"):
         formats.read(tmp_path)
@@ -134,11 +136,11 @@ def write_mcap(path: Path, **options: object) -> bytes:
 def test_truncated_mcap_files_are_read_up_to_the_last_complete_chunk(
     tmp_path: Path, options: dict[str, object]
 ) -> None:
-    whole = write_mcap(tmp_path / "whole.mcap", **options)
+    complete = write_mcap(tmp_path / "whole.mcap", **options)
     assert_true_steps(formats.read(tmp_path / "whole.mcap"))
     counts = []
-    for size in range(len(whole) // 3, len(whole) - 50, len(whole) // 9):
-        (tmp_path / "cut.mcap").write_bytes(whole[:size])
+    for size in range(len(complete) // 3, len(complete) - 50, len(complete) // 9):
+        (tmp_path / "cut.mcap").write_bytes(complete[:size])
         log = formats.read(tmp_path / "cut.mcap")
         assert_true_steps(log, count=len(log.measurements))
         assert "all complete chunks were read" in " ".join(log.unread.values())
@@ -155,8 +157,8 @@ def test_a_ros1_bag_is_read_up_to_its_last_complete_chunk(tmp_path: Path) -> Non
         for k in range(COUNT):
             data = types.serialize_ros1(odometry_message(types, team.stamp(k), *team.pose(k)), kind)
             writer.write(connection, team.stamp(k), data)
-    whole = (tmp_path / "whole.bag").read_bytes()
-    (tmp_path / "cut.bag.active").write_bytes(whole[: len(whole) * 2 // 3])
+    complete = (tmp_path / "whole.bag").read_bytes()
+    (tmp_path / "cut.bag.active").write_bytes(complete[: len(complete) * 2 // 3])
     log = formats.read(tmp_path / "cut.bag.active")
     assert COUNT / 2 < len(log.measurements) < COUNT - 1
     assert_true_steps(log, count=len(log.measurements))

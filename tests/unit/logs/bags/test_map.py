@@ -24,9 +24,9 @@ from tests.support.bags.recorder import Recorded, message, odometry, store, writ
 START = 1_700_000_000_000_000_000
 MS = 1_000_000
 DOCS = Path(__file__).parents[4] / "docs/reference/ros-bags.md"
-CUSTOM_TYPE = "things/msg/Heard"
+CUSTOM_TYPE = "things/msg/Link"
 DEFINITION = (
-    "std_msgs/Header header\nstring who\nfloat64 power\nfloat64 angle\nfloat64 spread\nfloat64 metres\nuint8 good\n"
+    "std_msgs/Header header\nstring peer\nfloat64 power\nfloat64 angle\nfloat64 spread\nfloat64 meters\nuint8 good\n"
 )
 ROBOTS = "robots: {a: {odometry: /a/odom}, b: {odometry: /b/odom, tags: {5: [0.2, 0, 0.3], 6: [-0.2, 0, 0.3]}}}\n"
 
@@ -53,7 +53,7 @@ def test_the_documented_map_is_valid_and_survives_writing(tmp_path: Path) -> Non
     example, *_ = re.findall(r"```yaml\n(.*?)```", DOCS.read_text(encoding="utf-8"), re.DOTALL)
     (tmp_path / "map.yaml").write_text(example)
     result = read_map(tmp_path / "map.yaml")
-    assert {reading.section for reading in result.readings} == {"ranges", "rssi", "bearings", "heights", "poses"}
+    assert {rule.section for rule in result.readings} == {"ranges", "rssi", "bearings", "heights", "poses"}
     (tmp_path / "again.yaml").write_text(map_text(result))
     again = read_map(tmp_path / "again.yaml")
     assert (again.robots, again.readings, again.stamps) == (result.robots, result.readings, result.stamps)
@@ -63,29 +63,29 @@ def test_rssi_bearings_and_ranges_of_one_topic(tmp_path: Path) -> None:
     def custom_message(k: int, **values: Any) -> Recorded:
         stamp = {"header.stamp": START + k * 100 * MS}
         return Recorded(
-            "/a/heard", START + k * 100 * MS, message(store(2, {CUSTOM_TYPE: DEFINITION}), CUSTOM_TYPE, stamp | values)
+            "/a/link", START + k * 100 * MS, message(store(2, {CUSTOM_TYPE: DEFINITION}), CUSTOM_TYPE, stamp | values)
         )
 
     messages = [
-        custom_message(1, who="5", power=-52.0, angle=90.0, spread=5.0, metres=2.5, good=1),
-        custom_message(2, who="6", power=-55.0, angle=-90.0, spread=0.0, metres=2.7, good=0),
+        custom_message(1, peer="5", power=-52.0, angle=90.0, spread=5.0, meters=2.5, good=1),
+        custom_message(2, peer="6", power=-55.0, angle=-90.0, spread=0.0, meters=2.7, good=0),
     ]
     text = f"""{ROBOTS}
-rssi: {{/a/heard: {{from: who, to: a, value: power}}}}
-bearings: {{/a/heard: {{from: a, to: who, value: angle, unit: deg, sigma: spread}}}}
-ranges: {{/a/heard: {{from: a, to: who, value: metres, sigma: 0.2, valid: {{good: 1}}}}}}
+rssi: {{/a/link: {{from: peer, to: a, value: power}}}}
+bearings: {{/a/link: {{from: a, to: peer, value: angle, unit: deg, sigma: spread}}}}
+ranges: {{/a/link: {{from: a, to: peer, value: meters, sigma: 0.2, valid: {{good: 1}}}}}}
 """
     log = read(tmp_path, drive() + messages, text, {CUSTOM_TYPE: DEFINITION})
-    readings = [m for m in log.measurements if not isinstance(m, Displacement)]
+    measurements = [m for m in log.measurements if not isinstance(m, Displacement)]
     at = [1_700_000_000.1, 1_700_000_000.2]
-    assert readings == [
+    assert measurements == [
         Rssi("b", "a", at[0], -52.0),
         Range("a", "b", at[0], 2.5, 0.2, to_antenna="5"),
         Bearing("a", "b", at[0], radians(90), radians(5)),
         Rssi("b", "a", at[1], -55.0),
         Bearing("a", "b", at[1], radians(-90)),
     ]
-    assert log.skipped == {"value outside its valid limits on /a/heard": 1}
+    assert log.skipped == {"value outside its valid limits on /a/link": 1}
     assert log.configuration == {"antennas": {"b": {"5": (0.2, 0.0, 0.3), "6": (-0.2, 0.0, 0.3)}}}
 
 
@@ -121,27 +121,27 @@ def test_relative_poses(tmp_path: Path) -> None:
         "pose.pose.orientation.z": sin(yaw / 2), "pose.pose.orientation.w": cos(yaw / 2),
         "pose.covariance": matrix.ravel(),
     }  # fmt: skip
-    seen = message(types, "geometry_msgs/msg/PoseWithCovarianceStamped", values)
+    pose_message = message(types, "geometry_msgs/msg/PoseWithCovarianceStamped", values)
     text = f"{ROBOTS}poses: {{'/{{from}}/sees/{{to}}': {{value: pose, variance: pose.covariance}}}}\n"
-    log = read(tmp_path, [*drive(), Recorded("/a/sees/b", START + 300 * MS, seen)], text)
+    log = read(tmp_path, [*drive(), Recorded("/a/sees/b", START + 300 * MS, pose_message)], text)
     (pose,) = (m for m in log.measurements if isinstance(m, RelativePose))
     assert (pose.reference, pose.robot, pose.x, pose.y) == ("a", "b", 1.5, -0.5)
     assert pose.theta == pytest.approx(yaw)
-    turn = np.array([[cos(yaw), -sin(yaw), 0], [sin(yaw), cos(yaw), 0], [0, 0, 1]])
-    np.testing.assert_allclose(pose.covariance, (turn.T @ covariance @ turn)[np.triu_indices(3)], atol=1e-15)
+    rotation = np.array([[cos(yaw), -sin(yaw), 0], [sin(yaw), cos(yaw), 0], [0, 0, 1]])
+    np.testing.assert_allclose(pose.covariance, (rotation.T @ covariance @ rotation)[np.triu_indices(3)], atol=1e-15)
 
 
 @pytest.mark.parametrize(("rate", "late", "steps"), [(20, 0, 400), (100, 0, 2000), (200, 0, 400), (100, 80 * MS, 400)])
 def test_fast_odometry_is_summed(tmp_path: Path, rate: int, late: int, steps: int) -> None:
     """At 200 Hz, or with recording times, odometry is summed to 20 Hz and still ends at the same pose."""
     log = read(tmp_path, drive(rate, late, 20 * rate + 1), f"stamps: log\n{ROBOTS}" if late else ROBOTS)
-    way = [m for m in log.measurements if isinstance(m, Displacement) and m.robot == "a"]
-    assert len(way) == steps
+    increments = [m for m in log.measurements if isinstance(m, Displacement) and m.robot == "a"]
+    assert len(increments) == steps
     pose = np.zeros(3)
-    for step in way:
+    for step in increments:
         pose = se2.compose(pose, [step.dx, step.dy, step.dtheta])
     np.testing.assert_allclose(pose, se2.between([1, 0, pi / 2], [cos(20), sin(20), 20 + pi / 2]), atol=1e-4)
-    assert way[0].start == pytest.approx((START + late) * 1e-9, abs=1e-6)
+    assert increments[0].start == pytest.approx((START + late) * 1e-9, abs=1e-6)
 
 
 @pytest.mark.parametrize("version", ["", "version: 1\n", "version: 2\n"])

@@ -35,9 +35,9 @@ bearings:
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Log:
     """Return the first seconds of the recording."""
-    whole, part = recording("mrclam6"), tmp_path_factory.mktemp("mrclam")
+    source, part = recording("mrclam6"), tmp_path_factory.mktemp("mrclam")
     begin = 1248444187.0
-    for file in whole.iterdir():
+    for file in source.iterdir():
         lines = file.read_text().splitlines(keepends=True)
         if file.name.startswith("Robot"):
             lines = [line for line in lines if line.startswith("#") or float(line.split()[0]) < begin + SECONDS]
@@ -54,7 +54,7 @@ def bag_messages(log: Log, ros: int) -> Iterator[Recorded]:
     """Yield the messages that the robots would have recorded: odometry poses and camera measurements."""
     types = store(1 if ros == 1 else 2, {SIGHTING: DEFINITION})
     pose = {robot: np.zeros(3) for robot in log.robots}
-    seen: dict[tuple[str, str, float], float] = {}
+    ranges: dict[tuple[str, str, float], float] = {}
     started = set()
     for m in log.measurements:
         if isinstance(m, Odometry):
@@ -65,10 +65,10 @@ def bag_messages(log: Log, ros: int) -> Iterator[Recorded]:
             pose[m.robot] = se2.compose(pose[m.robot], se2.exp([m.v * dt, 0.0, m.omega * dt]))
             yield Recorded(f"/{m.robot}/odom", ns(m.end), odometry(types, ns(m.end), *pose[m.robot]))
         elif isinstance(m, Range):
-            seen[m.robot, m.peer, m.stamp] = m.range
+            ranges[m.robot, m.peer, m.stamp] = m.range
         elif isinstance(m, Bearing):
             values = {"header.stamp": ns(m.stamp), "barcode": 50 + int(m.target[1:]), "bearing": m.bearing}
-            values["range"] = seen[m.observer, m.target, m.stamp]
+            values["range"] = ranges[m.observer, m.target, m.stamp]
             yield Recorded(f"/{m.observer}/sightings", ns(m.stamp), message(types, SIGHTING, values))
 
 
@@ -76,11 +76,11 @@ def ns(stamp: float) -> int:
     return round(stamp * 1000) * 1_000_000
 
 
-def bag(log: Log, folder: Path, form: Format, robots: str = MAP) -> Log:
+def bag(log: Log, folder: Path, bag_format: Format, robots: str = MAP) -> Log:
     """Write the log as a bag, and read it back."""
     (folder / "map.yaml").write_text(robots)
-    ros = 1 if form == "ros1" else 2
-    path = write_bag(folder / form, store(ros, {SIGHTING: DEFINITION}), bag_messages(log, ros), form)
+    ros = 1 if bag_format == "ros1" else 2
+    path = write_bag(folder / bag_format, store(ros, {SIGHTING: DEFINITION}), bag_messages(log, ros), bag_format)
     return formats.read(path, bag=BagOptions(map=folder / "map.yaml"))
 
 
@@ -89,9 +89,9 @@ def recorded(folder: Log, tmp_path_factory: pytest.TempPathFactory) -> Log:
     return bag(folder, tmp_path_factory.mktemp("bag"), "sqlite3")
 
 
-@pytest.mark.parametrize("form", ["ros1", "mcap", "sqlite3-messages", "sqlite3-file", "mcap-chunks"])
-def test_every_bag_format_gives_the_same_log(folder: Log, recorded: Log, tmp_path: Path, form: Format) -> None:
-    other = bag(folder, tmp_path, form)
+@pytest.mark.parametrize("bag_format", ["ros1", "mcap", "sqlite3-messages", "sqlite3-file", "mcap-chunks"])
+def test_every_bag_format_gives_the_same_log(folder: Log, recorded: Log, tmp_path: Path, bag_format: Format) -> None:
+    other = bag(folder, tmp_path, bag_format)
     assert other.measurements == recorded.measurements
     assert other.robots == folder.robots
     assert other.skipped == {}
@@ -114,7 +114,7 @@ def test_estimates_are_those_of_the_folder(folder: Log, recorded: Log) -> None:
 
 
 def test_twists_can_replace_poses(folder: Log, tmp_path: Path) -> None:
-    """MRCLAM's odometry consists of commanded twists, which give exactly the same rows as the folder."""
+    """MRCLAM's odometry consists of commanded twists, which give exactly the same odometry as the folder."""
     types = store()
     rows = [m for m in folder.measurements if isinstance(m, Odometry) and m.robot == "r1"]
     bag_rows = [

@@ -48,16 +48,20 @@ def test_odometry_keeps_its_headers_unless_the_map_says_otherwise(
     """The odometry was recorded about 80 ms after its timestamps, and the folder uses the recording times."""
     (file := tmp_path_factory.mktemp("map") / "map.yaml").write_text(MAP)
     recorded = formats.read(recording(BAG), bag=BagOptions(map=file))
-    for mine, theirs in zip(bag.robots, folder.robots, strict=True):
-        by_header, by_recorder, expected = odometry(bag, mine), odometry(recorded, mine), odometry(folder, theirs)
+    for bag_name, folder_name in zip(bag.robots, folder.robots, strict=True):
+        by_header, by_recorder, expected = (
+            odometry(bag, bag_name),
+            odometry(recorded, bag_name),
+            odometry(folder, folder_name),
+        )
         assert 0.05 < by_recorder[0, 0] - by_header[0, 0] < 0.15
         np.testing.assert_allclose(by_recorder[:50, 1:], expected[:50, 1:], atol=1e-5)
         np.testing.assert_allclose(by_header[:, 1:].sum(axis=0), expected[:, 1:].sum(axis=0), atol=0.05)
 
 
 def test_ground_truth_is_that_of_the_folder(bag: Log, folder: Log) -> None:
-    for mine, theirs in zip(bag.robots, folder.robots, strict=True):
-        a, b = bag.truth[mine], folder.truth[theirs]
+    for bag_name, folder_name in zip(bag.robots, folder.robots, strict=True):
+        a, b = bag.truth[bag_name], folder.truth[folder_name]
         assert abs(len(a) - len(b)) < 5
         x = np.interp(b[:, 0], a[:, 0], a[:, 1])
         assert np.abs(x - b[:, 1]).max() < 0.01

@@ -46,10 +46,10 @@ def records(path: Path) -> list[list[str | float]]:
 @pytest.mark.parametrize("name", ["tiers/tiers.pyfg", "plaza2/plaza2.pyfg"])
 def test_pyfg_round_trip_through_a_log_folder(tmp_path: Path, name: str) -> None:
     """Every record survives: timestamps, true poses, steps, covariances, and ranges with their vertices."""
-    whole = recording(name)
-    write_folder(formats.read(whole), tmp_path / "log")
+    source = recording(name)
+    write_folder(formats.read(source), tmp_path / "log")
     write(prepare_for_format(formats.read(tmp_path / "log"), TARGETS["pyfg"]), tmp_path / "back.pyfg", TARGETS["pyfg"])
-    for before, after in zip(records(whole), records(tmp_path / "back.pyfg"), strict=True):
+    for before, after in zip(records(source), records(tmp_path / "back.pyfg"), strict=True):
         assert [v for v in after if isinstance(v, str)] == [v for v in before if isinstance(v, str)]
         numbers = [[v for v in line if isinstance(v, float)] for line in (before, after)]
         np.testing.assert_allclose(numbers[1], numbers[0], rtol=1e-14, atol=1e-15)
@@ -70,17 +70,19 @@ def test_pyfg_export_renames_robots_and_keeps_initial_poses(tmp_path: Path) -> N
 def graph() -> Log:
     """Two robots, one of which has a gap in its odometry and is observed by the other."""
     log = simulate(Scenario(robots=2, steps=20, sensors=("range",)))
-    moved = [m for m in log.measurements if isinstance(m, Displacement) and not (m.robot == "r2" and 5 <= m.start < 8)]
+    odometry = [
+        m for m in log.measurements if isinstance(m, Displacement) and not (m.robot == "r2" and 5 <= m.start < 8)
+    ]
     starts = {"r1": Start(0.0, (1.0, 2.0, 3.0)), "r2": Start(0.0, (0.0, 0.0, -1.0))}
-    log = Log(Path("made"), ("r1", "r2"), in_order(moved), starts=starts)
+    log = Log(Path("made"), ("r1", "r2"), in_order(odometry), starts=starts)
     trajectories = chains(log)
-    there = [
+    poses_then = [
         trajectory.dead_reckon(starts[robot].pose)[np.argmin(abs(trajectory.stamps - 3.2))]
         for robot, trajectory in trajectories.items()
     ]
-    x, y, theta = np.add(se2.between(*there), [0.01, -0.02, 0.005]).tolist()
-    seen = RelativePose("r1", "r2", 3.2, x, y, theta, (0.04, 0.01, 0.0, 0.09, 0.0, 0.01))
-    return dataclasses.replace(log, measurements=in_order([*moved, seen]))
+    x, y, theta = np.add(se2.between(*poses_then), [0.01, -0.02, 0.005]).tolist()
+    relative_pose = RelativePose("r1", "r2", 3.2, x, y, theta, (0.04, 0.01, 0.0, 0.09, 0.0, 0.01))
+    return dataclasses.replace(log, measurements=in_order([*odometry, relative_pose]))
 
 
 def test_g2o_round_trip(tmp_path: Path, graph: Log) -> None:
@@ -105,9 +107,9 @@ def test_g2o_and_gtsam_read_the_exported_graph(tmp_path: Path, graph: Log) -> No
     poses = sum(len(chain.stamps) for chain in chains(graph).values())
     assert (len(optimizer.vertices()), values.size()) == (poses, poses)
     assert (len(optimizer.edges()), factors.size()) == (len(graph.measurements), len(graph.measurements))
-    off = [factors.at(k).error(values) for k in range(factors.size())]
-    assert max(off[:-1]) < 1e-12 < 1e-3 < off[-1]
-    np.testing.assert_allclose(sum(_chi2(edge) for edge in optimizer.edges()) / 2, sum(off), rtol=1e-2)
+    errors = [factors.at(k).error(values) for k in range(factors.size())]
+    assert max(errors[:-1]) < 1e-12 < 1e-3 < errors[-1]
+    np.testing.assert_allclose(sum(_chi2(edge) for edge in optimizer.edges()) / 2, sum(errors), rtol=1e-2)
 
 
 def _chi2(edge: object) -> float:

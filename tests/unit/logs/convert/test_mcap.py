@@ -27,7 +27,7 @@ from dgorl.simulation.scenario import Scenario
 from tests.unit.logs.test_roundtrip import LATER, POSE, STEP, small_logs
 
 
-def again(log: Log) -> Log:
+def round_trip(log: Log) -> Log:
     with TemporaryDirectory() as folder:
         write_mcap(log, Path(folder, "log.mcap"))
         return formats.read(Path(folder, "log.mcap"))
@@ -41,8 +41,8 @@ def assert_same(a: Log, b: Log) -> None:
     for robot, rows in a.truth.items():
         np.testing.assert_allclose(b.truth[robot][:, 0], rows[:, 0], rtol=0, atol=1e-9)
         np.testing.assert_array_equal(b.truth[robot][:, 1:3], rows[:, 1:3])
-        turned = np.exp(1j * b.truth[robot][:, 3]) - np.exp(1j * rows[:, 3])
-        np.testing.assert_allclose(np.abs(turned), 0.0, atol=1e-6)
+        heading_difference = np.exp(1j * b.truth[robot][:, 3]) - np.exp(1j * rows[:, 3])
+        np.testing.assert_allclose(np.abs(heading_difference), 0.0, atol=1e-6)
 
 
 @given(small_logs())
@@ -51,23 +51,23 @@ def test_small_logs(log: Log) -> None:
     exchanges = [getattr(m, "exchange", None) or 0 for m in log.measurements]
     stamps = [known_at(m) for m in log.measurements] + [rows[0, 0] for rows in log.truth.values()]
     assume(min(stamps) >= 0 and max(exchanges) < 2**64)
-    apart = all((np.diff(rows[:, 0]) > 1e-8).all() for rows in log.truth.values())
-    assume(apart)  # ROS cannot distinguish poses within one nanosecond.
-    assert_same(log, again(log))
+    are_distinct = all((np.diff(rows[:, 0]) > 1e-8).all() for rows in log.truth.values())
+    assume(are_distinct)  # ROS cannot distinguish poses within one nanosecond.
+    assert_same(log, round_trip(log))
 
 
 def test_a_journal_round_trip() -> None:
     """Updates, clocks, initial poses and a restart with other settings all survive."""
-    start, seen = dataclasses.replace(POSE, reference="world"), dataclasses.replace(POSE, prior=False)
+    start, measured_pose = dataclasses.replace(POSE, reference="world"), dataclasses.replace(POSE, prior=False)
     reading = ClockReading("r2", 2**64 - 1, "r1", 7, 1.5, 2.5)
     first = LiveStep(
         1.0, (Part((start,)), Part((STEP,), ("r1", 7)), Part((), ("r2", 2**64 - 1), (reading,))), ("r1", 7)
     )
-    steps = (first, LiveStep(1.5, ()), LiveStep(2.0, (Part((LATER, seen), ("r1", 7)),)))
-    admitted = (Part((start,)), Part((STEP,), ("r1", 9)))
-    restart = RunStart(1.75, admitted, ("r1", 9), settings={"period": 0.2})  # Its clock was set back.
-    log = Log(Path("made"), ("r1", "r2"), in_order([STEP, LATER, seen]), live=Live("r1", (*steps, restart)))
-    assert_same(log, again(log))
+    steps = (first, LiveStep(1.5, ()), LiveStep(2.0, (Part((LATER, measured_pose), ("r1", 7)),)))
+    accepted = (Part((start,)), Part((STEP,), ("r1", 9)))
+    restart = RunStart(1.75, accepted, ("r1", 9), settings={"period": 0.2})  # Its clock was set back.
+    log = Log(Path("made"), ("r1", "r2"), in_order([STEP, LATER, measured_pose]), live=Live("r1", (*steps, restart)))
+    assert_same(log, round_trip(log))
 
 
 def test_the_foxglove_reader_opens_the_exported_file(tmp_path: Path) -> None:
@@ -76,8 +76,8 @@ def test_the_foxglove_reader_opens_the_exported_file(tmp_path: Path) -> None:
     t = np.array([1.0, 1.5])
     pose = np.array([[np.nan] * 3, [1.0, 2.0, np.pi / 2]])
     covariance = np.array([np.diag([1.0, 4.0, 9.0])] * 2)
-    seen = PeerSeries("r1", "r2", t, pose, covariance, ("isolated", "tracked"), ("nothing heard yet", ""))
-    write_mcap(log, tmp_path / "log.mcap", [seen])
+    series = PeerSeries("r1", "r2", t, pose, covariance, ("isolated", "tracked"), ("no data yet", ""))
+    write_mcap(log, tmp_path / "log.mcap", [series])
     with (tmp_path / "log.mcap").open("rb") as file:
         messages = list(
             make_reader(file, decoder_factories=[DecoderFactory()]).iter_decoded_messages(log_time_order=False)
@@ -92,7 +92,7 @@ def test_the_foxglove_reader_opens_the_exported_file(tmp_path: Path) -> None:
     assert (estimate.pose.pose.position.x, estimate.pose.pose.position.y) == (1.0, 2.0)
     assert [estimate.pose.covariance[k] for k in (0, 7, 35, 1)] == [1.0, 4.0, 9.0, 0.0]
     assert [m.decoded_message.status[0].message for m in messages if m.channel.topic == "/dgorl/r1/status"] == [
-        "isolated: nothing heard yet", "tracked",
+        "isolated: no data yet", "tracked",
     ]  # fmt: skip
     frames = {
         (f.header.frame_id, f.child_frame_id)
@@ -104,16 +104,16 @@ def test_the_foxglove_reader_opens_the_exported_file(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("measurement", "what"),
+    ("measurement", "message"),
     [
         (dataclasses.replace(STEP, start=-0.5), "ROS counts seconds from 0"),
         (dataclasses.replace(STEP, start=2.0**31, end=2.0**31 + 1), "ROS counts seconds from 0"),
         (Range("r1", "r2", 0.0, 1.0, exchange=2**64), "too large for ROS"),
     ],
 )
-def test_numbers_outside_the_range_of_ros_types_are_refused(tmp_path: Path, measurement: Any, what: str) -> None:
+def test_numbers_outside_the_range_of_ros_types_are_refused(tmp_path: Path, measurement: Any, message: str) -> None:
     log = Log(Path("made"), ("r1", "r2"), (measurement, LATER))
-    with pytest.raises(LogError, match=what):
+    with pytest.raises(LogError, match=message):
         write_mcap(log, tmp_path / "log.mcap")
     assert not list(tmp_path.iterdir())
 
@@ -128,7 +128,7 @@ def test_nanoseconds_are_exact(stamp: float) -> None:
 
 def test_relative_poses_are_exported() -> None:
     log = Log(Path("made"), ("r1", "r2"), in_order([STEP, POSE]))
-    assert any(isinstance(m, RelativePose) for m in again(log).measurements)
+    assert any(isinstance(m, RelativePose) for m in round_trip(log).measurements)
 
 
 def test_a_file_of_format_version_1_is_migrated() -> None:
