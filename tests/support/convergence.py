@@ -16,7 +16,7 @@ from dgorl.configuration import Limits
 from dgorl.estimator.graph.limits import constraints
 from dgorl.estimator.optimization.distributed.local_costs import LocalCost, local_costs, preconditioned
 from dgorl.estimator.optimization.distributed.network import Network
-from dgorl.estimator.optimization.distributed.primal_dual import PrimalDual, Schedule, smallest_regularisation
+from dgorl.estimator.optimization.distributed.primal_dual import PrimalDual, Schedule, smallest_regularization
 from dgorl.estimator.optimization.lagrangian import solve_constrained
 from dgorl.estimator.optimization.solver import solve
 from dgorl.evaluation.experiment.rounds import (
@@ -75,7 +75,7 @@ def agreement(robots: int, seed: int, bound: bool = True) -> Agreement:
 
 def primal_dual(problem: Agreement, rounds: int, rng: np.random.Generator) -> Team:
     """Return the robots after the given number of rounds on the ring."""
-    regularization = smallest_regularisation(problem.costs[0])
+    regularization = smallest_regularization(problem.costs[0])
     schedule = Schedule(rounds, STEP, regularization, RADIUS)
     team = [PrimalDual(f"r{k + 1:02d}", cost, problem.start, schedule) for k, cost in enumerate(problem.costs)]
     network = Network(ring(len(team)), LOSS, rng)
@@ -92,7 +92,7 @@ def primal_dual(problem: Agreement, rounds: int, rng: np.random.Generator) -> Te
 def errors(problem: Agreement, team: Team) -> tuple[float, float]:
     """Return the largest relative excess over the optimal cost, and the largest constraint violation [m]."""
     gap = max(abs(problem.gap(robot.output)) for robot in team)
-    return gap, max(0.0, *(float(cost.bounds(r.mean).max()) for cost, r in zip(problem.costs, team, strict=True)))
+    return gap, max(0.0, *(float(cost.constraints(r.mean).max()) for cost, r in zip(problem.costs, team, strict=True)))
 
 
 def slope(rounds: Sequence[int], values: Sequence[float]) -> float:

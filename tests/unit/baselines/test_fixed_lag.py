@@ -15,7 +15,7 @@ from dgorl import se2
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import MissingExtraError
 from dgorl.estimate import Status
-from dgorl.estimator.optimization.linearization import parts
+from dgorl.estimator.optimization.linearization import linearizers
 from dgorl.estimator.optimization.problem import Loss, Problem, Scalars
 from dgorl.evaluation.baselines.fixed_lag import FixedLagTeam, SmootherState
 from dgorl.evaluation.baselines.fixed_lag_factors import tangent
@@ -251,7 +251,7 @@ def test_the_substitute_range_has_the_same_residual_and_slope(kind: str) -> None
         moved = poses + np.array([[shift, 0.0, 0.0], [0.0, 0.0, 0.0]])
         ends = se2.compose(moved, arms[:, 0])
         plain = (np.hypot(*(ends[0] - ends[1])[:2]) - measured) / sigma
-        exact = parts(problem)[-1](moved).residual[:, 0]
+        exact = linearizers(problem)[-1](moved).residual[:, 0]
         assert plain == pytest.approx(exact, abs=1e-8)
 
 

@@ -26,10 +26,10 @@ pytestmark = pytest.mark.slow
 @pytest.mark.skipif(not (shutil.which(CROSS) and shutil.which(EMULATOR)), reason=f"needs {CROSS} and {EMULATOR}")
 @pytest.mark.skipif(not shutil.which("g++") or EIGEN is None, reason="needs g++ and cmeel-eigen")
 def test_results_on_aarch64_match_the_host(tmp_path: Path) -> None:
-    here = selftest("g++", [], tmp_path / "here")
+    host = selftest("g++", [], tmp_path / "here")
     pi = selftest(CROSS, [EMULATOR], tmp_path / "pi")
-    np.testing.assert_allclose(pi, here, rtol=1e-9, atol=1e-12)
-    assert len(here) == 1 + 9 + 81
+    np.testing.assert_allclose(pi, host, rtol=1e-9, atol=1e-12)
+    assert len(host) == 1 + 9 + 81
 
 
 @pytest.mark.skipif(not shutil.which("g++") or EIGEN is None, reason="needs g++ and cmeel-eigen")
@@ -58,6 +58,6 @@ def selftest(compiler: str, run: list[str], folder: Path, *more: str) -> Array:
         objects = list(pool.map(compiled, [*(CPP / "dgorl").rglob("*.cpp"), CPP / "selftest" / "selftest.cpp"]))
     program = str(folder / "selftest")
     subprocess.run([compiler, "-static", *objects, "-o", program], check=True, timeout=600)
-    said = subprocess.run([*run, program], check=True, capture_output=True, text=True, timeout=600).stdout.split()
-    assert said[0] == "converged"
-    return np.array(said[1:], dtype=float)
+    output = subprocess.run([*run, program], check=True, capture_output=True, text=True, timeout=600).stdout.split()
+    assert output[0] == "converged"
+    return np.array(output[1:], dtype=float)

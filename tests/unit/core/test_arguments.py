@@ -67,7 +67,7 @@ def add(family: str, **changes: Any) -> _core.Graph:
     return g
 
 
-def spoiled(value: Any, what: Any) -> Array:
+def with_last_entry(value: Any, what: Any) -> Array:
     out = np.array(value, dtype=float)
     out.flat[-1] = what
     return out
@@ -103,11 +103,11 @@ def cases() -> list[Any]:
                     rf"{name}: must be a pose index below 5 \(row 1\)",
                 )
             elif isinstance(value, np.ndarray):
-                case(family, argument, spoiled(value, np.nan), rf"{name}: must be finite \(row \d\)")
-                case(family, argument, spoiled(value, np.inf), rf"{name}: must be finite \(row \d\)")
+                case(family, argument, with_last_entry(value, np.nan), rf"{name}: must be finite \(row \d\)")
+                case(family, argument, with_last_entry(value, np.inf), rf"{name}: must be finite \(row \d\)")
             if argument in ("sigma", "exponent"):
-                case(family, argument, spoiled(value, 0.0), rf"{name}: must be positive \(row 1\)")
-                case(family, argument, spoiled(value, -1.0), rf"{name}: must be positive \(row 1\)")
+                case(family, argument, with_last_entry(value, 0.0), rf"{name}: must be positive \(row 1\)")
+                case(family, argument, with_last_entry(value, -1.0), rf"{name}: must be positive \(row 1\)")
             if argument == "information":
                 skew = np.array(value)
                 skew[..., 0, 1] = 0.1
@@ -192,7 +192,7 @@ def test_poses_are_checked(call: str) -> None:
         with pytest.raises(ValueError, match=f"^{name}: must"):
             run(add("odometry"), poses)
     with pytest.raises(ValueError, match=rf"^{name}: must be finite \(row 4\)"):
-        run(add("odometry"), spoiled(POSES, np.nan))
+        run(add("odometry"), with_last_entry(POSES, np.nan))
 
 
 @pytest.mark.parametrize("call", ["solve", "covariance"])

@@ -25,12 +25,12 @@ BEARINGS, HEADINGS, FITS = 32, 24, 24
 QUANTILES = [NormalDist().inv_cdf((k + 0.5) / 7) for k in (3, 1, 5, 0, 6, 2, 4)]
 
 
-def cold(anchor: Array) -> Array:
-    """Return particles T_a_b on the ring of radius d·e^(sN) around the anchor.
+def ring_particles(ring: Array) -> Array:
+    """Return particles T_a_b on the ring of radius d·e^(sN) that one range measurement defines.
 
     Bearing and heading are uniform, and the distance is stratified.
     """
-    a, b, (distance, relative, jitter_bearing, jitter_heading) = anchor[:2], anchor[2:4], anchor[4:]
+    a, b, (distance, relative, jitter_bearing, jitter_heading) = ring[:2], ring[2:4], ring[4:]
     found = []
     for k in range(BEARINGS):
         beta = 2 * np.pi * (k + jitter_bearing) / BEARINGS
@@ -70,9 +70,9 @@ def information(residuals: Callable[[Array], Array], pose: Array, kernel: int, w
     return np.einsum("im,m,jm->ij", jacobian, weight, jacobian)
 
 
-def reference_places(case: Pair, limit: int, guesses: Array) -> list[tuple[float, Array, Array]]:
+def reference_candidates(case: Pair, limit: int, guesses: Array) -> list[tuple[float, Array, Array]]:
     """Return the log mass, pose and covariance of each candidate pose, best first."""
-    particles = inside(np.concatenate([cold(anchor) for anchor in case.rings]), case.annuli)
+    particles = inside(np.concatenate([ring_particles(ring) for ring in case.rings]), case.annuli)
     cost = np.array([case.inflated.cost([np.zeros(3), p]) for p in particles])
     starts = np.concatenate([guesses, diverse(particles, cost, 0.3 * case.rings[-1][4])])
     both = np.stack([np.zeros_like(starts), starts], axis=1)
@@ -105,7 +105,7 @@ def path(count: int, turn: float) -> Array:
 
 @dataclass
 class Pair:
-    """Ranges between two bodies at relative pose TRUTH: the graph, a copy with inflated σ, and the search region."""
+    """Ranges between two robots that start at the relative pose ``TRUTH``, as arguments of ``find_candidates``."""
 
     graph: _core.Graph
     inflated: _core.Graph
@@ -140,7 +140,7 @@ def pair(turns: tuple[float, float], seed: int, noise: float = 0.1, height: floa
     return Pair(*graphs, np.array(rings), np.column_stack(bounds), kernel, lambda T: (distance(T) - measured) / sigma)
 
 
-NOWHERE = np.zeros((0, 3))
+NO_GUESSES = np.zeros((0, 3))
 
 
 @seeds
@@ -153,7 +153,7 @@ def test_candidate_poses_match_the_reference(turns, height, kernel, seed):
     case = pair(turns, seed, height=height, kernel=kernel)
     guesses = np.array([[1.0, 1.0, 1.0], TRUTH])
     poses, mass, covariance = case.find(6, guesses)
-    expected = reference_places(case, 6, guesses)
+    expected = reference_candidates(case, 6, guesses)
     assert len(poses) == len(expected) > 0
     for pose, m, c, (mass_expected, pose_expected, c_expected) in zip(poses, mass, covariance, expected, strict=True):
         np.testing.assert_allclose(se2.between(pose_expected, pose), 0, atol=1e-6)
@@ -169,7 +169,7 @@ def test_particles_outside_the_annuli_are_not_tried(side):
     rings = np.array([[0.0, 0.0, 0.0, 0.0, 5.0, 0.02, 0.5, 0.5]])
     half_plane = np.array([[0.0, 1e4 * side, 0.0, 0.0, 0.0, 0.0, 1e4]])
     pi = np.array([4.0, 4.0, 4.0])
-    poses, *_ = _core.find_candidates(graph, graph, rings, half_plane, NOWHERE, pi, 20)
+    poses, *_ = _core.find_candidates(graph, graph, rings, half_plane, NO_GUESSES, pi, 20)
     assert len(poses) > 1
     assert (poses[:, 1] * side > 0).all()
 
@@ -177,7 +177,7 @@ def test_particles_outside_the_annuli_are_not_tried(side):
 @seeds
 def test_exact_ranges_on_curved_paths_determine_the_pose(seed):
     case = pair((0.2, -0.1), seed, noise=0.0)
-    poses, mass, _ = case.find(5, NOWHERE)
+    poses, mass, _ = case.find(5, NO_GUESSES)
     np.testing.assert_allclose(se2.between(TRUTH, poses[0]), 0, atol=1e-3)
     assert len(mass) == 1 or mass[0] - mass[1] > 5
     assert (np.diff(mass) <= 0).all()
@@ -187,27 +187,27 @@ def test_exact_ranges_on_curved_paths_determine_the_pose(seed):
 def test_exact_ranges_on_straight_paths_leave_a_flip_ambiguity(seed):
     """Two robots driving straight at constant speed give four candidate poses, in two mirrored pairs."""
     case = pair((0.0, 0.0), seed, noise=0.0)
-    poses, mass, _ = case.find(8, NOWHERE)
+    poses, mass, _ = case.find(8, NO_GUESSES)
     assert len(poses) >= 4
     assert np.abs(se2.between(TRUTH, poses[:4])).max(axis=1).min() < 1e-2
-    for place, m in zip(poses[:4], mass[:4], strict=True):
-        images = np.abs(se2.between(place * [1.0, -1.0, -1.0], poses)).max(axis=1)
+    for pose, m in zip(poses[:4], mass[:4], strict=True):
+        images = np.abs(se2.between(pose * [1.0, -1.0, -1.0], poses)).max(axis=1)
         assert images.min() < 1e-2
         assert mass[np.argmin(images)] == pytest.approx(m, abs=1e-3)
 
 
 def test_candidate_poses_are_distinct_and_respect_the_limit():
     case = pair((0.0, 0.0), 1)
-    poses, _, covariance = case.find(20, NOWHERE)
+    poses, _, covariance = case.find(20, NO_GUESSES)
     for k, (pose, c) in enumerate(zip(poses, covariance, strict=True)):
         difference = se2.between(pose, poses[k + 1 :])
         assert (np.einsum("ki,ij,kj->k", difference, np.linalg.inv(c), difference) > 9).all()
     for limit in range(1, len(poses) + 1):
-        fewer, *_ = case.find(limit, NOWHERE)
+        fewer, *_ = case.find(limit, NO_GUESSES)
         np.testing.assert_array_equal(fewer, poses[:limit])
 
 
-def test_warm_starts_alone_are_fitted_and_merged():
+def test_initial_guesses_alone_are_optimized_and_merged():
     case = pair((0.2, -0.1), 0, noise=0.0)
     guesses = se2.compose(TRUTH, np.random.default_rng(0).normal(size=(5, 3)) * 0.05)
     poses, _, _ = case.find(5, guesses, rings=np.zeros((0, 8)))
@@ -215,9 +215,9 @@ def test_warm_starts_alone_are_fitted_and_merged():
     np.testing.assert_allclose(se2.between(TRUTH, poses[0]), 0, atol=1e-3)
 
 
-def test_there_are_no_candidates_without_anchors_or_warm_starts():
+def test_there_are_no_candidates_without_rings_or_initial_guesses():
     case = pair((0.2, -0.1), 0)
-    found = case.find(5, NOWHERE, rings=np.zeros((0, 8)), annuli=np.zeros((0, 7)))
+    found = case.find(5, NO_GUESSES, rings=np.zeros((0, 8)), annuli=np.zeros((0, 7)))
     assert [part.shape for part in found] == [(0, 3), (0,), (0, 3, 3)]
 
 
@@ -240,7 +240,7 @@ def test_there_are_no_candidates_without_anchors_or_warm_starts():
 def test_errors_name_the_argument(name, value):
     case = pair((0.2, -0.1), 0)
     with pytest.raises(ValueError, match=name):
-        case.find(**{"limit": 5, "guesses": NOWHERE, name: value})
+        case.find(**{"limit": 5, "guesses": NO_GUESSES, name: value})
 
 
 # ---- costs and evidence ----

@@ -89,10 +89,10 @@ def test_matches_reference(add: Adder, kernel: int, fixed: tuple[int, ...]) -> N
     for seed in range(5):
         twin = make(add, kernel, fixed, seed)
         assert twin.core.cost(twin.poses) == pytest.approx(twin.reference.cost(twin.poses), rel=1e-12)
-        for mine, theirs in zip(
+        for found, expected in zip(
             twin.core.hessian(twin.poses), twin.reference.normal_equations(twin.poses), strict=True
         ):
-            np.testing.assert_allclose(mine, theirs, atol=1e-9 * np.abs(theirs).max())
+            np.testing.assert_allclose(found, expected, atol=1e-9 * np.abs(expected).max())
 
 
 def body_step(poses: Array, xi: Array) -> Array:
@@ -188,7 +188,7 @@ def test_one_sided_kernels_are_quadratic_on_the_other_side(robust: int) -> None:
 
 @pytest.mark.parametrize("distance", [0.003, 0.05, 0.0999, 0.1001, 0.3])
 def test_rssi_derivatives_match_the_cost_at_very_short_distances(distance: float) -> None:
-    """Otherwise the optimization of the whole team stalls when two robots meet."""
+    """Derivatives that do not match the cost would stall the optimization of the whole team when two robots meet."""
     graph = _core.Graph(np.array([0, 0]), np.array([True, False]))
     zero2, one = np.zeros((1, 2)), np.ones(1)
     graph.add_rssi([0], [1], zero2, zero2, 0 * one, -7 * one, -40 * one, 3 * one, 2 * one)

@@ -11,23 +11,23 @@ from hypothesis import strategies as st
 
 from dgorl import Displacement, Odometry, _core
 from dgorl.estimator.store.segments import Trajectory
-from tests.unit.core.test_segments import MOTION, trail_of
+from tests.unit.core.test_segments import MOTION, trajectory_of
 
 
 @pytest.mark.parametrize("gap", [0.5, 1.0])
 def test_short_gaps_are_bridged(gap: float) -> None:
-    segment = trail_of([Odometry("r1", 0, 1, 0.5, 0.0), Odometry("r1", 1 + gap, 2 + gap, 0.5, 0.0)]).segments[0]
+    segment = trajectory_of([Odometry("r1", 0, 1, 0.5, 0.0), Odometry("r1", 1 + gap, 2 + gap, 0.5, 0.0)]).segments[0]
     delta, _ = _core.odometry([segment], [2], [int(2 * (1 + gap))])
     assert _core.chain(np.zeros(3), delta)[-1][0] == pytest.approx(0.5 * gap)
 
 
 @given(st.floats(0.01, 60.0), st.randoms())
-def test_a_gap_ends_the_segment_in_any_arrival_order(gap: float, chance: Random) -> None:
+def test_a_gap_ends_the_segment_in_any_arrival_order(gap: float, rng: Random) -> None:
     """The motion during a gap is unknown, so a new segment begins after it until late rows fill the gap."""
     before = [Odometry("r1", k / 4, (k + 1) / 4, 0.5, 0.1) for k in range(9)]
     after = [Odometry("r1", 2.25 + gap + k / 4, 2.5 + gap + k / 4, 0.5, 0.1) for k in range(9)]
     rows = [*before, *after]
-    chance.shuffle(rows)
+    rng.shuffle(rows)
     trajectory = Trajectory("r1", MOTION)
     for row in rows:
         trajectory.add([row])
@@ -38,11 +38,11 @@ def test_a_gap_ends_the_segment_in_any_arrival_order(gap: float, chance: Random)
 
 
 @given(st.integers(3, 20), st.booleans(), st.randoms())
-def test_a_jump_ends_the_segment_in_any_arrival_order(at: int, turns: bool, chance: Random) -> None:
+def test_a_jump_ends_the_segment_in_any_arrival_order(at: int, turns: bool, rng: Random) -> None:
     """An encoder reset or a heading correction far exceeds the limits of 2 m/s and 1 rad/s."""
     rows: list[Odometry | Displacement] = [Odometry("r1", k / 10, (k + 1) / 10, 1.0, 0.2) for k in range(25)]
     rows[at] = Displacement("r1", at / 10, (at + 1) / 10, *((0.1, 0.0, -2.5) if turns else (-7.0, 0.4, 0.0)))
-    chance.shuffle(rows)
+    rng.shuffle(rows)
     trajectory = Trajectory("r1", MOTION)
     for row in rows:
         trajectory.add([row])
@@ -96,7 +96,7 @@ def test_discarding_near_a_jump_keeps_the_rows_needed_to_rebuild() -> None:
 
 
 def test_a_rebuild_after_discarding_gives_the_same_keyframes() -> None:
-    """A late row triggers the rebuild."""
+    """A late odometry measurement makes the trajectory rebuild its segments from the measurements that it kept."""
     rows = [Odometry("r1", k / 4, (k + 1) / 4, 0.5, 0.1 * k) for k in range(40)]
     whole, cut = Trajectory("r1", MOTION), Trajectory("r1", MOTION)
     whole.add(rows)

@@ -44,15 +44,17 @@ def test_optimum_with_large_residuals_is_stationary_in_the_reference(gauge: str,
 @pytest.mark.parametrize("gauge", GAUGES)
 def test_hessian_and_step_match_the_reference(gauge: str, seed: int) -> None:
     twin = team(np.random.default_rng(seed), gauge=gauge, steps=4)
-    for mine, theirs in zip(twin.core.hessian(twin.poses), twin.reference.normal_equations(twin.poses), strict=True):
-        np.testing.assert_allclose(mine, theirs, atol=1e-9 * np.abs(theirs).max())
+    for actual, reference in zip(
+        twin.core.hessian(twin.poses), twin.reference.normal_equations(twin.poses), strict=True
+    ):
+        np.testing.assert_allclose(actual, reference, atol=1e-9 * np.abs(reference).max())
     hessian, gradient = twin.core.hessian(twin.poses)
     step = twin.core.gauss_newton_step(twin.poses)
     np.testing.assert_allclose(hessian @ step.ravel()[twin.reference.free], -gradient, atol=1e-7)
     assert not step[twin.reference.fixed].any()
 
 
-@pytest.mark.parametrize("robots", [8, 36, 43], ids=["one strip", "several", "an odd end"])
+@pytest.mark.parametrize("robots", [8, 36, 43], ids=["one strip", "several strips", "a partial last strip"])
 def test_solver_matches_dense_algebra(robots: int) -> None:
     """The blocks have 24, 108 and 129 variables. The solver works on strips of 48 columns and tiles of 12 rows."""
     twin = team(np.random.default_rng(5), robots=robots, steps=4)
@@ -148,12 +150,20 @@ def test_batch_equals_single_and_repeats_bit_for_bit(seed: int) -> None:
 
 
 def test_order_of_the_poses_does_not_matter() -> None:
-    plain, shuffled = (team(np.random.default_rng(2), permute=p) for p in (False, True))
-    assert sorted(plain.core.solve(plain.poses, []).poses[0, :, 0]) != []
-    for twin in (plain, shuffled):
-        best = twin.core.solve(twin.poses, [])
-        assert best.reason == ["converged"]
-        assert best.covariance.shape == (0, 0)
+    rng = np.random.default_rng(2)
+    truth, slots = rng.uniform(-3, 3, (9, 3)), np.arange(9) // 3
+    i, j = np.nonzero(np.triu(np.abs(slots[:, None] - slots) <= 1, 1))
+    delta = se2.between(truth[i], truth[j]) + 0.05 * rng.normal(size=(len(i), 3))
+
+    def solve(order: Array) -> tuple[Array, Array]:
+        index = np.argsort(order)
+        graph = _core.Graph(slots[order], order == 0)
+        graph.add_odometry(index[i], index[j], delta, np.tile(np.eye(3), (len(i), 1, 1)))
+        found = graph.solve(truth[order], index)
+        return found.poses[0, index], found.covariance
+
+    for shuffled, plain in zip(solve(rng.permutation(9)), solve(np.arange(9)), strict=True):
+        np.testing.assert_allclose(shuffled, plain, atol=1e-8)
 
 
 @seeds
@@ -267,14 +277,14 @@ def test_a_window_with_its_prior_gives_the_same_step_as_the_full_graph(gauge: st
 
     # The prior is absolute with a world frame, and relative to the first kept pose otherwise.
     window = _core.Graph(slots[live], full.reference.fixed[live])
-    place = {int(k): n for n, k in enumerate(live)}
+    index = {int(k): n for n, k in enumerate(live)}
     if gauge == "world":
         members, part, reference = kept, slice(None), -1
         relative = at[members]
     else:
-        members, part, reference = kept[1:], slice(3, None), place[int(kept[0])]
+        members, part, reference = kept[1:], slice(3, None), index[int(kept[0])]
         relative = se2.between(at[kept[0]], at[members])
-    window.add_prior(reference, [place[int(k)] for k in members], relative, information[part, part], gradient[part])
+    window.add_prior(reference, [index[int(k)] for k in members], relative, information[part, part], gradient[part])
     prior_hessian, prior_slope = window.hessian(at[live])
 
     # Full Schur complement = prior + the factors that touch no eliminated pose.

@@ -10,7 +10,7 @@ from dgorl.se2 import Array
 
 STEPS = 60
 FAR = 1000.0
-"""Distance from the anchor to the robot's path in meters. It is large, so that ranges measure one coordinate."""
+"""Distance from a fixed beacon to the robot's path in meters. It is large, so that ranges measure one coordinate."""
 SIGMA, WIDTH = 0.1, 2.0
 CHI2_95_1DOF = 3.841
 
@@ -24,13 +24,13 @@ def square_of_error(rng: np.random.Generator, walk: float, outliers: float) -> t
     truth = FAR + np.cumsum(rng.normal(0.0, np.sqrt(walk) * SIGMA, STEPS))
     measured = truth + rng.normal(0.0, SIGMA, STEPS)
     measured += (rng.uniform(size=STEPS) < outliers) * rng.exponential(5.0, STEPS)
-    anchor, moving = np.full(STEPS, STEPS), np.arange(STEPS)
+    beacon, moving = np.full(STEPS, STEPS), np.arange(STEPS)
     graph = _core.Graph([*range(STEPS), -1], [*[False] * STEPS, True])
     along = [1.0 / (walk * SIGMA**2), 1e8, 1e8]
     graph.add_odometry(moving[:-1], moving[1:], np.zeros((STEPS - 1, 3)), np.tile(np.diag(along), (STEPS - 1, 1, 1)))
     graph.add_odometry([STEPS], [0], [[FAR, 0.0, 0.0]], [np.diag([1e-9, 1e8, 1e8])])
     ends = (np.zeros((STEPS, 2)), np.zeros((STEPS, 2)), np.zeros(STEPS))
-    graph.add_ranges(anchor, moving, *ends, measured, np.full(STEPS, SIGMA), _core.CAUCHY, WIDTH)
+    graph.add_ranges(beacon, moving, *ends, measured, np.full(STEPS, SIGMA), _core.CAUCHY, WIDTH)
     start: Array = np.zeros((STEPS + 1, 3))
     start[:-1, 0] = truth
     found = graph.solve(start, [STEPS - 1])

@@ -22,7 +22,7 @@ FAST = Motion(maximum_speed=20.0, maximum_turn_rate=20.0)
 UPPER = (0, 0, 0, 1, 1, 2), (0, 1, 2, 1, 2, 2)
 
 
-def trail_of(odometry: Sequence[Odometry | Displacement], motion: Motion = MOTION) -> Any:
+def trajectory_of(odometry: Sequence[Odometry | Displacement], motion: Motion = MOTION) -> Any:
     trajectory = _core.Trajectory(motion_values(motion))
     trajectory.add([odometry_row(m) for m in odometry])
     return trajectory
@@ -37,20 +37,20 @@ def random_steps(count: int, seed: int, span: float = 0.5) -> tuple[list[Displac
     for k, (delta, noise) in enumerate(zip(deltas, noises, strict=True)):
         turn = np.eye(3)
         turn[:2, :2] = se2.rotation(delta[2])
-        stated = (turn @ noise @ turn.T)[UPPER]
-        rows.append(Displacement("r1", bounds[k], bounds[k + 1], *delta, covariance=tuple(stated)))
+        upper = (turn @ noise @ turn.T)[UPPER]
+        rows.append(Displacement("r1", bounds[k], bounds[k + 1], *delta, covariance=tuple(upper)))
     return rows, deltas, noises
 
 
 def test_preintegration_composes_motion_and_noise() -> None:
-    """Σ ← Ad(δ⁻¹) Σ Ad(δ⁻¹)ᵀ + Q."""
+    """A motion δ with the noise Q updates the covariance Σ to Ad(δ⁻¹) Σ Ad(δ⁻¹)ᵀ + Q."""
     rows, deltas, noises = random_steps(5, seed=0)
     expected, covariance = np.zeros(3), np.zeros((3, 3))
     for delta, noise in zip(deltas, noises, strict=True):
         expected = se2.compose(expected, delta)
         ad = se2.adjoint(se2.inverse(delta))
         covariance = ad @ covariance @ ad.T + noise
-    segment = trail_of(rows, FAST).segments[0]
+    segment = trajectory_of(rows, FAST).segments[0]
     delta, information = _core.odometry([segment], [0], [1])
     np.testing.assert_allclose(se2.between(expected, delta[0]), 0, atol=1e-12)
     np.testing.assert_allclose(np.linalg.inv(information[0]), covariance, rtol=1e-8)
@@ -64,7 +64,7 @@ def test_multiples_of_two_pi_in_a_displacement_are_ignored(turns: int) -> None:
     near = Displacement("r1", 0.0, 0.5, 0.3, 0.1, 0.4)
     far = Displacement("r1", 0.0, 0.5, 0.3, 0.1, 0.4 + 2 * np.pi * turns)
     (delta, information), (expected, certain) = (
-        _core.odometry(trail_of([row], motion).segments, [0], [1]) for row in (far, near)
+        _core.odometry(trajectory_of([row], motion).segments, [0], [1]) for row in (far, near)
     )
     np.testing.assert_allclose(delta, expected, atol=1e-12)
     np.testing.assert_allclose(expected[0, 2], 0.36, atol=1e-12)
@@ -73,7 +73,7 @@ def test_multiples_of_two_pi_in_a_displacement_are_ignored(turns: int) -> None:
 
 def test_preintegrated_covariance_matches_sampled_motion() -> None:
     rows, deltas, noises = random_steps(4, seed=3)
-    delta, information = _core.odometry(trail_of(rows, FAST).segments, [0], [1])
+    delta, information = _core.odometry(trajectory_of(rows, FAST).segments, [0], [1])
     rng, x = np.random.default_rng(1), np.zeros((200_000, 3))
     for step, noise in zip(deltas, noises, strict=True):
         x = se2.compose(se2.compose(x, step), se2.exp(rng.multivariate_normal(np.zeros(3), noise, len(x))))
@@ -87,12 +87,12 @@ def test_keyframes_split_steps_of_any_length(lengths: list[float], omega: float)
     """Odometry with a constant twist gives the same keyframes for any row length."""
     bounds = np.concatenate([[0.0], np.cumsum(lengths)])
     rows = [Odometry("r1", a, b, 0.7, omega) for a, b in itertools.pairwise(bounds)]
-    segment = trail_of(rows).segments[0]
+    segment = trajectory_of(rows).segments[0]
     assert (segment.first, segment.last) == (0, int(np.floor(2 * segment.end)))
     delta, information = _core.odometry([segment], [0], [segment.last])
     np.testing.assert_allclose(delta, np.tile(se2.exp([0.35, 0.0, omega / 2]), (segment.last, 1)), atol=1e-9)
     if segment.last:
-        whole = trail_of([Odometry("r1", k / 2, (k + 1) / 2, 0.7, omega) for k in range(segment.last)])
+        whole = trajectory_of([Odometry("r1", k / 2, (k + 1) / 2, 0.7, omega) for k in range(segment.last)])
         _, expected = _core.odometry(whole.segments, [0], [segment.last])
         # Only the lateral noise differs, because heading error early in an interval rotates the later steps.
         found, expected = (np.linalg.inv(m)[:, [0, 2], [0, 2]] for m in (information, expected))
@@ -101,14 +101,14 @@ def test_keyframes_split_steps_of_any_length(lengths: list[float], omega: float)
 
 @given(st.floats(0.0, 4.0))
 def test_a_timestamp_maps_to_a_keyframe_and_an_offset(stamp: float) -> None:
-    segment = trail_of([Odometry("r1", k, k + 1, 0.5, 0.3) for k in range(4)]).segments[0]
+    segment = trajectory_of([Odometry("r1", k, k + 1, 0.5, 0.3) for k in range(4)]).segments[0]
     keyframe, offset = segment.locate(stamp)
     assert keyframe == min(int(2 * stamp), 8)
-    travelled = se2.compose(se2.exp(np.array([0.25, 0, 0.15]) * keyframe), offset)
-    np.testing.assert_allclose(travelled, se2.exp(np.array([0.5, 0, 0.3]) * stamp), atol=1e-9)
+    traveled = se2.compose(se2.exp(np.array([0.25, 0, 0.15]) * keyframe), offset)
+    np.testing.assert_allclose(traveled, se2.exp(np.array([0.5, 0, 0.3]) * stamp), atol=1e-9)
     table = _core.Table()
     table.insert([(stamp, "r1", "r2", 1.0, 0.1, 0, 0)])
-    table.assign_segments({"r1": trail_of([Odometry("r1", 0, 4, 0.5, 0.3)])})
+    table.assign_segments({"r1": trajectory_of([Odometry("r1", 0, 4, 0.5, 0.3)])})
     rows = Rows(*table.between(0.0, 4.0, None, True))
     assert rows.keyframe_a[0] == keyframe
     np.testing.assert_allclose(rows.twist_a[0], np.array([0.5, 0, 0.3]) * min(stamp / 0.3, 1.0), atol=1e-8)
@@ -118,22 +118,22 @@ def test_a_timestamp_maps_to_a_keyframe_and_an_offset(stamp: float) -> None:
 
 def test_odometry_scale_and_lag_are_applied() -> None:
     motion = Motion(linear_scale=0.9, angular_scale=1.1, lag=0.2)
-    segment = trail_of([Odometry("r1", 0.0, 2.0, 1.0, 0.5)], motion).segments[0]
+    segment = trajectory_of([Odometry("r1", 0.0, 2.0, 1.0, 0.5)], motion).segments[0]
     assert (segment.begin, segment.end) == (0.2, 2.2)
     keyframe, offset = segment.locate(1.2)
-    travelled = se2.compose(_core.chain(np.zeros(3), _core.odometry([segment], [0], [keyframe])[0])[-1], offset)
-    np.testing.assert_allclose(travelled, se2.exp([0.9, 0.0, 0.55]), atol=1e-9)
+    traveled = se2.compose(_core.chain(np.zeros(3), _core.odometry([segment], [0], [keyframe])[0])[-1], offset)
+    np.testing.assert_allclose(traveled, se2.exp([0.9, 0.0, 0.55]), atol=1e-9)
 
 
 def test_noise_grows_with_time_turning_and_distance() -> None:
     motion = Motion(heading_per_second=0.1, heading_per_radian=0.2, heading_per_metre=0.3, forward_per_metre=0.4,
                     lateral_per_metre=0.5, position_per_second=0.6)  # fmt: skip
     step = [Odometry("r1", 0.0, 0.5, 0.8, 0.0)]
-    _, information = _core.odometry(trail_of(step, motion).segments, [0], [1])
+    _, information = _core.odometry(trajectory_of(step, motion).segments, [0], [1])
     expected = [0.36 * 0.5 + 0.16 * 0.4, 0.36 * 0.5 + 0.25 * 0.4, 0.01 * 0.5 + 0.09 * 0.4]
     np.testing.assert_allclose(np.linalg.inv(information[0]), np.diag(expected), rtol=1e-9)
     turn = [Odometry("r1", 0.0, 0.5, 0.0, 1.0)]
-    _, information = _core.odometry(trail_of(turn, motion).segments, [0], [1])
+    _, information = _core.odometry(trajectory_of(turn, motion).segments, [0], [1])
     np.testing.assert_allclose(1 / information[0, 2, 2], 0.01 * 0.5 + 0.04 * 0.5, rtol=1e-9)
 
 
@@ -143,13 +143,13 @@ def test_a_long_gap_or_a_new_epoch_ends_the_segment() -> None:
         Odometry("r1", 40, 41, 0.5, 0.0),
         Odometry("r1", 41, 42, 0.5, 0.0, epoch=1),
     ]
-    segments = trail_of(rows).segments
+    segments = trajectory_of(rows).segments
     assert [(t.begin, t.end, t.epoch) for t in segments] == [(0, 1, 0), (40, 41, 0), (41, 42, 1)]
 
 
 def test_queries_use_only_odometry_that_starts_before_the_timestamp() -> None:
     """A row is available from its start time. A bridged gap becomes available with the row that follows it."""
-    segment = trail_of([Odometry("r1", 0, 1, 0.5, 0.0), Odometry("r1", 2, 3, 0.5, 0.0)]).segments[0]
+    segment = trajectory_of([Odometry("r1", 0, 1, 0.5, 0.0), Odometry("r1", 2, 3, 0.5, 0.0)]).segments[0]
     assert [segment.covered_until(t) for t in (0.0, 0.5, 1.5, 2.0, 2.5, 9.0)] == [-np.inf, 0.5, 1.0, 1.0, 2.5, 3.0]
     assert [segment.newest(t) for t in (0.5, 1.5, 2.5)] == [1, 2, 5]
     assert [segment.next_odometry(t) for t in (-1.0, 0.5, 1.0, 1.5, 2.2, 3.0)] == [0.0, 0.5, 2.0, 2.0, 2.2, np.inf]
@@ -164,9 +164,9 @@ def test_relative_poses_and_their_covariance() -> None:
     np.testing.assert_allclose(found, se2.between(poses[1], poses), atol=1e-12)
     samples = (root @ rng.normal(size=(9, 100_000))).T.reshape(-1, 3, 3)
     moved = se2.compose(poses, se2.exp(samples))
-    seen = se2.between(moved[:, 1:2], moved)
+    relative = se2.between(moved[:, 1:2], moved)
     for j in (0, 2):
-        error = seen[:, j] - found[j]
+        error = relative[:, j] - found[j]
         error[:, 2] = se2.wrap(error[:, 2])
         np.testing.assert_allclose(np.cov(error.T), covariances[j], atol=0.03 * np.abs(covariances[j]).max())
     np.testing.assert_allclose(covariances[1], 0, atol=1e-15)
@@ -181,7 +181,7 @@ def test_chain_composes() -> None:
     np.testing.assert_array_equal(_core.chain(start, np.zeros((0, 3))), start[None])
 
 
-TRACK = trail_of([Odometry("r1", 0, 2, 0.5, 0.2)]).segments[0]
+SEGMENT = trajectory_of([Odometry("r1", 0, 2, 0.5, 0.2)]).segments[0]
 
 
 @pytest.mark.parametrize(
@@ -196,13 +196,13 @@ TRACK = trail_of([Odometry("r1", 0, 2, 0.5, 0.2)]).segments[0]
         (lambda: _core.Trajectory(np.ones(15)).add([[0.0] * 13]), "rows: must end after they start"),
         (lambda: _core.Table().insert([(0.0, "a", "b")]), "measurements: must be tuples of at least seven"),
         (lambda: _core.Table().insert([(np.nan, "a", "b", 1.0, 0.1, 0, 0)]), "measurements: must be finite"),
-        (lambda: _core.odometry([TRACK], [0], [5]), "first, last: must be keyframes of the segment"),
-        (lambda: _core.odometry([TRACK], [3], [2]), "first, last: must be keyframes of the segment"),
-        (lambda: _core.odometry([TRACK], [], [1]), "first, last: must have one entry per segment"),
+        (lambda: _core.odometry([SEGMENT], [0], [5]), "first, last: must be keyframes of the segment"),
+        (lambda: _core.odometry([SEGMENT], [3], [2]), "first, last: must be keyframes of the segment"),
+        (lambda: _core.odometry([SEGMENT], [], [1]), "first, last: must have one entry per segment"),
         (lambda: _core.relative(np.zeros((2, 3)), np.zeros((6, 6)), 2), "ego: index out of range"),
         (lambda: _core.relative(np.zeros((2, 3)), np.zeros((3, 3)), 0), "covariance: must have shape"),
         (
-            lambda: _core.propagate([TRACK], 2.0, np.ones(15), np.zeros((2, 3)), np.zeros((3, 3))),
+            lambda: _core.propagate([SEGMENT], 2.0, np.ones(15), np.zeros((2, 3)), np.zeros((3, 3))),
             "poses: must have shape",
         ),
     ],

@@ -15,7 +15,7 @@ SLOTS = 5
 
 @dataclass
 class Team:
-    """Robots that drive for SLOTS slots, and stationary beacons."""
+    """The poses of moving robots and stationary beacons in ``SLOTS`` time slots. A body is a robot or a beacon."""
 
     robots: int
     beacons: int
@@ -24,7 +24,7 @@ class Team:
     first_beacon_pose: Array
 
     def pose(self, body: int, slot: int) -> int:
-        """Index of a body's pose; beacons come after the robots."""
+        """Return the pose index of a robot or beacon in one time slot. Beacons are numbered after the robots."""
         return body * SLOTS + slot
 
     def graph(self, first: int = 0, last: int = SLOTS) -> _core.Graph:
@@ -32,20 +32,20 @@ class Team:
         fixed = np.zeros(len(self.poses), bool)
         graph = _core.Graph(self.slots, fixed, self.first_beacon_pose)
         rng = np.random.default_rng(1)
-        steps, seen = [], []
+        steps, pairs = [], []
         for slot in range(SLOTS):
             for robot in range(self.robots):
                 if slot + 1 < SLOTS:
                     steps.append((self.pose(robot, slot), self.pose(robot, slot + 1)))
                 others = rng.choice(self.robots + self.beacons, size=3, replace=False).tolist()
-                seen += [(self.pose(robot, slot), self.pose(other, slot)) for other in others if other != robot]
+                pairs += [(self.pose(robot, slot), self.pose(other, slot)) for other in others if other != robot]
         # A range between beacons belongs to its slot, too.
-        seen.append((self.pose(self.robots, 1), self.pose(self.robots + 1, 1)))
-        steps, seen = (np.array(self._within(rows, first, last)).reshape(-1, 2) for rows in (steps, seen))
+        pairs.append((self.pose(self.robots, 1), self.pose(self.robots + 1, 1)))
+        steps, pairs = (np.array(self._within(rows, first, last)).reshape(-1, 2) for rows in (steps, pairs))
         i, j = steps.T
         information = np.tile(np.diag([100.0, 120.0, 300.0]), (len(i), 1, 1))
         graph.add_odometry(i, j, se2.between(self.poses[i], self.poses[j]) + 0.01, information)
-        i, j = seen.T
+        i, j = pairs.T
         nothing, one = np.zeros((len(i), 2)), np.full(len(i), 0.3)
         distance = np.hypot(*(self.poses[i, :2] - self.poses[j, :2]).T) + 0.05
         graph.add_ranges(i, j, nothing, nothing, 0 * one, distance, one, _core.CAUCHY, 2.0)
@@ -57,8 +57,8 @@ class Team:
     def _within(self, rows: list[tuple[int, int]], first: int, last: int) -> list[tuple[int, int]]:
         return [row for row in rows if first <= min(self.slots[list(row)]) < last]
 
-    def hold(self, graph: _core.Graph, slot: int = 0) -> None:
-        """Add a prior that determines the pose of every body at one slot."""
+    def add_prior_to(self, graph: _core.Graph, slot: int = 0) -> None:
+        """Add a prior that determines the pose of every robot and beacon in one time slot."""
         members = np.array([self.pose(body, slot) for body in range(self.robots + self.beacons)])
         size = 3 * len(members)
         graph.add_prior(-1, members, self.poses[members], 0.2 * np.eye(size), np.zeros(size))
@@ -67,12 +67,12 @@ class Team:
 def team(robots: int, beacons: int) -> Team:
     rng = np.random.default_rng(robots)
     start = rng.uniform(0, 10, (robots + beacons, 1, 3))
-    way = np.cumsum(rng.uniform(-0.5, 0.5, (robots + beacons, SLOTS, 3)), axis=1)
-    way[robots:] = 0.0
+    path = np.cumsum(rng.uniform(-0.5, 0.5, (robots + beacons, SLOTS, 3)), axis=1)
+    path[robots:] = 0.0
     bodies = np.repeat(np.arange(robots + beacons), SLOTS)
     first_beacon_pose = np.where(bodies < robots, -1, bodies * SLOTS)
     return Team(
-        robots, beacons, (start + way).reshape(-1, 3), np.tile(np.arange(SLOTS), robots + beacons), first_beacon_pose
+        robots, beacons, (start + path).reshape(-1, 3), np.tile(np.arange(SLOTS), robots + beacons), first_beacon_pose
     )
 
 
@@ -84,7 +84,7 @@ def test_solutions_match_dense_algebra(robots: int, beacons: int) -> None:
     """The large sizes exercise the routine that is used for large panels and borders."""
     t = team(robots, beacons)
     graph = t.graph()
-    t.hold(graph)
+    t.add_prior_to(graph)
     hessian, gradient = graph.hessian(t.poses)
     assert len(gradient) == 3 * (robots * SLOTS + beacons)
     inverse = np.linalg.inv(hessian)
@@ -103,11 +103,11 @@ def test_solutions_match_dense_algebra(robots: int, beacons: int) -> None:
     nothing = np.zeros(0, np.int64)
     logdet, _ = graph.evidence(t.poses[None], nothing, nothing, np.zeros((0, 3)))
     assert logdet[0] == pytest.approx(np.linalg.slogdet(hessian)[1], abs=1e-6)
-    shared = np.random.default_rng(0).normal(size=(len(t.poses), 3, 2))
-    taken, moved = graph.response(t.poses, shared, np.arange(len(t.poses)))
+    coupling = np.random.default_rng(0).normal(size=(len(t.poses), 3, 2))
+    lost, moved = graph.response(t.poses, coupling, np.arange(len(t.poses)))
     columns = np.zeros((len(gradient), 2))
-    np.add.at(columns, rows, shared.reshape(-1, 2))
-    np.testing.assert_allclose(taken, columns.T @ inverse @ columns, atol=1e-9 * np.abs(taken).max())
+    np.add.at(columns, rows, coupling.reshape(-1, 2))
+    np.testing.assert_allclose(lost, columns.T @ inverse @ columns, atol=1e-9 * np.abs(lost).max())
     np.testing.assert_allclose(moved, (-inverse @ columns)[rows], atol=1e-9 * np.abs(moved).max())
 
 
@@ -115,7 +115,7 @@ def test_solutions_match_dense_algebra(robots: int, beacons: int) -> None:
 def test_marginalization_preserves_the_covariance(robots: int, beacons: int) -> None:
     t = team(robots, beacons)
     whole, later = t.graph(), t.graph(first=2)
-    t.hold(whole)
+    t.add_prior_to(whole)
     kept, information, gradient = whole.marginalize(t.poses, 2)
     assert set(kept.tolist()) == {t.pose(body, 2) for body in range(robots + beacons)}
     later.add_prior(-1, kept, t.poses[kept], information, gradient)
@@ -137,7 +137,7 @@ def test_marginalization_preserves_the_covariance(robots: int, beacons: int) -> 
 def test_a_beacon_has_the_same_pose_in_all_slots_after_optimization() -> None:
     t = team(3, 2)
     graph = t.graph()
-    t.hold(graph)
+    t.add_prior_to(graph)
     moved = t.poses.copy()
     moved[t.first_beacon_pose >= 0] += np.random.default_rng(0).normal(size=(2 * SLOTS, 3))
     poses = graph.optimize(moved[None]).poses[0]

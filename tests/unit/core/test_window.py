@@ -13,20 +13,20 @@ from hypothesis import strategies as st
 from dgorl import Configuration, Odometry, Range, _core
 from dgorl.estimator.store.store import MeasurementStore
 
-FEW = st.sampled_from([1.0, 1.5, 2.0])
+VALUES = st.sampled_from([1.0, 1.5, 2.0])
 ROWS = st.tuples(
-    FEW,
+    VALUES,
     st.sampled_from(["r2", "r10", "ä", "\udc80", "🤖"]),
     st.sampled_from("ab"),
-    FEW,
-    FEW,
+    VALUES,
+    VALUES,
     st.integers(0, 1),
     st.just(0),
 )
-AS_THEY_ARE = np.stack([np.zeros((3, 3)), np.ones((3, 3))])
+NO_CORRECTIONS = np.stack([np.zeros((3, 3)), np.ones((3, 3))])
 
 
-@given(st.lists(st.tuples(st.sampled_from(["insert", "insert", "remove", "keep"]), st.lists(ROWS), FEW, FEW)))
+@given(st.lists(st.tuples(st.sampled_from(["insert", "insert", "remove", "keep"]), st.lists(ROWS), VALUES, VALUES)))
 def test_a_table_is_a_sorted_list(steps) -> None:
     table, known = _core.Table(), []
     for what, rows, low, high in steps:
@@ -48,26 +48,26 @@ def test_a_table_is_a_sorted_list(steps) -> None:
 @pytest.mark.parametrize("seed", range(5))
 def test_close_passes_are_local_minima_of_the_distance(seed: int) -> None:
     spans, poses = [(0, 5, 20), (20, 9, 12), (32, 0, 30)], np.random.default_rng(seed).uniform(0, 6, (62, 3))
-    ways = [
+    paths = [
         {first + k: poses[offset + k, :2] for k in range(count) if first + k >= 7} for offset, first, count in spans
     ]
     expected = []
     for a, b in combinations(range(3), 2):
-        d = {k: float(np.hypot(*(ways[a][k] - ways[b][k]))) for k in ways[a].keys() & ways[b].keys()}
+        d = {k: float(np.hypot(*(paths[a][k] - paths[b][k]))) for k in paths[a].keys() & paths[b].keys()}
         expected += [(d[k], a, b, k) for k in d if d[k] < min(3.0, d.get(k - 1, 0.0), d.get(k + 1, inf))]
     np.testing.assert_allclose(_core.find_close_passes(spans, poses, 7, 3.0), sorted(expected))
 
 
-def abreast(first: int = 0, count: int = 1) -> _core.Component:
+def side_by_side(first: int = 0, count: int = 1) -> _core.Component:
     """Return two robots that drive for 2 s, 3 m apart according to their prior and 4 m according to a precise range."""
-    history = MeasurementStore(Configuration())
+    store = MeasurementStore(Configuration())
     for m in (Odometry("a", 0.0, 2.0, 0.5, 0.0), Odometry("b", 0.0, 2.0, 0.5, 0.0), Range("a", "b", 2.0, 4.0, 1e-3)):
-        history.add(m)
-    history.accept(2.0, checkpoint_due=True)
-    component = _core.Component(False, history.motion, (-40.0, 3.0))
-    for segment, y in zip(history.segments, (0.0, 3.0), strict=True):
+        store.add(m)
+    store.accept(2.0, checkpoint_due=True)
+    component = _core.Component(False, store.motion, (-40.0, 3.0))
+    for segment, y in zip(store.segments, (0.0, 3.0), strict=True):
         component.add_member(segment.core, first, np.tile([0.0, y, 0.0], (count, 1)), False, None, (1.0, 1.0, 1.0), [])
-    component.add_measurements(history.tables["range"].core, "range", 1.0, _core.NONE, 1.0, 1.0, AS_THEY_ARE)
+    component.add_measurements(store.tables["range"].core, "range", 1.0, _core.NONE, 1.0, 1.0, NO_CORRECTIONS)
     component.add_prior(0, 0, [1], [[0.0, 3.0, 0.0]], np.diag([1e4, 1.0, 1e4]), np.zeros(3))
     return component
 
@@ -77,7 +77,7 @@ def update(component: _core.Component, considered=None):
 
 
 def test_an_update_extends_the_component_and_uses_its_measurements() -> None:
-    poses, _, window, _, outliers = update(abreast())
+    poses, _, window, _, outliers = update(side_by_side())
     np.testing.assert_allclose(poses, [[1.0, 0.0, 0.0], [1.0, 4.0, 0.0]], atol=0.02)
     assert (window.spans, outliers) == ([(0, 0, 5), (5, 0, 5)], 0)
 
@@ -85,15 +85,21 @@ def test_an_update_extends_the_component_and_uses_its_measurements() -> None:
 @pytest.mark.parametrize(
     ("call", "message"),
     [
-        (lambda: update(abreast(first=-1)), "must be at keyframes"),
-        (lambda: update(abreast(count=6)), "must be at keyframes"),
-        (lambda: update(abreast(count=0)), "must be at keyframes"),
-        (lambda: update(abreast(first=1)), "keyframe: must be inside the sliding window"),
-        (lambda: update(abreast(), ([0, 9], np.eye(8))), "keyframe: must be inside the sliding window"),
-        (lambda: update(abreast(), ([0, 0], np.eye(6))), "must have shape"),
+        (lambda: update(side_by_side(first=-1)), "must be at keyframes"),
+        (lambda: update(side_by_side(count=6)), "must be at keyframes"),
+        (lambda: update(side_by_side(count=0)), "must be at keyframes"),
+        (lambda: update(side_by_side(first=1)), "keyframe: must be inside the sliding window"),
+        (lambda: update(side_by_side(), ([0, 9], np.eye(8))), "keyframe: must be inside the sliding window"),
+        (lambda: update(side_by_side(), ([0, 0], np.eye(6))), "must have shape"),
         (lambda: update(_core.Component(True, np.ones(15), (0.0, 1.0))), "must have at least one member"),
-        (lambda: abreast().add_measurements(_core.Table(), "feet", 1.0, 0, 1.0, 1.0, AS_THEY_ARE), "factor: must be"),
-        (lambda: abreast().window(0.0, 2.0).propagate(np.zeros((9, 3)), np.eye(6), None, None, 2.0), "must have shape"),
+        (
+            lambda: side_by_side().add_measurements(_core.Table(), "feet", 1.0, 0, 1.0, 1.0, NO_CORRECTIONS),
+            "factor: must be",
+        ),
+        (
+            lambda: side_by_side().window(0.0, 2.0).propagate(np.zeros((9, 3)), np.eye(6), None, None, 2.0),
+            "must have shape",
+        ),
         (lambda: _core.find_close_passes([(1, 0, 2)], np.zeros((2, 3)), 0, 1.0), "index out of range"),
     ],
 )

@@ -265,7 +265,7 @@ def _measurement_factors(window: Window, number: int, poses: Array, index: dict[
     named = [Parameter(name, tuple(sorted(pair)) if of_pair else pair[:1]) for pair in ends]
     which = np.array([index.setdefault(parameter, len(index)) for parameter in named])[row][:, None]
     # A residual is expected minus measured. The sign is reversed for values that fall with distance.
-    derivative = ((-1.0 if model is not None and model.falls else 1.0) / s.sigma)[:, None]
+    derivative = ((-1.0 if model is not None and model.is_decreasing else 1.0) / s.sigma)[:, None]
     if s.kind == "range":
         scale = index.setdefault(RANGE_SCALE, len(index))
         if _has_surveyed_beacons(window):

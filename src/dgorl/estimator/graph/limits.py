@@ -9,7 +9,7 @@ import numpy as np
 
 from dgorl.configuration import Limits
 from dgorl.estimator.graph.window import Window
-from dgorl.estimator.optimization.constraints import Constraints, box, disc, distances, together
+from dgorl.estimator.optimization.constraints import Constraints, box, concatenate_constraints, disc, distances
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.times import KEYFRAMES_PER_SECOND
 
@@ -30,7 +30,7 @@ def constraints(limits: Limits, window: Window) -> Constraints:
             parts.append(disc(window.world, free, (x, y), radius))
         if limits.box is not None:
             parts.append(box(window.world, free, limits.box[:2], limits.box[2:]))
-    return together(parts)
+    return concatenate_constraints(parts)
 
 
 def _pair_simultaneous_poses(window: Window) -> Iterable[tuple[Indices, Indices]]:

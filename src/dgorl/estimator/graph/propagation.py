@@ -142,9 +142,9 @@ def _optimize_for_update(configuration: Configuration, window: Window, select: I
     if configuration.distribution == "gossip":
         return optimize_window(configuration, window, select, GRAPH.update_tolerance)
     # This is loaded only for distributed solvers.
-    from dgorl.estimator.optimization.distributed.solver import solve_together
+    from dgorl.estimator.optimization.distributed.solver import solve_distributed
 
-    return solve_together(window.problem, window.robots[1], select, configuration)
+    return solve_distributed(window.problem, window.robots[1], select, configuration)
 
 
 class ConsiderCovariance(NamedTuple):

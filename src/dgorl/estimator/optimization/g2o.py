@@ -14,7 +14,7 @@ from dgorl.estimator.optimization.problem import Problem
 from dgorl.se2 import Array
 
 BATCHES = (5, 10, 20, 40, 80, 160)
-"""Numbers of iterations between convergence checks.
+"""The numbers of g2o iterations between successive convergence checks.
 
 The batches grow because each one restarts with g2o's initial damping, which is too large for weakly constrained poses.
 """
@@ -73,8 +73,8 @@ def _edge_type() -> Any:
             self.factors, self.number, self.ends = factors, number, [vertices[k] for k in ends]
             self.set_dimension(dimension)
             self.resize(len(ends))
-            for place, vertex in enumerate(self.ends):
-                self.set_vertex(place, vertex)
+            for k_end, vertex in enumerate(self.ends):
+                self.set_vertex(k_end, vertex)
             self.set_information(np.eye(dimension))
 
         def evaluated(self) -> tuple[list[Any], Array, Array]:
@@ -86,12 +86,12 @@ def _edge_type() -> Any:
 
         def linearize_oplus(self) -> None:
             poses, _, jacobian = self.evaluated()
-            for place, (_, _, theta) in enumerate(poses):
+            for k_end, (_, _, theta) in enumerate(poses):
                 # g2opy requires column-major strides, which np.asfortranarray does not set for a single row.
                 block = np.empty((len(jacobian), 3), order="F")
                 # g2o applies the step in x and y in the world frame, while our Jacobians use the body frame.
-                block[:, :2] = jacobian[:, 3 * place : 3 * place + 2] @ se2.rotation(-theta)
-                block[:, 2] = jacobian[:, 3 * place + 2]
-                self.set_jacobian(place, block)
+                block[:, :2] = jacobian[:, 3 * k_end : 3 * k_end + 2] @ se2.rotation(-theta)
+                block[:, 2] = jacobian[:, 3 * k_end + 2]
+                self.set_jacobian(k_end, block)
 
     return Edge

@@ -93,16 +93,16 @@ class _Factor:
     def __init__(self, factors: Linearization, number: int, poses: _Poses, fixed: list[bool]) -> None:
         self._factors, self._number, self._poses = factors, number, poses
         _, _, self._ends, self.dimension = factors.factors[number]
-        self.moving = [(place, k) for place, k in enumerate(self._ends) if not fixed[k]]
+        self.moving = [(k_end, k) for k_end, k in enumerate(self._ends) if not fixed[k]]
 
     def __call__(self, _: Any, values: Any, jacobians: Any) -> Array:
         poses = self._poses
         poses.values = values
         own = [poses.start[k] for k in self._ends]
-        for place, k in self.moving:
-            own[place] = poses.of(k)
+        for k_end, k in self.moving:
+            own[k_end] = poses.of(k)
         residual, jacobian = self._factors.at(self._number, own)
         if jacobians is not None:
-            for column, (place, _) in enumerate(self.moving):
-                jacobians[column] = np.asfortranarray(jacobian[:, 3 * place : 3 * place + 3])
+            for column, (k_end, _) in enumerate(self.moving):
+                jacobians[column] = np.asfortranarray(jacobian[:, 3 * k_end : 3 * k_end + 3])
         return residual

@@ -42,7 +42,7 @@ class Linearization:
     """
 
     def __init__(self, problem: Problem, read: Callable[[], Array]) -> None:
-        self._parts = parts(problem)
+        self._linearizers = linearizers(problem)
         self._read = read
         self._move(np.array(problem.initial))
         self.factors = [
@@ -53,7 +53,7 @@ class Linearization:
         """For each factor: its family, its row in that family, its pose indices and its residual dimension."""
 
     def at(self, factor: int, poses: Sequence[Pose]) -> tuple[Array, Array]:
-        """Return the residual (d,) and the Jacobian (d, 3p) of one factor, given the values of its p poses."""
+        """Return the residual (d,) and the Jacobian (d, 3p) of the factor with this index, at its p poses."""
         family, row, ends, _ = self.factors[factor]
         if any(self._poses[k] != pose for k, pose in zip(ends, poses, strict=True)):
             self._move(self._read())
@@ -62,45 +62,52 @@ class Linearization:
 
     def _move(self, poses: Array) -> None:
         self._poses = [tuple(pose) for pose in poses.tolist()]
-        self._families = [part(poses) for part in self._parts]
+        self._families = [linearize(poses) for linearize in self._linearizers]
 
 
-Part = Callable[[Array], Family]
+Linearizer = Callable[[Array], Family]
 
 
-def parts(problem: Problem) -> list[Part]:
-    """Return one function per family of factors. Each linearizes its family at given poses (N, 3)."""
+def linearizers(problem: Problem) -> list[Linearizer]:
+    """Return one function per group of factors, each of which linearizes its factors at given poses (N, 3).
+
+    The groups are, in order, the odometry, any relative poses, each kind of scalar measurement, and each prior.
+    """
     found = [odometry(problem)]
     if problem.relative_poses is not None:
         found.append(_relative_poses(problem.relative_poses))
-    found += [readings(problem, scalars) for scalars in problem.scalars]
+    found += [measurements(problem, scalars) for scalars in problem.scalars]
     found += [_prior(prior) for prior in problem.priors]
     return found
 
 
 def cost(problem: Problem, poses: Array) -> float:
-    """Return ½ Σ |r|² at the poses. It differs from the C++ core's cost only by the constant terms of the priors."""
-    return sum(float((part(poses).residual ** 2).sum()) for part in parts(problem)) / 2
+    """Return half the sum of all squared whitened residuals at the poses (N, 3), including the robust kernels.
+
+    The result differs from the C++ core's cost only by the constant terms of the priors.
+    """
+    return sum(float((linearize(poses).residual ** 2).sum()) for linearize in linearizers(problem)) / 2
 
 
-def odometry(problem: Problem) -> Part:
+def odometry(problem: Problem) -> Linearizer:
     """Return the function that linearizes the odometry factors.
 
     The first two residuals are the position error conditioned on the heading error. The third is the heading error.
     """
     i, j, delta, information = problem.odometry
-    still = np.zeros((len(i), 3))
-    return _relative_poses(RelativePoses(i, j, still, still, delta, information), triangular_roots(information))
+    zeros = np.zeros((len(i), 3))
+    return _relative_poses(RelativePoses(i, j, zeros, zeros, delta, information), triangular_roots(information))
 
 
-def _relative_poses(f: RelativePoses, root: Array | None = None) -> Part:
-    """Return the function that linearizes relative pose factors, e = vec(δ⁻¹ (X_i·B_i)⁻¹ (X_j·B_j)).
+def _relative_poses(f: RelativePoses, root: Array | None = None) -> Linearizer:
+    """Return the function that linearizes the relative pose factors ``f``.
 
-    Errors are whitened by a square root U of the information, UᵀU = Ω. ``root`` selects a particular square root.
+    The error is e = vec(δ⁻¹ (X_i·B_i)⁻¹ (X_j·B_j)), where δ is the measurement and B are the sensor offsets. It is
+    whitened by a square root U of the information Ω, with UᵀU = Ω. ``root`` (M, 3, 3) selects a particular square root.
     """
     ends, root = np.stack([f.i, f.j], axis=1), roots(f.information) if root is None else root
 
-    def part(poses: Array) -> Family:
+    def linearize(poses: Array) -> Family:
         x_i, x_j = poses[f.i], poses[f.j]
         error = se2.between(f.delta, se2.between(se2.compose(x_i, f.at_i), se2.compose(x_j, f.at_j)))
         # With Z = B_i δ, the position error is R_Zᵀ (v − t_Z), where v is the point on j in the frame of i.
@@ -112,42 +119,43 @@ def _relative_poses(f: RelativePoses, root: Array | None = None) -> Part:
         jacobian[:, :2, 3:5] = se2.rotation(x_j[:, 2] - x_i[:, 2])
         jacobian[:, :2, 5] = _rotated(-x_i[:, 2], se2.quarter_turn(arm_j))
         jacobian[:, 2, 2], jacobian[:, 2, 5] = -1.0, 1.0
-        turned = se2.rotation(-(f.at_i[:, 2] + f.delta[:, 2]))
-        jacobian[:, :2] = turned @ jacobian[:, :2]
+        rotation = se2.rotation(-(f.at_i[:, 2] + f.delta[:, 2]))
+        jacobian[:, :2] = rotation @ jacobian[:, :2]
         plain = Family(ends, np.einsum("mij,mj->mi", root, error), root @ jacobian)
         if f.measured is None:
             return plain
-        tamed = robust(plain, OUTLIERS)
-        residual = np.where(f.measured[:, None], tamed.residual, plain.residual)
-        return Family(ends, residual, np.where(f.measured[:, None, None], tamed.jacobian, plain.jacobian))
+        robustified = robust(plain, OUTLIERS)
+        residual = np.where(f.measured[:, None], robustified.residual, plain.residual)
+        return Family(ends, residual, np.where(f.measured[:, None, None], robustified.jacobian, plain.jacobian))
 
-    return part
+    return linearize
 
 
-def readings(problem: Problem, s: Scalars) -> Part:
+def measurements(problem: Problem, s: Scalars) -> Linearizer:
     """Return the function that linearizes the range, RSSI or bearing factors ``s``, including their robust kernel."""
     ends = np.stack([s.i, s.j], axis=1)
 
-    def part(poses: Array) -> Family:
-        slope = gradients(s.kind, apart(s, poses), s.height, problem.radio)
+    def linearize(poses: Array) -> Family:
+        slope = gradients(s.kind, separations(s, poses), s.height, problem.radio)
         jacobian = along(s, poses, slope)
         jacobian[:, 0, 2] -= not measures_distance(s.kind)
         error = residuals(problem, s, poses)
         return robust(Family(ends, error[:, None], jacobian / s.sigma[:, None, None]), s.loss)
 
-    return part
+    return linearize
 
 
-def apart(s: Scalars, poses: Array) -> Array:
-    """Return the vectors (M, 2), in meters, from the sensor on robot j to the sensor on robot i."""
+def separations(s: Scalars, poses: Array) -> Array:
+    """For each measurement in ``s``, return the vector (M, 2) in meters from its sensor on pose j to that on pose i."""
     x_i, x_j = poses[s.i], poses[s.j]
     return np.asarray(x_i[:, :2] - x_j[:, :2] + _rotated(x_i[:, 2], s.at_i[:, :2]) - _rotated(x_j[:, 2], s.at_j[:, :2]))
 
 
 def along(s: Scalars, poses: Array, directions: Array) -> Array:
-    """Return the Jacobian (M, 1, 6) of the vectors of :func:`apart` projected onto ``directions`` (M, 2).
+    """Return the Jacobian (M, 1, 6) of the vector between each measurement's sensors, projected onto a direction.
 
-    The derivatives are with respect to the right perturbations of poses i and j.
+    ``directions`` has shape (M, 2), and the vector points from sensor j to sensor i. The derivatives are with respect
+    to the right perturbations of poses i and j.
     """
     x_i, x_j = poses[s.i], poses[s.j]
     jacobian = np.zeros((len(directions), 1, 6))
@@ -158,29 +166,30 @@ def along(s: Scalars, poses: Array, directions: Array) -> Array:
     return jacobian
 
 
-def curvature(problem: Problem, s: Scalars) -> Part:
-    """Return the function that adds the positive curvature of distance measurements to JᵀJ, as rows with zero residual.
+def curvature(problem: Problem, s: Scalars) -> Linearizer:
+    """Return a linearizer that adds the positive second derivatives of distance measurements to the Hessian JᵀJ.
 
-    Moving across the line of sight lengthens a distance to second order, which Gauss–Newton ignores. Where the
-    estimated distance is already too long, two nearby robots then overshoot alternately and converge very slowly.
+    It does so with extra Jacobian rows whose residual is zero. Moving across the line of sight lengthens a distance to
+    second order, which Gauss–Newton ignores. Without these rows, two nearby robots whose estimated distance is too long
+    overshoot alternately and converge very slowly.
     """
     ends = np.stack([s.i, s.j], axis=1)
 
-    def part(poses: Array) -> Family:
-        ab = apart(s, poses)
+    def linearize(poses: Array) -> Family:
+        ab = separations(s, poses)
         slope = gradients(s.kind, ab, s.height, problem.radio)
         squared = np.maximum(np.sum(ab**2, axis=1), 1e-6)
         error = residuals(problem, s, poses)
         # With e = f(d) and the unit vector u, ∇e = f'(d) u. Across u, the second derivative is f'(d) / d = u·∇e / d.
-        bent = weights(error, s.loss) * error * np.sum(slope * ab, axis=1) / squared / s.sigma
-        across = np.sqrt(np.maximum(bent, 0.0) / squared)[:, None] * se2.quarter_turn(ab)
+        second_derivative = weights(error, s.loss) * error * np.sum(slope * ab, axis=1) / squared / s.sigma
+        across = np.sqrt(np.maximum(second_derivative, 0.0) / squared)[:, None] * se2.quarter_turn(ab)
         return Family(ends, np.zeros((len(error), 1)), along(s, poses, across))
 
-    return part
+    return linearize
 
 
-def _prior(prior: DensePrior) -> Part:
-    """Return the function that linearizes a dense prior as one factor in δ_j = vec(Z_j⁻¹ X_ref⁻¹ X_j)."""
+def _prior(prior: DensePrior) -> Linearizer:
+    """Return the function that linearizes a marginalization prior as one factor on its members and its reference."""
     values, vectors = np.linalg.eigh(prior.information)
     # Marginalization can leave unconstrained directions, whose eigenvalues are only rounding error.
     constrained = values > 1e-14 * values.max(initial=0.0)
@@ -188,11 +197,11 @@ def _prior(prior: DensePrior) -> Part:
     shift = vectors[:, constrained].T @ prior.gradient / np.sqrt(values[constrained])
     ends = np.array([[*prior.members, prior.reference]])
 
-    def part(poses: Array) -> Family:
+    def linearize(poses: Array) -> Family:
         delta, jacobian = displacement(prior, poses)
         return Family(ends, (root @ delta + shift)[None], (root @ jacobian)[None])
 
-    return part
+    return linearize
 
 
 def robust(family: Family, loss: Loss) -> Family:

@@ -19,15 +19,15 @@ KERNELS = {name: getattr(_core, name.upper()) for name in get_args(Kernel)}
 
 @lru_cache(maxsize=3)
 def graph(problem: Problem) -> _core.Graph:
-    """Return the core's graph for a problem. The graph is shared, so callers must not add factors to it.
+    """Return a problem's factor graph in the C++ core. It is shared, so callers must not add factors to it.
 
-    The latest graphs are cached because a checkpoint queries the same problem many times.
+    The latest graphs are cached because the estimator queries the same problem many times in a row.
     """
     return build(problem)
 
 
 def build(problem: Problem) -> _core.Graph:
-    """Build a new graph for a problem in the core. Raises ValueError, naming the argument, if an array is invalid."""
+    """Build a problem's factor graph in the C++ core. Raises ValueError, naming the array, if one is invalid."""
     g = _core.Graph(problem.slots, problem.fixed, problem.first_beacon_pose, linked(problem))
     g.add_odometry(*problem.odometry)
     for scalars in problem.scalars:
@@ -55,7 +55,7 @@ def linked(problem: Problem) -> Indices:
     if poses is not None:
         first.append(poses.i)
         second.append(poses.j)
-    for prior in problem.priors:  # A prior connects all of its free poses. A reference of −1 stands for the origin.
+    for prior in problem.priors:  # A prior connects all of its free poses. A reference of −1 means the origin.
         named = prior.members if prior.reference < 0 else np.concatenate([prior.members, [prior.reference]])
         free = named[~problem.fixed[named]]
         first.append(free[:-1])
@@ -90,14 +90,18 @@ def covariance(problem: Problem, poses: Array, select: Indices) -> Array:
 
 
 def pair_covariances(problem: Problem, poses: Array, first: Indices, second: Indices) -> Array:
-    """Return the joint covariances (K, 6, 6) of K pairs of poses that are at most one keyframe apart."""
+    """Return the joint covariances (K, 6, 6) of the pose pairs (first[k], second[k]), linearized at ``poses`` (N, 3).
+
+    The two poses of a pair must be at most one keyframe apart.
+    """
     return graph(problem).pair_covariances(poses, first, second)
 
 
 def odometry_residuals(problem: Problem, poses: Array) -> tuple[Array, Array]:
-    """Return the whitened residuals (M, 3) of the odometry factors and their Jacobians (M, 3, 6). Beacons are omitted.
+    """Return the whitened residuals (M, 3) of the robots' odometry factors and their Jacobians (M, 3, 6).
 
-    The first two residuals are the position error conditioned on the heading error. The third is the heading error.
+    The first two residuals are the position error conditioned on the heading error. The third is the heading error. The
+    zero-motion factors of beacons are omitted.
     """
     return graph(problem).derivatives(poses, 0)
 
@@ -109,7 +113,10 @@ def measurement_residuals(problem: Problem, poses: Array, number: int) -> tuple[
 
 
 def add_measurements(g: _core.Graph, s: Scalars, radio: tuple[float, float]) -> None:
-    """Add the measurements of one kind to the core's graph. ``radio`` is the problem's path-loss model (A, η)."""
+    """Add the range, RSSI or bearing measurements ``s`` to a factor graph of the C++ core.
+
+    ``radio`` is the path-loss model: the RSSI at 1 m in dBm, and the exponent.
+    """
     robust, model = (KERNELS[s.loss.kernel], s.loss.width), MODELS[s.kind]
     point_i, point_j = np.ascontiguousarray(s.at_i[:, :2]), np.ascontiguousarray(s.at_j[:, :2])
     if model is None:
@@ -122,32 +129,33 @@ def add_measurements(g: _core.Graph, s: Scalars, radio: tuple[float, float]) -> 
         g.add_rssi(*ends, value, np.full(len(value), radio[0]), np.full(len(value), radio[1]), sigma, *robust)
 
 
-def response(problem: Problem, poses: Array, shared: Array, select: Indices) -> tuple[Array, Array]:
+def response(problem: Problem, poses: Array, coupling: Array, select: Indices) -> tuple[Array, Array]:
     """Compute how the optimal poses (N, 3) depend on p calibration parameters.
 
-    ``shared`` is S (N, 3, p), the Hessian block between poses and parameters. Returns SᵀH⁻¹S (p, p) and the sensitivity
+    ``coupling`` is S (N, 3, p), the Hessian block between poses and parameters, and H is the Hessian of the poses.
+    Returns SᵀH⁻¹S (p, p), the information that the parameters lose because the poses are unknown, and the sensitivity
     −H⁻¹S (3m, p) of the m selected poses. Raises Undetermined if the graph does not constrain every pose.
     """
-    return graph(problem).response(poses, shared, select)
+    return graph(problem).response(poses, coupling, select)
 
 
 def marginalize(
-    problem: Problem, poses: Array, slot: int, reference: int, shared: Array
+    problem: Problem, poses: Array, slot: int, reference: int, coupling: Array
 ) -> tuple[Indices, Array, Array, Array]:
-    """Marginalize the poses before ``slot`` into a prior on the poses at that slot, relative to pose ``reference``.
+    """Marginalize the poses before time slot ``slot`` into a prior on the poses in that slot.
 
-    The reference is a pose at that slot or a fixed pose. Returns the prior's pose indices (m,), their relative poses
-    (m, 3), the information (3m + p, 3m + p) and the gradient (3m + p,).
+    The prior is relative to the pose with the index ``reference``, which is in that slot or fixed. Returns the prior's
+    pose indices (m,), their relative poses (m, 3), the information (3m + p, 3m + p) and the gradient (3m + p,).
 
-    ``shared`` (N, 3, p) couples the marginalized factors to p calibration parameters, as in :func:`response`. These
-    parameters come last in the result, and their own block holds only the negative correction from the Schur
-    complement. Raises Undetermined if a pose before the slot is not constrained.
+    ``coupling`` (N, 3, p) is the Hessian block of the marginalized factors between the poses and p calibration
+    parameters. These parameters come last in the result, and their own block holds only the negative correction from
+    the Schur complement. Raises Undetermined if a pose before the slot is not constrained.
     """
-    kept, information, gradient = graph(problem).marginalize(poses, slot, shared)
+    kept, information, gradient = graph(problem).marginalize(poses, slot, coupling)
     kept = np.asarray(kept)
     # The reference cannot move relative to itself, so its rows are dropped.
     members = kept[kept != reference]
     rows = (3 * np.flatnonzero(kept != reference)[:, None] + np.arange(3)).ravel()
-    rows = np.append(rows, 3 * len(kept) + np.arange(shared.shape[2]))
+    rows = np.append(rows, 3 * len(kept) + np.arange(coupling.shape[2]))
     relative = se2.between(poses[reference], poses[members])
     return members, relative, information[np.ix_(rows, rows)], gradient[rows]

@@ -29,7 +29,7 @@ class Loss:
 
     @property
     def convex(self) -> Loss:
-        """This kernel with Huber in place of Cauchy. Its gradient does not vanish far from the optimum."""
+        """The same kernel with Huber in place of Cauchy, so that its gradient does not vanish far from the optimum."""
         if self.kernel == "cauchy":
             return Loss("huber", self.width)
         return Loss("huber_negative", self.width) if self.kernel == "cauchy_negative" else self
@@ -37,10 +37,12 @@ class Loss:
 
 @dataclass(frozen=True)
 class RelativePoses:
-    """M relative pose factors, each of which measures ``delta`` (M, 3) between pose i ⊕ at_i and pose j ⊕ at_j.
+    """M relative pose factors between the poses with the indices ``i`` and ``j`` (M,).
 
-    ``information`` (M, 3, 3) refers to right perturbations (m, m, rad) of the measured pose. ``measured`` (M,) marks
-    the factors that may be outliers and therefore use the kernel ``OUTLIERS``. If it is None, no factor uses a kernel.
+    ``at_i`` and ``at_j`` (M, 3) are offsets in the frames of these poses, and ``delta`` (M, 3) is the measured pose of
+    j ⊕ at_j relative to i ⊕ at_i. ``information`` (M, 3, 3) refers to right perturbations (m, m, rad) of the measured
+    pose. ``measured`` (M,) marks the factors that come from a sensor and may be outliers. They use the robust kernel
+    ``OUTLIERS``. If it is None, no factor uses a kernel.
     """
 
     i: Indices
@@ -81,8 +83,9 @@ class Scalars:
 class DensePrior:
     """A Gaussian prior on m poses relative to pose ``reference``, which summarizes marginalized measurements.
 
-    Its cost is ½ δᵀHδ + gᵀδ with δ_j = vec(relative_j⁻¹ X_ref⁻¹ X_j). ``relative`` has shape (m, 3), ``information`` is
-    H (3m, 3m), and ``gradient`` is g (3m,).
+    ``members`` (m,) are the indices of the poses X_j, and ``relative`` (m, 3) holds their linearization points Z_j. The
+    cost is ½ δᵀHδ + gᵀδ, where δ_j is the (x, y, θ) of Z_j⁻¹ X_ref⁻¹ X_j. ``information`` is H (3m, 3m), and
+    ``gradient`` is g (3m,).
     """
 
     reference: int
@@ -96,8 +99,9 @@ class DensePrior:
 class Problem:
     """A factor graph over N poses with their initial guess. Its arrays must never be modified.
 
-    ``slots`` (N,) gives each pose's time slot, or −1 for the world. ``fixed`` (N,) marks constant poses, and
-    ``initial`` has shape (N, 3). ``odometry`` is (i, j, delta (M, 3), information (M, 3, 3)) between successive
+    ``slots`` (N,) gives each pose's time slot, which is its keyframe counted from the start of the sliding window, or
+    −1 for the world frame. ``fixed`` (N,) marks constant poses, and ``initial`` has shape (N, 3). ``odometry`` holds
+    the pose indices i and j (M,), the motion (M, 3) and the information (M, 3, 3) of the factors between successive
     keyframes.
     """
 
@@ -111,14 +115,14 @@ class Problem:
     radio: tuple[float, float] = field(default=(-40.0, 3.0))
     """The path-loss model: the RSSI A at 1 m in dBm, and the exponent η."""
     first_beacon_pose: Indices | None = None
-    """For each pose (N,) of a beacon, the index of that beacon's first pose, whose variables it shares.
+    """For each pose (N,) of a stationary beacon, the index of that beacon's first pose, whose variables it shares.
 
-    The entry is −1 for a moving robot. The field is None if there are no beacons.
+    The value is −1 for a pose of a moving robot. The field is None if there are no beacons.
     """
 
     @cached_property
     def robot_odometry(self) -> tuple[Indices, Indices, Array, Array]:
-        """The odometry factors of the robots, without the synthetic ones of beacons."""
+        """The arrays of ``odometry`` for the robots only, without the zero-motion factors between a beacon's poses."""
         i, j, delta, information = self.odometry
         rows = slice(None) if self.first_beacon_pose is None else self.first_beacon_pose[i] < 0
         return i[rows], j[rows], delta[rows], information[rows]
@@ -133,15 +137,18 @@ def select_factors(factors: Factors, rows: NDArray[np.bool_]) -> Factors:
     return replace(factors, **columns)
 
 
-def filter_factors(problem: Problem, joins: Callable[[Indices, Indices], NDArray[np.bool_]]) -> Problem:
-    """Return the problem with only the factors for which ``joins(i, j)`` is true. Poses and priors are kept."""
+def filter_factors(problem: Problem, keep: Callable[[Indices, Indices], NDArray[np.bool_]]) -> Problem:
+    """Return the problem with only the factors that ``keep`` selects. All poses and priors are kept.
+
+    ``keep`` takes the two arrays of pose indices (M,) of a group of factors, and returns a Boolean mask (M,).
+    """
     i, j, delta, information = problem.odometry
-    steps, poses = joins(i, j), problem.relative_poses
+    steps, poses = keep(i, j), problem.relative_poses
     return replace(
         problem,
         odometry=(i[steps], j[steps], delta[steps], information[steps]),
-        scalars=tuple(select_factors(each, joins(each.i, each.j)) for each in problem.scalars),
-        relative_poses=None if poses is None else select_factors(poses, joins(poses.i, poses.j)),
+        scalars=tuple(select_factors(each, keep(each.i, each.j)) for each in problem.scalars),
+        relative_poses=None if poses is None else select_factors(poses, keep(poses.i, poses.j)),
     )
 
 

@@ -32,25 +32,28 @@ PathLoss = tuple[float, float]
 class Distance:
     """The model of a measurement that depends on a distance d in meters.
 
-    ``expected`` predicts the value at d, and ``slope`` is the magnitude of its derivative per meter. ``meant`` returns
-    the most likely distance for a value. ``factor`` names the equivalent factor of the C++ core, and ``unit`` converts
-    values and standard deviations to that factor's unit.
+    ``expected`` predicts the value at d, and ``slope`` is the magnitude of its derivative per meter. ``inverse``
+    returns the most likely distance for a value. ``factor`` names the equivalent factor of the C++ core, and ``unit``
+    converts values and standard deviations to that factor's unit.
     """
 
     expected: Callable[[Array, PathLoss], Array]
     slope: Callable[[Array, PathLoss], Array]
-    meant: Callable[[Array, PathLoss], Array]
+    inverse: Callable[[Array, PathLoss], Array]
     factor: Literal["range", "rssi"]
     unit: float = 1.0
-    falls: bool = False
+    is_decreasing: bool = False
     """Whether the measured value decreases with distance."""
     nearest: float = NEAREST
     """Gradients are evaluated at no less than this distance in meters."""
 
     def error(self, value: Array, distance: Array, path_loss: PathLoss) -> Array:
-        """Return the error in the measurement's unit, positive if the value implies less than ``distance``."""
+        """Return the measurement error in the unit of ``value``.
+
+        The error is positive if ``value`` implies less than ``distance`` meters.
+        """
         expected = self.expected(distance, path_loss)
-        return value - expected if self.falls else expected - value
+        return value - expected if self.is_decreasing else expected - value
 
 
 def _rssi(distance: Array, path_loss: PathLoss) -> Array:
@@ -71,15 +74,15 @@ MODELS: Mapping[str, Distance | None] = MappingProxyType(
         "rssi": Distance(
             expected=_rssi,
             slope=_rssi_slope,
-            meant=lambda value, path_loss: radio.distances(value, *path_loss),
+            inverse=lambda value, path_loss: radio.distances(value, *path_loss),
             factor="rssi",
-            falls=True,
+            is_decreasing=True,
             nearest=radio.MINIMUM_DISTANCE,
         ),
         "range": Distance(
             expected=lambda distance, _: distance,
             slope=lambda distance, _: np.ones_like(distance),
-            meant=lambda value, _: value,
+            inverse=lambda value, _: value,
             factor="range",
         ),
         "bearing": None,
@@ -96,11 +99,14 @@ def measures_distance(kind: str) -> bool:
 def distances(kind: str, value: Array, path_loss: PathLoss) -> Array:
     """Return the most likely distances (M,) in meters for measured values, or NaN for bearings."""
     model = MODELS[kind]
-    return np.full_like(value, np.nan) if model is None else model.meant(value, path_loss)
+    return np.full_like(value, np.nan) if model is None else model.inverse(value, path_loss)
 
 
 def slopes(kind: str, distance: Array, path_loss: PathLoss) -> Array:
-    """Return |d value / d distance| (M,) at distances in meters. Bearings are evaluated at ``TYPICAL_DISTANCE``."""
+    """Return how much a measurement changes per meter of distance, in magnitude, at the distances (M,) in meters.
+
+    For bearings, the result is the change per meter of sideways motion at ``TYPICAL_DISTANCE``.
+    """
     model = MODELS[kind]
     return np.full_like(distance, 1.0 / TYPICAL_DISTANCE) if model is None else model.slope(distance, path_loss)
 
@@ -119,37 +125,38 @@ def widen_sigma(kind: str, value: Array, sigma: Array, height: Array, variance: 
 def errors(
     kind: str, value: Array, ends: tuple[Array, Array], height: Array, path_loss: PathLoss, nearest: float = 0.0
 ) -> Array:
-    """Return the measurement errors (...,) between two arrays of sensor poses (..., 3), in the unit of the kind.
+    """Return the errors (...,) of measurements between two arrays of sensor poses (..., 3), in the unit of ``value``.
 
-    The error is expected minus measured, except for RSSI, where the sign is reversed. Distances below ``nearest``
-    meters are clamped to it.
+    The error is expected minus measured, except for RSSI, where the sign is reversed. ``height`` is the height
+    difference of the sensors in meters. Distances below ``nearest`` meters are clamped to it.
     """
     model = MODELS[kind]
     if model is None:
-        seen = se2.between(*ends)
-        return se2.wrap(np.arctan2(seen[..., 1], seen[..., 0]) - value)
-    apart = ends[0][..., :2] - ends[1][..., :2]
-    distance = np.sqrt(np.sum(apart**2, axis=-1) + height**2)
+        relative = se2.between(*ends)
+        return se2.wrap(np.arctan2(relative[..., 1], relative[..., 0]) - value)
+    separation = ends[0][..., :2] - ends[1][..., :2]
+    distance = np.sqrt(np.sum(separation**2, axis=-1) + height**2)
     return model.error(value, np.maximum(distance, nearest), path_loss)
 
 
 def reported(kind: str, error: Array) -> Array:
-    """Convert errors from :func:`errors` to measured minus expected."""
+    """Convert errors from :func:`errors` to the sign that is reported to users, which is measured minus expected."""
     model = MODELS[kind]
-    return error if model is not None and model.falls else -error
+    return error if model is not None and model.is_decreasing else -error
 
 
-def gradients(kind: str, apart: Array, height: Array, path_loss: PathLoss, nearest: float = 0.0) -> Array:
-    """Return the derivatives (..., 2) of :func:`errors` with respect to ``apart``, the first position minus the second.
+def gradients(kind: str, separation: Array, height: Array, path_loss: PathLoss, nearest: float = 0.0) -> Array:
+    """Return the derivatives (..., 2) of the measurement errors with respect to the vector between the two sensors.
 
-    A bearing error also decreases with the heading of the first pose. That derivative is not included.
+    ``separation`` (..., 2) is that vector in meters: the first position minus the second. A bearing error also
+    decreases with the heading of the first pose. That derivative is not included.
     """
-    model, squared = MODELS[kind], np.sum(apart**2, axis=-1)
+    model, squared = MODELS[kind], np.sum(separation**2, axis=-1)
     if model is None:
-        turned = np.stack([-apart[..., 1], apart[..., 0]], axis=-1)
-        return np.asarray(turned / np.maximum(squared, max(nearest, NEAREST) ** 2)[..., None])
+        rotated = np.stack([-separation[..., 1], separation[..., 0]], axis=-1)
+        return np.asarray(rotated / np.maximum(squared, max(nearest, NEAREST) ** 2)[..., None])
     distance = np.maximum(np.sqrt(squared + height**2), max(nearest, model.nearest))
-    return np.asarray(model.slope(distance, path_loss)[..., None] * apart / distance[..., None])
+    return np.asarray(model.slope(distance, path_loss)[..., None] * separation / distance[..., None])
 
 
 def residuals(problem: Problem, s: Scalars, poses: Array) -> Array:
@@ -159,17 +166,20 @@ def residuals(problem: Problem, s: Scalars, poses: Array) -> Array:
 
 
 def displacement(prior: DensePrior, poses: Array) -> tuple[Array, Array]:
-    """Return a prior's error δ (3m,) and its Jacobian (3m, 3m + 3), in which the reference pose comes last."""
-    turned = se2.rotation(-prior.relative[:, 2])
+    """Return the deviation (3m,) of a prior's m poses from its linearization point, and the Jacobian (3m, 3m + 3).
+
+    ``poses`` (N, 3) holds all poses of the graph. The last three columns of the Jacobian belong to the reference pose.
+    """
+    rotated = se2.rotation(-prior.relative[:, 2])
     x_ref, x = poses[prior.reference], poses[prior.members]
-    seen = se2.between(x_ref, x)
+    relative = se2.between(x_ref, x)
     jacobian = np.zeros((len(x), 3, len(x) + 1, 3))
     each = np.arange(len(x))
-    jacobian[each, :2, each, :2] = turned @ se2.rotation(seen[:, 2])
-    jacobian[:, :2, -1, :2] = -turned
-    jacobian[:, :2, -1, 2] = -np.einsum("mij,mj->mi", turned, se2.quarter_turn(seen[:, :2]))
+    jacobian[each, :2, each, :2] = rotated @ se2.rotation(relative[:, 2])
+    jacobian[:, :2, -1, :2] = -rotated
+    jacobian[:, :2, -1, 2] = -np.einsum("mij,mj->mi", rotated, se2.quarter_turn(relative[:, :2]))
     jacobian[each, 2, each, 2], jacobian[:, 2, -1, 2] = 1.0, -1.0
-    delta = se2.between(prior.relative, seen).ravel()
+    delta = se2.between(prior.relative, relative).ravel()
     return delta, jacobian.reshape(delta.size, -1)
 
 

@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from dgorl import se2
 from dgorl.estimator.graph.window import ends_of
-from dgorl.estimator.optimization.linearization import parts
+from dgorl.estimator.optimization.linearization import linearizers
 from dgorl.estimator.optimization.problem import Loss, Problem, Scalars
 from dgorl.estimator.optimization.residuals import MODELS, measures_distance
 from dgorl.estimator.store.store import MeasurementStore
@@ -148,7 +148,7 @@ def callback(s: Scalars, keys: Sequence[int], radio: tuple[float, float]) -> Cal
     none, count, rows = np.zeros(0, np.int64), len(keys), np.arange(len(s.value))
     empty = (none, none, np.zeros((0, 3)), np.zeros((0, 3, 3)))
     problem = Problem(np.zeros(count, np.int64), np.zeros(count, bool), np.zeros((count, 3)), empty, (s,), radio=radio)
-    part = parts(problem)[-1]
+    part = linearizers(problem)[-1]
 
     def error(_: Any, values: Any, jacobians: Any) -> Array:
         poses = [values.atPose2(key) for key in keys]

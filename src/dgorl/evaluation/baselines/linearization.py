@@ -78,7 +78,7 @@ def linearize(batch: MeasurementBatch, poses: Array, radio: Radio) -> tuple[Arra
             bearing &= ~of
             expected[of] = model.expected(distance[of], path_loss)
             steep = model.slope(distance[of], path_loss) / distance[of]
-            slope[of] = (-steep if model.falls else steep)[:, None] * apart[of]
+            slope[of] = (-steep if model.is_decreasing else steep)[:, None] * apart[of]
     jacobian = np.zeros((len(apart), len(poses), 3))
     rows = np.arange(len(apart))
     jacobian[rows, batch.a] = -_pose_jacobian(slope, pose_a, batch.at_a)
@@ -91,7 +91,7 @@ def linearize(batch: MeasurementBatch, poses: Array, radio: Radio) -> tuple[Arra
 def robust_weights(batch: MeasurementBatch, residual: Array, variance: Array) -> Array:
     """Return the robust weight (M,) of each measurement, from its kernel and its normalized innovation."""
     # In the core, the residual of a value that grows with distance is expected minus measured.
-    rising = [kind for kind, model in MODELS.items() if model is not None and not model.falls]
+    rising = [kind for kind, model in MODELS.items() if model is not None and not model.is_decreasing]
     signed = np.where(np.isin(batch.kinds, rising), -residual, residual) / np.sqrt(variance)
     each = [float(weights(np.array([e]), loss)[0]) for e, loss in zip(signed, batch.losses, strict=True)]
     return np.maximum(each, MIN_WEIGHT)

@@ -18,7 +18,7 @@ from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.distributed.mixing import strongly_connected
-from dgorl.estimator.optimization.distributed.network import Hears, Network, own_poses
+from dgorl.estimator.optimization.distributed.network import LinkMatrix, Network, own_poses
 from dgorl.estimator.optimization.distributed.teams import BeliefTeam, ConsensusTeam, Team
 from dgorl.estimator.optimization.problem import Indices, Problem, filter_factors
 from dgorl.estimator.store.store import MeasurementStore
@@ -118,7 +118,7 @@ class GossipTeam:
     ``sizes`` (n,) are the bytes of each robot's measurements.
     """
 
-    def __init__(self, problem: Problem, owner: Indices, links: Hears, sizes: Array) -> None:
+    def __init__(self, problem: Problem, owner: Indices, links: LinkMatrix, sizes: Array) -> None:
         self._problem, self._owner, self._sizes, self.links = problem, owner, sizes, links
         self._own = own_poses(owner, problem.fixed)
         self._held = np.eye(len(links), dtype=bool)
@@ -135,19 +135,19 @@ class GossipTeam:
             poses[own] = self._optimum(held)[own]
         return poses
 
-    def round(self, hears: Hears) -> None:
+    def round(self, receives: LinkMatrix) -> None:
         """Let every robot send what it believes its neighbors lack, over the links that work in this round."""
         before = np.array(self._held)
         outgoing = [(before[i] & ~self._announced[i][self.links[:, i]].all(axis=0)) for i in range(len(before))]
         self.sent += [
             DIGEST_BYTES * held.sum() + self._sizes[new].sum() for held, new in zip(before, outgoing, strict=True)
         ]
-        for i, heard in enumerate(hears):
+        for i, heard in enumerate(receives):
             for j in np.flatnonzero(heard):
                 self._held[i] |= outgoing[j]
                 self._announced[i, j] = before[j]
 
-    def _optimum(self, held: Hears) -> Array:
+    def _optimum(self, held: LinkMatrix) -> Array:
         """Optimize the factors between the robots whose measurements are held. All other poses stay fixed."""
         key = held.tobytes()
         if key not in self._solved:
@@ -156,18 +156,18 @@ class GossipTeam:
         return self._solved[key]
 
 
-def _subgraph(problem: Problem, known: Hears) -> Problem:
+def _subgraph(problem: Problem, known: LinkMatrix) -> Problem:
     """Return the subgraph of the poses that ``known`` (N,) selects."""
     return replace(filter_factors(problem, lambda i, j: known[i] & known[j]), fixed=problem.fixed | ~known)
 
 
-def ring(robots: int) -> Hears:
+def ring(robots: int) -> LinkMatrix:
     """Return the adjacency matrix of a ring."""
     one = np.roll(np.eye(robots, dtype=bool), 1, axis=1)
     return np.asarray(one | one.T)
 
 
-def _simulate_network(setting: Setting) -> tuple[Log, Hears]:
+def _simulate_network(setting: Setting) -> tuple[Log, LinkMatrix]:
     """Return a log that has measurements only along the links of a connected network, and those links."""
     for seed in range(1000 * setting.seed, 1000 * setting.seed + 1000):
         scenario = Scenario(robots=setting.robots, steps=KEYFRAMES - 1, seed=seed)

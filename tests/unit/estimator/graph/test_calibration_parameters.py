@@ -90,7 +90,7 @@ def test_the_cores_derivatives_match_numpy(sensors: tuple[str, ...]) -> None:
     poses = problem.initial
     pairs = [(native.odometry_residuals(problem, poses), linearization.odometry(problem))]
     pairs += [
-        (native.measurement_residuals(problem, poses, k), linearization.readings(problem, s))
+        (native.measurement_residuals(problem, poses, k), linearization.measurements(problem, s))
         for k, s in enumerate(problem.scalars)
     ]
     for result, part in pairs:

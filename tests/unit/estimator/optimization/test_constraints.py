@@ -16,7 +16,7 @@ from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.limits import constraints
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
-from dgorl.estimator.optimization.constraints import Constraints, box, disc, distances, together
+from dgorl.estimator.optimization.constraints import Constraints, box, concatenate_constraints, disc, distances
 from dgorl.estimator.optimization.lagrangian import solve_constrained
 from dgorl.estimator.optimization.problem import Problem
 from dgorl.estimator.optimization.solver import solve
@@ -172,7 +172,9 @@ def test_g2o_and_gtsam_reach_the_same_constrained_optimum(solver):
 def test_duplicate_constraints_act_as_one():
     team = window(3)
     bounds = constraints(Limits(diameter=8.0, speed=0.4), team)
-    once, thrice = (solve_constrained(team.problem, b, NO_POSES, 1e-9) for b in (bounds, together([bounds] * 3)))
+    once, thrice = (
+        solve_constrained(team.problem, b, NO_POSES, 1e-9) for b in (bounds, concatenate_constraints([bounds] * 3))
+    )
     assert thrice.solution.reason == once.solution.reason == "converged"
     assert thrice.solution.cost == pytest.approx(once.solution.cost, rel=1e-7)
     assert thrice.multipliers.sum() == pytest.approx(once.multipliers.sum(), rel=1e-4)
@@ -193,7 +195,7 @@ def test_constraints_that_conflict_with_the_measurements_converge():
 def test_contradictory_constraints_are_reported_as_infeasible():
     team = window(0)
     both = [constraints(Limits(box=box), team) for box in ((0.0, 0.0, 1.0, 1.0), (18.0, 18.0, 20.0, 20.0))]
-    bounds = together(both)
+    bounds = concatenate_constraints(both)
     result = solve_constrained(team.problem, bounds, NO_POSES, 1e-9)
     assert result.solution.reason == "infeasible"
     assert result.violation > 1
@@ -205,7 +207,7 @@ def test_constraint_values_and_gradients_are_correct():
     rng = np.random.default_rng(0)
     poses = np.column_stack([rng.uniform(-5, 5, (4, 2)), rng.uniform(-3, 3, 4)])
     i, j = np.array([0, 2]), np.array([1, 3])
-    bounds = together(
+    bounds = concatenate_constraints(
         [
             distances(i, j, 2.0),
             disc(0, np.array([1, 3]), (1.0, -2.0), 3.0),
@@ -233,7 +235,7 @@ def test_constraint_factors_penalize_the_violation():
     world = np.array([3.0, -1.0, 0.4])
     poses = np.vstack([world, np.column_stack([rng.uniform(-9, 9, (20, 2)), rng.uniform(-3, 3, 20)])])
     members = np.arange(1, 21)
-    bounds = together(
+    bounds = concatenate_constraints(
         [
             distances(members[1:], members[:-1], 6.0),
             disc(0, members, (1.0, 2.0), 5.0),

@@ -150,7 +150,7 @@ def test_the_linearization_matches_the_native_solver(kernel):
         difference = linearization.cost(problem, moved) - linearization.cost(problem, problem.initial)
         assert difference == pytest.approx(graph.cost(moved) - graph.cost(problem.initial), rel=1e-9)
         slope = np.zeros_like(problem.initial)
-        for part in linearization.parts(problem):
+        for part in linearization.linearizers(problem):
             family = part(problem.initial)
             for poses, residual, jacobian in zip(family.poses, family.residual, family.jacobian, strict=True):
                 np.add.at(slope, poses, (jacobian.T @ residual).reshape(-1, 3))
@@ -161,7 +161,7 @@ def test_the_linearization_matches_the_native_solver(kernel):
 @pytest.mark.parametrize("kernel", KERNELS)
 def test_jacobians_of_robust_residuals_match_differences(kernel):
     problem = every_factor(1, kernel)
-    for part in linearization.parts(problem):
+    for part in linearization.linearizers(problem):
         family = part(problem.initial)
         for endpoint in range(family.poses.shape[1]):
             for axis in range(3):

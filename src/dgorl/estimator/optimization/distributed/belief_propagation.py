@@ -29,10 +29,11 @@ from dgorl.se2 import Array
 
 
 class _Clique(NamedTuple):
-    """The factors that one group of robots shares, with the indices that relate them to each trajectory.
+    """The factors that one group of robots shares, with the indices that relate them to each robot's trajectory.
 
-    ``rows`` lists the connected poses within each member's trajectory, and ``weights`` interpolates them from knots.
-    ``columns`` lists this robot's connected variables.
+    ``rows`` lists the poses that the factors involve within each robot's trajectory. ``weights`` interpolates their
+    displacements from a few knots, as described in ``beliefs``. ``columns`` lists the variables of this robot that the
+    factors involve.
     """
 
     factors: SharedFactors
@@ -40,7 +41,7 @@ class _Clique(NamedTuple):
     weights: tuple[Array, ...]
     columns: Indices
     rest: Indices
-    """This robot's variables that the factors do not involve."""
+    """The indices of this robot's variables that the shared factors do not involve."""
 
 
 class TrajectoryOptimizer:
@@ -57,7 +58,7 @@ class TrajectoryOptimizer:
         self.moved = np.inf
         """The largest component of the last step before it was shortened, in meters or radians."""
         self._round = 0
-        self._part, self._last = 1.0, np.zeros(3 * len(self.poses))
+        self._step_fraction, self._last = 1.0, np.zeros(3 * len(self.poses))
         self._cliques = [_clique(robot, shared, own, slots) for shared in factors if robot in shared.members]
         starts: dict[int, dict[Members, Quadratic]] = {}
         for clique in self._cliques:
@@ -66,64 +67,71 @@ class TrajectoryOptimizer:
                 starts.setdefault(peer, {})[clique.factors.members] = Quadratic(
                     DISTRIBUTED.initial_information * np.eye(size), np.zeros(size)
                 )
-        self._heard = {peer: Belief(peer, -1, poses[own[peer]], costs) for peer, costs in starts.items()}
+        self._beliefs = {peer: Belief(peer, -1, poses[own[peer]], costs) for peer, costs in starts.items()}
         self._whole = Quadratic(np.zeros((0, 0)), np.zeros(0))
         self._messages: list[Quadratic] = []
 
     def fits(self, belief: Belief) -> bool:
-        """Return whether a belief has a cost of the right size for every group of factors shared with its sender."""
+        """Return whether a received belief matches this robot's factor graph.
+
+        It needs a cost of the right size for every group of factors that this robot shares with the sender.
+        """
         sizes = {members: len(cost.gradient) for members, cost in belief.costs.items()}
-        shared = self._heard.get(belief.robot, belief).costs.items()
+        shared = self._beliefs.get(belief.robot, belief).costs.items()
         return all(sizes.get(members) == len(cost.gradient) for members, cost in shared if self.robot in members)
 
     def receive(self, belief: Belief) -> None:
         """Store a belief if its sender shares a factor with this robot and it is newer than the stored one."""
-        known = self._heard.get(belief.robot)
+        known = self._beliefs.get(belief.robot)
         if belief.robot != self.robot and known is not None and belief.round > known.round:
-            self._heard[belief.robot] = belief
+            self._beliefs[belief.robot] = belief
 
     def step(self) -> None:
         """Take one Gauss–Newton step on this robot's trajectory, and apply it with the exponential map."""
         size = 3 * len(self.poses)
         whole = Quadratic(np.zeros((size, size)), np.zeros(size))
-        self._messages = [self._least(clique) for clique in self._cliques]
+        self._messages = [self._marginal_cost(clique) for clique in self._cliques]
         for clique, message in zip(self._cliques, self._messages, strict=True):
             whole.hessian[_block(clique)] += message.hessian
             whole.gradient[clique.columns] += message.gradient
-        _hold(whole.hessian)
+        _regularize(whole.hessian)
         newton = np.asarray(np.linalg.solve(whole.hessian, -whole.gradient), dtype=np.float64)
-        step = self._relaxed(newton, whole.hessian)
+        step = self._shorten(newton, whole.hessian)
         self.poses = se2.compose(self.poses, se2.exp(step.reshape(-1, 3)))
         self.moved, self._round = float(np.abs(self._last).max()), self._round + 1
         # Update all gradients to the new poses, to first order.
-        self._whole = _after(whole, step)
+        self._whole = _recenter(whole, step)
         self._messages = [
-            _after(message, step[c.columns]) for c, message in zip(self._cliques, self._messages, strict=True)
+            _recenter(message, step[c.columns]) for c, message in zip(self._cliques, self._messages, strict=True)
         ]
 
-    def _relaxed(self, step: Array, hessian: Array) -> Array:
+    def _shorten(self, step: Array, hessian: Array) -> Array:
         """Shorten a step that reverses the previous one, because tightly coupled robots can oscillate."""
-        back = float(step @ hessian @ self._last) < -DISTRIBUTED.reversal_fraction * float(
+        is_reversal = float(step @ hessian @ self._last) < -DISTRIBUTED.reversal_fraction * float(
             self._last @ hessian @ self._last
         )
-        self._part = max(self._part / 2, DISTRIBUTED.min_step_fraction) if back else min(self._part * 1.5, 1.0)
+        self._step_fraction = (
+            max(self._step_fraction / 2, DISTRIBUTED.min_step_fraction)
+            if is_reversal
+            else min(self._step_fraction * 1.5, 1.0)
+        )
         self._last = step
-        return self._part * step
+        return self._step_fraction * step
 
     def send(self) -> Belief:
         """Return the belief to broadcast to the neighbors. Call this only after a step."""
         costs = {
-            clique.factors.members: self._without(clique, message)
+            clique.factors.members: self._cost_without(clique, message)
             for clique, message in zip(self._cliques, self._messages, strict=True)
             if len(clique.factors.members) > 1
         }
         return Belief(self.robot, self._round, self.poses, costs)
 
-    def _least(self, clique: _Clique) -> Quadratic:
-        """Return a clique's cost in this robot's variables, with the other robots marginalized out."""
+    def _marginal_cost(self, clique: _Clique) -> Quadratic:
+        """Return the cost of shared factors in this robot's variables, after marginalizing the other robots."""
         members = clique.factors.members
         poses = [
-            (self.poses if peer == self.robot else self._heard[peer].poses)[rows]
+            (self.poses if peer == self.robot else self._beliefs[peer].poses)[rows]
             for peer, rows in zip(members, clique.rows, strict=True)
         ]
         residual, jacobians = clique.factors.at(poses)
@@ -135,21 +143,24 @@ class TrajectoryOptimizer:
         spread = np.concatenate([jacobians[k] @ interpolation(poses[k], clique.weights[k]) for k in others], axis=1)
         hessian, gradient, begin = spread.T @ spread, spread.T @ residual, 0
         for k in others:
-            cost = self._heard[members[k]].costs[members]
+            cost = self._beliefs[members[k]].costs[members]
             part = slice(begin, begin + len(cost.gradient))
             hessian[part, part] += cost.hessian
             gradient[part] += cost.gradient
             begin = part.stop
-        _hold(hessian)
+        _regularize(hessian)
         coupling = spread.T @ own
         solved = np.linalg.solve(hessian, np.column_stack([coupling, gradient]))
         return Quadratic(mine.hessian - coupling.T @ solved[:, :-1], mine.gradient - coupling.T @ solved[:, -1])
 
-    def _without(self, clique: _Clique, message: Quadratic) -> Quadratic:
-        """Return this trajectory's cost without a clique's factors, in terms of the knots of the clique's poses."""
+    def _cost_without(self, clique: _Clique, message: Quadratic) -> Quadratic:
+        """Return the cost of this robot's trajectory without one group of shared factors, for sending to that group.
+
+        ``message`` is the cost of these factors. The result is in terms of knot displacements (see ``beliefs``).
+        """
         columns, rest, own = clique.columns, clique.rest, clique.factors.members.index(self.robot)
         spread = interpolation(self.poses[clique.rows[own]], clique.weights[own])
-        hessian, gradient = self._whole.hessian[_block(clique)] - message.hessian, self._whole.gradient - 0.0
+        hessian, gradient = self._whole.hessian[_block(clique)] - message.hessian, self._whole.gradient.copy()
         gradient[columns] -= message.gradient
         found = Quadratic(spread.T @ (hessian @ spread), spread.T @ gradient[columns])
         if not len(rest):
@@ -162,6 +173,7 @@ class TrajectoryOptimizer:
 
 
 def _clique(robot: int, shared: SharedFactors, own: Sequence[Indices], slots: Indices) -> _Clique:
+    """Find which poses of each robot, and which variables of ``robot``, a group of shared factors involves."""
     rows = tuple(np.searchsorted(own[peer], poses) for peer, poses in zip(shared.members, shared.poses, strict=True))
     columns = (3 * rows[shared.members.index(robot)][:, None] + np.arange(3)).ravel()
     rest = np.setdiff1d(np.arange(3 * len(own[robot])), columns)
@@ -169,15 +181,15 @@ def _clique(robot: int, shared: SharedFactors, own: Sequence[Indices], slots: In
 
 
 def _block(clique: _Clique) -> Any:
-    """Return the index that selects a clique's block from a matrix over all of this robot's variables."""
+    """Return the index of the shared factors' block within a matrix over all of this robot's variables."""
     return np.ix_(clique.columns, clique.columns) if len(clique.rest) else ...
 
 
-def _after(cost: Quadratic, step: Array) -> Quadratic:
-    """Return the quadratic cost expanded about the end point of a step."""
+def _recenter(cost: Quadratic, step: Array) -> Quadratic:
+    """Return the same quadratic cost, with its origin moved to the end point of ``step``."""
     return Quadratic(cost.hessian, cost.gradient + cost.hessian @ step)
 
 
-def _hold(hessian: Array) -> None:
+def _regularize(hessian: Array) -> None:
     """Add a small diagonal term in place, which makes a positive semidefinite matrix positive definite."""
     hessian[np.diag_indices(len(hessian))] += DISTRIBUTED.ridge_fraction * max(float(np.diag(hessian).max()), 1.0)

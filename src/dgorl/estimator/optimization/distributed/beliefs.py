@@ -32,10 +32,11 @@ class Quadratic(NamedTuple):
 
 @dataclass(frozen=True)
 class Belief:
-    """A robot's trajectory (n, 3) in one round, with the costs of displacing it.
+    """A message of belief propagation: the sender's trajectory (n, 3) in one round, and the costs of displacing it.
 
     ``costs`` has one entry per group of robots that shares factors with the sender. Each is the sender's cost without
-    these factors, in terms of knot displacements. :func:`interpolation` maps those to the poses of these factors.
+    these factors. Its variables are the displacements at a few points in time, called knots, which
+    :func:`interpolation` maps to the poses of these factors.
     """
 
     robot: int
@@ -45,16 +46,20 @@ class Belief:
 
 
 def knot_weights(slots: Indices) -> Array:
-    """Return the weights (m, k) that interpolate linearly from k knots to the ascending keyframes ``slots`` (m,)."""
+    """Return the weights (m, k) that interpolate linearly from k knots to the ascending keyframes ``slots`` (m,).
+
+    The knots are evenly spaced times from the first keyframe to the last.
+    """
     first, last = int(slots[0]), int(slots[-1])
     at = np.linspace(first, last, 1 + -(-(last - first) // DISTRIBUTED.knot_spacing_keyframes))
     return np.stack([np.interp(slots, at, one) for one in np.eye(len(at))], axis=1)
 
 
 def interpolation(poses: Array, weights: Array) -> Array:
-    """Return the matrix P (3m, 3k) that maps knot displacements ζ to right perturbations ξ = P ζ of ``poses`` (m, 3).
+    """Return the matrix (3m, 3k) that maps the displacements at k knots to right perturbations of ``poses`` (m, 3).
 
-    Each displacement is a rigid motion (m, m, rad) about the centroid of the poses, in their common frame.
+    ``weights`` (m, k) comes from :func:`knot_weights`. Each displacement is a rigid motion (m, m, rad) about the
+    centroid of the poses, in their common frame.
     """
     arms, turned = poses[:, :2] - poses[:, :2].mean(axis=0), se2.rotation(-poses[:, 2])
     rigid = np.zeros((len(poses), 3, 3))
@@ -64,7 +69,10 @@ def interpolation(poses: Array, weights: Array) -> Array:
 
 
 class _Wire(msgspec.Struct, array_like=True, frozen=True):
-    """A serialized belief, in single precision, with positions relative to the first pose and upper triangles only."""
+    """The wire format of a belief, in single precision.
+
+    Positions are relative to ``origin``, and each cost holds the upper triangle of its Hessian and then its gradient.
+    """
 
     robot: int
     round: int

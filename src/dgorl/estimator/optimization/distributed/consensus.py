@@ -24,9 +24,9 @@ from dgorl.se2 import Array
 Weight = Annotated[float, msgspec.Meta(ge=0.0, le=1e9)]
 
 
-def encode(said: Share | Sums) -> bytes:
+def encode(message: Share | Sums) -> bytes:
     """Serialize a consensus message, with arrays in single precision."""
-    return msgspec.msgpack.encode(said, enc_hook=lambda value: np.asarray(value, "<f4").tobytes())
+    return msgspec.msgpack.encode(message, enc_hook=lambda value: np.asarray(value, "<f4").tobytes())
 
 
 class _Sums(msgspec.Struct):
@@ -41,16 +41,16 @@ class _Sums(msgspec.Struct):
 def decode(message: bytes, size: int) -> Sums:
     """Deserialize a push-sum message whose values have ``size`` entries. Raises DgorlError if it is malformed."""
     try:
-        said = msgspec.msgpack.decode(message, type=_Sums)
-        given = {peer: (numbers(value).reshape(size), weight) for peer, (value, weight) in said.given.items()}
+        wire = msgspec.msgpack.decode(message, type=_Sums)
+        given = {peer: (numbers(value).reshape(size), weight) for peer, (value, weight) in wire.given.items()}
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
         raise DgorlError(f"invalid push-sum message: {error}") from error
-    return Sums(said.robot, said.round, given, said.taken)
+    return Sums(wire.robot, wire.round, given, wire.taken)
 
 
 @dataclass(frozen=True)
 class Share:
-    """A message with a robot's value in one round and the robots that it received from in the previous round."""
+    """A message of average consensus: a robot's current value, and the robots it received from one round ago."""
 
     robot: str
     round: int
@@ -68,7 +68,7 @@ class Averager:
         self.robot = robot
         self.value: Array = np.array(value, dtype=float)
         self.weights: Mapping[str, float] = {robot: 1.0}
-        """This robot's row of the mixing matrix A(t) at the last step."""
+        """The weight of each robot's value in the last step, which is this robot's row of the mixing matrix."""
         self._heard: frozenset[str] = frozenset()
         self._pending: dict[str, Share] = {}
 
@@ -83,7 +83,7 @@ class Averager:
             self._pending[share.robot] = share
 
     def step(self) -> Array:
-        """Average with the neighbors and return the new value, Σ A_ij x_j."""
+        """Replace this robot's value by the weighted average of its own and its neighbors' values, and return it."""
         degree = len(self._heard)
         linked = [s for name, s in sorted(self._pending.items()) if name in self._heard and self.robot in s.heard]
         weights = {share.robot: 1.0 / (1 + max(degree, len(share.heard))) for share in linked}
@@ -100,7 +100,11 @@ class Averager:
 
 @dataclass(frozen=True)
 class Sums:
-    """A push-sum message with the total value and weight sent to each peer, and the total weight received from it."""
+    """A message of push-sum consensus, which carries running totals.
+
+    ``given`` holds the total value and weight that the sender has sent to each peer. ``taken`` holds the total weight
+    that it has received from each peer, which serves as an acknowledgment.
+    """
 
     robot: str
     round: int
@@ -135,18 +139,18 @@ class PushSum:
 
     @property
     def weight(self) -> float:
-        """This robot's current weight, which starts at 1."""
+        """This robot's push-sum weight, by which its value is divided to estimate the average. It starts at 1."""
         return self._weight
 
     @property
     def unconfirmed(self) -> float:
-        """The weight that was sent but not yet acknowledged. It may be in transit or permanently lost."""
-        return sum(self._under_way(peer) for peer in self._given)
+        """The push-sum weight that was sent but not yet acknowledged. It may be in transit or permanently lost."""
+        return sum(self._in_transit(peer) for peer in self._given)
 
     def send(self, round: int) -> Sums:
         """Assign a portion of the value and weight to each responsive peer, and return the message to broadcast."""
         part = self._weight / (len(self._confirmed) + 1)
-        peers = sorted(peer for peer in self._confirmed if self._under_way(peer) <= part)
+        peers = sorted(peer for peer in self._confirmed if self._in_transit(peer) <= part)
         value = self._value / (len(self._confirmed) + 1)
         for peer in peers:
             before, weight = self._given.get(peer, (np.zeros_like(value), 0.0))
@@ -173,7 +177,7 @@ class PushSum:
         """Add ``change`` to this robot's value, which moves the average of n robots by ``change`` / n."""
         self._value = self._value + change
 
-    def _under_way(self, peer: str) -> float:
+    def _in_transit(self, peer: str) -> float:
         return self._given.get(peer, (None, 0.0))[1] - self._confirmed.get(peer, 0.0)
 
 

@@ -13,7 +13,7 @@ from typing import NamedTuple, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
-from dgorl.estimator.optimization.linearization import Part, curvature, parts
+from dgorl.estimator.optimization.linearization import Linearizer, curvature, linearizers
 from dgorl.estimator.optimization.problem import DensePrior, Indices, Problem, RelativePoses, Scalars, select_factors
 from dgorl.estimator.optimization.residuals import measures_distance
 from dgorl.se2 import Array
@@ -23,7 +23,7 @@ Pairwise = TypeVar("Pairwise", RelativePoses, Scalars)
 
 
 class Linear(NamedTuple):
-    """Whitened residuals (M,), and one Jacobian (M, 3m) per robot for the right perturbations of its m poses."""
+    """Linearized factors: their whitened residuals (M,), and for each robot the Jacobian (M, 3m) for its m poses."""
 
     residual: Array
     jacobians: tuple[Array, ...]
@@ -40,13 +40,13 @@ class SharedFactors:
     members: Members
     poses: tuple[Indices, ...]
     constants: Array
-    parts: tuple[Part, ...]
+    linearizers: tuple[Linearizer, ...]
 
     def at(self, poses: Iterable[Array]) -> Linear:
-        """Linearize the factors, given one array (m, 3) of connected poses per member."""
+        """Linearize the factors. ``poses`` holds, for each robot in ``members``, the poses (m, 3) that they involve."""
         everything = np.concatenate([*poses, self.constants])
         residuals, jacobians, size = [], [], 3 * len(everything)
-        for family in (part(everything) for part in self.parts):
+        for family in (linearize(everything) for linearize in self.linearizers):
             rows, dimension, width = family.jacobian.shape
             whole = np.zeros((rows, dimension, size))
             columns = (3 * family.poses[:, :, None] + np.arange(3)).reshape(rows, 1, width)
@@ -64,9 +64,9 @@ def shared_factors(problem: Problem, owner: Indices) -> list[SharedFactors]:
     odometry = _members(free, problem.odometry[0], problem.odometry[1])
     links = problem.relative_poses
     measured = None if links is None else _members(free, links.i, links.j)
-    readings = [_members(free, scalars.i, scalars.j) for scalars in problem.scalars]
-    priors = [_of(free[[*prior.members, prior.reference]]) for prior in problem.priors]
-    groups = {*odometry, *(measured or ()), *(members for each in readings for members in each), *priors} - {()}
+    measurements = [_members(free, scalars.i, scalars.j) for scalars in problem.scalars]
+    priors = [_robots_of(free[[*prior.members, prior.reference]]) for prior in problem.priors]
+    groups = {*odometry, *(measured or ()), *(members for each in measurements for members in each), *priors} - {()}
     found = []
     for members in sorted(groups):
         part = replace(
@@ -77,7 +77,7 @@ def shared_factors(problem: Problem, owner: Indices) -> list[SharedFactors]:
             else select_factors(links, _equal(measured, members)),
             scalars=tuple(
                 select_factors(scalars, _equal(each, members))
-                for scalars, each in zip(problem.scalars, readings, strict=True)
+                for scalars, each in zip(problem.scalars, measurements, strict=True)
                 if members in each
             ),
             priors=tuple(prior for prior, each in zip(problem.priors, priors, strict=True) if each == members),
@@ -86,10 +86,11 @@ def shared_factors(problem: Problem, owner: Indices) -> list[SharedFactors]:
     return found
 
 
-def standing_once(problem: Problem) -> tuple[Problem, Indices]:
-    """Return an equivalent problem with one pose per beacon, and the index (N,) that represents each original pose.
+def merge_beacon_poses(problem: Problem) -> tuple[Problem, Indices]:
+    """Return an equivalent problem in which each stationary beacon has only one free pose.
 
-    The other poses of a beacon remain in the arrays but are fixed.
+    The other poses of a beacon remain in the arrays but are fixed. The second result (N,) maps each original pose to
+    the index of the pose that represents it.
     """
     if problem.first_beacon_pose is None:
         return problem, np.arange(len(problem.initial))
@@ -98,25 +99,25 @@ def standing_once(problem: Problem) -> tuple[Problem, Indices]:
     fixed[at[problem.fixed]] = True
     moves = problem.first_beacon_pose[problem.odometry[0]] < 0
     links = problem.relative_poses
-    once = replace(
+    merged = replace(
         problem,
         fixed=fixed,
         odometry=_odometry(problem, moves),
-        relative_poses=None if links is None else _moved(links, at),
-        scalars=tuple(_moved(scalars, at) for scalars in problem.scalars),
-        priors=tuple(_moved_prior(prior, at) for prior in problem.priors),
+        relative_poses=None if links is None else _reindex(links, at),
+        scalars=tuple(_reindex(scalars, at) for scalars in problem.scalars),
+        priors=tuple(_reindex_prior(prior, at) for prior in problem.priors),
         first_beacon_pose=None,
     )
-    return once, at
+    return merged, at
 
 
-def _of(owners: Indices) -> Members:
+def _robots_of(owners: Indices) -> Members:
     return tuple(sorted({int(robot) for robot in owners} - {-1}))
 
 
 def _members(free: Indices, i: Indices, j: Indices) -> list[Members]:
     """Return the robots that each factor between poses ``i`` and ``j`` connects."""
-    return [_of(np.array(pair)) for pair in zip(free[i], free[j], strict=True)]
+    return [_robots_of(np.array(pair)) for pair in zip(free[i], free[j], strict=True)]
 
 
 def _equal(each: list[Members], members: Members) -> NDArray[np.bool_]:
@@ -129,7 +130,10 @@ def _odometry(problem: Problem, rows: NDArray[np.bool_]) -> tuple[Indices, Indic
 
 
 def _renumbered(problem: Problem, members: Members, free: Indices) -> SharedFactors:
-    """Reindex a problem's factors to the poses that they connect, ordered by member and with constants last."""
+    """Renumber a problem's poses so that only those that its factors involve remain.
+
+    They are ordered by robot, with fixed poses last. ``free`` (N,) gives each pose's robot, or −1 for a fixed pose.
+    """
     links, priors = problem.relative_poses, problem.priors
     ends = [problem.odometry[0], problem.odometry[1], *(end for s in problem.scalars for end in (s.i, s.j))]
     ends += [] if links is None else [links.i, links.j]
@@ -143,18 +147,18 @@ def _renumbered(problem: Problem, members: Members, free: Indices) -> SharedFact
     part = replace(
         problem,
         odometry=(number[i], number[j], delta, information),
-        relative_poses=None if links is None or not len(links.i) else _moved(links, number),
-        scalars=tuple(_moved(scalars, number) for scalars in problem.scalars),
-        priors=tuple(_moved_prior(prior, number) for prior in priors),
+        relative_poses=None if links is None or not len(links.i) else _reindex(links, number),
+        scalars=tuple(_reindex(scalars, number) for scalars in problem.scalars),
+        priors=tuple(_reindex_prior(prior, number) for prior in priors),
     )
-    bends = [curvature(part, scalars) for scalars in part.scalars if measures_distance(scalars.kind)]
-    family = parts(part) if len(i) else parts(part)[1:]  # The first part is odometry, which may be empty.
-    return SharedFactors(members, poses, problem.initial[constants], (*family, *bends))
+    curvatures = [curvature(part, scalars) for scalars in part.scalars if measures_distance(scalars.kind)]
+    family = linearizers(part) if len(i) else linearizers(part)[1:]  # Skip the odometry if it is empty.
+    return SharedFactors(members, poses, problem.initial[constants], (*family, *curvatures))
 
 
-def _moved(factors: Pairwise, number: Indices) -> Pairwise:
+def _reindex(factors: Pairwise, number: Indices) -> Pairwise:
     return replace(factors, i=number[factors.i], j=number[factors.j])
 
 
-def _moved_prior(prior: DensePrior, number: Indices) -> DensePrior:
+def _reindex_prior(prior: DensePrior, number: Indices) -> DensePrior:
     return replace(prior, members=number[prior.members], reference=int(number[prior.reference]))

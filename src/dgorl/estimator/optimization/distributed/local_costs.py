@@ -13,51 +13,51 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from dgorl import se2
-from dgorl.estimator.optimization.linearization import parts
+from dgorl.estimator.optimization.linearization import linearizers
 from dgorl.estimator.optimization.problem import Indices, Problem
 from dgorl.se2 import Array
 
 
 @dataclass(frozen=True)
 class LocalCost:
-    """One robot's cost f_i(z) = ½ zᵀHz + gᵀz + constant in k variables, with M constraints |p_m + T_m z| ≤ limit.
+    """One robot's cost f_i(z) = ½ zᵀHz + gᵀz + constant in k variables z, with M constraints |p_m + T_m z| ≤ limit.
 
-    ``positions`` is p (M, 2) in meters, relative to the disc's center, and ``turns`` is its Jacobian T (M, 2, k).
-    ``scale`` is the matrix S (k, k) that maps z to pose increments.
+    The constraints keep M poses inside a disc. ``positions`` is p (M, 2) in meters, relative to the disc's center, and
+    ``position_jacobian`` is T (M, 2, k). ``scale`` is the matrix (k, k) that maps z to pose increments.
     """
 
     hessian: Array
     gradient_at_0: Array
     constant: float
     positions: Array
-    turns: Array
+    position_jacobian: Array
     limit: float
     scale: Array
 
     def value(self, z: Array) -> float:
-        """Return the cost at z."""
+        """Return this robot's cost at the variables z (k,)."""
         return float(0.5 * z @ self.hessian @ z + self.gradient_at_0 @ z + self.constant)
 
     def gradient(self, z: Array) -> Array:
-        """Return the gradient (k,) of the cost at z."""
+        """Return the gradient (k,) of this robot's cost at the variables z (k,)."""
         return np.asarray(self.hessian @ z + self.gradient_at_0)
 
-    def bounds(self, z: Array) -> Array:
-        """Return the constraint values c (M,) in meters. A constraint is satisfied if c ≤ 0."""
+    def constraints(self, z: Array) -> Array:
+        """Return by how many meters (M,) each pose lies outside the disc at z. The value is negative inside it."""
         return np.asarray(np.hypot(*self._offsets(z).T) - self.limit)
 
-    def slopes(self, z: Array) -> Array:
-        """Return the constraint Jacobian ∂c/∂z (M, k)."""
+    def constraint_jacobian(self, z: Array) -> Array:
+        """Return the Jacobian (M, k) of :meth:`constraints` with respect to the variables z."""
         offsets = self._offsets(z)
         along = offsets / np.maximum(np.hypot(*offsets.T), 1e-12)[:, None]
-        return np.asarray(np.einsum("md,mdk->mk", along, self.turns))
+        return np.asarray(np.einsum("md,mdk->mk", along, self.position_jacobian))
 
-    def projected(self, z: Array) -> Array:
+    def project(self, z: Array) -> Array:
         """Project z onto the constraints by moving each pose separately to the nearest feasible position."""
         offsets, increments = self._offsets(z), self.scale @ z
         far = np.hypot(*offsets.T)
         back = offsets * np.minimum(self.limit / np.maximum(far, 1e-12), 1.0)[:, None] - offsets
-        flat = self.turns @ np.linalg.inv(self.scale)
+        flat = self.position_jacobian @ np.linalg.inv(self.scale)
         return np.asarray(np.linalg.solve(self.scale, increments + np.einsum("mdk,md->k", flat, back)))
 
     def scaled(self, scale: Array) -> LocalCost:
@@ -66,45 +66,46 @@ class LocalCost:
             self,
             hessian=scale.T @ self.hessian @ scale,
             gradient_at_0=scale.T @ self.gradient_at_0,
-            turns=self.turns @ scale,
+            position_jacobian=self.position_jacobian @ scale,
             scale=self.scale @ scale,
         )
 
     def _offsets(self, z: Array) -> Array:
-        return np.asarray(self.positions + self.turns @ z)
+        return np.asarray(self.positions + self.position_jacobian @ z)
 
 
 def local_costs(
-    problem: Problem, poses: Array, owner: Indices, centre: tuple[float, float] = (0.0, 0.0), limit: float = 1e3
+    problem: Problem, poses: Array, owner: Indices, center: tuple[float, float] = (0.0, 0.0), limit: float = 1e3
 ) -> tuple[LocalCost, ...]:
-    """Return each robot's part of the graph's cost, linearized at ``poses`` (N, 3).
+    """Split a factor graph's cost, linearized at ``poses`` (N, 3), into one quadratic cost per robot.
 
-    ``owner`` (N,) gives each pose's robot index, or −1 for the world. ``centre`` and ``limit`` define a disc in the
-    world frame, in meters. Each factor is split evenly among the robots whose poses it connects.
+    Each factor is split evenly among the robots whose poses it connects. ``owner`` (N,) gives each pose's robot index,
+    or −1 for the world frame. All free poses are constrained to the disc with this ``center`` and the radius ``limit``,
+    in meters in the world frame.
     """
     free = np.flatnonzero(~problem.fixed)
     column = np.full(len(poses), -1)
     column[free] = np.arange(len(free))
     robots, size = int(owner.max()) + 1, 3 * len(free)
     hessians, gradients, constants = np.zeros((robots, size, size)), np.zeros((robots, size)), np.zeros(robots)
-    for family in (part(poses) for part in parts(problem)):
+    for family in (linearize(poses) for linearize in linearizers(problem)):
         for ends, residual, jacobian in zip(family.poses, family.residual, family.jacobian, strict=True):
             whole = np.zeros((len(residual), size))
-            for place, pose in enumerate(ends):
+            for k_end, pose in enumerate(ends):
                 if column[pose] >= 0:
                     at = 3 * column[pose]
-                    whole[:, at : at + 3] += jacobian[:, 3 * place : 3 * place + 3]
+                    whole[:, at : at + 3] += jacobian[:, 3 * k_end : 3 * k_end + 3]
             concerned = sorted({int(owner[pose]) for pose in ends} - {-1})
             for robot in concerned:
                 hessians[robot] += whole.T @ whole / len(concerned)
                 gradients[robot] += whole.T @ residual / len(concerned)
                 constants[robot] += 0.5 * float(residual @ residual) / len(concerned)
-    turns = np.zeros((len(free), 2, size))
+    position_jacobian = np.zeros((len(free), 2, size))
     for row, pose in enumerate(free):
-        turns[row, :, 3 * row : 3 * row + 2] = se2.rotation(poses[pose, 2])
-    positions, one = poses[free, :2] - np.array(centre), np.eye(size)
+        position_jacobian[row, :, 3 * row : 3 * row + 2] = se2.rotation(poses[pose, 2])
+    positions, one = poses[free, :2] - np.array(center), np.eye(size)
     return tuple(
-        LocalCost(hessian, gradient, constant, positions, turns, limit, one)
+        LocalCost(hessian, gradient, constant, positions, position_jacobian, limit, one)
         for hessian, gradient, constant in zip(hessians, gradients, constants.tolist(), strict=True)
     )
 

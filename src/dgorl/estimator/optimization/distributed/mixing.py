@@ -1,8 +1,8 @@
 """The mixing matrices A(t) of average consensus, and a monitor for the paper's Assumptions 1–3 about them.
 
-Assumption 1 requires A(t) to be doubly stochastic. Assumption 2 requires its diagonal and all of its nonzero entries to
-be at least ξ. Assumption 3 requires the links of each block of T rounds, from sT to (s + 1)T − 1, to form a strongly
-connected graph.
+A_ij(t) is the weight that robot i gives to the value of robot j in round t. Assumption 1 requires A(t) to be doubly
+stochastic. Assumption 2 requires its diagonal and all of its nonzero entries to be at least ξ. Assumption 3 requires
+the links of each block of T rounds, from sT to (s + 1)T − 1, to form a strongly connected graph.
 """
 
 from __future__ import annotations
@@ -15,30 +15,31 @@ from numpy.typing import ArrayLike, NDArray
 from dgorl.se2 import Array
 
 ROUNDING = 1e-9
-"""The tolerance within which rows and columns must sum to 1."""
+"""The tolerance within which the rows and columns of a mixing matrix must sum to 1."""
 
 
-def metropolis_weights(hears: ArrayLike) -> Array:
+def metropolis_weights(receives: ArrayLike) -> Array:
     """Return the Metropolis–Hastings matrix A (n, n), with A_ij = 1/(1 + max(d_i, d_j)) on bidirectional links.
 
-    ``hears`` (n, n) is true where robot i receives from robot j. The diagonal completes each row to 1, which makes A
+    ``receives`` (n, n) is true where robot i receives from robot j. The diagonal completes each row to 1, which makes A
     doubly stochastic. Since the degree d is at most n − 1, no diagonal entry or link weight is below 1/n. Raises
-    ValueError if ``hears`` is not square.
+    ValueError if ``receives`` is not square.
     """
-    heard = np.asarray(hears, dtype=bool)
-    if heard.ndim != 2 or heard.shape[0] != heard.shape[1]:
-        raise ValueError(f"hears: must be n × n, got {heard.shape}")
-    links = heard & heard.T & ~np.eye(len(heard), dtype=bool)
+    received = np.asarray(receives, dtype=bool)
+    if received.ndim != 2 or received.shape[0] != received.shape[1]:
+        raise ValueError(f"receives: must be n × n, got {received.shape}")
+    links = received & received.T & ~np.eye(len(received), dtype=bool)
     degree = links.sum(axis=1)
     weights = links / (1.0 + np.maximum(degree[:, None], degree))
     return np.asarray(weights + np.diag(1.0 - weights.sum(axis=1)))
 
 
 def weights_of_round(before: NDArray[np.bool_], now: NDArray[np.bool_]) -> Array:
-    """Return the matrix A(t) that the robots compute locally from the links (n, n) of the previous and current rounds.
+    """Return the consensus weights (n, n) that the robots compute locally in one round.
 
-    If a message is lost in only one direction, one end has averaged and the other has not. The rows then still sum to
-    1, but the columns do not.
+    ``before`` and ``now`` (n, n) are true where robot i received from robot j in the previous and the current round. If
+    a message is lost in only one direction, one robot has averaged and the other has not. The rows then still sum to 1,
+    but the columns do not.
     """
     degree = before.sum(axis=1)
     weights = (now & before & before.T) / (1.0 + np.maximum(degree[:, None], degree))
@@ -62,11 +63,11 @@ def _reached(links: NDArray[np.bool_]) -> NDArray[np.bool_]:
 
 @dataclass(frozen=True)
 class Assumptions:
-    """A summary of how well the mixing matrices met the paper's assumptions.
+    """A summary of how well the consensus weights of all rounds met the paper's assumptions about the network.
 
     ``deviation`` is the largest difference of a row or column sum from 1. ``smallest`` is the smallest positive weight
-    or diagonal entry, and ``needed`` is its lower bound ξ. ``connected`` counts the connected ones among the ``blocks``
-    of T rounds.
+    or diagonal entry, and ``needed`` is its required lower bound ξ. The rounds form ``blocks`` blocks of equal length,
+    and in ``connected`` of them the links connected the whole team.
     """
 
     rounds: int
@@ -78,14 +79,16 @@ class Assumptions:
 
     @property
     def broken(self) -> tuple[str, ...]:
-        """One description per violated assumption, with its number and the size of the violation."""
+        """One description per violated assumption, with its number in the paper and the size of the violation."""
         found = []
         if self.deviation > ROUNDING:
-            found.append(f"1: a row or column of A(t) sums to {self.deviation:.3g} more or less than 1")
+            found.append(f"1: a row or column sum of the consensus weights differs from 1 by {self.deviation:.3g}")
         if self.smallest < self.needed - ROUNDING:
-            found.append(f"2: a weight of {self.smallest:.3g} is below ξ = {self.needed:.3g}")
+            found.append(f"2: a consensus weight of {self.smallest:.3g} is below the minimum ξ = {self.needed:.3g}")
         if self.connected < self.blocks:
-            found.append(f"3: {self.blocks - self.connected} of {self.blocks} blocks of rounds do not connect the team")
+            found.append(
+                f"3: the team was not connected in {self.blocks - self.connected} of {self.blocks} blocks of rounds"
+            )
         return tuple(found)
 
 
@@ -126,6 +129,6 @@ class AssumptionsMonitor:
             self._union[:] = False
 
     def report(self) -> Assumptions:
-        """Return the summary of all rounds so far."""
+        """Summarize how well the weights of all rounds so far met the paper's assumptions."""
         xi = 1.0 / self.n if self.xi is None else self.xi
         return Assumptions(self._rounds, self._deviation, self._smallest, xi, self._blocks, self._connected)

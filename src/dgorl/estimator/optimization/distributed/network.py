@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 
 from dgorl.estimator.optimization.problem import Indices
 
-Hears = NDArray[np.bool_]
+LinkMatrix = NDArray[np.bool_]
 
 
 @dataclass
@@ -20,19 +20,19 @@ class Network:
     independently. Otherwise they fail together.
     """
 
-    links: Hears
+    links: LinkMatrix
     loss: float
     rng: np.random.Generator
     one_way: bool = False
 
-    def round(self) -> Hears:
+    def round(self) -> LinkMatrix:
         """Draw the next round, and return a matrix that is true where robot i receives the message of robot j."""
         up = self.rng.random(self.links.shape) >= self.loss
         return np.asarray(self.links & (up if self.one_way else np.triu(up) | np.triu(up).T))
 
 
-def links_of(members: list[tuple[int, ...]], robots: int) -> Hears:
-    """Return the symmetric link matrix that connects all robots within each group in ``members``."""
+def links_of(members: list[tuple[int, ...]], robots: int) -> LinkMatrix:
+    """Return a symmetric Boolean matrix that links any two robots that are in the same group of ``members``."""
     links = np.zeros((robots, robots), dtype=bool)
     for group in members:
         links[np.ix_(group, group)] = True

@@ -1,4 +1,4 @@
-"""One robot's part of a distributed optimization on a real network, with serialized messages as input and output.
+"""Runs a distributed optimization for one robot on a real network, with serialized messages as input and output.
 
 On a real network, rounds are not synchronized and links can fail in only one direction. Belief propagation therefore
 uses each neighbor's newest belief, and consensus uses push-sum. Robots are identified by their index in ``owner``.
@@ -23,13 +23,16 @@ from dgorl.se2 import Array
 
 
 class Participant(Protocol):
-    """The interface of one robot's optimizer, which is a state machine without a clock or a socket."""
+    """One robot's side of a distributed optimization. The caller provides the timing and transports the messages."""
 
     def round(self) -> bytes:
-        """Take one step and return the message to broadcast."""
+        """Take one optimization step, and return the message to broadcast to the neighbors."""
 
     def receive(self, sender: int, message: bytes) -> None:
-        """Process a message. Raises DgorlError if it is malformed or does not match the sender and this graph."""
+        """Process a neighbor's message.
+
+        Raises DgorlError if it is malformed, or if it does not match its sender or this robot's factor graph.
+        """
 
     def poses(self) -> Array | None:
         """Return the current estimate of all poses (N, 3), or None while too few robots have sent a message."""
@@ -48,13 +51,16 @@ class BeliefParticipant:
         self._newest: dict[int, beliefs.Belief] = {}
 
     def round(self) -> bytes:
-        """Take one step and return the message to broadcast."""
+        """Take one optimization step, and return the message to broadcast to the neighbors."""
         self._optimizer.step()
         belief = self._newest[self._optimizer.robot] = self._optimizer.send()
         return beliefs.encode(belief)
 
     def receive(self, sender: int, message: bytes) -> None:
-        """Process a message. Raises DgorlError if it is malformed or does not match the sender and this graph."""
+        """Process a neighbor's message.
+
+        Raises DgorlError if it is malformed, or if it does not match its sender or this robot's factor graph.
+        """
         belief = beliefs.decode(message)
         if belief.robot != sender or len(belief.poses) != len(self._own[sender]) or not self._optimizer.fits(belief):
             raise DgorlError("the belief does not match its sender or this factor graph")
@@ -87,13 +93,16 @@ class ConsensusParticipant:
         self._round, self._alone = 0, True
 
     def round(self) -> bytes:
-        """Take one step and return the message to broadcast."""
+        """Take one optimization step, and return the message to broadcast to the neighbors."""
         self._method.step()
         self._round += 1
         return consensus.encode(self._method.send(self._round))
 
     def receive(self, sender: int, message: bytes) -> None:
-        """Process a message. Raises DgorlError if it is malformed or does not match the sender and this graph."""
+        """Process a neighbor's message.
+
+        Raises DgorlError if it is malformed, or if it does not match its sender or this robot's factor graph.
+        """
         sums = consensus.decode(message, self._chart.size)
         if sums.robot != str(sender):
             raise DgorlError("the push-sum message names a robot other than its sender")

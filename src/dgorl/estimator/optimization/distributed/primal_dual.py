@@ -28,102 +28,106 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class Schedule:
-    """The parameters of the primal–dual method.
+    """The parameters of the paper's distributed primal–dual method.
 
-    ``rounds`` is K, and ``step`` is the step size a for K = 1. ``regularisation`` is δ, which must be at least 2G_c²
-    (see :func:`smallest_regularisation`). ``radius`` is that of the ball B, onto which all iterates are projected.
+    ``rounds`` is the planned number of rounds K, and ``step`` is the step size a for K = 1. ``regularization`` is δ,
+    which must be at least :func:`smallest_regularization`. ``radius`` is that of the ball onto which all iterates are
+    projected.
     """
 
     rounds: int
     step: float
-    regularisation: float
+    regularization: float
     radius: float
 
     @property
     def alpha(self) -> float:
-        """The step size α."""
+        """The step size α of each round, which is ``step`` divided by the square root of the number of rounds."""
         return self.step / float(np.sqrt(self.rounds))
 
     @property
     def gamma(self) -> float:
-        """The regularization weight γ, which keeps the multipliers small."""
-        return self.regularisation * self.alpha
+        """The regularization weight γ, which keeps the Lagrange multipliers small."""
+        return self.regularization * self.alpha
 
 
-def smallest_regularisation(cost: LocalCost) -> float:
-    """Return the smallest valid δ = 2G_c², where G_c bounds |∇c| everywhere.
+def smallest_regularization(cost: LocalCost) -> float:
+    """Return the smallest regularization δ for which the primal–dual method is proven to converge.
 
-    Each constraint gradient is a unit vector times the Jacobian of a position, so the norm of these Jacobians is a
-    bound.
+    It is δ = 2G², where G bounds the norm of the constraint Jacobian everywhere. Each constraint gradient is a unit
+    vector times the Jacobian of a position, so the norm of these Jacobians is such a bound.
     """
-    return 2.0 * float(np.linalg.norm(np.concatenate(cost.turns), ord=2) ** 2)
+    return 2.0 * float(np.linalg.norm(np.concatenate(cost.position_jacobian), ord=2) ** 2)
 
 
 class Cost(Protocol):
     """One robot's cost f_i in k variables, and the M constraints c ≤ 0 that all robots share."""
 
     def gradient(self, z: Array) -> Array:
-        """Return the gradient ∇f_i (k,) at z."""
+        """Return the gradient (k,) of this robot's cost at the variables z (k,)."""
 
-    def bounds(self, z: Array) -> Array:
-        """Return the constraint values c (M,) at z."""
+    def constraints(self, z: Array) -> Array:
+        """Return the constraint values (M,) at the variables z (k,). A value of at most 0 is satisfied."""
 
-    def slopes(self, z: Array) -> Array:
-        """Return the constraint Jacobian ∂c/∂z (M, k) at z."""
+    def constraint_jacobian(self, z: Array) -> Array:
+        """Return the Jacobian (M, k) of the constraint values with respect to the variables z."""
 
-    def projected(self, z: Array) -> Array:
+    def project(self, z: Array) -> Array:
         """Return the point nearest to z that satisfies all constraints."""
 
 
 class PrimalDual:
-    """One robot's part of the primal–dual method. It uses only its own cost, the constraints and neighbors' messages.
+    """Runs the paper's primal–dual method for one robot, using only its cost, the constraints and received messages.
 
     Set ``one_way`` if links can fail in only one direction. Averaging then uses push-sum.
     """
 
     def __init__(self, robot: str, cost: Cost, start: Array, schedule: Schedule, one_way: bool = False) -> None:
         self._cost, self._schedule, self._size = cost, schedule, len(start)
-        first = np.concatenate([start, np.zeros(len(cost.bounds(start)))])
+        first = np.concatenate([start, np.zeros(len(cost.constraints(start)))])
         self.averager: Averager | PushSum = PushSum(robot, first) if one_way else Averager(robot, first)
         self._sum, self._steps, self._last = np.zeros(len(start)), 0, first
 
     @property
     def mean(self) -> Array:
-        """The running mean of the iterates x_i, or the initial value before the first step."""
+        """The mean of this robot's estimates (k,) over all steps so far, or the initial value before the first step."""
         return self._sum / self._steps if self._steps else self.last
 
     @property
     def last(self) -> Array:
-        """The latest iterate x_i. It approaches the optimum much sooner than the running mean does."""
+        """This robot's latest estimate (k,).
+
+        It approaches the optimum much sooner than the mean over all steps does.
+        """
         return self._last[: self._size]
 
     @property
     def output(self) -> Array:
-        """The running mean, projected once onto the constraints."""
-        return self._cost.projected(self.mean)
+        """The result (k,) that the paper defines: the mean estimate over all steps, projected onto the constraints."""
+        return self._cost.project(self.mean)
 
     @property
     def multipliers(self) -> Array:
-        """This robot's multipliers μ, one per constraint."""
+        """This robot's Lagrange multipliers μ, one per constraint."""
         return self._last[self._size :]
 
     def send(self, round: int) -> Share | Sums:
         """Return the message to broadcast in this round."""
         return self.averager.send(round)
 
-    def receive(self, said: Share | Sums, round: int) -> None:
-        """Process a neighbor's message. Raises TypeError if it belongs to the other averaging method."""
-        if not isinstance(said, Share if isinstance(self.averager, Averager) else Sums):
-            raise TypeError(f"{type(self.averager).__name__} cannot process a message of type {type(said).__name__}")
-        self.averager.receive(cast(Any, said), round)
+    def receive(self, message: Share | Sums, round: int) -> None:
+        """Process a neighbor's message. Raises TypeError if only one of the two robots uses push-sum."""
+        if not isinstance(message, Share if isinstance(self.averager, Averager) else Sums):
+            raise TypeError(f"{type(self.averager).__name__} cannot process a message of type {type(message).__name__}")
+        self.averager.receive(cast(Any, message), round)
 
     def step(self) -> None:
-        """Run one round: average with the neighbors, then descend in x and ascend in μ."""
+        """Average with the neighbors, then descend in the variables and ascend in the Lagrange multipliers."""
         mixed, alpha = self.averager.step(), self._schedule.alpha
         y, nu = mixed[: self._size], mixed[self._size :]
-        x = y - alpha * (self._cost.gradient(y) + nu @ self._cost.slopes(y))
+        x = y - alpha * (self._cost.gradient(y) + nu @ self._cost.constraint_jacobian(y))
         x *= min(1.0, self._schedule.radius / max(float(np.linalg.norm(x)), 1e-300))
-        mu = np.maximum(0.0, (1.0 - alpha * self._schedule.gamma) * nu + alpha * self._cost.bounds(y))
+        mu = np.maximum(0.0, (1.0 - alpha * self._schedule.gamma) * nu + alpha * self._cost.constraints(y))
         self._last = np.concatenate([x, mu])
         self.averager.shift(self._last - mixed)
         self._sum, self._steps = self._sum + x, self._steps + 1

@@ -8,7 +8,7 @@ import numpy as np
 
 from dgorl.configuration import Configuration
 from dgorl.estimator.optimization import native
-from dgorl.estimator.optimization.distributed.factors import standing_once
+from dgorl.estimator.optimization.distributed.factors import merge_beacon_poses
 from dgorl.estimator.optimization.distributed.mixing import AssumptionsMonitor, weights_of_round
 from dgorl.estimator.optimization.distributed.network import Network
 from dgorl.estimator.optimization.distributed.teams import BeliefTeam, ConsensusTeam
@@ -17,7 +17,7 @@ from dgorl.estimator.optimization.problem import Exchange, Indices, Problem, Sol
 from dgorl.se2 import Array
 
 
-def solve_together(problem: Problem, owner: Indices, select: Indices, configuration: Configuration) -> Solution:
+def solve_distributed(problem: Problem, owner: Indices, select: Indices, configuration: Configuration) -> Solution:
     """Optimize a problem with a simulated team, and compute the joint covariance of the selected poses.
 
     ``owner`` (N,) gives each pose's robot index, or −1 for the world. Robots that share a factor can exchange messages,
@@ -25,25 +25,25 @@ def solve_together(problem: Problem, owner: Indices, select: Indices, configurat
     Raises Undetermined if the graph does not constrain every pose.
     """
     central = native.solve(problem, select, DISTRIBUTED.central_tolerance)
-    once, at = standing_once(problem)
+    merged, at = merge_beacon_poses(problem)
     if configuration.distribution == "gbp":
-        team: BeliefTeam | ConsensusTeam = BeliefTeam(once, owner)
+        team: BeliefTeam | ConsensusTeam = BeliefTeam(merged, owner)
     else:
-        team = ConsensusTeam(once, owner, DISTRIBUTED.consensus_rounds)
+        team = ConsensusTeam(merged, owner, DISTRIBUTED.consensus_rounds)
     network = Network(
         team.links, DISTRIBUTED.link_loss_probability, np.random.default_rng([configuration.seed, len(problem.initial)])
     )
-    monitor, heard = AssumptionsMonitor(len(team.links), DISTRIBUTED.connectivity_rounds), np.zeros_like(team.links)
+    monitor, received = AssumptionsMonitor(len(team.links), DISTRIBUTED.connectivity_rounds), np.zeros_like(team.links)
     rounds, converged, since = 0, not team.links.any(), np.zeros(team.links.shape, int)
     while not converged and rounds < (
         DISTRIBUTED.max_belief_rounds if isinstance(team, BeliefTeam) else DISTRIBUTED.consensus_rounds
     ):
-        before, heard = heard, network.round()
-        monitor.observe(weights_of_round(before, heard))
-        team.round(heard)
+        before, received = received, network.round()
+        monitor.observe(weights_of_round(before, received))
+        team.round(received)
         rounds += 1
         if isinstance(team, BeliefTeam):
-            since = since + heard if team.moved < DISTRIBUTED.belief_step_tolerance else np.zeros_like(since)
+            since = since + received if team.moved < DISTRIBUTED.belief_step_tolerance else np.zeros_like(since)
             converged = bool((since[team.links] >= DISTRIBUTED.quiet_messages).all())
     poses = team.poses[at]
     cost = native.graph(problem).cost(poses)
@@ -60,5 +60,8 @@ def solve_together(problem: Problem, owner: Indices, select: Indices, configurat
 
 
 def positive_cost(problem: Problem, poses: Array) -> float:
-    """Return the scale for relative cost gaps: the cost without priors, whose zero is arbitrary, but at least 1 nat."""
+    """Return the value by which a difference of costs is divided to make it relative.
+
+    It is the cost at ``poses`` (N, 3) without the priors, whose zero point is arbitrary, and it is at least 1.
+    """
     return max(native.graph(replace(problem, priors=())).cost(poses), 1.0)

@@ -10,7 +10,7 @@ from dgorl.estimator.optimization.distributed import consensus
 from dgorl.estimator.optimization.distributed.belief_propagation import TrajectoryOptimizer
 from dgorl.estimator.optimization.distributed.beliefs import decode, encode
 from dgorl.estimator.optimization.distributed.factors import shared_factors
-from dgorl.estimator.optimization.distributed.network import Hears, links_of, own_poses
+from dgorl.estimator.optimization.distributed.network import LinkMatrix, links_of, own_poses
 from dgorl.estimator.optimization.distributed.primal_dual import PrimalDual, Schedule
 from dgorl.estimator.optimization.distributed.tuning import DISTRIBUTED
 from dgorl.estimator.optimization.distributed.window_costs import Chart, WindowCost, scaling
@@ -25,15 +25,18 @@ class Team(Protocol):
     sent. Messages are broadcast, so each is counted once.
     """
 
-    links: Hears
+    links: LinkMatrix
     sent: Array
 
     @property
     def poses(self) -> Array:
         """All poses (N, 3), each as estimated by the robot that owns it."""
 
-    def round(self, hears: Hears) -> None:
-        """Run one round: every robot broadcasts, receives where ``hears`` is true, and takes a step."""
+    def round(self, receives: LinkMatrix) -> None:
+        """Run one round, in which every robot broadcasts and takes a step.
+
+        ``receives`` (n, n) is true where robot i receives the message of robot j.
+        """
 
 
 class BeliefTeam:
@@ -63,13 +66,16 @@ class BeliefTeam:
             poses[own] = robot.poses
         return poses
 
-    def round(self, hears: Hears) -> None:
-        """Run one round: every robot broadcasts, receives where ``hears`` is true, and takes a step."""
+    def round(self, receives: LinkMatrix) -> None:
+        """Run one round, in which every robot broadcasts and takes a step.
+
+        ``receives`` (n, n) is true where robot i receives the message of robot j.
+        """
         messages = [encode(robot.send()) for robot in self._robots]
         self.sent += [len(message) for message in messages]
         beliefs = [decode(message) for message in messages]
-        for robot, heard in zip(self._robots, hears, strict=True):
-            for peer in np.flatnonzero(heard):
+        for robot, received in zip(self._robots, receives, strict=True):
+            for peer in np.flatnonzero(received):
                 robot.receive(beliefs[peer])
         self._step()
 
@@ -87,8 +93,8 @@ def schedule_of(robots: int, rounds: int) -> Schedule:
 class ConsensusTeam:
     """A simulated team that runs the paper's method, in which every robot estimates all poses and they reach consensus.
 
-    ``rounds`` is K, which must be fixed in advance. Set ``one_way`` if links can fail in only one direction. Averaging
-    then uses push-sum.
+    The number of ``rounds`` must be fixed in advance, because it sets the step size. Set ``one_way`` if links can fail
+    in only one direction. Averaging then uses push-sum.
     """
 
     def __init__(self, problem: Problem, owner: Indices, rounds: int, one_way: bool = False) -> None:
@@ -114,13 +120,16 @@ class ConsensusTeam:
             found[own] = poses[own]
         return found
 
-    def round(self, hears: Hears) -> None:
-        """Run one round: every robot broadcasts, receives where ``hears`` is true, and takes a step."""
-        said = [robot.send(self._round) for robot in self._robots]
-        self.sent += [len(consensus.encode(share)) for share in said]
-        for robot, heard in zip(self._robots, hears, strict=True):
-            for peer in np.flatnonzero(heard):
-                robot.receive(said[peer], self._round)
+    def round(self, receives: LinkMatrix) -> None:
+        """Run one round, in which every robot broadcasts and takes a step.
+
+        ``receives`` (n, n) is true where robot i receives the message of robot j.
+        """
+        messages = [robot.send(self._round) for robot in self._robots]
+        self.sent += [len(consensus.encode(share)) for share in messages]
+        for robot, received in zip(self._robots, receives, strict=True):
+            for peer in np.flatnonzero(received):
+                robot.receive(messages[peer], self._round)
         for robot in self._robots:
             robot.step()
         self._round += 1

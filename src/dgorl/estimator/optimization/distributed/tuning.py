@@ -7,27 +7,27 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class DistributedTuning:
-    """Values that are the same for every team. Settings that users choose are in ``Configuration``."""
+    """Round limits, step sizes and tolerances of the distributed solvers. User settings are in ``Configuration``."""
 
     link_loss_probability: float = 0.3
-    """The probability that a link fails, in both directions, in one round."""
+    """The probability that a link of the simulated network fails, in both directions, in one round."""
     central_tolerance: float = 1e-6
     """The step tolerance, in meters or radians, of the centralized solve that serves as the reference."""
     consensus_rounds: int = 100
     """The number of rounds K of the primal–dual method. It must be fixed in advance because it sets the step size."""
     connectivity_rounds: int = 10
-    """The block length T of Assumption 3: the links of this many rounds together should connect the team."""
+    """The links of this many consecutive rounds together should connect the team (T in the paper's Assumption 3)."""
 
     primal_dual_step: float = 1.2
-    """The primal–dual step size a times √n, in variables where a robot's own Hessian is n · I.
+    """The step size a of the primal–dual method times √n, for n robots. Longer steps overshoot.
 
-    Longer steps overshoot.
+    It applies to preconditioned variables, in which each robot's own Hessian is n · I.
     """
     iterate_radius: float = 30.0
-    """The radius of the ball B that bounds the iterates, in the same preconditioned variables."""
+    """The primal–dual method projects its estimates onto a ball with this radius, in preconditioned variables."""
 
     relinearization_interval: int = 10
-    """The number of gradient evaluations that reuse one linearization."""
+    """The number of gradient evaluations of the primal–dual method that reuse one linearization."""
 
     max_belief_rounds: int = 60
     """The maximum number of rounds of belief propagation."""
@@ -48,12 +48,12 @@ class DistributedTuning:
     The gradient is zero in these directions, so the regularization causes no step.
     """
     reversal_fraction: float = 0.6
-    """The step size is halved when a step reverses more than this fraction of the previous step."""
+    """Belief propagation halves its step size when a step reverses more than this fraction of the previous step."""
     min_step_fraction: float = 0.1
-    """The smallest fraction of a full step that is applied."""
+    """Belief propagation applies at least this fraction of a full Gauss–Newton step, even if the steps oscillate."""
 
     knot_spacing_keyframes: int = 20
-    """The largest number of keyframes between two knots, which corresponds to 10 s."""
+    """Belief messages describe displacements of a trajectory at times (knots) up to this many keyframes apart."""
 
 
 DISTRIBUTED = DistributedTuning()

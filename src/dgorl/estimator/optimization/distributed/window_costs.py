@@ -1,8 +1,8 @@
-"""Each robot's part f_i of a sliding window's cost, for the consensus method.
+"""Splits the cost of a sliding window into one nonlinear cost f_i per robot, for the primal–dual method.
 
-A robot's cost contains its own factors and an equal part of each shared factor. Every robot holds an estimate z of all
-poses of the team. The pose increments are S z, where the preconditioner S has one block per robot. It scales that
-robot's own Hessian block to n · I for n robots, so that one step size suits all of them.
+A robot's cost contains its own factors and an equal share of each factor that it shares with other robots. Every robot
+holds an estimate z of all poses of the team. The pose increments are S z, where the preconditioner S has one block per
+robot. It scales that robot's own Hessian block to n · I for n robots, so that one step size suits all of them.
 """
 
 from __future__ import annotations
@@ -33,14 +33,14 @@ class Chart:
         self.size = int(ends[-1])
 
     def increments(self, z: Array) -> Array:
-        """Return the increments ξ = S z, with one row per pose (N, 3)."""
+        """Convert the preconditioned variables z (k,) to increments (N, 3) of the initial poses."""
         found = np.zeros_like(self._initial)
         for own, block, part in zip(self._own, self._blocks, self._parts, strict=True):
             found[own] = (block @ z[part]).reshape(-1, 3)
         return found
 
     def transposed(self, gradient: Array) -> Array:
-        """Convert a gradient g (N, 3) with respect to the increments into the gradient Sᵀ g (k,) with respect to z."""
+        """Convert a gradient (N, 3) with respect to the pose increments to one (k,) with respect to the variables z."""
         pairs = zip(self._own, self._blocks, strict=True)
         return np.concatenate([block.T @ gradient[own].ravel() for own, block in pairs])
 
@@ -59,32 +59,35 @@ class _Part(NamedTuple):
 
 
 class WindowCost:
-    """One robot's unconstrained cost f_i. A factor that m robots share contributes 1/m of its cost to each."""
+    """One robot's share of a factor graph's cost.
+
+    A factor that connects m robots contributes 1/m of its cost to each.
+    """
 
     def __init__(self, robot: int, factors: Sequence[SharedFactors], chart: Chart) -> None:
         self._factors, self._chart = [shared for shared in factors if robot in shared.members], chart
-        self._at, self._parts, self._taken = np.zeros(0), list[_Part](), 0
+        self._at, self._parts, self._evaluations = np.zeros(0), list[_Part](), 0
 
     def gradient(self, z: Array) -> Array:
-        """Return the gradient (k,) at z. The factors are relinearized only periodically."""
+        """Return the gradient (k,) of this robot's cost at z. The factors are relinearized only periodically."""
         increments = self._chart.increments(z)
-        if self._taken % DISTRIBUTED.relinearization_interval == 0:
+        if self._evaluations % DISTRIBUTED.relinearization_interval == 0:
             self._at, self._parts = increments, [self._linear(shared, increments) for shared in self._factors]
-        self._taken += 1
+        self._evaluations += 1
         found, moved = np.zeros_like(increments), increments - self._at
         for poses, residual, jacobian in self._parts:
             found[poses] += (jacobian.T @ (residual + jacobian @ moved[poses].ravel())).reshape(-1, 3)
         return self._chart.transposed(found)
 
-    def bounds(self, z: Array) -> Array:
+    def constraints(self, z: Array) -> Array:
         """Return an empty array, because this cost has no constraints."""
         return np.zeros(0)
 
-    def slopes(self, z: Array) -> Array:
-        """Return an empty constraint Jacobian (0, k)."""
+    def constraint_jacobian(self, z: Array) -> Array:
+        """Return an empty Jacobian (0, k), because this cost has no constraints."""
         return np.zeros((0, len(z)))
 
-    def projected(self, z: Array) -> Array:
+    def project(self, z: Array) -> Array:
         """Return z unchanged, because this cost has no constraints."""
         return z
 
@@ -102,12 +105,16 @@ class WindowCost:
 
 
 def scaling(robot: int, factors: Sequence[SharedFactors], own: Sequence[Indices], poses: Array) -> Array:
-    """Return a robot's block of the preconditioner S, which scales its own block of the initial Hessian to n · I."""
+    """Return one robot's block (3m, 3m) of the preconditioner, for its m poses.
+
+    The block scales the robot's own block of the Hessian at ``poses`` (N, 3) to n · I, where n is the number of robots.
+    ``own`` lists each robot's pose indices.
+    """
     hessian = np.zeros((3 * len(own[robot]), 3 * len(own[robot])))
     for shared in (shared for shared in factors if robot in shared.members):
-        place = shared.members.index(robot)
-        jacobian = shared.at([poses[touched] for touched in shared.poses]).jacobians[place]
-        columns = (3 * np.searchsorted(own[robot], shared.poses[place])[:, None] + np.arange(3)).ravel()
+        index = shared.members.index(robot)
+        jacobian = shared.at([poses[touched] for touched in shared.poses]).jacobians[index]
+        columns = (3 * np.searchsorted(own[robot], shared.poses[index])[:, None] + np.arange(3)).ravel()
         hessian[np.ix_(columns, columns)] += jacobian.T @ jacobian / len(shared.members)
     hessian[np.diag_indices(len(hessian))] += 1e-6 * float(np.diag(hessian).max())  # The block may be singular.
     return np.asarray(np.sqrt(len(own)) * np.linalg.inv(np.linalg.cholesky(hessian)).T)

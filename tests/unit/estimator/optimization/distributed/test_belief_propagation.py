@@ -98,9 +98,9 @@ def test_curvature_rows_match_the_cost_across_the_line_of_sight() -> None:
         curvature_row = linearization.curvature(single_factor, one)(ends).jacobian[0, 0]
         across = np.array([-(ends[0] - ends[1])[1], (ends[0] - ends[1])[0]]) / distance
         along = np.array([*se2.rotation(-ends[0, 2]) @ across, 0, 0, 0, 0])
-        part = linearization.readings(single_factor, one)
+        part = linearization.measurements(single_factor, one)
 
-        def cost(step: float, part: linearization.Part = part, ends: Array = ends, along: Array = along) -> float:
+        def cost(step: float, part: linearization.Linearizer = part, ends: Array = ends, along: Array = along) -> float:
             return 0.5 * float(part(retract(ends, step * along.reshape(2, 3))).residual[0, 0] ** 2)
 
         h = 1e-3

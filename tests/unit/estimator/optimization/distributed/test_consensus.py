@@ -211,7 +211,7 @@ def test_the_cores_constrained_optimum_satisfies_the_kkt_conditions() -> None:
     """At z = 0, the active constraints alone balance the gradient of the costs."""
     problem = convergence.agreement(3, 0)
     zero = np.zeros_like(problem.start)
-    excess, slopes = problem.costs[0].bounds(zero), problem.costs[0].slopes(zero)
+    excess, slopes = problem.costs[0].constraints(zero), problem.costs[0].constraint_jacobian(zero)
     active = excess > -1e-6
     assert 0 < active.sum() < len(active)
     force = sum(cost.gradient(zero) for cost in problem.costs)
@@ -229,13 +229,15 @@ def test_slopes_and_gradients_match_differences_and_projection_keeps_bounds() ->
         along = step * np.eye(len(z))[k]
         assert cost.gradient(z)[k] == pytest.approx((cost.value(z + along) - cost.value(z - along)) / 2e-6, abs=1e-4)
         np.testing.assert_allclose(
-            cost.slopes(z)[:, k], (cost.bounds(z + along) - cost.bounds(z - along)) / 2e-6, atol=1e-6
+            cost.constraint_jacobian(z)[:, k],
+            (cost.constraints(z + along) - cost.constraints(z - along)) / 2e-6,
+            atol=1e-6,
         )
     far = 20 * z
-    assert cost.bounds(far).max() > 1
-    kept = cost.projected(far)
-    assert cost.bounds(kept).max() < 1e-9
-    np.testing.assert_allclose(cost.projected(kept), kept, atol=1e-9)
+    assert cost.constraints(far).max() > 1
+    kept = cost.project(far)
+    assert cost.constraints(kept).max() < 1e-9
+    np.testing.assert_allclose(cost.project(kept), kept, atol=1e-9)
 
 
 def test_primal_dual_reaches_the_cores_constrained_optimum_as_fast_as_stated() -> None:
@@ -246,7 +248,7 @@ def test_primal_dual_reaches_the_cores_constrained_optimum_as_fast_as_stated() -
         team = convergence.primal_dual(problem, planned, np.random.default_rng(planned))
         result.append(convergence.errors(problem, team))
         for cost, robot in zip(problem.costs, team, strict=True):
-            assert cost.bounds(robot.output).max() < 1e-9
+            assert cost.constraints(robot.output).max() < 1e-9
             assert (robot.multipliers >= 0).all()
     gaps, violations = zip(*result, strict=True)
     assert convergence.slope(rounds, gaps) <= -0.25
@@ -254,7 +256,7 @@ def test_primal_dual_reaches_the_cores_constrained_optimum_as_fast_as_stated() -
     assert gaps[-1] < 0.25
     assert violations[-1] < 0.15
     # Without the multipliers, the mean would stay at the unconstrained optimum.
-    assert violations[-1] < 0.5 * problem.costs[0].bounds(unconstrained_optimum(problem)).max()
+    assert violations[-1] < 0.5 * problem.costs[0].constraints(unconstrained_optimum(problem)).max()
 
 
 def unconstrained_optimum(problem: object) -> Array:
