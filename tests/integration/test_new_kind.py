@@ -58,7 +58,7 @@ CALIBRATION = """def _feet(m: Feet, configuration: Configuration) -> tuple[float
 MODEL = """        "feet": Distance(
             expected=lambda distance, _: distance / 0.3048,
             slope=lambda distance, _: np.full_like(distance, 1 / 0.3048),
-            meant=lambda value, _: value * 0.3048,
+            inverse=lambda value, _: value * 0.3048,
             factor="range",
             unit=0.3048,
         ),
