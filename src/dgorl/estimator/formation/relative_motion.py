@@ -12,6 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.estimator.formation.connectivity import component_labels
+from dgorl.estimator.formation.stationary import motion_threshold
 from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization.problem import Indices
@@ -86,9 +87,9 @@ def formation_labels(window: Window, poses: Array) -> Indices | None:
     lever = np.hypot(delta[:, 0], delta[:, 1]) * (BLOCK - step)  # A heading error displaces the rest of the block.
     np.add.at(variance, (block, owner[i]), (noise[:, 0, 0] + noise[:, 1, 1] + noise[:, 2, 2] * lever**2) / 2)
     paths = moves.cumsum(axis=2)
-    is_moving = np.abs(paths).max(axis=2) > OBSERVABILITY.motion_sigmas * np.sqrt(variance)
+    is_moving = np.abs(paths).max(axis=2) > motion_threshold(variance)
     apart = np.abs(paths[:, :, None] - paths[:, None]).max(axis=3)
-    rigid = apart <= OBSERVABILITY.motion_sigmas * np.sqrt(variance[:, :, None] + variance[:, None])
+    rigid = apart <= motion_threshold(variance[:, :, None] + variance[:, None])
     rigid &= is_moving[:, :, None] & is_moving[:, None] & np.tri(count, k=-1, dtype=bool)
     lasting = np.zeros_like(rigid)
     for first in range(len(rigid) - OBSERVABILITY.formation_blocks + 1):

@@ -25,6 +25,12 @@ def motion_constraint(
     return np.asarray(np.hypot(v[..., 0], v[..., 1]) > factor * np.asarray(sigma, dtype=float))
 
 
+def motion_threshold(variance: Array) -> Array:
+    """Return the smallest displacement in meters that counts as motion, given its variance from odometry noise."""
+    threshold = OBSERVABILITY.motion_sigmas * np.sqrt(variance)
+    return np.asarray(np.clip(threshold, OBSERVABILITY.negligible_motion_m, OBSERVABILITY.certain_motion_m))
+
+
 def count_stationary_steps(delta: Array, information: Array) -> int:
     """Return how many of K odometry steps a robot takes before its displacement is significant. It may turn meanwhile.
 
@@ -32,12 +38,7 @@ def count_stationary_steps(delta: Array, information: Array) -> int:
     """
     displacement = _core.chain(np.zeros(3), delta)[1:, :2]
     variance = 1.0 / np.minimum(information[:, 0, 0], information[:, 1, 1])
-    threshold = np.clip(
-        OBSERVABILITY.motion_sigmas * np.sqrt(variance.cumsum()),
-        OBSERVABILITY.negligible_motion_m,
-        OBSERVABILITY.certain_motion_m,
-    )
-    has_moved = motion_constraint(displacement, threshold / OBSERVABILITY.motion_sigmas)
+    has_moved = motion_constraint(displacement, motion_threshold(variance.cumsum()), factor=1.0)
     return int(has_moved.argmax()) if has_moved.any() else len(delta)
 
 

@@ -1,10 +1,10 @@
 """Observability-constrained linearization of a sliding window.
 
 Ranges cannot observe the rotation of a rigid formation. At the optimum, however, odometry noise looks like relative
-motion, so the Jacobians contain information about that rotation. Marginalization and calibration would accumulate it.
-They therefore use Jacobians at trajectories without the insignificant relative motion, together with the residuals of
-the optimum (Huang, Mourikis and Roumeliotis, "Observability-based rules for designing consistent EKF SLAM estimators",
-IJRR 2010).
+motion, so the Jacobians contain information about that rotation. The optimizer turns the formation to fit the noise, and
+marginalization and calibration would accumulate the false information. The estimate of a formation therefore uses
+Jacobians at trajectories without the insignificant relative motion, together with the true residuals (Huang, Mourikis
+and Roumeliotis, "Observability-based rules for designing consistent EKF SLAM estimators", IJRR 2010).
 """
 
 from __future__ import annotations
@@ -19,7 +19,9 @@ from numpy.typing import NDArray
 from dgorl import se2
 from dgorl.estimator.formation.relative_motion import formation_labels
 from dgorl.estimator.graph.component import Prior
+from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window
+from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import DensePrior, Indices, Problem, RelativePoses, Scalars
 from dgorl.estimator.optimization.residuals import displacement, reported, residuals
 from dgorl.kinds import BY_NAME
@@ -34,15 +36,31 @@ class Linearization(NamedTuple):
     poses: Array
 
 
-def constrain(optimum: Linearization, boundary: int | None) -> Linearization:
-    """Return an equivalent linearization in which the unobservable directions of formations are exact.
+def constrain(optimum: Linearization, boundary: int | None) -> tuple[Array, Linearization]:
+    """Return the estimated poses (N, 3) of a window, and the linearization to marginalize them with.
 
-    The poses at the keyframe ``boundary`` keep their values. The optimum itself is returned if there is no formation.
+    Without a formation, both are those of the optimum. With one, the estimate comes from Gauss–Newton steps with the
+    constrained Jacobians. They do not minimize the cost, so they have no line search, and
+    the optimal poses are kept if they do not converge. At the keyframe ``boundary``, the linearization point equals
+    the estimate. Raises Undetermined if the graph leaves a pose undetermined.
     """
-    window, priors, poses = optimum
-    labels = formation_labels(window, poses)
+    # Formations are detected in the previous estimate, because a rotation fitted to noise looks like relative motion.
+    poses = optimum.window.problem.initial
+    labels = formation_labels(optimum.window, poses)
     if labels is None:
-        return optimum
+        return optimum.poses, optimum
+    for _ in range(GRAPH.max_constrained_iterations):
+        linear = _linearize(optimum._replace(poses=poses), labels, boundary)
+        step = np.reshape(native.graph(linear.window.problem).gauss_newton_step(linear.poses), (-1, 3))
+        if np.abs(step).max() < GRAPH.constrained_tolerance:
+            return poses, linear
+        poses = se2.compose(poses, se2.exp(step))
+    return optimum.poses, _linearize(optimum, labels, boundary)
+
+
+def _linearize(estimate: Linearization, labels: Indices, boundary: int | None) -> Linearization:
+    """Return a linearization with the same residuals, in which the rotation of each formation is unobservable."""
+    window, priors, poses = estimate
     problem, rigid = window.problem, _without_relative_motion(window, poses, labels, boundary)
     moved = [_transport(*pair, poses, rigid, labels) for pair in zip(priors, problem.priors, strict=True)]
     i, j, delta, information = problem.odometry
@@ -87,7 +105,7 @@ def _relative_poses(factors: RelativePoses, poses: Array, rigid: Array) -> Relat
 
 
 def _scalars(window: Window, scalars: Scalars, poses: Array, rigid: Array, labels: Indices) -> Scalars:
-    """Shift the measurements so that their residuals at the rigid poses equal those at the optimum."""
+    """Shift the measurements so that their residuals at the rigid poses equal those at the estimated ``poses``."""
     assert window.core is not None
     problem: Problem = window.problem
     # Within a formation, odometry noise since the keyframe would also look like relative motion, so remove it.
@@ -101,7 +119,7 @@ def _scalars(window: Window, scalars: Scalars, poses: Array, rigid: Array, label
 def _transport(
     prior: Prior, dense: DensePrior, poses: Array, rigid: Array, labels: Indices
 ) -> tuple[Prior, DensePrior]:
-    """Re-center a marginalization prior from the optimal ``poses`` to the ``rigid`` ones without relative motion.
+    """Re-center a marginalization prior from the estimated ``poses`` to the ``rigid`` ones without relative motion.
 
     The direction in which a formation rotates is mapped too, so that it is the same for the prior and the rigid poses.
     """

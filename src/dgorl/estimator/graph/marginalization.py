@@ -60,11 +60,11 @@ def optimize_and_marginalize(
     window = assemble(store, component, low, g, pin)
     solution = optimize_window(store.configuration, window, np.zeros(0, np.int64), GRAPH.checkpoint_tolerance)
     priors = component.priors
-    linear = constrain(Linearization(window, priors, solution.poses), pin)
+    poses, linear = constrain(Linearization(window, priors, solution.poses), pin)
     unknowns = linearize_parameters(store, *linear, pin)
     if pin is not None and pin > window.base:
         priors = marginalize(linear.window, priors, linear.poses, pin, unknowns=unknowns)
-    settled = Component(split_poses(window, solution.poses, pin), priors)
+    settled = Component(split_poses(window, poses, pin), priors)
     settled = with_evidence(settled, linear.window, linear.poses, unknowns, is_optimum=linear.window is window)
     return OptimizedComponent(settled, window, solution.poses, solution.cost)
 
@@ -84,8 +84,8 @@ def shorten_for_updates(store: MeasurementStore, component: Component, low: floa
     if boundary <= window.base:
         return component
     solution = optimize_window(store.configuration, window, np.zeros(0, np.int64), GRAPH.update_tolerance)
-    priors = marginalize(window, component.priors, solution.poses, boundary)
-    short = Component(split_poses(window, solution.poses, boundary), priors)
+    poses, linear = constrain(Linearization(window, component.priors, solution.poses), boundary)
+    short = Component(split_poses(window, poses, boundary), marginalize(*linear, boundary))
     return replace(short, evidence=component.evidence, moved=component.moved)
 
 
