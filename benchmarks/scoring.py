@@ -49,7 +49,7 @@ class Score:
     all_rmse_m: float
 
     def cells(self) -> list[str]:
-        """Return the table cells for ``SCORE_COLUMNS``."""
+        """Return the scores as formatted table cells, in the order of ``SCORE_COLUMNS``."""
         shares = (number(100 * share, 1) for share in (self.located, self.wrong, self.coverage))
         return [number(self.rmse_m), *shares, number(self.all_rmse_m)]
 

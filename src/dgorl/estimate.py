@@ -62,7 +62,7 @@ class ReasonCode(StrEnum):
 
 
 class LinkState(StrEnum):
-    """The state of a ranging link. Measurements are used only in line of sight."""
+    """Whether a pair's ranges are in line of sight, obstructed (NLOS) or stale repeats. Only the first are used."""
 
     LINE_OF_SIGHT = "line_of_sight"
     NLOS = "nlos"

@@ -118,7 +118,7 @@ class Kind:
 
     @cached_property
     def optional(self) -> tuple[tuple[str, Any, None], ...]:
-        """The name, type and default of each optional field."""
+        """The name, type and default of each optional field of this kind of measurement, such as ``sigma``."""
         return tuple((name, OPTIONAL[name], None) for name in self.fields[4:])
 
     @cached_property

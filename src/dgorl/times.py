@@ -12,7 +12,7 @@ from typing import Literal
 from dgorl.configuration import Configuration
 
 KEYFRAMES_PER_SECOND = 2
-"""Keyframes lie at multiples of 0.5 s."""
+"""The rate of keyframes, which are the poses in the factor graph. They lie at multiples of 0.5 s."""
 
 MAX_ODOMETRY_GAP_S = 1.0
 """A gap in the odometry of more than this many seconds ends a trajectory segment."""

@@ -63,7 +63,7 @@ def blocks_of(c: Comparison, thinning: float) -> NDArray[np.int64]:
 
 
 def _slot_numbers(link: NDArray[np.int64], time: Array) -> NDArray[np.int64]:
-    """Return a unique integer for each combination of link and whole unit of time."""
+    """Return an integer that identifies each measurement's link and its ``time``, rounded up to a whole number."""
     slot = (np.ceil(time) - np.ceil(time.min())).astype(np.int64)
     return np.asarray(link * (slot.max() + 1) + slot)
 

@@ -36,7 +36,7 @@ DEFAULTS, MAX_HALF_WIDTHS = np.array([1.0, 1.0, 0.0]), np.array([0.1, 0.1, 0.2])
 TURN_SETTINGS = ("angular_", "heading_")
 """The prefixes of the settings that do not apply while a gyro measures the turn."""
 DERIVATIVE_STEPS = np.array([0.01, 0.01, 0.05])
-"""Step sizes for the numerical derivatives."""
+"""Step sizes for the numerical derivatives by the linear scale, the angular scale and the lag."""
 MIN_SENSITIVITY = 0.1
 """A time interval is used only if its pose error depends on some odometry parameter by more than this derivative."""
 

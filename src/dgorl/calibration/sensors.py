@@ -47,7 +47,7 @@ class Calibrated:
 
 DISTANCE_LABEL = "true distance [m]"
 LABELS = {"ranging": ("ranges", "m", "m"), "radio": ("RSSI", "dBm", "dB"), "bearings": ("bearings", "°", "°")}
-"""The plot title, measurement unit and error unit of each section."""
+"""The plot title, the measurement unit and the error unit of each sensor, by its configuration section."""
 
 Calibration = Callable[[Mask], Calibrated]
 

@@ -19,7 +19,7 @@ _MUTUAL = {"pose", *(kind.name for kind in KINDS if not kind.directed)}
 """The kinds of measurements that link two robots in both directions, whichever of them took the measurement."""
 
 _Pair = tuple[str, str]
-"""The robot that measures, and the robot or beacon that it measures."""
+"""A directed link: the robot that measures, and the robot or beacon that it measures."""
 
 
 def check_connectivity(log: Log, duration: float) -> Iterator[Finding]:

@@ -117,7 +117,7 @@ class Records:
         return {b: record for (a, b), record in self.pairs.items() if a == ego and b != WORLD}
 
     def between_robots(self) -> list[PairRecord]:
-        """Return all records except those of ``world``."""
+        """Return the estimates between all pairs of robots, without those of the world frame."""
         return [record for (_, peer), record in self.pairs.items() if peer != WORLD]
 
 

@@ -53,7 +53,7 @@ class ReadReport:
 
     @property
     def notes(self) -> tuple[str, ...]:
-        """The assumptions, in the order in which they were made."""
+        """The assumptions that the reader made about the input, in the order in which it made them."""
         return tuple(self._notes)
 
     @property

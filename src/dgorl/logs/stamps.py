@@ -26,7 +26,7 @@ OTHER_CLOCK_S = 86_400.0
 The exception is a whole recording session, which has both odometry and other measurements.
 """
 TOO_FEW_TIMESTAMPS = 20
-"""The unit of time cannot be judged from this many timestamps or fewer."""
+"""The unit of time cannot be inferred from this many timestamps or fewer."""
 PAUSE = 60.0
 """A log counts as paused if it has no rows for this many seconds."""
 

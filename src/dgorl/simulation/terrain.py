@@ -15,7 +15,7 @@ from dgorl.se2 import Array
 from dgorl.simulation.scenario import CELLS_PER_TERRAIN_LENGTH, Scenario
 
 WAVES = 300
-"""Number of plane waves in a landscape."""
+"""Number of plane waves that are summed to make a random terrain."""
 CHUNK = 4096
 """Number of points that are evaluated at once, which bounds the memory use."""
 

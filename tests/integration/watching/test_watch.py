@@ -158,7 +158,7 @@ def test_an_insecure_team_gets_a_note(lab: type) -> None:
 
 
 def test_connection_attempts_are_described() -> None:
-    assert probe_endpoint("udp/127.0.0.1:1").endswith("cannot be tested")
+    assert probe_endpoint("udp/127.0.0.1:1").endswith("is not a TCP or TLS address")
     assert probe_endpoint("tcp/127.0.0.1:1") == "tcp/127.0.0.1:1: the machine answers, but no agent listens"
 
 

@@ -219,7 +219,7 @@ class TestInstallation:
             raise ImportError("no _core")
 
         assert installation._core(fails).what == "the compiled core does not work: ImportError: no _core"
-        assert "off by 0.5 m" in installation._core(lambda: 0.5).what
+        assert "test problem is 0.5 m" in installation._core(lambda: 0.5).what
         assert installation._core(lambda: float("nan")).level == Level.PROBLEM
 
     def test_missing_packages_are_reported_with_a_pip_command(self, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -257,7 +257,7 @@ class TestJournal:
         assert texts(during, Level.PROBLEM) == texts(during, Level.NOTE) == []
         assert during[0].what.endswith("in use by an agent")
         assert after[0].what.endswith("no agent has it open")
-        assert after[0].what.startswith(f"{journal.path}: of r1 in team lab")
+        assert after[0].what.startswith(f"{journal.path}: journal of r1 in team lab")
         assert after[1].what == "2 estimates in 1 runs, from 0.5 to 1.0 s of its clock"
         assert after[2].what == f"r1:{journal.epoch:016x}: 2 bundles, 0 to 1"
 
@@ -285,7 +285,7 @@ class TestJournal:
         (tmp_path / "r1.journal-mark").unlink()
         notes = texts(check_journal(journal.path), Level.WARNING)
         assert notes[0] == "its clock went back 1 times, first at 5.5 s"
-        assert notes[1].endswith("-mark is missing, so the agent cannot resume")
+        assert "-mark is missing, so the agent cannot resume" in notes[1]
 
     def test_a_full_disk(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.written(tmp_path / "r1.journal").close()

@@ -210,7 +210,7 @@ def show(
     changes: Sequence[Change],
     console: Console,
 ) -> None:
-    """Print a table for each kind of result."""
+    """Print the benchmark's tables: solver times, update times, instruction counts and changes from the baseline."""
     solvers = {case: outcome.solvers for case, outcome in outcomes.items() if outcome.solvers}
     if solvers:
         console.print(_solver_table(solvers))

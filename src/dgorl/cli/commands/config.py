@@ -39,7 +39,7 @@ class Options:
 
 
 def main(options: Options) -> None:
-    """Print the template or the defaults."""
+    """Print the configuration template, or the default settings as JSON."""
     defaults = Configuration()
     print(json.dumps(as_dict(defaults)) if options.json else "\n".join([HEADER, *template_lines(defaults)]))
 

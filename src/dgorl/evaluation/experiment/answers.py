@@ -230,7 +230,7 @@ SOLVERS = {"native": "DGORL", "g2o": "g2o, C++", "gtsam": "GTSAM from Python"}
 
 
 def _solver(rows: Sequence[Mapping[str, Any]]) -> list[Claim]:
-    """Return one claim for each row of the solver comparison."""
+    """Return the solver time per graph of DGORL, g2o and GTSAM as rows of the paper's claims table."""
     claims = []
     for row in (row for row in rows if row["solver"] in SOLVERS):
         ours = row["solver"] == "native"

@@ -117,7 +117,7 @@ def _weak_priors(window: Window, poses: Array) -> list[DensePrior]:
 
 
 def _or_nan(covariance: Array) -> Array:
-    """Replace the undetermined entries of a covariance with NaN."""
+    """Replace the elements of a pose covariance with NaN where the position or the heading is undetermined."""
     largest = np.linalg.eigvalsh(covariance[:2, :2])[-1]
     covariance = np.array(covariance)
     if not largest < UNBOUNDED[0] ** 2:

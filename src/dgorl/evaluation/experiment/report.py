@@ -48,7 +48,7 @@ def markdown(claims: Sequence[Claim], setting: Mapping[str, Any]) -> str:
 
 
 def cells(claim: Claim) -> tuple[str, ...]:
-    """Return the table cells of one claim."""
+    """Return the formatted cells of one row of claims.md."""
     spread = "–"
     if claim.low is not None and claim.high is not None:
         spread = f"{number(claim.low)} to {number(claim.high)}"

@@ -70,7 +70,7 @@ NETWORKS = ((5, True), (20, True), (20, False))
 
 
 def settings(trials: int, seed: int = 0) -> list[Setting]:
-    """Return the trials of every method on every network."""
+    """Return the trials that run every distributed optimization method on every network, ``trials`` times each."""
     return [Setting(*network, way, seed + k) for network in NETWORKS for way in ROUNDS for k in range(trials)]
 
 

@@ -22,7 +22,7 @@ class Figure:
 
     @classmethod
     def of(cls, values: Sequence[float]) -> Figure:
-        """Summarize one or more positive values."""
+        """Return the median and the relative spread of one or more positive measurements."""
         middle = float(np.median(values))
         return cls(middle, 1.4826 * float(np.median(np.abs(np.array(values) - middle))) / middle)
 

@@ -26,9 +26,9 @@ _LETTERS = dict(zip("flubrd", DIRECTIONS.values(), strict=True))
 _X, _Y, _Z = np.eye(3)
 
 LEAST_TURN_RAD = 0.5
-"""A robot must turn this far before its rotation axis is trusted."""
+"""The rotation in radians that a trajectory needs before its axis of rotation is used to find the vertical."""
 LEAST_TRAVEL_M = 0.5
-"""A robot must travel this far before its direction of travel is trusted."""
+"""The distance in meters that a trajectory needs before its direction of travel is used to find the forward axis."""
 SMALLEST_TILT = cos(radians(3.0))
 """The cosine of the smallest tilt of the fixed frame that is corrected."""
 

@@ -125,7 +125,7 @@ class MeasurementRule:
         return re.compile(text)
 
     def topics(self, names: Collection[str]) -> list[str]:
-        """Return the topic names that the rule applies to."""
+        """Return those of the topic ``names`` that match this rule's topic pattern."""
         return [name for name in names if self.pattern.fullmatch(name)]
 
 

@@ -81,7 +81,7 @@ class McapFile(ChunkedFile):
                 self._register(op, content[start:offset])
 
     def _register(self, op: int, content: memoryview) -> None:
-        """Store a schema or a channel record."""
+        """Register the message schema or the channel that an MCAP record defines."""
         key = int.from_bytes(content[:2], "little")
         if op == _SCHEMA:
             name, _, definition = _strings(content[2:], 3)
