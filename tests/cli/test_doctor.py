@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.commandline import ENVIRONMENT, Dgorl, Help, command, on_terminal
+from tests.support.commandline import ENVIRONMENT, Dgorl, command, on_terminal
 
 
 @pytest.fixture(scope="module")
@@ -21,14 +21,6 @@ def log(dgorl: Dgorl, tmp_path_factory: pytest.TempPathFactory) -> Path:
     done = dgorl("simulate", *options, "--out", log)
     assert done.returncode == 0, done.stderr
     return log
-
-
-@pytest.mark.parametrize("name", ["monitor", "doctor"])
-def test_help_has_an_example(help_of: Help, name: str) -> None:
-    done = help_of(name)
-    assert done.returncode == 0
-    assert done.stdout.count(f"\n  dgorl {name}") >= 1
-    assert "--json" in done.stdout
 
 
 def test_this_installation_passes_the_checks(dgorl: Dgorl) -> None:

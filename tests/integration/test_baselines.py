@@ -42,6 +42,12 @@ def run(name: str, log: Log, initial: str = "known") -> Records:
     return collect(replay(log, configuration(log), initial=initial, estimator=name), log.truth)
 
 
+@cache
+def dgorl_with_unknown_initial_poses() -> tuple[Log, Records]:
+    log = team(sensors=("range", "bearing"))
+    return log, run("dgorl", log, "unknown")
+
+
 def rmse(records: Records) -> float:
     value = figures(records.between_robots())["all_ticks_position_rmse_m"]
     assert isinstance(value, float)
@@ -93,8 +99,8 @@ def test_baselines_are_deterministic(name: str) -> None:
 
 @pytest.mark.parametrize("name", ["dead-reckoning", "split-ci"])
 def test_baselines_start_from_the_first_tracked_poses(name: str) -> None:
-    log = team(sensors=("range", "bearing"))
-    dgorl_records, baseline_records = run("dgorl", log, "unknown"), run(name, log, "unknown")
+    log, dgorl_records = dgorl_with_unknown_initial_poses()
+    baseline_records = run(name, log, "unknown")
     tracked = np.all([dgorl_records.pairs["r1", peer].having(Status.TRACKED) for peer in ("r2", "r3", "r4")], axis=0)
     first = int(np.argmax(tracked))
     assert tracked[first]
@@ -111,8 +117,8 @@ def test_baselines_start_from_the_first_tracked_poses(name: str) -> None:
 
 def test_initial_covariances_are_taken_from_dgorl() -> None:
     """The only addition is the 1 mm prior that fixes the frame."""
-    log = team(sensors=("range", "bearing"))
-    dgorl_records, baseline_records = run("dgorl", log, "unknown"), run("dead-reckoning", log, "unknown")
+    log, dgorl_records = dgorl_with_unknown_initial_poses()
+    baseline_records = run("dead-reckoning", log, "unknown")
     record, start = baseline_records.pairs["r1", "r3"], dgorl_records.pairs["r1", "r3"]
     first = int(np.argmax(np.isfinite(record.pose[:, 0])))
     np.testing.assert_allclose(record.covariance[first], start.covariance[first], rtol=0.02, atol=1e-3)

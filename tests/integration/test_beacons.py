@@ -54,7 +54,7 @@ def test_robots_without_a_direct_link_are_located_through_beacons() -> None:
     indirect = [m for m in indirect if {getattr(m, "observer", ""), getattr(m, "target", "")} != {"r1", "r2"}]
     estimate = localizer_of(log, indirect).update(20.0)
     assert estimate["r2"].status == Status.TRACKED
-    truth = collect(replay(log, settings(log), initial="unknown", egos=("r1",)), log.truth).pairs["r1", "r2"].truth[-1]
+    truth = se2.between(log.truth["r1"][-1, 1:], log.truth["r2"][-1, 1:])
     np.testing.assert_allclose(estimate["r2"].pose, truth, atol=0.3)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from functools import cache
 
 import numpy as np
 import pytest
@@ -45,6 +46,12 @@ def estimates_of(log, ego: str, arrival_times=None, stamps=STAMPS, **changes) ->
     return result
 
 
+@pytest.fixture(scope="module")
+def undelayed(log):
+    """Return a cached function that gives an ego's estimates for a neighborhood size, without delayed data."""
+    return cache(lambda ego, size: estimates_of(log, ego, neighbourhood=size))
+
+
 def test_the_limit_does_not_affect_teams_within_it():
     log = simulated(robots=4, steps=50, sensors=("range",))
     unlimited, limited = (
@@ -55,8 +62,8 @@ def test_the_limit_does_not_affect_teams_within_it():
     assert any(peer.pose is not None for peer in unlimited[-1].values())
 
 
-def test_a_robot_estimates_its_neighbors_and_reports_the_others_as_isolated(log):
-    last = estimates_of(log, "r1", neighbourhood=4)[-1]
+def test_a_robot_estimates_its_neighbors_and_reports_the_others_as_isolated(log, undelayed):
+    last = undelayed("r1", 4)[-1]
     assert list(last) == [f"r{k}" for k in range(2, 9)]
     inside = {name for name, peer in last.items() if peer.pose is not None}
     assert inside == {"r2", "r5", "r6"}
@@ -72,9 +79,9 @@ def test_a_robot_estimates_its_neighbors_and_reports_the_others_as_isolated(log)
     assert last.formation.robots == ("r1", "r2", "r5", "r6")
 
 
-def test_the_estimate_does_not_depend_on_the_order_of_arrival(log):
+def test_the_estimate_does_not_depend_on_the_order_of_arrival(log, undelayed):
     """This includes late data: the final estimate depends only on the set of measurements."""
-    expected = estimates_of(log, "r1", neighbourhood=5)[-1]
+    expected = undelayed("r1", 5)[-1]
     rng = random.Random(4)
     delays = [rng.choice((0.0, 0.0, 3.0, 12.0, 20.0)) for _ in log.measurements]
     arrival_times = [min(known_at(m) + late, 59.0) for m, late in zip(log.measurements, delays, strict=True)]
@@ -84,9 +91,9 @@ def test_the_estimate_does_not_depend_on_the_order_of_arrival(log):
     assert exact_values(estimates_of(log, "r1", at_once, stamps=[60.0], neighbourhood=5)[-1]) == exact_values(expected)
 
 
-def test_late_data_from_outside_the_neighborhood_recomputes_no_checkpoint(log, monkeypatch):
+def test_late_data_from_outside_the_neighborhood_recomputes_no_checkpoint(log, undelayed, monkeypatch):
     """r4 and r8 are outside the neighborhood when their backlog arrives, so the estimate stays bit-identical."""
-    expected = estimates_of(log, "r1", neighbourhood=4)
+    expected = undelayed("r1", 4)
     checkpoints = []
     monkeypatch.setattr(
         memo, "advance", lambda *arguments: checkpoints.append(arguments[0].stamp) or advance(*arguments)
@@ -99,10 +106,10 @@ def test_late_data_from_outside_the_neighborhood_recomputes_no_checkpoint(log, m
     assert len(checkpoints) == len(set(checkpoints)) > 10
 
 
-def test_a_replay_gives_each_ego_its_own_neighborhood(log):
+def test_a_replay_gives_each_ego_its_own_neighborhood(log, undelayed):
     ticks = {tick.stamp: tick for tick in localize(log, {"neighbourhood": 5, "period": 5.0}, egos=["r1", "r8"])}
     for ego in ("r1", "r8"):
-        for estimate in estimates_of(log, ego, neighbourhood=5):
+        for estimate in undelayed(ego, 5):
             assert exact_values(ticks[estimate.stamp].estimates[ego]) == exact_values(estimate)
     located = {ego: {n for n, p in ticks[60.0].estimates[ego].items() if p.pose is not None} for ego in ("r1", "r8")}
     assert located["r1"] != located["r8"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from itertools import combinations
 from pathlib import Path
@@ -88,19 +89,28 @@ def localizers(log: Log, **changes: object) -> tuple[Team, list[Localizer]]:
     return team, [Localizer(robot, team=team) for robot in log.robots]
 
 
-def estimates_of(log: Log, stamps: Iterable[float], ego: str = "r1", **changes: object) -> list[Estimate]:
-    """Return the estimates of ``ego`` at the timestamps, with no measurement delay and unknown initial poses."""
+def estimates_by_ego(
+    log: Log, stamps: Iterable[float], egos: Sequence[str], **changes: object
+) -> dict[str, list[Estimate]]:
+    """Return each ego's estimates at the timestamps, with no measurement delay and unknown initial poses.
+
+    The egos share one Team, so the estimator runs only once.
+    """
     team, _ = localizers(log, **changes)
-    localizer = Localizer(ego, team=team)
-    waiting = iter(sorted(log.measurements, key=known_at))
-    next_measurement = next(waiting, None)
-    result = []
+    ego_localizers = [Localizer(ego, team=team) for ego in egos]
+    waiting = deque(sorted(log.measurements, key=known_at))
+    result: dict[str, list[Estimate]] = {ego: [] for ego in egos}
     for now in stamps:
-        while next_measurement is not None and known_at(next_measurement) <= now:
-            team.add(next_measurement)
-            next_measurement = next(waiting, None)
-        result.append(localizer.update(float(now)))
+        while waiting and known_at(waiting[0]) <= now:
+            team.add(waiting.popleft())
+        for localizer in ego_localizers:
+            result[localizer.robot].append(localizer.update(float(now)))
     return result
+
+
+def estimates_of(log: Log, stamps: Iterable[float], ego: str = "r1", **changes: object) -> list[Estimate]:
+    """Return the estimates of one ego. See :func:`estimates_by_ego`."""
+    return estimates_by_ego(log, stamps, [ego], **changes)[ego]
 
 
 def update_times(period: float, until: float, since: float = 0.0) -> Array:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from typing import Literal
 
 import numpy as np
@@ -80,8 +81,8 @@ def _robots(m: Measurement) -> tuple[str, ...]:
 
 def trial(seed: int, scenario: Scenario, since: float, reporter: Reporter, initial: str) -> Result:
     """Run one team with and without the faulty robot."""
-    log = simulate(replace(scenario, seed=seed))
-    records, records_without = _records(with_range_bias(log, since, reporter), initial), _records(without(log), initial)
+    log, records_without = _reference_run(replace(scenario, seed=seed), initial)
+    records = _records(with_range_bias(log, since, reporter), initial)
     delay, blamed = np.inf, set()
     for record in records.between_robots():
         for t, reason in zip(record.t, record.reason, strict=True):
@@ -92,6 +93,13 @@ def trial(seed: int, scenario: Scenario, since: float, reporter: Reporter, initi
     begin = since + SETTLING_S
     located = _located(records, begin), _located(records_without, begin)
     return Result(delay, tuple(sorted(blamed - {FAULTY})), *_rmse(records, records_without, begin), *located)
+
+
+@lru_cache(maxsize=1)
+def _reference_run(scenario: Scenario, initial: str) -> tuple[Log, Records]:
+    """Return the fault-free log, and its records without the robot that trials make faulty."""
+    log = simulate(scenario)
+    return log, _records(without(log), initial)
 
 
 def _records(log: Log, initial: str) -> Records:

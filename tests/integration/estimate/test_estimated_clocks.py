@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from dataclasses import replace
+from functools import cache
 from math import sqrt
 
 import numpy as np
@@ -114,22 +115,31 @@ def rmse(found, common):
     return sqrt(sum(found[k] ** 2 for k in common) / len(common))
 
 
-def compare_with_perfect_clock(log, clocks, clock_data, home="r1", last=50.0):
-    """Return the RMSE with estimated clocks, the RMSE with a perfect clock, and the share located in both runs.
+@cache
+def reference_run(steps, seed, clock_seed):
+    """Return a log of four robots, their clocks, the update times, and the position errors with a perfect clock.
 
     In the simulator, odometry, measurements and updates share timestamps, so a clock error of 0.1 ms would make the
-    newest measurement miss its update. To compare fairly, this keeps the measurements of every other step and updates
-    between them. The perfect clock is that of ``home``.
+    newest measurement miss its update. To compare fairly, the log keeps the measurements of every other step, and the
+    updates lie between them. The perfect clock is that of r1.
     """
+    log = simulated(robots=4, steps=steps, seed=seed, sensors=("rssi", "range"))
     log = replace(log, measurements=[m for m in log.measurements if hasattr(m, "end") or m.stamp == round(m.stamp)])
-    stamps = np.arange(1.52, last, 1.0)
-    team = ClockedTeam(configured(log), clock_key(home))
-    estimated, _ = estimates_on(team, log, clocks[home], arrivals(log, clocks, clock_data), stamps, home)
-    shared_clocks = dict.fromkeys(log.robots, clocks[home])
-    perfect, _ = estimates_on(Team(settings(log)), log, clocks[home], arrivals(log, shared_clocks, ()), stamps, home)
-    a, b = errors(log, estimated), errors(log, perfect)
+    clocks, stamps = clocks_of(log.robots, random.Random(clock_seed)), np.arange(1.52, steps / 2, 1.0)
+    shared_clocks = dict.fromkeys(log.robots, clocks["r1"])
+    perfect, _ = estimates_on(Team(settings(log)), log, clocks["r1"], arrivals(log, shared_clocks, ()), stamps)
+    return log, clocks, stamps, errors(log, perfect)
+
+
+def compare_with_perfect_clock(reference, clock_data):
+    """Return the RMSE with estimated clocks, the RMSE with a perfect clock, and the share located in both runs."""
+    log, clocks, stamps, perfect = reference
+    team = ClockedTeam(configured(log), clock_key("r1"))
+    estimates, _ = estimates_on(team, log, clocks["r1"], arrivals(log, clocks, clock_data), stamps)
     assert team.restarts == 0
-    return rmse(a, a.keys() & b.keys()), rmse(b, a.keys() & b.keys()), len(a.keys() & b.keys()) / len(b)
+    estimated = errors(log, estimates)
+    common = estimated.keys() & perfect.keys()
+    return rmse(estimated, common), rmse(perfect, common), len(common) / len(perfect)
 
 
 @pytest.fixture(scope="module")
@@ -141,10 +151,9 @@ def test_estimated_clocks_match_perfect_clocks_on_fast_links():
     """With offsets of ± 5 s and drifts of 50 ppm, the RMSE is unchanged unless another hypothesis is chosen."""
     ratios = []
     for seed in range(4):
-        log = simulated(robots=4, steps=100, seed=seed, sensors=("rssi", "range"))
-        clocks = clocks_of(log.robots, random.Random(seed))
+        log, clocks, *_ = reference = reference_run(100, seed, clock_seed=seed)
         clock_data = clock_measurements(all_pairs(log.robots), clocks, (0.0, 50.0), random.Random(seed))
-        estimated, perfect, share = compare_with_perfect_clock(log, clocks, clock_data)
+        estimated, perfect, share = compare_with_perfect_clock(reference, clock_data)
         ratios.append(estimated / perfect)
         assert share > 0.7
     assert np.median(ratios) == pytest.approx(1.0, abs=0.005)
@@ -156,10 +165,9 @@ def test_estimated_clocks_work_on_slow_and_lossy_links(pairs):
     """Delays are 0 to 0.5 s and half of the messages are lost, in a fully connected network and in a chain."""
     squares = np.zeros(2)
     for seed in range(2, 6):
-        log = simulated(robots=4, steps=160, seed=seed, sensors=("rssi", "range"))
-        clocks = clocks_of(log.robots, random.Random(7))
+        log, clocks, *_ = reference = reference_run(160, seed, clock_seed=7)
         clock_data = clock_measurements(pairs(log.robots), clocks, (0.0, 80.0), random.Random(7), long_delay, 0.5)
-        estimated, perfect, share = compare_with_perfect_clock(log, clocks, clock_data, last=80.0)
+        estimated, perfect, share = compare_with_perfect_clock(reference, clock_data)
         squares += estimated**2, perfect**2
         assert share > (0.6 if pairs is all_pairs else 0.15)
     estimated, perfect = np.sqrt(squares)

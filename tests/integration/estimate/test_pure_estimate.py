@@ -43,7 +43,7 @@ def test_all_at_once_and_shuffled_equals_in_order(log, configuration, expected):
 
 @hypothesis_settings(deadline=None, max_examples=3)
 @given(seed=st.integers(0, 2**32 - 1))
-def test_late_and_duplicated_measurements_give_the_same_estimate(log, configuration, expected, seed):
+def test_late_measurements_give_the_same_estimate(log, configuration, expected, seed):
     rng = random.Random(seed)
     measurements = all_measurements(log)
     late = {k: known_at(measurements[k]) + rng.uniform(0, 25) for k in rng.sample(range(len(measurements)), 60)}
@@ -51,6 +51,10 @@ def test_late_and_duplicated_measurements_give_the_same_estimate(log, configurat
     result = causal_estimates(log, configuration, [*stamps, *final_times(log)], late)
     for now in final_times(log):
         assert {k: v for k, v in result.items() if k[0] == now} == {k: v for k, v in expected.items() if k[0] == now}
+
+
+def test_duplicated_measurements_give_the_same_estimate(log, configuration, expected):
+    measurements, stamps = all_measurements(log), ticks(log)
     team, localizers = team_of(log, configuration)
     for measurement in measurements * 2:
         team.add(measurement)

@@ -12,7 +12,14 @@ from dgorl.logs.journal import read_journal
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, known_at
 from dgorl.replay import replay
-from tests.support.driven import LOCATED, estimates_of, is_accurate, position_error, random_walk_log, update_times
+from tests.support.driven import (
+    LOCATED,
+    estimates_by_ego,
+    is_accurate,
+    position_error,
+    random_walk_log,
+    update_times,
+)
 from tests.support.recordings import case
 
 pytestmark = pytest.mark.long
@@ -63,8 +70,8 @@ def test_robot_that_returns_in_a_new_epoch_is_relocalized(
 ):
     last = max(resumed for times in downtimes.values() for _, resumed in times)
     log = restarted(random_walk_log(centers, last + RELOCALIZED_WITHIN_S, seed=len(downtimes)), downtimes)
-    for ego in ("r1", "r2"):
-        estimates = estimates_of(log, update_times(2.5, last + RELOCALIZED_WITHIN_S), ego, window=window)
+    stamps = update_times(2.5, last + RELOCALIZED_WITHIN_S)
+    for ego, estimates in estimates_by_ego(log, stamps, ("r1", "r2"), window=window).items():
         for estimate in estimates:
             for peer, peer_estimate in estimate.items():
                 if peer_estimate.status in LOCATED:

@@ -15,6 +15,7 @@ from dgorl.measurements import known_at
 from tests.support.driven import (
     LOCATED,
     delayed_estimates,
+    estimates_by_ego,
     estimates_of,
     is_accurate,
     position_error,
@@ -128,10 +129,9 @@ def test_a_clock_step_in_a_log_does_not_lead_to_wrong_poses(step: float, seed: i
         for m in log.measurements
     )
     stamps = update_times(0.5, 69)
-    for ego in ("r1", "r2"):
-        estimates = estimates_of(replace(log, measurements=stepped), stamps, ego)
+    for estimates in estimates_by_ego(replace(log, measurements=stepped), stamps, ("r1", "r2")).values():
         assert_never_wrong(log, estimates)
-        undisturbed = estimates_of(log, stamps, ego)
+    for undisturbed in estimates_by_ego(log, stamps, ("r1", "r2")).values():
         assert sum(e["r3"].status in LOCATED for e in undisturbed) > 90
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 import pytest
 
@@ -12,6 +14,7 @@ from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, hypothes
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Step, extend
 from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.output.team_now import TeamNow
 from dgorl.evaluation.records import truth_at
 from dgorl.measurements import known_at
 from dgorl.times import CHECKPOINT_INTERVAL
@@ -40,7 +43,22 @@ def final_state(log, team, order=None):
     return state
 
 
-def test_searches_stay_bounded_and_all_robots_are_initialized(log, monkeypatch):
+class Run(NamedTuple):
+    """A team that has processed the whole log, and the sizes of the searches that it made on the way."""
+
+    team: Team
+    state: TeamNow
+    segments: list[tuple[int, int]]
+    """The number of trajectory segments and of initial guesses in each optimization of hypotheses."""
+    expanded: list
+    """Each enumeration of candidate graphs."""
+    search_sizes: list[tuple[int, int]]
+    """The checkpoint index and the number of trajectory segments of each search."""
+
+
+@pytest.fixture(scope="module")
+def run(log):
+    """Process all measurements at once, and record the size of every search."""
     segments, expanded, search_sizes = [], [], []
     optimize, graphs, expand = HypothesisGraph.optimize, candidate_graphs.best_graphs, expansion.expand
 
@@ -56,10 +74,16 @@ def test_searches_stay_bounded_and_all_robots_are_initialized(log, monkeypatch):
         search_sizes.append((at.index, sum(len(c.segments) for c in components)))
         return expand(at, before, components, since, **options)
 
-    monkeypatch.setattr(HypothesisGraph, "optimize", counted)
-    monkeypatch.setattr(candidate_graphs, "best_graphs", searched)
-    monkeypatch.setattr(expansion, "expand", step)
-    state = final_state(log, Team(settings(log)))
+    team = Team(settings(log))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(HypothesisGraph, "optimize", counted)
+        patch.setattr(candidate_graphs, "best_graphs", searched)
+        patch.setattr(expansion, "expand", step)
+        return Run(team, final_state(log, team), segments, expanded, search_sizes)
+
+
+def test_searches_stay_bounded_and_all_robots_are_initialized(log, run):
+    _, state, segments, expanded, search_sizes = run
     assert max(count for _, count in search_sizes) <= GRAPH.max_part_segments
     for index in {index for index, _ in search_sizes}:
         parts = [count for at, count in search_sizes if at == index]
@@ -83,9 +107,9 @@ def test_searches_stay_bounded_and_all_robots_are_initialized(log, monkeypatch):
                 assert np.hypot(*error) < max(2.0, 5 * sigma)
 
 
-def test_a_large_team_estimate_does_not_depend_on_measurement_order(log):
+def test_a_large_team_estimate_does_not_depend_on_measurement_order(log, run):
     order = np.random.default_rng(1).permutation(len(log.measurements))
-    one, other = final_state(log, Team(settings(log))), final_state(log, Team(settings(log)), order)
+    one, other = run.state, final_state(log, Team(settings(log)), order)
     assert len(one.joined) == len(other.joined)
     for a, b in zip(one.joined, other.joined, strict=True):
         assert a.members == b.members
@@ -95,10 +119,9 @@ def test_a_large_team_estimate_does_not_depend_on_measurement_order(log):
             np.testing.assert_array_equal(relative_pose.covariance, b.relative(first)[key].covariance)
 
 
-def test_a_large_component_starts_from_its_coarse_optimum(log):
+def test_a_large_component_starts_from_its_coarse_optimum(run):
     """In the same frame, the coarse optimum fits much better than poses propagated by odometry alone."""
-    team = Team(settings(log))
-    final_state(log, team)
+    team = run.team
     component = max(team._cache.checkpoint(40.0).components, key=lambda c: len(c.segments))
     assert len(component.segments) > GRAPH.max_joint_segments
     segments = {t.key: t for t in team.history.segments}

@@ -30,16 +30,21 @@ def checkpoint_distances(log, stamps, **changes):
     return np.concatenate(result)
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.fixture(scope="module", params=range(3))
+def unconstrained_run(request):
+    """Return a log, its update times, and the distances that are estimated without limits."""
+    log = random_walk_log(TRIANGLE, 60.0, seed=request.param)
+    stamps = update_times(5.0, 60.0, since=1.0)
+    return log, stamps, checkpoint_distances(log, stamps)
+
+
 @pytest.mark.parametrize("share", [0.9, 0.97])
-def test_no_two_members_are_farther_apart_than_the_diameter(seed, share):
+def test_no_two_members_are_farther_apart_than_the_diameter(unconstrained_run, share):
     """A limit slightly below the measured distances is active and holds at every keyframe of every window.
 
     A limit far below them would contradict the measurements.
     """
-    log = random_walk_log(TRIANGLE, 60.0, seed=seed)
-    stamps = update_times(5.0, 60.0, since=1.0)
-    unconstrained = checkpoint_distances(log, stamps)
+    log, stamps, unconstrained = unconstrained_run
     diameter = float(np.quantile(unconstrained, share))
     constrained = checkpoint_distances(log, stamps, limits={"diameter": diameter})
     assert len(constrained) > KEYFRAMES_PER_SECOND * 60

@@ -16,6 +16,7 @@ from tests.support.driven import (
     CHI2_95,
     LOCATED,
     delayed_estimates,
+    estimates_by_ego,
     estimates_of,
     exact_values,
     is_accurate,
@@ -142,12 +143,12 @@ def test_two_groups_are_merged_when_they_meet(centers, seed):
         return (a in group) == (b in group) or stamp > 45.0
 
     log = random_walk_log(centers, 100.0, seed=seed, in_range=in_range)
-    estimates = estimates_of(log, update_times(2.5, 100.0))
+    estimates, estimates_of_r3 = estimates_by_ego(log, update_times(2.5, 100.0), ("r1", "r3")).values()
     assert_never_wrong(log, estimates)
     before_meeting = next(e for e in estimates if e.stamp == 45.0)
     assert all_located(log, before_meeting, group, tolerance_m=1.5)  # The standard deviation of r6 is 0.7 m.
     assert {before_meeting[peer].status for peer in set(log.robots) - group} == {Status.ISOLATED}
-    others = estimates_of(log, [35.0, 40.0, 45.0], ego="r3")
+    others = [e for e in estimates_of_r3 if e.stamp in (35.0, 40.0, 45.0)]
     assert any(all_located(log, e, set(log.robots) - group) for e in others)
     assert any(all_located(log, e) for e in estimates[-8:])
 
@@ -160,8 +161,7 @@ def test_robots_are_located_through_an_intermediate_robot(seed):
         return (a, b) != ("r1", "r3")
 
     log = random_walk_log(LINE, 100.0, seed=seed, in_range=in_range)
-    for ego in ("r1", "r3"):
-        estimates = estimates_of(log, update_times(2.5, 100.0), ego=ego)
+    for estimates in estimates_by_ego(log, update_times(2.5, 100.0), ("r1", "r3")).values():
         assert_never_wrong(log, estimates)
         assert all(peer_estimate.status in LOCATED for peer_estimate in estimates[-1].values())
         for peer in estimates[-1]:

@@ -145,8 +145,9 @@ def test_information_matrices_given_as_covariances_are_reported(team: Log) -> No
         inverse = (400.0, 0.0, 0.0, 400.0, 0.0, 900.0)
         return replace(m, covariance=inverse) if isinstance(m, Displacement) else m
 
-    assert all("information matrices" in advice for _, _, advice in complaints(changed(team, stated)))
-    assert len(complaints(changed(team, stated))) == 3
+    lines = complaints(changed(team, stated))
+    assert all("information matrices" in advice for _, _, advice in lines)
+    assert len(lines) == 3
 
 
 def with_clock_step(m: Measurement, robot: str, since: float, step_s: float, includes_ranges: bool) -> Measurement:

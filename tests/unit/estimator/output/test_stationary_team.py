@@ -7,10 +7,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dgorl import Status
+from dgorl import Estimate, Status
 from dgorl.estimator.graph.propagation import Relative, first_order, rotate_covariance, with_second_order
 from dgorl.estimator.output.modes import UNIFORM_ANGLE_VARIANCE, limit_to_uniform_heading
-from tests.support.driven import LOCATED, PERIOD, estimates_of, log_of, update_times
+from tests.support.driven import LOCATED, PERIOD, estimates_by_ego, log_of, update_times
 
 STATIONARY_S = 45.0
 """r2 is stationary for this many seconds, and then follows the advice to drive in a circle."""
@@ -20,10 +20,10 @@ def relative_with(pose: np.ndarray, linear: np.ndarray) -> Relative:
     return Relative(pose, with_second_order(pose, linear), rotate_covariance(-pose[2], linear))
 
 
-@pytest.mark.parametrize("seed", range(2))
-@pytest.mark.parametrize("robots", [2, 3])
-@pytest.mark.parametrize("ego", ["r1", "r2"])
-def test_a_stationary_robot_is_tracked_only_after_it_drives(ego: str, robots: int, seed: int) -> None:
+@pytest.fixture(scope="module", params=[(2, 0), (2, 1), (3, 0), (3, 1)], ids=str)
+def estimates(request: pytest.FixtureRequest) -> dict[str, list[Estimate]]:
+    """Return the estimates of r1 and r2. The parameter is the team size and the seed."""
+    robots, seed = request.param
     rng = np.random.default_rng(seed)
     starts = np.column_stack([rng.uniform(-6, 6, (robots, 2)), rng.uniform(-np.pi, np.pi, robots)])
     twists = np.zeros((round(90.0 / PERIOD), robots, 2))
@@ -31,8 +31,13 @@ def test_a_stationary_robot_is_tracked_only_after_it_drives(ego: str, robots: in
     twists[:, :, 1] = np.repeat(rng.uniform(-0.5, 0.5, (len(twists) // 10, robots)), 10, axis=0)
     twists[: round(STATIONARY_S / PERIOD), 1] = 0.0
     twists[round(STATIONARY_S / PERIOD) :, 1] = 0.5, 0.6
+    return estimates_by_ego(log_of(starts, twists, seed=seed), update_times(5.0, 90.0), ("r1", "r2"))
+
+
+@pytest.mark.parametrize("ego", ["r1", "r2"])
+def test_a_stationary_robot_is_tracked_only_after_it_drives(estimates: dict[str, list[Estimate]], ego: str) -> None:
     explained = 0
-    for estimate in estimates_of(log_of(starts, twists, seed=seed), update_times(5.0, 90.0), ego):
+    for estimate in estimates[ego]:
         for name, peer in estimate.items():
             if peer.pose is None:
                 continue

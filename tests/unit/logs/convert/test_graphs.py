@@ -49,10 +49,11 @@ def test_pyfg_round_trip_through_a_log_folder(tmp_path: Path, name: str) -> None
     source = recording(name)
     write_folder(formats.read(source), tmp_path / "log")
     write(prepare_for_format(formats.read(tmp_path / "log"), TARGETS["pyfg"]), tmp_path / "back.pyfg", TARGETS["pyfg"])
-    for before, after in zip(records(source), records(tmp_path / "back.pyfg"), strict=True):
-        assert [v for v in after if isinstance(v, str)] == [v for v in before if isinstance(v, str)]
-        numbers = [[v for v in line if isinstance(v, float)] for line in (before, after)]
-        np.testing.assert_allclose(numbers[1], numbers[0], rtol=1e-14, atol=1e-15)
+    before, after = records(source), records(tmp_path / "back.pyfg")
+    names = [[[v if isinstance(v, str) else None for v in line] for line in lines] for lines in (before, after)]
+    assert names[1] == names[0]
+    numbers = [[v for line in lines for v in line if isinstance(v, float)] for lines in (before, after)]
+    np.testing.assert_allclose(numbers[1], numbers[0], rtol=1e-14, atol=1e-15)
 
 
 def test_pyfg_export_renames_robots_and_keeps_initial_poses(tmp_path: Path) -> None:
