@@ -194,8 +194,7 @@ class Gossip:
                 if rejected.reason is Reason.CONFLICT and rejected.robot != message.robot:
                     conflicting[rejected.robot] = None
                 continue
-            if message.robot in self._neighbors:
-                self._neighbors[message.robot].note_shown(name)
+            self._links.note_bundle(message, name)
             if sealed is not None:
                 new.append(sealed)
         # A proof is never answered with a proof, or two robots would exchange it forever.

@@ -21,6 +21,9 @@ RETRY_PER_BUNDLE_S = 0.004
 AT_ONCE = 256
 """The largest number of bundles that are requested at once. The newest come first."""
 
+FEW_BUNDLES = 4
+"""Requests for at most this many bundles, and the answers, are repeated more often, because that adds few bytes."""
+
 MOST_HOLDERS = 4
 """The largest number of robots from which one bundle is requested at once."""
 
@@ -65,7 +68,7 @@ class Missing:
         """Return the bundles to request from each neighbor.
 
         ``holders`` returns the neighbors that hold a bundle. Each bundle is first requested from ``eager`` of them, and
-        from more after failed attempts.
+        from more after failed attempts. If there are fewer holders, the request is sent ``eager`` times in a row.
         """
         outstanding = sum(want.due > now and want.asked > 0 for want in self._wants.values())
         chosen = self._due(now, max(0, AT_ONCE - outstanding))
@@ -73,7 +76,10 @@ class Missing:
         for name in chosen:
             want = self._wants[name]
             many = min(MOST_HOLDERS, eager + want.asked // 2)
-            self._ask(requests, name, holders(name), many, now + RETRY_S + RETRY_PER_BUNDLE_S * len(chosen))
+            known = holders(name)
+            repeats = len(chosen) <= FEW_BUNDLES and len(known) < eager and (want.asked + 1) % eager != 0
+            wait = 0.0 if repeats else RETRY_S + RETRY_PER_BUNDLE_S * len(chosen)
+            self._ask(requests, name, known, many, now + wait)
         return requests
 
     def standing(self, holders: Callable[[Name], Sequence[str]], now: float) -> dict[str, dict[Key, Ranges]]:

@@ -22,6 +22,9 @@ LINK_TIMEOUT_S = 6.0
 BEHIND_S = 15.0
 """A neighbor that lacked older bundles counts as being behind for this many seconds."""
 
+YOUNG_EPOCH_BUNDLES = 16
+"""A robot that has made fewer bundles than this is assumed to hold all of them, even before its first digest."""
+
 INTERVALS = 4096
 """The largest number of sequence intervals that are stored for a neighbor."""
 
@@ -85,7 +88,7 @@ class Neighbor:
         held = self.holds.setdefault(key, Ranges())
         held.add(name.sequence)
         if key == self.key:
-            held.add(held.low, name.sequence)
+            held.add(0 if name.sequence < YOUNG_EPOCH_BUNDLES else held.low, name.sequence)
         if len(held) > INTERVALS:
             self.holds[key] = Ranges(list(held)[-INTERVALS // 2 :])
 
@@ -121,6 +124,15 @@ class Links:
         if caller is None or caller.key != message.key:
             caller = self.callers[message.robot] = Neighbor(message.key)
         caller.hear(message.number, now)
+
+    def note_bundle(self, message: Message, name: Name) -> None:
+        """Record that the sender of a message holds a bundle in it.
+
+        This includes senders that are not verified yet, so that gaps among their first bundles are requested at once.
+        """
+        for robots in (self.neighbors, self.callers):
+            if (sender := robots.get(message.robot)) is not None and sender.key == message.key:
+                sender.note_shown(name)
 
     def live(self, now: float) -> dict[str, Neighbor]:
         """Return the neighbors from which a message arrived recently."""

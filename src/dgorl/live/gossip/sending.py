@@ -13,7 +13,7 @@ from math import inf, log
 
 from dgorl.live.gossip.bundle_store import BundleStore
 from dgorl.live.gossip.messages import Bundles, Key, Message, Requests, packed, unflat
-from dgorl.live.gossip.missing import AT_ONCE
+from dgorl.live.gossip.missing import AT_ONCE, FEW_BUNDLES
 from dgorl.live.gossip.neighbors import Links
 from dgorl.live.gossip.push import AT_ONCE as PUSHED_AT_ONCE
 from dgorl.live.gossip.push import Pushes
@@ -98,7 +98,14 @@ JUST_SENT_S = 0.25
 """A request is ignored for this many seconds after the bundle was sent, because the two probably crossed."""
 
 DELIVERY_PROBABILITY = 0.8
-"""A bundle is repeated until it arrives with this probability, up to ``MOST_COPIES`` times."""
+"""A relayed or requested bundle is repeated until it arrives with this probability, up to ``MOST_COPIES`` times."""
+
+OWN_DELIVERY_PROBABILITY = 0.97
+"""A robot repeats its own new bundles until they reach a neighbor with this probability.
+
+The copies share messages with the following bundles, so they need few signatures and keep the bundles in order. A lost
+bundle costs much more: digests, requests, answers and often the recomputation of a checkpoint.
+"""
 
 MOST_COPIES = 16
 """The largest number of copies of a bundle."""
@@ -136,10 +143,10 @@ class Sender:
         """Return whether the robot has just started and has not yet received a message from every peer."""
         return now - self._began < STARTUP_S and self._links.met() < self.others
 
-    def copies(self, now: float) -> int:
-        """Return how many times to send each bundle at the current loss rate."""
+    def copies(self, now: float, probability: float = DELIVERY_PROBABILITY) -> int:
+        """Return how many times to send a bundle so that it arrives with ``probability`` at the current loss rate."""
         loss = self._links.loss(now)
-        return min(MOST_COPIES, max(1, round(log(1.0 - DELIVERY_PROBABILITY) / log(loss)))) if loss > 0.0 else 1
+        return min(MOST_COPIES, max(1, round(log(1.0 - probability) / log(loss)))) if loss > 0.0 else 1
 
     def say(self, message: Message) -> Outgoing:
         """Sign and count a message."""
@@ -153,7 +160,7 @@ class Sender:
         """Return the messages with a new bundle of this robot and any other bundles that are due."""
         if self._pushes.on:
             return self.push(now, name)
-        self._outbox.add(name, now, STARTUP_COPIES if self.unmet(now) else self.copies(now))
+        self._outbox.add(name, now, STARTUP_COPIES if self.unmet(now) else self.copies(now, OWN_DELIVERY_PROBABILITY))
         return self._bundles(self._outbox.due(now + BATCH_DELAY_S), now, at_once=name)
 
     def hold(self, name: Name, now: float) -> None:
@@ -179,7 +186,8 @@ class Sender:
 
     def _send_all(self, wanted: Mapping[Key, Ranges], now: float) -> None:
         """Queue the requested bundles that are kept here and were not just sent."""
-        copies = self.copies(now)
+        is_few = sum(ranges.count() for ranges in wanted.values()) <= FEW_BUNDLES
+        copies = self.copies(now, OWN_DELIVERY_PROBABILITY if is_few else DELIVERY_PROBABILITY)
         for key, ranges in wanted.items():
             epoch_store = self._bundle_store.epoch_stores.get(key)
             if epoch_store is not None:

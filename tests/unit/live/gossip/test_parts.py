@@ -179,10 +179,13 @@ def test_repeated_timestamps_are_detected() -> None:
 def test_the_bundles_that_a_neighbor_holds_are_recorded_in_bounded_memory() -> None:
     neighbor = Neighbor(("r2", 5))
     neighbor.note_shown(Name("r1", 7, 3))
-    neighbor.note_shown(Name("r2", 5, 10))
-    neighbor.note_shown(Name("r2", 5, 14))
+    neighbor.note_shown(Name("r2", 5, 110))
+    neighbor.note_shown(Name("r2", 5, 114))
     assert list(neighbor.holds["r1", 7]) == [(3, 3)]
-    assert list(neighbor.holds["r2", 5]) == [(10, 14)], "a neighbor holds its own bundles without gaps"
+    assert list(neighbor.holds["r2", 5]) == [(110, 114)], "a neighbor holds its own bundles without gaps"
+    young = Neighbor(("r4", 2))
+    young.note_shown(Name("r4", 2, 3))
+    assert list(young.holds["r4", 2]) == [(0, 3)], "a robot that has just started holds all its bundles"
     for k in range(20_000):
         neighbor.note_shown(Name("r3", 1, 2 * k))
     assert len(neighbor.holds["r3", 1]) <= 4096
