@@ -239,6 +239,9 @@ class _Reader:
                 if name not in (*robots, *configuration.beacons, "default"):
                     what = f"`{section}` names an unknown robot `{name}`{nearest(name, robots)}"
                     raise self.error(f"{section}.{name}", what)
+        if (leader := configuration.maneuvers.leader) is not None and leader not in robots:
+            what = f"`maneuvers.leader` names an unknown robot `{leader}`{nearest(leader, robots)}"
+            raise self.error("maneuvers.leader", what)
         return configuration
 
     def _network(self, robots: Mapping[str, object]) -> Network:

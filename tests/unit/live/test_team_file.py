@@ -74,6 +74,7 @@ def test_insecure_teams_need_no_keys(tmp_path: Path) -> None:
         ({"robots": {"a/b": {"key": KEYS["r1"]}}}, "a/b", "cannot be a robot's name"),
         ({"robots": {"r1": {"key": KEYS["r1"]}, "r2": {"key": KEYS["r1"]}}}, "r2", "its own"),
         ({"antennas": {"r4": [0, 0, 0]}}, "r4", "unknown robot `r4`"),
+        ({"maneuvers": {"leader": "r9"}}, "r9", "unknown robot `r9`"),
         ({"beacons": {"b7": [1e300, 0]}}, "b7", "within ±1e+10"),
         ({"start": {"r1": [0, 0]}, "start_stamp": 0}, "r1", "[x, y, theta]"),
         ({"start": {"r1": [0, 0, 0]}}, "r1", "needs a `start_stamp`"),
