@@ -5,17 +5,20 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
+from random import Random
 from threading import Thread
 
 import pytest
 
 from dgorl import Localizer, Odometry, Range
 from dgorl.estimator import checkpoint_cache
-from dgorl.live.telemetry.report import peers_of
+from dgorl.live.telemetry.report import Report, peers_of
 from dgorl.live.transport.faults import Faults, Partition
 from dgorl.logs import formats
 from dgorl.measurements import Start, start_priors
+from dgorl.protocol.journal import journal
 from dgorl.protocol.journal.schema import read_data_column
 from dgorl.replay import replay
 from tests.support.live.lab import Lab
@@ -86,14 +89,15 @@ def test_on_a_good_link_each_checkpoint_is_computed_once_in_idle_time(tmp_path, 
     ],
     ids=["loss", "delay", "partition"],
 )
-def test_late_bundles_cause_few_recomputations_and_none_in_an_update(tmp_path, checkpoints, faults):
+def test_late_bundles_cause_few_recomputations_and_none_in_an_update(tmp_path, checkpoints, faults, monkeypatch):
+    # The random epoch seeds the timing of digests, and thus decides which messages the network loses.
+    monkeypatch.setattr(journal, "SystemRandom", partial(Random, 0))
     lab = run(tmp_path, checkpoints, faults, 30)
     assert not checkpoints.updates
     assert 1 < max(checkpoints.idle.values()) <= 4
     held = read_data_column(lab.reports["r1"][-1].data)
     assert [next(iter(numbers))[0] for numbers in held.values()] == [0, 0]
-    if not faults.loss:  # With loss, the time that gossip needs for a bundle has no bound.
-        assert min(next(iter(numbers))[1] for numbers in held.values()) >= 40  # Nothing older than 10 s is missing.
+    assert min(next(iter(numbers))[1] for numbers in held.values()) >= 40  # Nothing older than 10 s is missing.
 
 
 @pytest.mark.long
@@ -113,6 +117,34 @@ def test_an_agent_publishes_bundles_while_an_update_is_unfinished(tmp_path):
     assert agent.step(16.5, parts=True) is None
     assert agent.journal.next_sequence == published + 1
     lab.stop("r1")
+
+
+@pytest.mark.parametrize(("max_delay", "stamps"), [(0.0, [4.0]), (1.0, [3.5, 4.0]), (5.0, [2.5, 3.0, 3.5, 4.0])])
+def test_a_busy_agent_skips_only_the_updates_that_are_too_old(tmp_path, max_delay, stamps):
+    lab = Lab(simulated(robots=2, steps=10, sensors=("range",)), tmp_path)
+    agent = lab.start("r1")
+    lab.run(2.0)
+    reports = iter(lambda: agent.step(4.2, max_delay=max_delay), None)
+    assert [report.stamp for report in reports] == stamps
+    lab.stop("r1")
+
+
+def test_delayed_updates_compute_each_checkpoint_once_although_data_is_late(tmp_path, checkpoints):
+    lab = Lab(simulated(robots=2, steps=34, sensors=("range",)), tmp_path, Faults(delay=(1.5, 1.5)))
+    agent, _ = (lab.start(robot) for robot in lab.log.robots)
+    step = agent.step
+
+    def step_two_seconds_late(now: float) -> Report | None:
+        agent.hear(now)
+        agent.publish(now, now)
+        return step(now, max_delay=3.0) if now >= agent.due + 2.0 else None
+
+    agent.step, agent.rest = step_two_seconds_late, lambda: False
+    lab.run(16.0)
+    assert [report.stamp for report in lab.reports["r1"]] == [k / 2 for k in range(1, 29)]
+    assert +checkpoints.updates == {5.0: 1, 10.0: 1}
+    for robot in lab.log.robots:
+        lab.stop(robot)
 
 
 def driving(robot: str, start: float, end: float) -> list[Odometry]:

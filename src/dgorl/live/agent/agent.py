@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
-from math import floor, inf
+from math import ceil, floor, inf
 
 from dgorl.errors import MeasurementError
 from dgorl.estimate import LinkState
@@ -196,11 +196,15 @@ class Agent:
         """The time of the next update in seconds, or minus infinity while an update is partly computed."""
         return -inf if self._estimating is not None else (self._update_index + 1) * self.team.configuration.period
 
-    def step(self, now: float, *, parts: bool = False) -> Report | None:
+    def step(self, now: float, *, parts: bool = False, max_delay: float = 0.0) -> Report | None:
         """Process received messages. If an update is due, also publish a bundle and return the estimate.
 
-        Missed updates are skipped, which loses no measurements. With ``parts``, at most one checkpoint is computed per
-        call, and None is returned until all are done. This keeps the network responsive after a restart or a partition.
+        With ``parts``, at most one checkpoint is computed per call, and None is returned until all are done. This keeps
+        the network responsive after a restart or a partition.
+
+        If several updates are due, those more than ``max_delay`` seconds old are skipped, which loses no measurements.
+        The others follow in order. A delay lets an overloaded agent recover: the peers' data for a delayed update has
+        already arrived, so its checkpoint is computed only once.
         """
         self.hear(now)
         period = self.team.configuration.period
@@ -208,10 +212,13 @@ class Agent:
         if self._estimating is None:
             if index <= self._update_index:
                 return None
-            self._update_index = self._update_index + 1 if self._estimator.begun == self.due else index
+            may_skip = self._estimator.begun != self.due
+            self._update_index += 1
+            if may_skip:
+                self._update_index = max(self._update_index, min(ceil((now - max_delay) / period), index))
             self._publish_once(self._update_index, now)
             self._estimating = self._update_index * period
-            self._estimator.accept(self._estimating)
+            self._estimator.accept(self._estimating, delay=now - self._estimating)
         self._publish_once(index, now)  # Peers must not time out while this robot works on a long update.
         stamp = self._estimating
         if parts and self._estimator.prepare(stamp):

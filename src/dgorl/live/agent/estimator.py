@@ -101,11 +101,11 @@ class Estimator:
         """Queue a bundle that this robot made or received. Duplicates have no effect."""
         self._feed.offer(sealed)
 
-    def accept(self, now: float, *, final: bool = False, at_once: bool = False) -> None:
+    def accept(self, now: float, *, final: bool = False, at_once: bool = False, delay: float = 0.0) -> None:
         """Pass the bundles that are due at ``now`` seconds to the estimator.
 
-        The journal records them first, so that a replay reproduces any failure. With ``at_once``, no bundle waits for a
-        revision.
+        The journal records them first, so that a replay reproduces any failure. With ``at_once``, no bundle waits for
+        a recomputation. ``final`` and ``delay`` are as in :meth:`Feed.due`.
         """
         began = time.process_time()
         if not self._guard.is_paused(now):
@@ -115,7 +115,7 @@ class Estimator:
             with self._guarded(now):
                 takes_late = self._team.takes_late(now)
             pacing = Pacing.IMMEDIATE if at_once else Pacing.DEFERRED if self._anticipated == now else Pacing.BATCHED
-            accepted = self._feed.due(now, takes_late=takes_late, final=final, pacing=pacing)
+            accepted = self._feed.due(now, takes_late=takes_late, final=final, pacing=pacing, delay=delay)
             self._journal.tick(now, (*self._ahead, *accepted))
             self._ahead.clear()
             with self._guarded(now):

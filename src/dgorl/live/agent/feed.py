@@ -120,16 +120,22 @@ class Feed:
         self._waiting.append(_Queued.of(sealed))
 
     def due(
-        self, now: float, *, takes_late: bool, final: bool = False, pacing: Pacing = Pacing.IMMEDIATE
+        self,
+        now: float,
+        *,
+        takes_late: bool,
+        final: bool = False,
+        pacing: Pacing = Pacing.IMMEDIATE,
+        delay: float = 0.0,
     ) -> tuple[Sealed, ...]:
         """Return the bundles to pass to the estimator before its update at ``now`` seconds, in sequence order.
 
         ``takes_late`` says whether this update accepts data that is more than 10 s late. ``final`` says that no update
-        will follow.
+        will follow. ``delay`` is the number of seconds by which the robot's clock is already past ``now``.
         """
         if not self._shared:
             return self._take_all()
-        self._defer_future(now)
+        self._defer_future(now + delay)
         stopped = self._had_stopped = self._stopped(self._count_late(now), now) or final
         takes_late &= stopped
         if final or pacing is Pacing.IMMEDIATE:

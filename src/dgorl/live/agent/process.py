@@ -59,6 +59,9 @@ IDLE_FRACTION = 0.25
 UPDATE_DELAY_S = 0.003
 """Each update is delayed by this many seconds, so that the robot's own latest measurements are included."""
 
+MAX_DELAY_REAL_S, MAX_DELAY_S = 1.0, 5.0
+"""An update is skipped once it is overdue by the first number of real seconds, or the second on the robot's clock."""
+
 log = logging.getLogger("dgorl.agent")
 
 
@@ -256,7 +259,7 @@ class _Process:
                 agent.hear(now)
                 agent.publish(end, now, final=True)
             elif now >= min(agent.due, end) + grace:
-                report = agent.step(min(now, end), parts=True)
+                report = agent.step(min(now, end), parts=True, max_delay=max_update_delay(self.rate))
                 if report is not None:
                     self._predictions.latest = agent.latest
                     self._publish_report(report)
@@ -394,6 +397,11 @@ class _Process:
             case Advice.BEGIN_ANEW:
                 log.warning("an interface has a new address: the agent restarts in order to use it")
                 self.needs_exec = True
+
+
+def max_update_delay(rate: float) -> float:
+    """Return how many seconds an update may be overdue on a clock that runs ``rate`` times as fast as real time."""
+    return min(MAX_DELAY_REAL_S * rate, MAX_DELAY_S)
 
 
 def agent_class(team: TeamFile) -> type[Agent]:

@@ -116,7 +116,7 @@ class AgentInRounds(Agent):
         self._began = now
         self._rates = defaultdict[str, Bucket](lambda: Bucket(MESSAGES_PER_SECOND, MESSAGES_PER_SECOND))
 
-    def step(self, now: float, *, parts: bool = False) -> Report | None:
+    def step(self, now: float, *, parts: bool = False, max_delay: float = 0.0) -> Report | None:
         """Process messages and publish bundles. When an optimization ends, return its report and start the next one."""
         self.hear(now)
         period = self.team.configuration.period
@@ -129,7 +129,7 @@ class AgentInRounds(Agent):
         report = None if self._stamp is None else self._end(self._stamp, now)
         first = self._update_index // ticks * ticks
         self._began, self._stamp = first * period, (first - ceil(GOSSIP_WAIT_S / period)) * period
-        self._estimator.accept(self._stamp, at_once=True)
+        self._estimator.accept(self._stamp, at_once=True, delay=now - self._stamp)
         self._estimator.work_on(self._stamp, self._join)
         return report
 

@@ -9,9 +9,10 @@ from __future__ import annotations
 import socket
 import sys
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from itertools import groupby
 from pathlib import Path
 from statistics import median
 from typing import Any
@@ -31,6 +32,13 @@ from dgorl.yaml_files import yaml_text
 
 LEAD_S = 0.5, 0.1
 """The agents get this many seconds to connect before the log begins: a fixed time, and a time per agent."""
+BATCH_REAL_S, LONGEST_BATCH_S = 0.1, 1.0
+"""Input lines are sent in batches that span this many real seconds, and at most this many seconds of the log.
+
+Sending each line on its own would wake every agent hundreds of times per second. Agents hold early lines until they are
+due, so the batches do not change any estimate.
+"""
+
 CATCH_UP_S = 3.0
 """Bundles are exchanged for at least this many real seconds after the log ends, because the machine may be busy."""
 PATIENCE = 30.0
@@ -135,7 +143,7 @@ def run(fleet: Fleet, prepared: Callable[[], None] = lambda: None) -> None:
 
     ``prepared`` is called as soon as the fleet's ``team.yaml`` exists.
     """
-    due = in_order(fleet)
+    due = list(_in_batches(in_order(fleet), min(BATCH_REAL_S * fleet.rate, LONGEST_BATCH_S)))
     prepare(fleet)
     prepared()
     processes = {
@@ -154,9 +162,8 @@ def run(fleet: Fleet, prepared: Callable[[], None] = lambda: None) -> None:
         for stamp, what in due:
             wait(stamp, fleet, at)
             if not isinstance(what, Event):
-                robot, line = what
-                if robot in running:
-                    running[robot].say(line)
+                for robot in what.keys() & running.keys():
+                    running[robot].say(b"\n".join(what[robot]))
             elif what.kind == "join":
                 running[what.robot] = processes[what.robot].pop(0).begin(at)
             elif what.robot in running:
@@ -210,6 +217,24 @@ def in_order(fleet: Fleet) -> list[tuple[float, Due]]:
                 due.append((stamp, 1, (robot, line_of(Moved(pace.to_robot(measurement.start))))))
         due.append((stamp, 1, (robot, line_of(_on_clock(measurement, pace)))))
     return [(stamp, what) for stamp, _, what in sorted(due, key=lambda item: item[:2])]
+
+
+def _in_batches(
+    due: Iterable[tuple[float, Due]], duration: float
+) -> Iterator[tuple[float, Event | dict[str, list[bytes]]]]:
+    """Group the input lines by robot into batches of ``duration`` seconds, and yield each with its time to be sent.
+
+    A batch is sent before its first measurement is due. Events keep their times and their order among the lines.
+    """
+    for (index, event), items in groupby(due, lambda item: (item[0] // duration, isinstance(item[1], Event))):
+        lines: dict[str, list[bytes]] = {}
+        for stamp, what in items:
+            if isinstance(what, Event):
+                yield stamp, what
+            else:
+                lines.setdefault(what[0], []).append(what[1])
+        if not event:
+            yield (index - 1) * duration, lines
 
 
 def author(measurement: Measurement) -> str:

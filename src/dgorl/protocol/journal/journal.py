@@ -80,6 +80,7 @@ class Journal:
         self._mark, self._keep, self._limit, self._synchronous = mark, keep, limit, synchronous
         self._queue: deque[Entry | _Tick] = deque(maxlen=QUEUE)
         self._pending = PendingFile(path)
+        self._boot = boot()
         self._is_buffering = False
         self._buffered = 0  # The number of queued entries that the pending file already holds.
         state = mark.read()
@@ -187,7 +188,7 @@ class Journal:
             with self._committed(self._synchronous):
                 pass
         is_forced = self._synchronous == "full" and not is_buffering
-        self._mark.write(MarkState(self.epoch, self.next_sequence, "" if is_forced else boot()), force=True)
+        self._mark.write(MarkState(self.epoch, self.next_sequence, "" if is_forced else self._boot), force=True)
         self._is_buffering = is_buffering
 
     def set_robots(self, robots: tuple[str, ...]) -> None:
@@ -277,7 +278,7 @@ class Journal:
             return None
 
     def _write_mark(self, following: int, *, force: bool = False) -> None:
-        boot_id = boot() if self._synchronous == "normal" or self._is_buffering else ""
+        boot_id = self._boot if self._synchronous == "normal" or self._is_buffering else ""
         self._mark.write(MarkState(self.epoch, following, boot_id), force=force)
 
     @contextmanager
