@@ -15,8 +15,8 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import _core, se2
-from dgorl.configuration import Configuration
 from dgorl.errors import Undetermined
+from dgorl.estimator.calibration.parameters import drift_variances
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.graph.component import Component, Prior
 from dgorl.estimator.graph.tuning import GRAPH
@@ -73,19 +73,20 @@ class Sums(NamedTuple):
 class ParameterLinearization(NamedTuple):
     """A window's calibration parameters, their linearization point (p,), and their blocks of the normal equations.
 
-    ``old`` contains only the factors that touch a pose before the marginalization boundary.
+    ``old`` contains only the factors that touch a pose before the marginalization boundary. ``drift`` (p,) holds the
+    variances by which the parameters drift until the next checkpoint.
     """
 
     parameters: tuple[Parameter, ...]
     at: Array
     whole: Sums
     old: Sums
-    configuration: Configuration | None = None
+    drift: Array
 
     @classmethod
     def none(cls, size: int) -> ParameterLinearization:
         """Return the result for a window of ``size`` poses without parameters."""
-        return cls((), np.zeros(0), Sums.zero(size, 0), Sums.zero(size, 0))
+        return cls((), np.zeros(0), Sums.zero(size, 0), Sums.zero(size, 0), np.zeros(0))
 
 
 def linearize_parameters(
@@ -114,7 +115,8 @@ def linearize_parameters(
     if Parameter("rssi_at_1m", ()) in index:
         with suppress(Undetermined):  # unconstrained poses have no finite volume
             _add_volume(window, poses, index, slot, (whole, old))
-    return ParameterLinearization(tuple(index), at, whole, old, store.configuration)
+    drift = drift_variances(tuple(index), store.configuration, store.sensors.calibration.drift_share)
+    return ParameterLinearization(tuple(index), at, whole, old, drift)
 
 
 def with_evidence(

@@ -52,9 +52,23 @@ class Provenance(Enum):
     DECLARED = (0.98, 0.01, 0.01)
     """The odometry states its covariance too, and the calibration of every sensor in use is supplied."""
 
+    @property
+    def shares(self) -> Array:
+        """The standard deviations (3,) of accurate, slightly off and far off parameters, as shares of their prior."""
+        return np.array([DECLARED_SHARE, *SHARES[1:]]) if self is Provenance.DECLARED else SHARES
+
+    @property
+    def variance_share(self) -> float:
+        """The expected variance of a parameter, relative to that in a log which says nothing about its sensors."""
+        own, unknown = (np.array(each.value) @ ODDS @ each.shares**2 for each in (self, Provenance.UNKNOWN))
+        return float(own / unknown)
+
 
 SHARES = np.array([0.03, 0.3, 1.0])
 """The shares of its prior standard deviation that a parameter has if it is accurate, slightly off or far off."""
+
+DECLARED_SHARE = 0.003
+"""The share of an accurate parameter in a log that declares its sensors. Such a parameter is practically exact."""
 
 ODDS = np.array([[0.99, 0.008, 0.002], [0.9, 0.08, 0.02], [0.1, 0.4, 0.5]])
 """The probability of each share for sensors that are exactly declared, calibrated and uncalibrated."""
@@ -83,15 +97,24 @@ class Group(NamedTuple):
     odds: Array
 
 
-def apply_drift(
-    information: Array, gradient: Array, parameters: Sequence[Parameter], configuration: Configuration | None = None
-) -> tuple[Array, Array]:
-    """Return the information and gradient of poses and parameters (3m + p) after one checkpoint interval of drift."""
-    p = len(parameters)
-    spreads = [PARAMETERS[parameter.name] for parameter in parameters]
-    own = np.array([max(each.own, 0.1 * (each.common + each.robot + each.own)) for each in spreads])
+def drift_variances(parameters: Sequence[Parameter], configuration: Configuration, share: float) -> Array:
+    """Return the variances (p,) by which parameters drift in one checkpoint interval.
+
+    Drift also loosens the marginalization prior on the poses. It must therefore be as small as the parameters are
+    expected to be, which ``share`` gives as a factor on the variance (see ``Provenance.variance_share``).
+    """
+    models = [PARAMETERS[parameter.name] for parameter in parameters]
+    own = np.array([max(each.own, 0.1 * (each.common + each.robot + each.own)) for each in models])
     own *= [prior_factor(parameter, configuration) for parameter in parameters]
-    steps = np.diag(CALIBRATION.drift_time_s / CHECKPOINT_INTERVAL / own**2)
+    return share * CHECKPOINT_INTERVAL / CALIBRATION.drift_time_s * own**2
+
+
+def apply_drift(information: Array, gradient: Array, variances: Array) -> tuple[Array, Array]:
+    """Return the information and gradient of poses and p parameters (3m + p) after the parameters have drifted.
+
+    ``variances`` (p,) are those of the parameters' random walk.
+    """
+    p, steps = len(variances), np.diag(1.0 / variances)
     taken = np.linalg.solve(information[-p:, -p:] + steps, np.column_stack([information[-p:], gradient[-p:]]))
     left = information - information[:, -p:] @ taken[:, :-1]
     return (left + left.T) / 2, gradient - information[:, -p:] @ taken[:, -1]
@@ -118,7 +141,7 @@ def estimate_parameters(
     prior = prior_covariance(parameters, configuration)
     if configuration.calibration == "priors":
         usual = np.minimum([PARAMETERS[parameter.name].odds for parameter in parameters], 1.0)
-        return Calibration(parameters, np.zeros(len(parameters)), usual * prior)
+        return Calibration(parameters, np.zeros(len(parameters)), usual * prior, drift_share=provenance.variance_share)
     information, pull, at = _sum_evidence(evidence, parameters)
     root, sigma = np.asarray(np.linalg.cholesky(prior), np.float64), np.sqrt(np.diag(prior))
     # In units of the prior. Rounding, or curvature, may have made the information negative in some directions.
@@ -128,7 +151,7 @@ def estimate_parameters(
     drawn = np.clip(
         drawn, -CALIBRATION.max_information_vector * (1.0 + known), CALIBRATION.max_information_vector * (1.0 + known)
     )
-    groups, cases = list(_groups(parameters, configuration)), np.array(provenance.value)
+    groups, cases = list(_groups(parameters, configuration, provenance)), np.array(provenance.value)
     mean, covariance = mixture_moments(axes * known @ axes.T, axes @ drawn, groups, cases)
     mean = np.clip(root @ mean, -CALIBRATION.max_value_sigmas * sigma, CALIBRATION.max_value_sigmas * sigma)
     at = np.where(np.isnan(at), mean, at)
@@ -145,7 +168,7 @@ def estimate_parameters(
     if len(speeds) and RANGE_SCALE in named - released:
         k = parameters.index(RANGE_SCALE)
         covariance[k, k] += (CALIBRATION.range_scale_share * speeds.mean()) ** 2
-    return Calibration(parameters, values, (covariance + covariance.T) / 2, released)
+    return Calibration(parameters, values, (covariance + covariance.T) / 2, released, provenance.variance_share)
 
 
 def _sum_evidence(evidence: Sequence[ParameterEvidence], parameters: Sequence[Parameter]) -> tuple[Array, Array, Array]:
@@ -166,7 +189,7 @@ def _group_of(parameter: Parameter) -> str:
     return group_of(parameter.name)
 
 
-def _groups(parameters: Sequence[Parameter], configuration: Configuration) -> Iterator[Group]:
+def _groups(parameters: Sequence[Parameter], configuration: Configuration, provenance: Provenance) -> Iterator[Group]:
     """Yield the groups of the parameters, which must be sorted by group."""
     measured, begin = supplied_groups(configuration), 0
     for name, members in groupby(parameters, _group_of):
@@ -174,7 +197,7 @@ def _groups(parameters: Sequence[Parameter], configuration: Configuration) -> It
         odds = ODDS * (SUPPLIED_ODDS if name in measured else 1.0)
         usual = PARAMETERS[first.name].odds
         odds[:, 0] /= usual
-        shares = SHARES if usual < inf else np.ones(len(SHARES))
+        shares = provenance.shares if usual < inf else np.ones(len(SHARES))
         if name == "path_loss" and name not in measured:  # the defaults describe no particular radio
             odds[:, :-1] *= NEGLIGIBLE
         yield Group(slice(begin, begin + 1 + len(more)), shares, odds / odds.sum(axis=1, keepdims=True))

@@ -167,7 +167,7 @@ def marginalize(
     if size:
         information[-size:, -size:] += shared.old.information
         gradient[-size:] += shared.old.gradient
-        information, gradient = apply_drift(information, gradient, shared.parameters, shared.configuration)
+        information, gradient = apply_drift(information, gradient, shared.drift)
     names = {
         window.index(member, boundary): member
         for member, (_, first, n) in window.layout.items()

@@ -151,6 +151,8 @@ class Calibration:
     covariance: Array = field(default_factory=lambda: np.zeros((0, 0)))
     released: frozenset[Parameter] = frozenset()
     """The parameters whose standard deviation the measurements have at least halved."""
+    drift_share: float = 1.0
+    """The factor on the variance of the parameters' drift. It is below 1 if the sensors are probably calibrated."""
 
     @cached_property
     def _index(self) -> Mapping[tuple[str, tuple[str, ...]], int]:

@@ -16,6 +16,7 @@ from dgorl.estimator.calibration.parameters import (
     Group,
     Provenance,
     apply_drift,
+    drift_variances,
     estimate_parameters,
     mixture_moments,
 )
@@ -93,7 +94,7 @@ def test_parameter_drift_increases_the_covariance_and_keeps_the_mean() -> None:
     rng = np.random.default_rng(0)
     root = rng.normal(size=(6, 6))
     information, gradient = root @ root.T, rng.normal(size=6)
-    new, slope = apply_drift(information, gradient, BIASES)
+    new, slope = apply_drift(information, gradient, drift_variances(BIASES, DEFAULT, 1.0))
     added = np.linalg.inv(new) - np.linalg.inv(information)
     assert np.abs(added[:3]).max() < 1e-9
     assert (np.diag(added)[3:] > 0).all()
