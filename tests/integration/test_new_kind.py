@@ -27,8 +27,8 @@ class Feet:
     sigma: float | None = None
 
     def __post_init__(self) -> None:
-        _pair(self.robot, self.peer)
-        _finite(stamp=self.stamp, feet=self.feet)
+        _check_pair(self.robot, self.peer)
+        _check_finite(stamp=self.stamp, feet=self.feet)
 
 
 '''
