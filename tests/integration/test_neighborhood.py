@@ -10,7 +10,7 @@ import pytest
 
 from dgorl import Localizer, Team, localize
 from dgorl.estimate import Estimate
-from dgorl.estimator import checkpoint_cache as memo
+from dgorl.estimator import checkpoint_cache
 from dgorl.estimator.pipeline import advance
 from dgorl.kinds import robots_of
 from dgorl.measurements import known_at
@@ -96,7 +96,7 @@ def test_late_data_from_outside_the_neighborhood_recomputes_no_checkpoint(log, u
     expected = undelayed("r1", 4)
     checkpoints = []
     monkeypatch.setattr(
-        memo, "advance", lambda *arguments: checkpoints.append(arguments[0].stamp) or advance(*arguments)
+        checkpoint_cache, "advance", lambda *arguments: checkpoints.append(arguments[0].stamp) or advance(*arguments)
     )
     arrival_times = [
         44.0 if robots_of(m)[0] in ("r4", "r8") and known_at(m) < 44.0 else known_at(m) for m in log.measurements

@@ -36,15 +36,15 @@ EXAMPLES = Path(__file__).parents[3] / "examples"
 class Process:
     """An agent process whose clock runs ``RATE`` times as fast as real time, from 0 s at monotonic time ``at``."""
 
-    def __init__(self, folder: Path, robot: str, at: float, *more: object) -> None:
+    def __init__(self, folder: Path, robot: str, at: float, *options: object) -> None:
         self.at, self.robot = at, robot
         self.reports = folder / f"{robot}-{time.monotonic_ns()}.jsonl"
         self.messages = self.reports.with_suffix(".log")
-        words = ["agent", "--robot", robot, "--team", folder / "team.yaml", "--key", folder / f"{robot}.key"]
-        words += ["--journal", folder / f"{robot}.journal", "--origin=0", f"--at={at}", f"--rate={RATE}", *more]
+        argv = ["agent", "--robot", robot, "--team", folder / "team.yaml", "--key", folder / f"{robot}.key"]
+        argv += ["--journal", folder / f"{robot}.journal", "--origin=0", f"--at={at}", f"--rate={RATE}", *options]
         with self.reports.open("wb") as out, self.messages.open("wb") as errors:
             self.process = subprocess.Popen(
-                command(*words), stdin=subprocess.PIPE, stdout=out, stderr=errors, env=INTERRUPTED, cwd=folder
+                command(*argv), stdin=subprocess.PIPE, stdout=out, stderr=errors, env=INTERRUPTED, cwd=folder
             )
 
     @property
@@ -105,28 +105,28 @@ def folder(tmp_path: Path) -> Path:
 def launch(folder: Path) -> Iterator[Callable[..., Process]]:
     with ExitStack() as stack:
 
-        def start(robot: str, at: float, *more: object) -> Process:
-            launched = Process(folder, robot, at, *more)
+        def start(robot: str, at: float, *options: object) -> Process:
+            launched = Process(folder, robot, at, *options)
             stack.callback(launched.close)
             return launched
 
         yield start
 
 
-def until(holds: Callable[[], object], seconds: float = 90.0) -> None:
+def until(condition: Callable[[], object], seconds: float = 90.0) -> None:
     deadline = time.monotonic() + seconds
-    while not holds():
+    while not condition():
         assert time.monotonic() < deadline
         time.sleep(0.05)
 
 
 def drive_until_data_is_exchanged(robots: list[Process]) -> None:
     """Feed the agents until each estimate uses the data of both robots."""
-    driven = {robot.robot: float(int(robot.now)) for robot in robots}
+    fed_until = {robot.robot: float(int(robot.now)) for robot in robots}
 
     def have_both_robots_data() -> bool:
         for robot in robots:
-            driven[robot.robot] = robot.drive(driven[robot.robot])
+            fed_until[robot.robot] = robot.drive(fed_until[robot.robot])
         all_reports = [robot.estimates() for robot in robots]
         return all(reports and len(read_data_column(reports[-1].data)) == 2 for reports in all_reports)
 
@@ -135,11 +135,11 @@ def drive_until_data_is_exchanged(robots: list[Process]) -> None:
 
 def drive_until_poses_exist(robots: list[Process]) -> None:
     """Feed the agents until each has searched for the other's pose, which is the step that uses the most memory."""
-    driven = {robot.robot: float(int(robot.now)) for robot in robots}
+    fed_until = {robot.robot: float(int(robot.now)) for robot in robots}
 
     def have_poses() -> bool:
         for robot in robots:
-            driven[robot.robot] = robot.drive(driven[robot.robot])
+            fed_until[robot.robot] = robot.drive(fed_until[robot.robot])
         return all(any(peer.pose is not None for peer in robot.estimates()[-1].peers.values()) for robot in robots)
 
     until(have_poses)
@@ -203,9 +203,9 @@ def test_agents_connect_over_a_custom_transport(launch: Callable[..., Process], 
     robots = [launch(robot, at, "--stdin") for robot in ("r1", "r2")]
     until(lambda: all(robot.event("joined") for robot in robots))
     drive_until_data_is_exchanged(robots)
-    words = command("monitor", "--team", "team.yaml", "--once", "--json")
-    seen = subprocess.run(words, cwd=folder, capture_output=True, text=True, check=True, env=INTERRUPTED)
-    assert json.loads(seen.stdout)["robots"].keys() == {"r1", "r2"}
+    argv = command("monitor", "--team", "team.yaml", "--once", "--json")
+    monitor = subprocess.run(argv, cwd=folder, capture_output=True, text=True, check=True, env=INTERRUPTED)
+    assert json.loads(monitor.stdout)["robots"].keys() == {"r1", "r2"}
 
 
 def test_measurements_are_accepted_only_on_the_local_endpoint(launch: Callable[..., Process], folder: Path) -> None:
@@ -213,7 +213,7 @@ def test_measurements_are_accepted_only_on_the_local_endpoint(launch: Callable[.
     team = yaml.safe_load((folder / "team.yaml").read_text())["transport"]["addresses"]["r1"]
     agent = launch("r1", time.monotonic(), "--local", endpoint)
     until(lambda: agent.event("joined"))
-    received: dict[str, list[bytes]] = {"driver": [], "stranger": []}
+    received: dict[str, list[bytes]] = {"driver": [], "outsider": []}
 
     def connect(name: str, address: str) -> zenoh.Session:
         session = open_session({"mode": "client", "connect/endpoints": [address]})
@@ -221,12 +221,12 @@ def test_measurements_are_accepted_only_on_the_local_endpoint(launch: Callable[.
         session.declare_subscriber("dgorl/**", lambda sample: None)
         return session
 
-    with connect("driver", endpoint) as driver, connect("stranger", team) as outsider:
+    with connect("driver", endpoint) as driver, connect("outsider", team) as outsider:
         until(lambda: received["driver"])
         line = line_of(Odometry("r1", agent.now - 0.5, agent.now, 0.5, 0.0))
         for _ in range(5):
-            outsider.put("local/r1/measurements", b"what a stranger says")
-            outsider.put("local/r1/estimate", b"what a stranger estimates")
+            outsider.put("local/r1/measurements", b"foreign measurement")
+            outsider.put("local/r1/estimate", b"foreign estimate")
         driver.put("local/r1/measurements", line + b"\nnonsense\n")
         until(lambda: agent.estimates() and agent.estimates()[-1].rejected)
         until(lambda: any(b'"error"' in payload for payload in received["driver"]))
@@ -236,12 +236,12 @@ def test_measurements_are_accepted_only_on_the_local_endpoint(launch: Callable[.
     assert last.rejected == {"bad line": 1}
     assert read_data_column(last.data)
     # The outsider receives only its own messages.
-    assert set(received["stranger"]) <= {b"what a stranger says", b"what a stranger estimates"}
+    assert set(received["outsider"]) <= {b"foreign measurement", b"foreign estimate"}
 
 
 def test_startup_errors_are_one_line(dgorl: Dgorl, folder: Path) -> None:
-    def agent(*words: object, robot: str = "r1") -> str:
-        done = dgorl("agent", "--robot", robot, "--team", folder / "team.yaml", *words, cwd=folder)
+    def agent(*argv: object, robot: str = "r1") -> str:
+        done = dgorl("agent", "--robot", robot, "--team", folder / "team.yaml", *argv, cwd=folder)
         (record,) = (json.loads(line) for line in done.stderr.splitlines())
         assert (done.returncode, done.stdout, record["level"]) == (1, "", "critical")
         return str(record["event"])
@@ -257,9 +257,9 @@ def test_startup_errors_are_one_line(dgorl: Dgorl, folder: Path) -> None:
 
 
 def test_the_agent_loads_no_large_libraries() -> None:
-    what = (
+    program = (
         "import sys; from dgorl.cli.main import main; import dgorl.live.agent.process, dgorl.cli.commands.agent;"
         "print(sorted({'tyro', 'rich', 'scipy', 'matplotlib', 'gtsam'} & set(sys.modules)))"
     )
-    done = subprocess.run([sys.executable, "-c", what], capture_output=True, text=True, check=True)
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     assert done.stdout == "[]\n"

@@ -18,8 +18,8 @@ from tests.support.live.live_team import live_team
 
 pytestmark = pytest.mark.long
 
-GARBAGE = 3000
-STOPPED = 6.0
+INVALID_LINES = 3000
+SUSPENDED_S = 6.0
 
 
 def records(path: Path) -> list[dict]:
@@ -41,11 +41,11 @@ def test_repeated_warnings_are_logged_once_and_then_counted(tmp_path: Path) -> N
         team.start("r3", team.write("other.yaml", {"history": 90.0}))
         wait(log, lambda entries: any(record["event"] == "a message was rejected" for record in entries))
         agent = team.robots["r1"]
-        agent.stdin.write(b"".join(b"nonsense %d \x1b[2J\n" % k for k in range(GARBAGE)))
+        agent.stdin.write(b"".join(b"nonsense %d \x1b[2J\n" % k for k in range(INVALID_LINES)))
         agent.stdin.flush()
         wait(log, lambda entries: any(record["event"] == "bad line" for record in entries))
         agent.send_signal(signal.SIGSTOP)
-        time.sleep(STOPPED)
+        time.sleep(SUSPENDED_S)
         agent.send_signal(signal.SIGCONT)
         now = time.time() - 2.0
         for k in range(5):
@@ -60,9 +60,9 @@ def test_repeated_warnings_are_logged_once_and_then_counted(tmp_path: Path) -> N
     events = Counter(record["event"] for record in entries if "times" not in record)
     assert events["bad line"] == 1
     total = sum(record.get("times", 1) for record in entries if record["event"] == "bad line")
-    assert total == GARBAGE, "the remaining warnings are counted before the agent exits"
+    assert total == INVALID_LINES, "the remaining warnings are counted before the agent exits"
     (stop,) = (record for record in entries if record["event"].startswith("no time"))
-    assert STOPPED - 0.5 <= stop["for_s"] < STOPPED + 20
+    assert SUSPENDED_S - 0.5 <= stop["for_s"] < SUSPENDED_S + 20
     (first, *_) = (record for record in entries if record["event"].startswith("odometry overlaps"))
     assert 1.0 < first["by_s"] < 3.5
     (neighbor,) = (r for r in entries if r["event"] == "a message was rejected" and r.get("from") == "r3")
@@ -70,20 +70,20 @@ def test_repeated_warnings_are_logged_once_and_then_counted(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize(
-    ("arguments", "code", "what"),
+    ("arguments", "code", "message"),
     [
         ((), 2, "the following arguments are required"),
         (("--robot", "r1", "--team", "none.yaml"), 1, "none.yaml: cannot be read"),
         (("--robot", "r1", "--team", "none.yaml", "--rat"), 2, "--rat"),
     ],
 )
-def test_errors_are_json_too(dgorl: Dgorl, tmp_path: Path, arguments: tuple[str, ...], code: int, what: str) -> None:
+def test_errors_are_json_too(dgorl: Dgorl, tmp_path: Path, arguments: tuple[str, ...], code: int, message: str) -> None:
     done = dgorl("agent", *arguments, cwd=tmp_path)
     assert done.returncode == code
     assert done.stdout == ""
     (record,) = (json.loads(line) for line in done.stderr.splitlines())
     assert record["level"] == "critical"
-    assert what in record["event"]
+    assert message in record["event"]
 
 
 def test_an_interruption_is_logged_as_json(tmp_path: Path) -> None:

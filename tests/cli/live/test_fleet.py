@@ -45,13 +45,13 @@ def log(dgorl: Dgorl, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return log
 
 
-def run(dgorl: Dgorl, *words: object, with_report: bool = False) -> tuple[dict[str, Any], str]:
-    done = dgorl("fleet", *words, "--json", *(() if with_report else ("--no-report",)))
+def run(dgorl: Dgorl, *argv: object, with_report: bool = False) -> tuple[dict[str, Any], str]:
+    done = dgorl("fleet", *argv, "--json", *(() if with_report else ("--no-report",)))
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout), done.stderr
 
 
-def assert_same_end(fleet: Path, replayed: Path, members: set[str]) -> None:
+def assert_same_final_estimates(fleet: Path, replayed: Path, members: set[str]) -> None:
     """Assert that the fleet's last estimates equal those of a replay bit for bit."""
     final = json.loads((fleet / "final.json").read_text())
     assert final["egos"].keys() | {"world"} == members
@@ -65,19 +65,19 @@ def assert_same_end(fleet: Path, replayed: Path, members: set[str]) -> None:
 
 
 def test_distributed_optimization_runs_over_the_network(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
-    summary, words = run(dgorl, log, "--distribution", "gbp", "--initial", "known", "--settle", 1, "--out", tmp_path)
+    summary, stderr = run(dgorl, log, "--distribution", "gbp", "--initial", "known", "--settle", 1, "--out", tmp_path)
     assert summary["distribution"]["way"] == "gbp"
     assert summary["distribution"]["cost_gap"]["median"] < 0.05
-    assert "Distributed optimization produced " in words
+    assert "Distributed optimization produced " in stderr
 
 
 def test_a_fleet_on_a_reliable_network_matches_a_replay(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
     fleet, replayed = tmp_path / "fleet", tmp_path / "run"
-    summary, words = run(dgorl, log, "--rate", 5, "--initial", "known", "--out", fleet, with_report=True)
+    summary, stderr = run(dgorl, log, "--rate", 5, "--initial", "known", "--out", fleet, with_report=True)
     assert summary["checks"] == {"robots": ["r1", "r2", "r3"], "equal_data": True, "equal_estimates": True}
-    assert "Data: equal (r1, r2, r3)" in words
+    assert "Data: equal (r1, r2, r3)" in stderr
     assert dgorl("run", log, "--initial", "known", "--out", replayed, "--no-report").returncode == 0
-    assert_same_end(fleet, replayed, {"r1", "r2", "r3", "world"})
+    assert_same_final_estimates(fleet, replayed, {"r1", "r2", "r3", "world"})
     live_rows, known = (
         [line.split(",")[:4] for line in (folder / "calibration.csv").read_text().splitlines()]
         for folder in (fleet, replayed)
@@ -110,18 +110,20 @@ def test_agents_agree_despite_network_faults_a_restart_and_a_late_join(dgorl: Dg
     assert summary["checks"]["equal_data"]
     assert summary["checks"]["equal_estimates"]
     assert float(table(tmp_path, "r3", "r1")[0]["t"]) >= 2.0
-    held = read_data_column(table(tmp_path, "r2", "r1")[-1]["data"])
-    assert [robot for robot, _ in held].count("r2") == 1  # The restarted agent continued its epoch.
+    holdings = read_data_column(table(tmp_path, "r2", "r1")[-1]["data"])
+    assert [robot for robot, _ in holdings].count("r2") == 1  # The restarted agent continued its epoch.
 
 
 def test_both_sides_of_a_partition_keep_running_and_merge_again(dgorl: Dgorl, tmp_path: Path) -> None:
     size = ("--simulation.robots", 4, "--simulation.steps", 50, "--simulation.area", 20)
     team = ("--simulate", *size, "--simulation.odometry-noise", 0.2)
-    words = (*team, "--simulation.sensors", "range", "--initial", "known", "--partition", "r1,r2|r3,r4:5-15")
-    summary, _ = run(dgorl, *words, "--rate", 4, "--out", tmp_path)
+    argv = (*team, "--simulation.sensors", "range", "--initial", "known", "--partition", "r1,r2|r3,r4:5-15")
+    summary, _ = run(dgorl, *argv, "--rate", 4, "--out", tmp_path)
     assert summary["checks"] == {"robots": ["r1", "r2", "r3", "r4"], "equal_data": True, "equal_estimates": True}
-    apart = {pair: [row for row in table(tmp_path, *pair) if 7.0 <= float(row["t"]) < 15.0] for pair in PAIRS}
-    for (ego, peer), rows in apart.items():
+    during_partition = {
+        pair: [row for row in table(tmp_path, *pair) if 7.0 <= float(row["t"]) < 15.0] for pair in PAIRS
+    }
+    for (ego, peer), rows in during_partition.items():
         ages = [float(row["age"]) for row in rows]
         if (ego, peer) in PAIRS[:2]:
             # Data sometimes arrives just after its update, and a random walk cannot be predicted meanwhile.
@@ -147,15 +149,15 @@ def test_no_bundle_is_lost_or_renamed_when_every_agent_is_killed(dgorl: Dgorl, l
 
 @pytest.mark.slow
 def test_mrclam_at_twenty_times_real_time_matches_a_replay(dgorl: Dgorl, tmp_path: Path) -> None:
-    whole = formats.read(recording("mrclam6"), ("range", "bearing"))
-    end = min(map(known_at, whole.measurements)) + 80.0
+    complete = formats.read(recording("mrclam6"), ("range", "bearing"))
+    end = min(map(known_at, complete.measurements)) + 80.0
     path = tmp_path / "log"
-    write_folder(replace(whole, measurements=tuple(m for m in whole.measurements if known_at(m) <= end)), path)
-    words = (path, "--initial", "known", "--config", ROOT / "configs" / "mrclam.yaml", "--out")
-    summary, _ = run(dgorl, *words, tmp_path / "fleet", "--rate", 20, "--substep", 0)
+    write_folder(replace(complete, measurements=tuple(m for m in complete.measurements if known_at(m) <= end)), path)
+    argv = (path, "--initial", "known", "--config", ROOT / "configs" / "mrclam.yaml", "--out")
+    summary, _ = run(dgorl, *argv, tmp_path / "fleet", "--rate", 20, "--substep", 0)
     assert summary["checks"]["equal_estimates"]
-    assert dgorl("run", *words, tmp_path / "run").returncode == 0
-    assert_same_end(tmp_path / "fleet", tmp_path / "run", {"r1", "r2", "r3", "r4", "r5", "world"})
+    assert dgorl("run", *argv, tmp_path / "run").returncode == 0
+    assert_same_final_estimates(tmp_path / "fleet", tmp_path / "run", {"r1", "r2", "r3", "r4", "r5", "world"})
 
 
 @pytest.fixture(scope="module")
@@ -174,9 +176,9 @@ def test_an_interrupted_fleet_stops_its_agents_and_keeps_earlier_results(
     before = {path: path.read_bytes() for path in out.rglob("*") if path.is_file()}
     assert out / "live" / "team.yaml" in before
     assert not (out / "live-unfinished").exists()
-    words = command("fleet", log, "--rate", 0.1, "--out", out, "--live")
+    argv = command("fleet", log, "--rate", 0.1, "--out", out, "--live")
     with (
-        subprocess.Popen(words, env=INTERRUPTED, stderr=subprocess.PIPE, text=True) as process,
+        subprocess.Popen(argv, env=INTERRUPTED, stderr=subprocess.PIPE, text=True) as process,
         killed_afterward(process),
     ):
         logs = [out / "live-unfinished" / f"r{k}.log" for k in (1, 2, 3)]
@@ -201,7 +203,7 @@ def processes_using(folder: Path) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("words", "what"),
+    ("argv", "message"),
     [
         ((), "give a log or --simulate"),
         (("--simulate", "--kill", "r9@3"), "unknown robot `r9`; the robots are r1, r2"),
@@ -217,5 +219,5 @@ def processes_using(folder: Path) -> list[str]:
         (("--simulate", "--join", "r1@1", "--join", "r1@2"), "--kill and --join must alternate for r1"),
     ],
 )
-def test_invalid_options_are_refused(dgorl: Dgorl, tmp_path: Path, words: tuple[str, ...], what: str) -> None:
-    assert what in error_line(dgorl("fleet", *words, "--out", tmp_path / "out"))
+def test_invalid_options_are_refused(dgorl: Dgorl, tmp_path: Path, argv: tuple[str, ...], message: str) -> None:
+    assert message in error_line(dgorl("fleet", *argv, "--out", tmp_path / "out"))

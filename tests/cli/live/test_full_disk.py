@@ -71,12 +71,12 @@ def test_an_agent_started_on_a_full_disk_joins_once_there_is_space(dgorl: Dgorl,
         assert until(lambda: "r1:" in last()["data"]), log.read_text()
         located = ("tracked", "position")
         assert until(lambda: last()["peers"].get("r2", {}).get("status") in located), last()
-        seen = ("monitor", "--team", team.file, "--once", "--json", "--robot", "r2")
+        monitor = ("monitor", "--team", team.file, "--once", "--json", "--robot", "r2")
 
         def is_located_by_r2() -> bool:
-            done = dgorl(*seen)
+            done = dgorl(*monitor)
             telemetry = json.loads(done.stdout)["robots"]["r2"]["says"] if done.returncode == 0 else None
             return bool(telemetry) and telemetry["peers"].get("r1", {}).get("status") in located
 
-        assert until(is_located_by_r2), dgorl(*seen).stdout
+        assert until(is_located_by_r2), dgorl(*monitor).stdout
     assert [event["event"] for event in events()].count("joined") == 1

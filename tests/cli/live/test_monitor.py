@@ -100,25 +100,25 @@ def test_monitoring_sends_nothing_to_the_robots(dgorl: Dgorl, team: LiveTeam) ->
 
 @pytest.mark.parametrize("terminal", [False, True], ids=["pipe", "terminal"])
 def test_the_table_updates_until_interrupted(team: LiveTeam, terminal: bool) -> None:
-    ours, theirs = pty.openpty() if terminal else os.pipe()
+    read_end, write_end = pty.openpty() if terminal else os.pipe()
     process = subprocess.Popen(
         command("monitor", "--team", team.file, "--every", "0.5"),
-        stdout=theirs,
+        stdout=write_end,
         stderr=subprocess.PIPE,
         env=INTERRUPTED,
     )
-    os.close(theirs)
+    os.close(write_end)
     text, deadline = b"", time.monotonic() + 60
     while text.count(b"Team lab") < 3 and time.monotonic() < deadline:
-        text += os.read(ours, 65536)
+        text += os.read(read_end, 65536)
     process.send_signal(signal.SIGINT)
     try:
-        while os.read(ours, 65536):
+        while os.read(read_end, 65536):
             pass
     except OSError:  # The terminal was closed.
         pass
     _, errors = process.communicate(timeout=60)
-    os.close(ours)
+    os.close(read_end)
     assert text.count(b"Team lab") >= 3
     assert process.returncode == 130
     assert errors == b"interrupted\n"
@@ -169,14 +169,16 @@ def test_invalid_names_on_the_network_are_counted_but_not_printed(dgorl: Dgorl, 
         doctor = retry(
             dgorl, ("doctor", "--team", watched, "--seconds", "2"), lambda text: "not valid robot names: 3" in text
         )
-        seen = retry(dgorl, ("monitor", "--team", watched, "--once"), lambda text: "not valid robot names: 3" in text)
+        monitor = retry(
+            dgorl, ("monitor", "--team", watched, "--once"), lambda text: "not valid robot names: 3" in text
+        )
         for token in tokens:
             token.undeclare()
-    output = doctor.stdout + doctor.stderr + seen.stdout + seen.stderr
+    output = doctor.stdout + doctor.stderr + monitor.stdout + monitor.stderr
     assert all(c.isprintable() or c == "\n" for c in output)
     assert not any(word in output for word in ("owned", "nobody to see", "1mz"))
     assert "whose names are not valid robot names: 3" in doctor.stdout
-    assert "whose names are not valid robot names: 3" in seen.stdout
+    assert "whose names are not valid robot names: 3" in monitor.stdout
 
 
 def test_a_silent_team_is_an_error(dgorl: Dgorl, tmp_path: Path) -> None:
@@ -186,7 +188,7 @@ def test_a_silent_team_is_an_error(dgorl: Dgorl, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("arguments", "what"),
+    ("arguments", "message"),
     [
         (["--robot", "r7", "--once"], "no robot is called `r7`"),
         (["--out", "x.png"], "--viewer"),
@@ -194,6 +196,6 @@ def test_a_silent_team_is_an_error(dgorl: Dgorl, tmp_path: Path) -> None:
         (["--viewer", "--once"], "--out FILE.png"),
     ],
 )
-def test_invalid_options_are_refused(dgorl: Dgorl, tmp_path: Path, arguments: list[str], what: str) -> None:
+def test_invalid_options_are_refused(dgorl: Dgorl, tmp_path: Path, arguments: list[str], message: str) -> None:
     with live_team(tmp_path) as team:
-        assert what in error_line(dgorl("monitor", "--team", team.file, *arguments))
+        assert message in error_line(dgorl("monitor", "--team", team.file, *arguments))

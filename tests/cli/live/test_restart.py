@@ -18,7 +18,7 @@ from tests.support.live.live_team import LiveTeam, live_team
 pytestmark = pytest.mark.long
 
 
-def begin(team: LiveTeam, robot: str, state: Path, cwd: Path) -> None:
+def start_agent(team: LiveTeam, robot: str, state: Path, cwd: Path) -> None:
     """Start an agent that uses the default journal path."""
     arguments = ("--robot", robot, "--team", team.file, "--key", team.folder / f"{robot}.key", "--stdin")
     cwd.mkdir(exist_ok=True)
@@ -33,7 +33,7 @@ def begin(team: LiveTeam, robot: str, state: Path, cwd: Path) -> None:
         )
 
 
-def end(team: LiveTeam, robot: str) -> None:
+def stop_agent(team: LiveTeam, robot: str) -> None:
     process = team.robots.pop(robot)
     process.terminate()
     with suppress(BrokenPipeError):
@@ -62,13 +62,13 @@ def test_an_agent_with_an_outdated_journal_can_rejoin(dgorl: Dgorl, tmp_path: Pa
     first, other = tmp_path / "state", tmp_path / "other"
     with live_team(tmp_path) as team:
         epochs = []
-        begin(team, "r2", first, tmp_path)
+        start_agent(team, "r2", first, tmp_path)
         for state in (first, other, first):
-            begin(team, "r1", state, tmp_path / f"from-{len(epochs)}")
+            start_agent(team, "r1", state, tmp_path / f"from-{len(epochs)}")
             robots = until(dgorl, team, exchange_data)
             assert exchange_data(robots), robots
             epochs.append(robots["r1"]["epoch"])
-            end(team, "r1")
+            stop_agent(team, "r1")
         assert len(set(epochs)) == 3
     log = [json.loads(line) for line in (tmp_path / "r1.log").read_text().splitlines()]
     joined = [line for line in log if line["event"] == "joined"]

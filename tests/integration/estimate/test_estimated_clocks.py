@@ -52,7 +52,7 @@ def arrivals(log, clocks, clock_data, delay_seed=None):
         (known_at(m), raw, clock)
         for m, (clock, raw) in zip(log.measurements, with_local_timestamps(log, clocks), strict=True)
     ]
-    items += [(true, reading, None) for true, reading in clock_data]
+    items += [(true, clock_measurement, None) for true, clock_measurement in clock_data]
     if delay_seed is not None:
         items = [(true + rng.uniform(0, 12.0), *rest) for true, *rest in items]
     items.sort(key=lambda item: item[0])
@@ -111,8 +111,8 @@ def errors(log, estimates):
     return result
 
 
-def rmse(found, common):
-    return sqrt(sum(found[k] ** 2 for k in common) / len(common))
+def rmse(position_errors, common):
+    return sqrt(sum(position_errors[k] ** 2 for k in common) / len(common))
 
 
 @cache
@@ -298,8 +298,8 @@ def test_clock_correction_preserves_the_odometry_displacement():
     clocks = {"r1": Clock(), "r2": Clock(0.0, 4e-4)}
     configuration = settings(simulated(), clock="estimated")
     team = ClockedTeam(configuration, clock_key("r1"))
-    for _, reading in clock_measurements([("r1", "r2")], clocks, (0.0, 40.0), random.Random(0), short_delay):
-        team.add_reading(reading)
+    for _, clock_measurement in clock_measurements([("r1", "r2")], clocks, (0.0, 40.0), random.Random(0), short_delay):
+        team.add_reading(clock_measurement)
     raw = Odometry("r2", 0.0, 40.0 * 1.0004, 1.0, 0.5)
     team.add(raw, clock_key("r2"))
     team.update(40.1)

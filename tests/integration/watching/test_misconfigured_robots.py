@@ -20,7 +20,7 @@ def test_robot_with_another_key_is_reported_and_its_data_ignored(lab: type) -> N
     team.start("r1")
     team.start("r2", replace(team.file, robots=keys))
     team.run(3.0)
-    observed = team.watch.robots["r2"]
+    observed = team.observer.robots["r2"]
     assert (observed.bulletin, observed.digest, observed.epoch) == (None, None, None)
     assert observed.rejected[Reason.SIGNATURE] > 2
     assert any(p.startswith("r2 is on the network, but signs with a key that differs") for p in team.problems())
@@ -37,15 +37,15 @@ def test_a_non_member_is_reported(lab: type) -> None:
 
 def test_repeated_messages_change_nothing(lab: type) -> None:
     team = started(lab())
-    old = [m for m in team.heard if m.sender == "r1" and m.channel in WATCHED]
+    old = [m for m in team.received if m.sender == "r1" and m.channel in WATCHED]
     team.stop("r1")
     team.start("r1", journal="new.journal")  # another epoch
     team.run(2.0)
-    observed = team.watch.robots["r1"]
+    observed = team.observer.robots["r1"]
     before, epoch = observed.bulletin, observed.epoch
     assert epoch == team.agents["r1"].journal.epoch
-    team.watch.take([message._replace(at=team.air.now) for message in old])
-    again = team.watch.robots["r1"]
+    team.observer.take([message._replace(at=team.air.now) for message in old])
+    again = team.observer.robots["r1"]
     assert (again.bulletin, again.epoch) == (before, epoch)
     assert again.rejected[Reason.REPLAYED] == len(old)
     assert again.returns == 1
@@ -59,7 +59,7 @@ def test_two_machines_with_one_name_are_reported(lab: type) -> None:
         team.agents["r2"], first = first, team.agents["r2"]
         team.run(1.0)
     first.close()
-    observed = team.watch.robots["r2"]
+    observed = team.observer.robots["r2"]
     assert (observed.returns, observed.turns) == (1, 4)  # five epoch changes, of which the first was to a new epoch
     assert "two robots use the name r2: their messages alternated 4 times in 5 s" in team.problems()
     assert not any("started a new epoch" in problem for problem in team.problems())
@@ -87,7 +87,7 @@ def test_the_observer_limits_each_senders_rate(lab: type) -> None:
     for _ in range(500):
         flood.send("estimate", b"\x93\x01\xc4\x00\xc4\x00")
     team.run(STEP)
-    rejected = team.watch.robots["r1"].rejected
+    rejected = team.observer.robots["r1"].rejected
     assert rejected[Reason.RATE] > 400
     assert rejected.total() == 500
 

@@ -55,7 +55,7 @@ def test_a_missing_robot_is_named_with_the_reason(lab: type) -> None:
     team.start("r3")
     team.run(3.0)
     observer = Observer(team.file.roster)
-    observer.take([message for message in team.heard if message.sender != "r3"])
+    observer.take([message for message in team.received if message.sender != "r3"])
     unseen = Heard(team.file, observer, team.present - {"r3"}, team.air.now, 5.0)
     (missing,) = (f for f in diagnosis(unseen) if f.level == Level.PROBLEM)
     assert missing.what == "this machine receives nothing from r3, but r3 is connected to r1, r2"
@@ -117,7 +117,7 @@ def test_an_empty_network_is_a_problem(lab: type) -> None:
     first, *rest = team.problems()
     assert first == "this machine receives no messages from team lab"
     assert len(rest) == 3
-    silent = Heard(team.file, team.watch, {"r2"}, team.air.now, 5.0)
+    silent = Heard(team.file, team.observer, {"r2"}, team.air.now, 5.0)
     assert any("r2 is on the network, but was silent" in f.what for f in diagnosis(silent))
 
 
@@ -140,7 +140,7 @@ def test_another_team_file_is_named(lab: type) -> None:
     # If no robot has the local team file, the local file is reported as the wrong one.
     team.stop("r3")
     partial_view = Observer(team.file.roster)
-    partial_view.take([message for message in team.heard if message.sender != "r3"])
+    partial_view.take([message for message in team.received if message.sender != "r3"])
     outsider = replace(team.file, substep=1.0)
     messages = [f.what for f in diagnosis(Heard(outsider, partial_view, {"r1", "r2"}, team.air.now, 5.0))]
     assert "team.yaml on this machine differs from the team file of r1, r2" in messages
@@ -150,10 +150,10 @@ def test_an_insecure_team_gets_a_note(lab: type) -> None:
     team = lab()
     team.file = replace(team.file, insecure=True)
     team.keys = dict.fromkeys(ROBOTS, UNSIGNED)
-    team.watch = Observer(team.file.roster)
+    team.observer = Observer(team.file.roster)
     started(team)
     assert team.problems() == []
-    assert team.watch.robots["r1"].bulletin is not None
+    assert team.observer.robots["r1"].bulletin is not None
     assert any(f.level == Level.NOTE and "does not sign its messages" in f.what for f in team.findings())
 
 

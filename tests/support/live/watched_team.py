@@ -44,8 +44,8 @@ class WatchedTeam:
         )
         self.agents: dict[str, Agent] = {}
         self.transport: MemoryTransport = self.air.transport("monitor")
-        self.watch = Observer(self.file.roster)
-        self.heard: list[Received] = []
+        self.observer = Observer(self.file.roster)
+        self.received: list[Received] = []
         self.offsets: dict[str, float] = {}
         self.lags: dict[str, float] = {}
         """How many seconds each robot's sensor clock is behind."""
@@ -73,19 +73,21 @@ class WatchedTeam:
                     agent.take(Odometry(agent.robot, sensor_time - STEP, sensor_time, 0.0, 0.0))
                 agent.step(now)
             messages = self.transport.poll()
-            self.heard += messages
-            self.watch.take(messages)
+            self.received += messages
+            self.observer.take(messages)
 
     @property
     def present(self) -> frozenset[str]:
         return self.transport.present()
 
     def state(self) -> dict:
-        return snapshot(self.file, self.watch, self.present, self.air.now)
+        return snapshot(self.file, self.observer, self.present, self.air.now)
 
     def findings(self, **changes: object) -> tuple[Finding, ...]:
         team = replace(self.file, **changes)
-        return diagnosis(Heard(team, self.watch, self.present, self.air.now, 5.0), lambda address: f"{address} tried")
+        return diagnosis(
+            Heard(team, self.observer, self.present, self.air.now, 5.0), lambda address: f"{address} tried"
+        )
 
     def problems(self, **changes: object) -> list[str]:
         return [f.what for f in self.findings(**changes) if f.level == Level.PROBLEM]

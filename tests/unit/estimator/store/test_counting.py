@@ -21,42 +21,45 @@ from dgorl.protocol.bundles.bundler import Bundler
 NAMES = ("a", "b", "c", "d", "e", "f", "g")
 
 
-def crowd(seed: int, count: int, numbers: int, robots: int = 3, span: float = 2.0) -> list[ScalarMeasurement]:
+def dense_measurements(
+    seed: int, count: int, numbers: int, robots: int = 3, span: float = 2.0
+) -> list[ScalarMeasurement]:
     """Return measurements within ``span`` seconds, mostly from the first robot and some with exchange numbers."""
     random = Random(seed)
-    found = {}
+    by_order = {}
     for _ in range(count):
         a, b = random.sample(range(robots), 2) if random.random() < 0.3 else (0, 1)
         number = random.randrange(numbers) if numbers and random.random() < 0.5 else None
         stamp = round(random.uniform(0.001, span), 3)
-        reading = ScalarMeasurement(stamp, NAMES[a], NAMES[b], random.uniform(1, 9), 0.1, 0, 0, number)
-        found[reading.order] = reading
-    return list(found.values())
+        measurement = ScalarMeasurement(stamp, NAMES[a], NAMES[b], random.uniform(1, 9), 0.1, 0, 0, number)
+        by_order[measurement.order] = measurement
+    return list(by_order.values())
 
 
 def rows(table: Table) -> list[Order]:
     return table.core.tuples(-np.inf, np.inf)
 
 
-def added(readings: list[ScalarMeasurement], batches: int) -> list[Order]:
+def stored_after_batches(measurements: list[ScalarMeasurement], batches: int) -> list[Order]:
+    """Add the measurements to a table in several batches, and return the sort keys of those that it keeps."""
     table = Table(BY_NAME["range"], 0.0)
     for k in range(batches):
-        table.add(readings[k::batches])
+        table.add(measurements[k::batches])
     return rows(table)
 
 
-def expected(readings: list[ScalarMeasurement]) -> list[Order]:
+def expected(measurements: list[ScalarMeasurement]) -> list[Order]:
     """Apply the limit per robot and second, then keep the first measurement of each exchange."""
     groups: dict[tuple[int, str], list[Order]] = {}
-    for reading in readings:
-        groups.setdefault((second(reading.stamp), reading.a), []).append(reading.order)
-    out = {order for group in groups.values() for order in select_excess(group)}
+    for measurement in measurements:
+        groups.setdefault((second(measurement.stamp), measurement.a), []).append(measurement.order)
+    excess = {order for group in groups.values() for order in select_excess(group)}
     counted, last = [], dict[object, float]()
-    for reading in sorted(r for r in readings if r.order not in out):
-        slot = (*sorted((reading.a, reading.b)), reading.exchange)
-        if reading.exchange is None or reading.stamp - last.get(slot, -np.inf) > STORE.exchange_gap_s:
-            counted.append(reading)
-        last[slot] = reading.stamp
+    for measurement in sorted(r for r in measurements if r.order not in excess):
+        slot = (*sorted((measurement.a, measurement.b)), measurement.exchange)
+        if measurement.exchange is None or measurement.stamp - last.get(slot, -np.inf) > STORE.exchange_gap_s:
+            counted.append(measurement)
+        last[slot] = measurement.stamp
     return [r.order for r in counted]
 
 
@@ -65,15 +68,15 @@ def expected(readings: list[ScalarMeasurement]) -> list[Order]:
 def test_the_kept_measurements_do_not_depend_on_arrival_order(
     seed: int, count: int, numbers: int, batches: int
 ) -> None:
-    readings = crowd(seed, count, numbers)
-    Random(seed).shuffle(readings)
-    assert added(readings, batches) == expected(readings)
+    measurements = dense_measurements(seed, count, numbers)
+    Random(seed).shuffle(measurements)
+    assert stored_after_batches(measurements, batches) == expected(measurements)
 
 
 @given(st.integers(0, 10**6), st.integers(100, 900))
 def test_the_limits_per_pair_and_per_robot_hold(seed: int, count: int) -> None:
-    readings = crowd(seed, count, 0, robots=7, span=1.0)
-    kept = added(readings, 3)
+    measurements = dense_measurements(seed, count, 0, robots=7, span=1.0)
+    kept = stored_after_batches(measurements, 3)
     by_pair = Counter(row[3:] for row in kept)
     assert max(by_pair.values()) <= STORE.max_rate_per_pair
     assert max(Counter(row[3] for row in kept).values()) <= STORE.max_rate_per_robot
@@ -97,14 +100,14 @@ def test_a_tiny_thinning_interval_does_not_bypass_the_rate_limit() -> None:
 def test_the_store_applies_the_rate_limit(batches: int) -> None:
     from dgorl import Configuration
 
-    history = MeasurementStore(Configuration())
+    store = MeasurementStore(Configuration())
     ranges = [Range("b", "a", 10.0 + (k + 1) / 1500, 3.0 + 0.001 * k, 0.1) for k in range(1500)]
-    signals = [Rssi("a", "b", m.stamp, -40.0 - m.range) for m in ranges]
+    rssi = [Rssi("a", "b", m.stamp, -40.0 - m.range) for m in ranges]
     for k in range(batches):
-        for m in (*ranges[k::batches], *signals[k::batches]):
-            history.add(m)
-        history.accept(11.0, checkpoint_due=False)
-    assert [len(history.tables[kind]) for kind in ("range", "rssi")] == [
+        for m in (*ranges[k::batches], *rssi[k::batches]):
+            store.add(m)
+        store.accept(11.0, checkpoint_due=False)
+    assert [len(store.tables[kind]) for kind in ("range", "rssi")] == [
         STORE.max_rate_per_pair,
         STORE.max_rate_per_pair,
     ]

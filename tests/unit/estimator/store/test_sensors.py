@@ -17,8 +17,8 @@ from dgorl.estimator.sensors.models import (
 )
 
 
-def known(**values: float) -> Calibration:
-    """Parameters by ``name__robot__robot``."""
+def calibration_of(**values: float) -> Calibration:
+    """Return a calibration from keywords such as ``range_bias__a__b``: a parameter's name, followed by its robots."""
     parameters = tuple(Parameter(name.split("__")[0], tuple(name.split("__")[1:])) for name in values)
     return Calibration(parameters, np.array(list(values.values())), 0.01 * np.eye(len(values)))
 
@@ -30,7 +30,7 @@ def rescaled(motion, scales):
 
 
 @pytest.mark.parametrize(
-    ("name", "value", "reached"),
+    ("name", "value", "expected"),
     [
         ("curvature", 0.1, se2.exp([0.2, 0.0, 0.08])),
         ("yaw_rate_bias", 0.1, se2.exp([0.2, 0.0, 0.05])),
@@ -41,13 +41,13 @@ def rescaled(motion, scales):
         ("lever_arm", 0.3, se2.compose(se2.exp([0.2, 0.0, 0.1]), [0.3, 0.0, 0.0])),
     ],
 )
-def test_the_effect_of_each_odometry_parameter_on_an_arc(name, value, reached) -> None:
-    twist, wheels = np.array([0.4, 0.0, 0.2]), [[value * (name == each) for each in ODOMETRY_PARAMETERS]]
-    driven, stood = _core.apply_calibration(
-        [se2.exp(twist / 2), np.zeros(3)], [0.5, 0.5], [twist, 0 * twist], [0, -1], wheels
+def test_the_effect_of_each_odometry_parameter_on_an_arc(name, value, expected) -> None:
+    twist, parameters = np.array([0.4, 0.0, 0.2]), [[value * (name == each) for each in ODOMETRY_PARAMETERS]]
+    corrected, stationary = _core.apply_calibration(
+        [se2.exp(twist / 2), np.zeros(3)], [0.5, 0.5], [twist, 0 * twist], [0, -1], parameters
     )
-    np.testing.assert_allclose(driven, reached, atol=1e-4)
-    assert stood[2] == 0.0
+    np.testing.assert_allclose(corrected, expected, atol=1e-4)
+    assert stationary[2] == 0.0
 
 
 @pytest.mark.parametrize("turn", [0.0, 1e-9, 0.3, -2.0])
@@ -65,7 +65,7 @@ def test_turning_on_the_spot_has_a_separate_scale() -> None:
 
 
 def test_a_range_bias_applies_both_ways_and_a_bearing_offset_only_to_its_observer() -> None:
-    sensors = Sensors(known(range_bias__a__b=0.3, bearing_offset__b=0.1), {("range", "a", "b"): 4.0})
+    sensors = Sensors(calibration_of(range_bias__a__b=0.3, bearing_offset__b=0.1), {("range", "a", "b"): 4.0})
     robots = ("b", "c", "a", "b")  # b has two segments.
     offset, factor = sensors.corrections("range", robots)
     assert offset[0, 2] == offset[2, 0] == offset[3, 2] == offset[2, 3] == 0.3
@@ -79,24 +79,26 @@ def test_a_range_bias_applies_both_ways_and_a_bearing_offset_only_to_its_observe
 
 
 def test_a_measurement_kind_without_parameters_is_not_corrected() -> None:
-    offset, factor = Sensors(known(range_bias__a__b=0.3)).corrections("feet", ("a", "b"))
+    offset, factor = Sensors(calibration_of(range_bias__a__b=0.3)).corrections("feet", ("a", "b"))
     assert not offset.any()
     assert (factor == 1).all()
 
 
 def test_path_loss_estimates_are_offsets_to_the_configured_model() -> None:
-    radio = known(rssi_at_1m=-5.0, path_loss_exponent=-9.0).radio(Radio())
+    radio = calibration_of(rssi_at_1m=-5.0, path_loss_exponent=-9.0).radio(Radio())
     assert (radio.rssi_at_1m_dbm, radio.path_loss_exponent) == (-45.0, 1.0)
     assert Calibration().radio(Radio()) == Radio()
     assert Calibration().path_loss_sigma() > 5.0
-    assert known(rssi_at_1m=0.0, path_loss_exponent=0.0).path_loss_sigma() < 2.0
+    assert calibration_of(rssi_at_1m=0.0, path_loss_exponent=0.0).path_loss_sigma() < 2.0
 
 
 def test_the_scale_of_a_team_is_observable_with_ranges_but_not_with_rssi() -> None:
-    parameters = known(speed_scale__a=0, speed_scale__b=0, rssi_at_1m=0, turn_scale__a=0).parameters
-    told = ParameterEvidence(parameters, np.zeros(4), np.eye(4), np.arange(1.0, 5.0))
-    left, larger = remove_scale_evidence(told, 3.0), [1.0, 1.0, 30 / np.log(10), 0.0]
-    np.testing.assert_allclose(np.vstack([left.information, left.gradient]) @ larger, 0.0, atol=1e-12)
-    assert left.gradient @ [1, -1, 2, 3] == pytest.approx(told.gradient @ [1, -1, 2, 3])
-    ranged = told._replace(parameters=(*parameters[:3], Parameter("range_scale", ())))
+    parameters = calibration_of(speed_scale__a=0, speed_scale__b=0, rssi_at_1m=0, turn_scale__a=0).parameters
+    evidence = ParameterEvidence(parameters, np.zeros(4), np.eye(4), np.arange(1.0, 5.0))
+    remaining, scale_direction = remove_scale_evidence(evidence, 3.0), [1.0, 1.0, 30 / np.log(10), 0.0]
+    np.testing.assert_allclose(
+        np.vstack([remaining.information, remaining.gradient]) @ scale_direction, 0.0, atol=1e-12
+    )
+    assert remaining.gradient @ [1, -1, 2, 3] == pytest.approx(evidence.gradient @ [1, -1, 2, 3])
+    ranged = evidence._replace(parameters=(*parameters[:3], Parameter("range_scale", ())))
     assert remove_scale_evidence(ranged, 3.0) is ranged

@@ -43,33 +43,35 @@ MEASUREMENTS: tuple[Measurement, ...] = (
 )
 
 
-def admitted(measurements: Sequence[Measurement], at: Sequence[int], changes: dict[str, object]) -> MeasurementStore:
+def filled_store(
+    measurements: Sequence[Measurement], at: Sequence[int], changes: dict[str, object]
+) -> MeasurementStore:
     """Return a store filled in the given order, with the pending queue accepted after each index in ``at``."""
     antennas = {"antennas": {"default": {"l": [0.0, 0.2], "r": [0.0, -0.2]}}}
-    history = MeasurementStore(merge(Configuration(), antennas | changes, "test"))
+    store = MeasurementStore(merge(Configuration(), antennas | changes, "test"))
     for k, measurement in enumerate(measurements):
-        history.add(measurement)
+        store.add(measurement)
         if k in at:
-            history.accept(8.0, checkpoint_due=True)
-    history.accept(8.0, checkpoint_due=True)
-    return history
+            store.accept(8.0, checkpoint_due=True)
+    store.accept(8.0, checkpoint_due=True)
+    return store
 
 
-def contents(history: MeasurementStore) -> list[object]:
+def contents(store: MeasurementStore) -> list[object]:
     """Return everything that the estimator reads from the store, with robot names instead of segment numbers."""
-    rows: list[object] = [history.poses]
-    for kind, table in history.tables.items():
-        found = table.between(-inf, inf)
-        names = {number: key.robot for key, number in history.numbers.items()}
-        ends = [[names[number] for number in column.tolist()] for column in (found.segment_a, found.segment_b)]
-        values = [found.stamp, found.value, found.sigma, found.keyframe_a, found.offset_a, found.offset_b]
+    rows: list[object] = [store.poses]
+    for kind, table in store.tables.items():
+        columns = table.between(-inf, inf)
+        names = {number: key.robot for key, number in store.numbers.items()}
+        ends = [[names[number] for number in column.tolist()] for column in (columns.segment_a, columns.segment_b)]
+        values = [columns.stamp, columns.value, columns.sigma, columns.keyframe_a, columns.offset_a, columns.offset_b]
         values += [
-            *rise(history.heights, history.numbers, found.stamp, (found.segment_a, found.segment_b), 2.0),
-            *history.antennas(found),
+            *rise(store.heights, store.numbers, columns.stamp, (columns.segment_a, columns.segment_b), 2.0),
+            *store.antennas(columns),
         ]
         rows.append((kind, ends, [np.asarray(value).tobytes() for value in values]))
     stamps = np.arange(0.0, 4.0, 0.1)
-    return [*rows, *((t.key, [t.core.locate(s) for s in stamps[stamps < t.end]]) for t in history.segments)]
+    return [*rows, *((t.key, [t.core.locate(s) for s in stamps[stamps < t.end]]) for t in store.segments)]
 
 
 @settings(max_examples=40, deadline=None)
@@ -82,45 +84,45 @@ def contents(history: MeasurementStore) -> list[object]:
 def test_order_and_duplicates_do_not_change_the_contents(
     order: list[Measurement], again: list[Measurement], at: set[int], changes: dict[str, object]
 ) -> None:
-    plain = admitted(MEASUREMENTS, (), changes)
-    assert repr(contents(admitted([*order, *again], sorted(at), changes))) == repr(contents(plain))
+    plain = filled_store(MEASUREMENTS, (), changes)
+    assert repr(contents(filled_store([*order, *again], sorted(at), changes))) == repr(contents(plain))
 
 
 @pytest.mark.parametrize("measurement", MEASUREMENTS, ids=repr)
 def test_a_duplicate_changes_nothing(measurement: Measurement) -> None:
-    history = admitted(MEASUREMENTS, (), {})
-    history.add(measurement)
-    assert history.accept(8.0, checkpoint_due=True) == inf
-    assert not history.rejected
+    store = filled_store(MEASUREMENTS, (), {})
+    store.add(measurement)
+    assert store.accept(8.0, checkpoint_due=True) == inf
+    assert not store.rejected
 
 
 def test_measurements_dropped_by_a_rewind_are_accepted_again() -> None:
-    history = admitted(MEASUREMENTS, (), {})
-    history.rewind(1.0)
+    store = filled_store(MEASUREMENTS, (), {})
+    store.rewind(1.0)
     for measurement in MEASUREMENTS:
-        history.add(measurement)
-    assert history.accept(8.0, checkpoint_due=True) <= 1.1
-    assert repr(contents(history)) == repr(contents(admitted(MEASUREMENTS, (), {})))
+        store.add(measurement)
+    assert store.accept(8.0, checkpoint_due=True) <= 1.1
+    assert repr(contents(store)) == repr(contents(filled_store(MEASUREMENTS, (), {})))
 
 
 def test_equal_ranges_with_and_without_an_exchange_number_are_both_kept() -> None:
     one = Range("a", "b", 1.0, 2.0)
     for order in ((one, replace(one, exchange=7)), (replace(one, exchange=7), one)):
-        assert len(admitted(order, (0,), {}).tables["range"]) == 2
+        assert len(filled_store(order, (0,), {}).tables["range"]) == 2
 
 
 @pytest.mark.parametrize("gaps", [(4.0, 4.0), (6.0,), (0.01, 6.0, 0.01), (4.0, 6.0, 4.0, 4.0, 6.0)], ids=str)
 def test_an_exchange_number_reused_later_is_a_new_exchange(gaps: tuple[float, ...]) -> None:
     stamps = np.cumsum([1.0, *gaps])
     ends = [("a", "b"), ("b", "a")] * len(stamps)
-    readings = [Range(*pair, stamp, 2.0, None, 7) for stamp, pair in zip(stamps, ends, strict=False)]
+    ranges = [Range(*pair, stamp, 2.0, None, 7) for stamp, pair in zip(stamps, ends, strict=False)]
     counted = [1.0, *(stamp for stamp, gap in zip(stamps[1:], gaps, strict=True) if gap > 5.0)]
-    for order in permutations(readings):
-        history = MeasurementStore(Configuration())
-        for reading in order:
-            history.add(reading)
-            history.accept(40.0, checkpoint_due=True)
-        assert history.tables["range"].between(-inf, inf).stamp.tolist() == counted
+    for order in permutations(ranges):
+        store = MeasurementStore(Configuration())
+        for measurement in order:
+            store.add(measurement)
+            store.accept(40.0, checkpoint_due=True)
+        assert store.tables["range"].between(-inf, inf).stamp.tolist() == counted
 
 
 @pytest.mark.parametrize(
@@ -131,17 +133,17 @@ def test_an_exchange_number_reused_later_is_a_new_exchange(gaps: tuple[float, ..
 def test_repeating_a_discarded_measurement_causes_no_rewind(
     measurement: Measurement, changes: dict[str, object]
 ) -> None:
-    history = admitted([Range("a", "b", 1.5, 2.0), Range("a", "b", 1.0, 2.0, None, 7), measurement], (), changes)
+    store = filled_store([Range("a", "b", 1.5, 2.0), Range("a", "b", 1.0, 2.0, None, 7), measurement], (), changes)
     for _ in range(2 * IMMEDIATE_RECOMPUTATIONS):
-        history.add(measurement)
-        assert history.accept(20.0, checkpoint_due=False) == inf
-    assert history.takes_late(checkpoint_due=False)
+        store.add(measurement)
+        assert store.accept(20.0, checkpoint_due=False) == inf
+    assert store.takes_late(checkpoint_due=False)
 
 
 def test_duplicate_odometry_is_recognized_with_or_without_a_covariance() -> None:
     steps = [Odometry("a", 0.1 * k, 0.1 * k + 0.1, 0.3, 0.1) for k in range(9)]
     stated = [*steps, Displacement("a", 1.0, 1.1, 0.1, 0.0, 0.0, COVARIANCE), Odometry("a", 1.1, 1.2, 0.3, 0.1)]
-    trajectory = admitted(stated, (4, 8), {}).trajectories["a"]
+    trajectory = filled_store(stated, (4, 8), {}).trajectories["a"]
     assert all(map(trajectory.has, stated))
     assert not trajectory.has(Displacement("a", 1.0, 1.1, 0.1, 0.0, 0.0))
 
@@ -149,7 +151,7 @@ def test_duplicate_odometry_is_recognized_with_or_without_a_covariance() -> None
 def test_steps_that_differ_only_in_an_ignored_covariance_are_duplicates() -> None:
     steps = (Displacement("a", 0.0, 0.5, 0.1, 0.0, 0.0), Displacement("a", 0.0, 0.5, 0.1, 0.0, 0.0, COVARIANCE))
     for at in ((), (0,)):
-        assert len(admitted(steps, at, {"motion": {"stated_covariance": False}}).trajectories["a"].core.spans) == 1
+        assert len(filled_store(steps, at, {"motion": {"stated_covariance": False}}).trajectories["a"].core.spans) == 1
 
 
 def test_beacon_keys_sort_after_robot_keys_and_keys_can_be_copied() -> None:
@@ -160,13 +162,13 @@ def test_beacon_keys_sort_after_robot_keys_and_keys_can_be_copied() -> None:
 
 
 def test_measurements_of_derived_classes_count_once() -> None:
-    wheels, radio = type("Wheels", (Odometry,), {}), type("Radio", (Range,), {})
-    history = admitted(2 * [wheels("a", 0.0, 1.0, 0.3, 0.1), radio("a", "b", 0.5, 2.0)], (1,), {})
-    assert (len(history.segments), len(history.tables["range"])) == (1, 1)
+    odometry_class, range_class = type("Wheels", (Odometry,), {}), type("Radio", (Range,), {})
+    store = filled_store(2 * [odometry_class("a", 0.0, 1.0, 0.3, 0.1), range_class("a", "b", 0.5, 2.0)], (1,), {})
+    assert (len(store.segments), len(store.tables["range"])) == (1, 1)
 
 
 def test_a_rewind_detaches_measurements_from_removed_segments() -> None:
     steps = [Odometry("a", 0.0, 1.0, 0.3, 0.1), Odometry("b", 0.0, 2.0, 0.3, 0.1)]
-    history = admitted([*steps, Range("a", "b", 0.5, 2.0)], (), {})
-    history.rewind(1.0)
-    assert history.tables["range"].between(-inf, inf).segment_b.tolist() == [-1]
+    store = filled_store([*steps, Range("a", "b", 0.5, 2.0)], (), {})
+    store.rewind(1.0)
+    assert store.tables["range"].between(-inf, inf).segment_b.tolist() == [-1]

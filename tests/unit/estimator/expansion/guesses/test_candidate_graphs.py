@@ -225,9 +225,9 @@ def shapes(graph: HypothesisGraph, poses: Array, seed: int = 0) -> Shapes:
     return shapes_of(graph, poses, graph.drift(), (seed, 6))
 
 
-def largest_difference(expected: Array, found: Array) -> float:
+def largest_difference(expected: Array, guesses: Array) -> float:
     """Return the largest difference between poses (..., 3), expressed relative to the first body."""
-    relative = se2.between(np.broadcast_to(found[:1], found.shape), found)
+    relative = se2.between(np.broadcast_to(guesses[:1], guesses.shape), guesses)
     return float(np.abs(se2.between(expected, relative)).max())
 
 
