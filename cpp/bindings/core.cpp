@@ -126,13 +126,13 @@ RightHandSides coupling_columns(const Graph& graph, nb::handle coupling) {
 
 nb::tuple marginalize_slots(const Graph& graph, nb::handle poses, std::int64_t slot, nb::handle coupling) {
   const RowArgument<3> at("poses", poses, graph.layout().poses());
-  const RightHandSides columns =
+  RightHandSides columns =
       coupling.is_none() ? RightHandSides(0, graph.layout().variables()) : coupling_columns(graph, coupling);
   Marginal out;
   {
     const nb::gil_scoped_release unlocked;
     const std::vector<Pose> x = graph.poses(at, "poses");
-    out = marginalize(graph, x.data(), slot, columns);
+    out = marginalize(graph, x.data(), slot, std::move(columns));
   }
   return nb::make_tuple(to_numpy(std::vector<std::int64_t>(out.kept.begin(), out.kept.end())),
                         to_numpy(out.information), to_numpy(out.gradient));

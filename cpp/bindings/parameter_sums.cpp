@@ -14,9 +14,8 @@ void expect_below(const char* name, const Argument<std::int64_t>& indices, std::
       throw std::invalid_argument(std::string(name) + ": index out of range");
 }
 
-// Adds one batch of factors. Those that involve a pose marked in `leaving` go to `old`, and the others to
-// `later`.
-void add_factors(nb::handle factors, const FlagArgument& leaving, ParameterSums& later, ParameterSums& old) {
+// Adds one batch of factors to `whole`. Those that involve a pose marked in `leaving` go to `old` as well.
+void add_factors(nb::handle factors, const FlagArgument& leaving, ParameterSums& whole, ParameterSums& old) {
   const nb::object poses = factors[0], residual = factors[1], jacobian = factors[2], weight = factors[3],
                    derivative = factors[4], which = factors[5];
   const Argument<double> by("derivative", derivative, {kAny, kAny, kAny});
@@ -28,12 +27,16 @@ void add_factors(nb::handle factors, const FlagArgument& leaving, ParameterSums&
       w("weight", weight, {m});
   expect_below("poses", ends, leaving.extent(0));
   expect_below("which", parameters, old.gradient.size());
+  const nb::gil_scoped_release unlocked;
   for (std::size_t k = 0; k < by.extent(0); ++k) {
-    ParameterSums& sums =
-        leaving.data()[ends.data()[2 * k]] || leaving.data()[ends.data()[2 * k + 1]] ? old : later;
-    for (std::size_t row = d * k; row < d * (k + 1) && w.data()[k] != 0.0; ++row)
-      sums.add({e.data()[row], w.data()[k], ends.data() + 2 * k, j.data() + 6 * row, q,
-                parameters.data() + q * k, by.data() + q * row});
+    const bool is_old = leaving.data()[ends.data()[2 * k]] || leaving.data()[ends.data()[2 * k + 1]];
+    for (std::size_t r = d * k; r < d * (k + 1) && w.data()[k] != 0.0; ++r) {
+      const ParameterRow row{e.data()[r],      w.data()[k], ends.data() + 2 * k,
+                             j.data() + 6 * r, q,           parameters.data() + q * k,
+                             by.data() + q * r};
+      whole.add(row);
+      if (is_old) old.add(row);
+    }
   }
 }
 
@@ -42,8 +45,6 @@ nb::tuple parameter_sums(nb::iterable factors, nb::handle leaving, std::size_t c
   const std::size_t size = leaves.extent(0);
   ParameterSums whole(size, count), old(size, count);
   for (nb::handle each : factors) add_factors(each, leaves, whole, old);
-  for (auto part : {&ParameterSums::coupling, &ParameterSums::information, &ParameterSums::gradient})
-    for (std::size_t k = 0; k < (old.*part).size(); ++k) (whole.*part)[k] += (old.*part)[k];
   const auto arrays = [&](ParameterSums& sums) {
     return nb::make_tuple(to_numpy(std::move(sums.coupling), {size, 3, count}),
                           to_numpy(std::move(sums.information), {count, count}),

@@ -1,5 +1,6 @@
 // Operations on arrays (..., 3) of poses and motions, with NumPy's broadcasting. They are implemented here
 // because NumPy has a large overhead for a few poses, and its sine depends on the processor.
+#include <Eigen/LU>
 #include <algorithm>
 
 #include "arguments.hpp"
@@ -110,15 +111,33 @@ nb::object apply_calibration(nb::handle motion, nb::handle duration, nb::handle 
   return to_numpy(std::move(out), {reported.extent(0), 3});
 }
 
+// Returns the number of matrices in an array (..., 3, 3).
+std::size_t count_matrices(const char* name, const std::vector<std::size_t>& shape) {
+  if (shape.size() < 2 || shape.back() != 3 || shape[shape.size() - 2] != 3)
+    throw std::invalid_argument(std::string(name) + ": must be matrices (..., 3, 3)");
+  std::size_t count = 1;
+  for (std::size_t k = 0; k + 2 < shape.size(); ++k) count *= shape[k];
+  return count;
+}
+
+// Pivoting keeps nearly singular matrices accurate, which the cofactor formula does not. Transposition
+// commutes with inversion, so the storage order does not matter.
+nb::object invert_3x3(nb::handle matrices) {
+  const Argument<double> given("matrices", matrices);
+  std::vector<double> out(9 * count_matrices("matrices", given.shape()));
+  for (std::size_t k = 0; k < out.size(); k += 9) {
+    const Eigen::PartialPivLU<Matrix3> factors(Eigen::Map<const Matrix3>(given.data() + k));
+    for (int c = 0; c < 3; ++c) Vector3::Map(&out[k + 3 * c]) = factors.solve(Vector3::Unit(c));
+  }
+  return to_numpy(std::move(out), given.shape());
+}
+
 // Applies f(row, matrix) to each covariance (..., 3, 3) and its corresponding row of `width` numbers.
 template <class F>
 nb::object with_each(const char* name, nb::handle rows, std::size_t width, nb::handle covariance, F f) {
   const Argument<double> given(name, rows), matrices("covariance", covariance);
-  const std::vector<std::size_t>& shape = matrices.shape();
-  if (shape.size() < 2 || shape.back() != 3 || shape[shape.size() - 2] != 3)
-    throw std::invalid_argument("covariance: must be matrices (..., 3, 3)");
-  std::size_t count = 1, numbers = 1;
-  for (std::size_t k = 0; k + 2 < shape.size(); ++k) count *= shape[k];
+  const std::size_t count = count_matrices("covariance", matrices.shape());
+  std::size_t numbers = 1;
   for (const std::size_t extent : given.shape()) numbers *= extent;
   if (numbers != width * count)
     throw std::invalid_argument(std::string(name) + ": must have one entry per covariance");
@@ -127,7 +146,7 @@ nb::object with_each(const char* name, nb::handle rows, std::size_t width, nb::h
     // The matrices are symmetric, so their storage order does not matter.
     Eigen::Map<Matrix3>(out.data() + 9 * k) =
         f(given.data() + width * k, Matrix3(Eigen::Map<const Matrix3>(matrices.data() + 9 * k)));
-  return to_numpy(std::move(out), shape);
+  return to_numpy(std::move(out), matrices.shape());
 }
 
 nb::object rotate_covariances(nb::handle angle, nb::handle covariance) {
@@ -148,6 +167,7 @@ void bind_poses(nb::module_& m) {
   m.def("inverse", &inverse, "T_a_b"_a);
   m.def("adjoint", &adjoint, "T_a_b"_a);
   m.def("between", &between, "T_w_a"_a, "T_w_b"_a);
+  m.def("invert_3x3", &invert_3x3, "matrices"_a);
   m.def("rotate_covariance", &rotate_covariances, "angle"_a, "covariance"_a);
   m.def("with_second_order", &add_second_order, "poses"_a, "covariance"_a, "factor"_a);
   m.def("apply_calibration", &apply_calibration, "motion"_a, "duration"_a, "twist"_a, "robot"_a,

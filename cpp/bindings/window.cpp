@@ -7,6 +7,7 @@
 
 #include "arguments.hpp"
 #include "dgorl/solver/optimize.hpp"
+#include "dgorl/window/calibration_derivatives.hpp"
 #include "dgorl/window/close_passes.hpp"
 #include "dgorl/window/directions.hpp"
 #include "dgorl/window/update.hpp"
@@ -116,6 +117,21 @@ nb::tuple bodies(const Window& window, std::size_t source) {
                         nb::make_tuple(to_numpy(r.b.body), to_numpy(r.b.twist)));
 }
 
+nb::object odometry_derivatives_of(const Window& window, nb::handle errors, nb::handle calibration, int count,
+                                   double step) {
+  const RowArgument<3> rows("errors", errors);
+  const RowArgument<OdometryCalibration::kSize> values("calibration", calibration,
+                                                       static_cast<nb::ssize_t>(window.spans.size()));
+  return to_numpy(odometry_derivatives(window, rows, values, count, step),
+                  {rows.extent(0), 3, static_cast<std::size_t>(count)});
+}
+
+nb::object mounting_derivatives_of(const Window& window, std::size_t source, nb::handle jacobians) {
+  const Measurements& measurements = window.measurements.at(source);
+  const RowArgument<6> rows("jacobians", jacobians, static_cast<nb::ssize_t>(measurements.stamp.size()));
+  return to_numpy(mounting_derivatives(window, measurements, rows), {rows.extent(0), 6});
+}
+
 nb::list steps(const Window& window, std::int64_t initial_steps, std::int64_t since) {
   nb::list out;
   for (std::size_t k = 0; k < window.spans.size(); ++k) {
@@ -217,6 +233,8 @@ void bind_window(nb::module_& m) {
       .def("measurements", &measurements, "source"_a)
       .def("discarded", &discarded, "source"_a, "since"_a)
       .def("bodies", &bodies, "source"_a)
+      .def("odometry_derivatives", &odometry_derivatives_of, "errors"_a, "calibration"_a, "count"_a, "step"_a)
+      .def("mounting_derivatives", &mounting_derivatives_of, "source"_a, "jacobians"_a)
       .def("steps", &steps, "initial_steps"_a, "since"_a)
       .def("propagate", &propagate_window, "poses"_a, "covariance"_a, "considered"_a.none(),
            "external"_a.none(), "now"_a);

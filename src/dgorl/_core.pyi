@@ -469,6 +469,19 @@ class Window:
         The result holds one pair of arrays (M, 3) for the first robots of the measurements and one for the second
         robots. Each pair is the pose relative to the preceding keyframe, and the twist (vx, vy, ω).
         """
+    def odometry_derivatives(self, errors: ArrayLike, calibration: ArrayLike, count: int, step: float) -> _Array:
+        """Return the derivatives (M, 3, count) of M odometry errors by each robot's first ``count`` parameters.
+
+        ``errors`` (M, 3) holds the error pose of each odometry step of a robot, without the steps of beacons.
+        ``calibration`` (n, 12) holds each trajectory segment's parameters, as in :func:`apply_calibration`. The
+        derivatives are forward differences with the size ``step``.
+        """
+    def mounting_derivatives(self, source: int, jacobians: ArrayLike) -> _Array:
+        """Return the derivatives (M, 6) of the residuals of table ``source`` by the mounting of both robots' sensors.
+
+        The columns are the odometry lag and the forward and left lever arm of the first robot, and then those of the
+        second. ``jacobians`` (M, 6) holds the derivatives of the same residuals by their two keyframe poses.
+        """
     def steps(self, initial_steps: int, since: int) -> list[tuple[float, float, float, float, int]]:
         """Return five statistics of the odometry steps between keyframes, for each trajectory segment in the window.
 
@@ -657,6 +670,9 @@ def apply_calibration(
     (n, 12) holds each robot's parameters in the order of ``sensors.models.ODOMETRY_PARAMETERS``. ``robot`` (M,) selects
     the row for each motion, where −1 is the last row.
     """
+
+def invert_3x3(matrices: ArrayLike) -> _Array:
+    """Return the inverses of matrices (..., 3, 3), several times faster than NumPy. Singular ones give inf or NaN."""
 
 def rotate_covariance(angle: ArrayLike, covariance: ArrayLike) -> _Array:
     """Rotate covariances (..., 3, 3) of (x, y, θ) by ``angle`` (...) in radians."""

@@ -83,16 +83,18 @@ Residuals group_residuals(const Prior& prior, const Pose* poses) {
 }
 
 template <class Factor>
-int group_derivatives(const Group<Factor>& group, const Pose* poses, std::vector<double>& residuals,
-                      std::vector<double>& jacobians) {
-  residuals.reserve(Factor::kDim * group.factors.size());
-  jacobians.reserve(6 * Factor::kDim * group.factors.size());
+DGORL_CLONES int group_derivatives(const Group<Factor>& group, const Pose* poses,
+                                   std::vector<double>& residuals, std::vector<double>& jacobians) {
+  residuals.resize(Factor::kDim * group.factors.size());
+  jacobians.resize(6 * residuals.size());
+  double *residual = residuals.data(), *jacobian = jacobians.data();
   for (std::size_t k = 0; k < group.factors.size(); ++k) {
     Row jac[Factor::kDim];
     const auto e = group.factors[k](poses[group.edges[k].i], poses[group.edges[k].j], jac, nullptr);
-    residuals.insert(residuals.end(), e.data(), e.data() + Factor::kDim);
-    for (const Row& row : jac)
-      jacobians.insert(jacobians.end(), {row.i[0], row.i[1], row.i[2], row.j[0], row.j[1], row.j[2]});
+    for (int d = 0; d < Factor::kDim; ++d, jacobian += 6) {
+      *residual++ = e[d];
+      for (int c = 0; c < 3; ++c) jacobian[c] = jac[d].i[c], jacobian[3 + c] = jac[d].j[c];
+    }
   }
   return Factor::kDim;
 }

@@ -53,7 +53,7 @@ class Graph {
   double cost(const Pose* poses) const;
   std::vector<Residuals> residuals(const Pose* poses) const;
 
-  // Appends the whitened residuals of one group, which must not be a prior, and six derivatives per residual
+  // Computes the whitened residuals of one group, which must not be a prior, and six derivatives per residual
   // with respect to both poses. Returns the number of residuals per factor.
   int derivatives(std::size_t group, const Pose* poses, std::vector<double>& residuals,
                   std::vector<double>& jacobians) const;

@@ -24,18 +24,7 @@ struct ParameterSums {
   ParameterSums(std::size_t poses, std::size_t parameters)
       : coupling(3 * poses * parameters), information(parameters * parameters), gradient(parameters) {}
 
-  void add(const ParameterRow& row) {
-    const std::size_t p = gradient.size();
-    for (std::size_t a = 0; a < row.count; ++a) {
-      const double weighted = row.weight * row.by_parameters[a];
-      const std::int64_t column = row.parameters[a];
-      gradient[column] += weighted * row.residual;
-      for (int k = 0; k < 6; ++k)
-        coupling[(3 * row.poses[k / 3] + k % 3) * p + column] += weighted * row.by_poses[k];
-      for (std::size_t b = 0; b < row.count; ++b)
-        information[column * p + row.parameters[b]] += weighted * row.by_parameters[b];
-    }
-  }
+  void add(const ParameterRow& row);
 };
 
 }  // namespace dgorl

@@ -4,8 +4,7 @@
 
 namespace dgorl {
 
-Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot,
-                     const RightHandSides& coupling) {
+Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, RightHandSides coupling) {
   const Layout& layout = graph.layout();
   slot = std::min(slot, kNoSlot - 1);  // Beacons are never eliminated.
 
@@ -17,10 +16,10 @@ Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot,
   const int failed = cholesky.factorize(normal.hessian, 0.0, slot);
   if (failed >= 0) throw_undetermined(failed);
   const int p = coupling.count();
-  RightHandSides sides(1 + p, layout.variables());
-  sides.matrix().row(0) = normal.gradient.transpose();
-  sides.matrix().bottomRows(p) = coupling.matrix();
-  cholesky.forward(sides, slot);
+  RightHandSides gradient(1, layout.variables());
+  gradient.matrix() = normal.gradient.transpose();
+  cholesky.forward(gradient, slot);
+  cholesky.forward(coupling, slot);
 
   Marginal out;
   out.kept = graph.touched(slot);
@@ -28,20 +27,20 @@ Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot,
   out.information.resize(3 * k + p, 3 * k + p);
   out.gradient.resize(3 * k + p);
   // The calibration parameters s get -H_so H_oo^-1 H_os and -H_so H_oo^-1 g_o from the eliminated poses o.
-  RightHandSides own(1 + p, 1 + p);
+  RightHandSides own_information(p, p), own_gradient(p, 1);
   for (int b = 0; b < layout.blocks(); ++b)
-    if (const Panel& panel = layout.panel(b); panel.before(slot))
-      own.subtract_square(sides, panel.start, panel.size);
-  out.information.bottomRightCorner(p, p) =
-      own.matrix().bottomRightCorner(p, p).selfadjointView<Eigen::Lower>();
-  out.gradient.tail(p) = own.matrix().bottomLeftCorner(p, 1);
-  if (k == 0) return out;
+    if (const Panel& panel = layout.panel(b); panel.before(slot)) {
+      own_information.subtract_square(coupling, panel.start, panel.size);
+      own_gradient.subtract_inner(coupling, panel.start, gradient, panel.start, panel.size);
+    }
+  out.information.bottomRightCorner(p, p) = own_information.matrix().selfadjointView<Eigen::Lower>();
+  out.gradient.tail(p) = own_gradient.matrix();
   // Copy the reduced information and gradient of the kept poses.
   for (Eigen::Index a = 0; a < k; ++a) {
-    const Matrix left = sides.matrix().middleCols<3>(layout.start(out.kept[a])).transpose();
-    out.gradient.segment<3>(3 * a) = left.col(0);
-    out.information.block(3 * a, 3 * k, 3, p) = left.rightCols(p);
-    out.information.block(3 * k, 3 * a, p, 3) = left.rightCols(p).transpose();
+    const int start = layout.start(out.kept[a]);
+    out.gradient.segment<3>(3 * a) = gradient.matrix().middleCols<3>(start).transpose();
+    out.information.block(3 * k, 3 * a, p, 3) = coupling.matrix().middleCols<3>(start);
+    out.information.block(3 * a, 3 * k, 3, p) = coupling.matrix().middleCols<3>(start).transpose();
     for (Eigen::Index b = 0; b <= a; ++b) {
       int row = out.kept[a];
       Matrix3 m = cholesky.rest(layout.locate(out.kept[a], out.kept[b], &row));

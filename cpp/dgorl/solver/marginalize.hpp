@@ -17,7 +17,6 @@ struct Marginal {
 // parameters and the poses, from the factors that involve an eliminated pose. The parameters are kept and
 // come last in the information and the gradient. Their own entries hold only the Schur complement's
 // correction.
-Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot,
-                     const RightHandSides& coupling);
+Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, RightHandSides coupling);
 
 }  // namespace dgorl

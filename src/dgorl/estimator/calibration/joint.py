@@ -26,7 +26,6 @@ from dgorl.estimator.optimization.problem import DensePrior, Indices
 from dgorl.estimator.optimization.residuals import MODELS, displacement, weights
 from dgorl.estimator.sensors.models import (
     GYRO_PARAMETERS,
-    ODOMETRY_PARAMETERS,
     OF_ENDS,
     OF_STEPS,
     OFFSETS,
@@ -205,21 +204,12 @@ def _numbers(window: Window, names: Sequence[str], index: dict[Parameter, int]) 
 
 
 def _odometry(store: MeasurementStore, window: Window, poses: Array, index: dict[Parameter, int]) -> Factors:
+    assert window.core is not None
     i, j, delta, information = window.problem.robot_odometry
-    segments = [segment for segment in store.segments if segment.key in window.layout and not segment.key.beacon]
-    spans = [window.layout[segment.key] for segment in segments]
-    cores, first, last = [t.core for t in segments], [s[1] for s in spans], [s[1] + s[2] - 1 for s in spans]
-    known = store.sensors.wheels_of(tuple(segment.key.robot for segment in segments))[:-1]
-    names = OF_STEPS if _uses_gyro(cores, first, last) else OF_STEPS[: -len(GYRO_PARAMETERS)]
-    changed = np.stack(
-        [
-            _core.odometry(cores, first, last, known + by)[0]
-            for by in CALIBRATION.derivative_step * np.eye(len(names), len(ODOMETRY_PARAMETERS))
-        ]
-    )
+    names = OF_STEPS if _uses_gyro(store, window) else OF_STEPS[: -len(GYRO_PARAMETERS)]
+    known = store.sensors.wheels_of(tuple(key.robot for key in window.layout))[:-1]
     error, root = se2.between(delta, se2.between(poses[i], poses[j])), np.linalg.cholesky(information).swapaxes(1, 2)
-    motion = se2.compose(_core.odometry(cores, first, last, known)[0], error)
-    derivative = (se2.between(changed, motion) - error).transpose(1, 2, 0) / CALIBRATION.derivative_step
+    derivative = window.core.odometry_derivatives(error, known, len(names), CALIBRATION.derivative_step)
     which = _numbers(window, names, index)[window.owner[i]]
     if _has_surveyed_beacons(window) and any(s.kind == "range" for s in window.problem.scalars):
         # Odometry noise scales with the ranges. Otherwise a smaller team would always fit better.
@@ -234,27 +224,23 @@ def _odometry(store: MeasurementStore, window: Window, poses: Array, index: dict
     )
 
 
-def _uses_gyro(cores: Sequence[_core.Segment], first: Sequence[int], last: Sequence[int]) -> bool:
-    """Return whether a gyro measured a turn at either end of these spans of keyframes."""
-    spans = zip(cores, first, last, strict=True)
-    return any(core.uses_gyro(k / KEYFRAMES_PER_SECOND) for core, begin, end in spans for k in (begin + 1, end))
+def _uses_gyro(store: MeasurementStore, window: Window) -> bool:
+    """Return whether a gyro measured the turn of any robot at the start or the end of a sliding window."""
+    cores = {segment.key: segment.core for segment in store.segments}
+    return any(
+        cores[key].uses_gyro(keyframe / KEYFRAMES_PER_SECOND)
+        for key, (_, first, count) in window.layout.items()
+        for keyframe in (first + 1, first + count - 1)
+    )
 
 
 def _add_mounting_derivatives(f: Factors, window: Window, number: int, index: dict[Parameter, int]) -> Factors:
-    """Add the derivatives by the lags and lever arms of both robots to a set of measurement factors.
-
-    A lag moves the body back along its twist, and a lever arm moves the sensor along the body's axes. Perturbing an
-    offset B by ξ equals perturbing its keyframe by Ad(B) ξ.
-    """
+    """Add the derivatives by the odometry lags and sensor lever arms of both robots to measurement factors."""
     assert window.core is not None
     source, owners = list(BY_NAME).index(window.problem.scalars[number].kind), window.owner[f.poses]
-    parts = [f.derivative]
-    drives = np.array([not key.beacon for key in window.layout])
-    for end, (offset, twist) in enumerate(window.core.bodies(source)):
-        by = f.jacobian[..., 3 * end : 3 * end + 3] @ se2.adjoint(offset)
-        parts += [-np.einsum("mda,ma->md", by, twist), by[..., :2] * drives[owners[:, end], None, None]]
+    derivative = window.core.mounting_derivatives(source, f.jacobian[:, 0])[:, None]
     which = np.column_stack([f.which, _numbers(window, OF_ENDS, index)[owners].reshape(len(owners), -1)])
-    return f._replace(derivative=np.dstack(parts), which=which)
+    return f._replace(derivative=np.dstack([f.derivative, derivative]), which=which)
 
 
 def _measurement_factors(window: Window, number: int, poses: Array, index: dict[Parameter, int]) -> Factors:

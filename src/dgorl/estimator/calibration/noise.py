@@ -166,8 +166,9 @@ def _evaluate_blocks(
         total += np.bincount(at, weight * part.residual[rows], count) ** 2 / kernel_variance_factor(part.loss or Loss())
         size += np.bincount(at, weight**2, count)
         pull += number > 0 if part.loss is None else np.bincount(at, weight, count) / np.maximum(number, 1)
-        for end, jacobian in ((part.i[rows], part.jacobian[rows, :3]), (part.j[rows], part.jacobian[rows, 3:])):
-            np.add.at(columns, (end[:, None], np.arange(3), at[:, None]), weight[:, None] * jacobian)
+        variables = 3 * np.column_stack([part.i[rows], part.j[rows]])[..., None] + np.arange(3)
+        cells = variables.reshape(-1, 6) * count + at[:, None]  # Flat indices are much faster in np.add.at.
+        np.add.at(columns.reshape(-1), cells.ravel(), (weight[:, None] * part.jacobian[rows]).ravel())
     # This is the part of each sum's variance that the fit absorbs.
     taken = np.diag(native.response(window.problem, poses, columns, np.zeros(0, np.int64))[0])
     return [

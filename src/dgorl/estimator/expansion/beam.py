@@ -124,8 +124,7 @@ def _choose_first_keyframe(step: Step, before: HypothesisSet | None, since: floa
 def _search_near_best(
     step: Step, graph: HypothesisGraph, coarse: CoarseGraph, optima: Optima, starts: Array, *, sweeps: int
 ) -> Optima:
-    """Return ``optima`` extended by the optima that are reached from ``starts`` (B, N, 3) and from variations of the
-    best.
+    """Add to ``optima`` the optima that are reached from ``starts`` (B, N, 3) and from variations of the best.
 
     The variations are repeated for at most ``sweeps`` rounds, as long as the best optimum improves.
     """
@@ -204,7 +203,7 @@ def build_hypothesis_set(
 def _find_agreed_pairs(
     step: Step, graph: HypothesisGraph, optima: Optima, groups: Connectivity
 ) -> list[tuple[SegmentKey, SegmentKey]]:
-    """Return the pairs of unmerged trajectory segments whose relative pose is accurate and equal in all likely optima."""
+    """Return the pairs of unmerged segments whose relative pose is accurate and the same in all likely optima."""
     probability, keys, body = probabilities(optima.mass), graph.keys, graph.body[graph.newest]
     may_be_flipped = _make_beacon_flip_test(step, graph, optima, probability)
     # Compare each pair in the frame of a robot that moves, because its heading is known.

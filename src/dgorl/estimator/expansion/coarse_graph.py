@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from dgorl import se2
+from dgorl import _core, se2
 from dgorl.estimator.expansion.candidates.bodies import binned
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
 from dgorl.estimator.expansion.tuning import SEARCH
@@ -142,14 +142,14 @@ def _odometry(p: Problem, anchor: Indices, first_of: Indices) -> tuple[Indices, 
     into = anchor[i[ends]]
     begin, count = first_of[into], i[ends] - first_of[into] + 1
     motion, covariance = np.zeros((len(ends), 3)), np.zeros((len(ends), 3, 3))
-    noise = np.linalg.inv(information) if len(i) else np.zeros((0, 3, 3))
+    noise = _core.invert_3x3(information)
     for step in range(int(count.max(initial=0))):
         rows = np.flatnonzero(count > step)
         edge = where[begin[rows] + step]
         back = se2.adjoint(se2.inverse(delta[edge]))
         covariance[rows] = back @ covariance[rows] @ back.swapaxes(-1, -2) + noise[edge]
         motion[rows] = se2.compose(motion[rows], delta[edge])
-    weight = np.linalg.inv(covariance) if len(ends) else np.zeros((0, 3, 3))
+    weight = _core.invert_3x3(covariance)
     return into, anchor[j[ends]], motion, (weight + weight.swapaxes(-1, -2)) / 2
 
 
@@ -158,7 +158,7 @@ def _accumulate_variance(p: Problem, anchor: Indices, first_of: Indices) -> Arra
     _, j, _, information = p.odometry
     gathered = np.zeros(len(anchor))
     if len(j):
-        gathered[j] = np.diagonal(np.linalg.inv(information), axis1=1, axis2=2)[:, :2].mean(axis=1)
+        gathered[j] = np.diagonal(_core.invert_3x3(information), axis1=1, axis2=2)[:, :2].mean(axis=1)
     total = np.cumsum(gathered)
     return np.asarray(total - total[first_of][anchor])
 

@@ -9,19 +9,22 @@ with an unknown heading, and then starts moving.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence, Set
+from contextlib import suppress
 from dataclasses import replace
-from itertools import combinations
+from itertools import combinations, compress
 from math import degrees, floor
 
 import numpy as np
 
 from dgorl import _core, se2
 from dgorl.configuration import StatusLimits
+from dgorl.errors import Undetermined
 from dgorl.estimator.expansion.agreement import pair_relative
 from dgorl.estimator.expansion.beam import build_hypothesis_set
 from dgorl.estimator.expansion.guesses.reflections import ClosePass, close_passes_in, find_close_passes, flipped_guesses
 from dgorl.estimator.expansion.hypotheses import HypothesisSet, distinct, probabilities
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
+from dgorl.estimator.expansion.sides import side_log_odds
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component, Step, nearest_segments
 from dgorl.estimator.graph.marginalization import excerpt, heading_information, split_poses
@@ -48,7 +51,7 @@ def resolve_flips(
     graph = hypothesis_graph_of(step.store, component, groups, step.g)
     known = graph.start(component)
     close_passes, loose = (
-        _find_close_passes(graph.window, known, since),
+        _find_open_passes(graph.window, known, since),
         dict(_find_ambiguous_headings(graph.window, since)),
     )
     turned = [start for rows in loose.values() for start in _other_headings(known, rows)]
@@ -121,9 +124,15 @@ def _choose_pass_to_report(
     return next((close_pass.pair for close_pass in close_passes if close_pass.pair in ambiguous), close_passes[0].pair)
 
 
-def _find_close_passes(window: Window, poses: Array, since: float) -> list[ClosePass]:
-    """Return the close passes since ``since`` seconds. Robots with a known world pose have no flip ambiguity."""
-    return close_passes_in(window, poses, floor(since * KEYFRAMES_PER_SECOND)) if window.world is None else []
+def _find_open_passes(window: Window, poses: Array, since: float) -> list[ClosePass]:
+    """Return the close passes since ``since`` seconds in which two robots may have passed on the other side.
+
+    ``poses`` (N, 3) is the current estimate. Robots with a known world pose have no flip ambiguity.
+    """
+    found = close_passes_in(window, poses, floor(since * KEYFRAMES_PER_SECOND)) if window.world is None else []
+    with suppress(Undetermined):
+        return list(compress(found, side_log_odds(window, poses, found) < SEARCH.certain_side_log_odds))
+    return found
 
 
 def _without(component: Component, gone: Set[SegmentKey]) -> Component:
@@ -193,8 +202,8 @@ def _other_headings(poses: Array, rows: slice) -> Iterator[Array]:
 def may_have_flips(state: TeamState, since: float) -> bool:
     """Return whether a robot may have an ambiguous heading or an unresolved close pass since ``since`` seconds.
 
-    A pass is unresolved if too few other robots have ranges that show on which side it happened. Quick tests in the C++
-    core come first, so that the window's arrays are rarely built.
+    A pass is unresolved if the two robots may have passed each other on either side. Quick tests in the C++ core come
+    first, so that the window's arrays are rarely built.
     """
     core, poses = state.core, state.solution.poses
     if any(starts_moving or after_gap for starts_moving, _, after_gap in _summarize_steps(core, since)) and any(
@@ -205,25 +214,4 @@ def may_have_flips(state: TeamState, since: float) -> bool:
         core.spans, poses, floor(since * KEYFRAMES_PER_SECOND), SEARCH.close_pass_distance_m
     ):
         return False
-    return any(
-        _count_witnesses(state.window, poses, close_pass) < SEARCH.min_witnesses
-        for close_pass in _find_close_passes(state.window, poses, since)
-    )
-
-
-def _count_witnesses(window: Window, poses: Array, close_pass: ClosePass) -> int:
-    """Count the other robots whose ranges to both robots of a close pass show on which side these two passed."""
-    ranges = next((s for s in window.problem.scalars if s.kind == "range"), None)
-    if ranges is None:
-        return 0
-    rows = np.flatnonzero(
-        np.abs(window.problem.slots[ranges.i] + window.base - close_pass.keyframe) <= SEARCH.witness_keyframes
-    )
-    near, far = np.append(ranges.i[rows], ranges.j[rows]), np.append(ranges.j[rows], ranges.i[rows])
-    ends = [window.index(key, close_pass.keyframe) for key in close_pass.pair]
-    first, second = (np.hypot(*(poses[far] - poses[end]).T[:2]) for end in ends)
-    is_decisive = np.abs(first - second) > SEARCH.witness_sigmas * np.tile(ranges.sigma[rows], 2)
-    one, other = (
-        set(window.owner[far[is_decisive & (window.owner[near] == window.owner[end])]].tolist()) for end in ends
-    )
-    return len(one & other)
+    return bool(_find_open_passes(state.window, poses, since))

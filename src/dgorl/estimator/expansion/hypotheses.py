@@ -84,9 +84,7 @@ class HypothesisSet:
 
     @property
     def faulty(self) -> frozenset[SegmentKey]:
-        """The trajectory segments that have repeatedly failed to fit the best hypothesis, while at least two others
-        fit.
-        """
+        """The segments that have repeatedly failed to fit the best hypothesis, while at least two others fit."""
         fit = self.segments - self.misfits.unfit.keys()
         return frozenset(
             key

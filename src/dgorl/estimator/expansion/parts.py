@@ -52,8 +52,7 @@ class Parts:
         checkpoint: int,
         still_linked: Callable[[HypothesisSet, set[SegmentKey]], set[SegmentKey]],
     ) -> Iterator[tuple[Part, HypothesisSet | None]]:
-        """Yield each subset of the team to search, with its hypotheses from the previous checkpoint, or None if it is
-        new.
+        """Yield each subset of the team to search, with its previous hypotheses or with None if it is new.
 
         The subsets of the previous checkpoint come first. New ones follow, starting with those that have the most
         measurements. ``checkpoint`` is the index of the checkpoint. ``still_linked`` returns those segments of a
@@ -118,18 +117,14 @@ class Parts:
         return len(self.components[k].segments)
 
     def _take(self, part: Part) -> None:
-        """Record a chosen subset of the team, so that no other one contains its single robots or connects the same
-        groups.
-        """
+        """Record a chosen subset of the team, so that no other subset repeats its single robots or connections."""
         self._taken |= {k for k in part if self._size(k) == 1}
         whole = set().union(*(self._part_of[k] for k in part))
         for k in whole:
             self._part_of[k] = whole
 
     def _excerpt(self, k: int, others: Collection[int]) -> set[SegmentKey]:
-        """Return the trajectory segments of component ``k`` that have the most measurements with the components
-        ``others``.
-        """
+        """Return the segments of component ``k`` that have the most measurements with the components ``others``."""
         counts = dict.fromkeys(self.components[k].segments, 0)
         for (a, b), count in self.counts.items():
             for mine, other in ((a, b), (b, a)):

@@ -83,7 +83,7 @@ def hypotheses_now(store: MeasurementStore, hypothesis_set: HypothesisSet, now: 
 
 
 def _propagate_to_now(step: Step, hypothesis_set: HypothesisSet, hypothesis: Hypothesis) -> tuple[float, TeamState]:
-    """Extend one hypothesis to the time ``step.g``, and return its log probability mass and the team's poses under it."""
+    """Extend a hypothesis to the time ``step.g``, and return its log probability mass and the team's poses."""
     unit = recent = extend(hypothesis.recent, step.segments, step.g)
     if not unit.segments:
         raise Undetermined("the hypothesis has no trajectory segment left")

@@ -7,6 +7,7 @@ from math import sqrt
 
 import numpy as np
 
+from dgorl import _core
 from dgorl.estimate import ReasonCode
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph
 from dgorl.estimator.expansion.tuning import SEARCH
@@ -85,9 +86,7 @@ def motion_of(step: Step, graph: HypothesisGraph, poses: Array) -> ReasonCode:
 
 
 def needs_path_loss(step: Step, graph: HypothesisGraph) -> bool:
-    """Return whether the unmerged robots measure only RSSI, whose path-loss model is neither supplied nor estimated
-    yet.
-    """
+    """Return whether the unmerged robots measure only RSSI, with a path-loss model that is not known yet."""
     store = step.store
     return not store.is_path_loss_known and "path_loss" not in supplied_groups(store.given) and _has_only_rssi(graph)
 
@@ -110,7 +109,7 @@ def _iterate_paths(
     """
     for key, (offset, first, count) in graph.window.layout.items():
         delta, information = odometry([step.segments[key]], [first], [first + count - 1])
-        yield key, poses[offset : offset + count, :2], delta, np.asarray(np.linalg.inv(information))
+        yield key, poses[offset : offset + count, :2], delta, _core.invert_3x3(information)
 
 
 def _wander(delta: Array, noise: Array) -> float:

@@ -17,23 +17,20 @@ class SearchTuning:
     """The search multiplies the odometry variance by this factor, because neighboring measurements share that noise."""
 
     annulus_count: int = 8
-    """A sampled pose of a robot (a particle) must lie inside this many rings around the robots that measured its range.
-    """
+    """A sampled pose of a robot must lie inside this many rings around the robots that measured its range."""
     annulus_sigmas: float = 3.0
     """The half width c, in standard deviations, of the ring in which a measured range places a robot.
 
     For a range d with the relative σ s, its radii are d·exp(∓cs).
     """
     grid_relative_width: float = 0.15
-    """The ring in which a range places a robot is widened by this relative σ, to allow for the spacing of the samples.
-    """
+    """The ring in which a range places a robot is widened by this relative σ, for the spacing of sampled poses."""
     max_log_radius_ratio: float = 10.0
     """The largest log ratio between a measured range and the outer radius of the ring in which it places a robot."""
     min_measured_distance_m: float = 0.05
     """Shorter measured distances are raised to this value, because the search divides by them."""
     max_compared_measurements: int = 12
-    """At most this many measurements of each kind are used to score how well two robots' candidate poses fit together.
-    """
+    """At most this many measurements of each kind are used to score a combination of two robots' candidate poses."""
 
     max_expansions: int = 5000
     """The A* search over combinations of candidate poses expands at most this many nodes, to bound time and memory."""
@@ -43,8 +40,7 @@ class SearchTuning:
     max_candidate_graphs: int = 20
     """The number of best combinations of the robots' candidate poses that are taken from the A* search."""
     reseed_candidates: int = 3
-    """The number of candidate poses that are kept when one robot is searched for again, given the poses of the others.
-    """
+    """The number of candidate poses that are kept when one robot is searched for again while the others are fixed."""
     coarse_guesses: int = 20
     """The number of initial guesses that are optimized on the coarse graph (one pose per 5 s) with a convex kernel."""
     refined_guesses: int = 7
@@ -55,8 +51,7 @@ class SearchTuning:
     """The number of samples that are drawn around the best hypothesis."""
 
     max_bodies_for_triples: int = 12
-    """Mirror images of three neighboring robots or merged groups are tried only if there are at most this many in all.
-    """
+    """Three neighboring robots or merged groups are mirrored together only if there are at most this many in all."""
     max_reflections: int = 16
     """The number of initial guesses with a mirrored subset of the team.
 
@@ -147,12 +142,11 @@ class SearchTuning:
 
     close_pass_memory_s: float = 30.0
     """After a close pass of two merged robots, the flipped solution is tested for this many seconds."""
-    min_witnesses: int = 2
-    """An update leaves a close pass to the next checkpoint if the ranges of this many other robots show its side."""
-    witness_sigmas: float = 5.0
-    """A range shows the side of a close pass if it differs between the two sides by this many standard deviations."""
-    witness_keyframes: int = 2
-    """Only ranges within this many keyframes of a close pass can show its side."""
+    certain_side_log_odds: float = 30.0
+    """The flipped solution of a close pass is not optimized if a linear test rejects it with these log odds.
+
+    The value is about twice ``pruning_margin``, which allows for the error of the linearization.
+    """
     min_log_mass_gain: float = 1e-2
     """Another optimum replaces that of a merged component if its log probability mass is higher by this much."""
     initial_rest_keyframes: int = 4

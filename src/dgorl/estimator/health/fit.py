@@ -51,8 +51,7 @@ class Misfits:
     blamed: Mapping[SegmentKey, int] = field(default_factory=dict)
     """The segments that fit so badly that NLOS ranges cannot be the cause. They may be reported as faulty."""
     checkpoints: int = 0
-    """The number of consecutive checkpoints at which any segment did not fit, even with the configured robust kernels.
-    """
+    """The number of consecutive checkpoints at which some segment did not fit even under the configured kernels."""
     suspects: Mapping[SegmentKey, Suspect] = field(default_factory=dict)
     """The segments that have a change point in every plausible hypothesis."""
 

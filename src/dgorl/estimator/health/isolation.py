@@ -76,8 +76,7 @@ def _blame(step: Step, component: Component, detected: Sequence[Suspect], earlie
 def _leave_out(
     step: Step, component: Component, keys: Sequence[SegmentKey], from_keyframe: int
 ) -> tuple[Component, float]:
-    """Optimize a group of robots without the segments ``keys`` from ``from_keyframe`` on, and return it with its
-    misfit.
+    """Optimize a group of robots without the segments ``keys`` from a keyframe on, and return it and its misfit.
 
     The misfit is −2 log likelihood of the remaining measurements since that keyframe, minus 1 for each measurement.
     """

@@ -186,8 +186,7 @@ def _reinitialize(
     base: float,
     known: HypothesisSet | None,
 ) -> HypothesisSet | None:
-    """Search for the relative poses of the trajectory segments ``rest`` from scratch, using data since ``base``
-    seconds.
+    """Search from scratch for the relative poses of the segments ``rest``, using data since ``base`` seconds.
 
     ``known`` is the result of the same search at the previous checkpoint, if any. Returns None if a pose is
     undetermined.

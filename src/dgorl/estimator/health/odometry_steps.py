@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from dgorl import _core, se2
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.health.change_point import ChangePoint
@@ -52,7 +53,7 @@ def compute_step_statistics(problem: Problem, poses: Array, rows: Indices) -> St
     magnitude = np.einsum("kab,kab,kbb->k", jacobian, jacobian, joint)
     unconverged = GRAPH.checkpoint_tolerance**2 * np.einsum("kaa->k", information[rows])
     bound = np.finfo(float).eps * len(poses) * magnitude + unconverged
-    inverse = np.linalg.inv(redundancy + bound[:, None, None] * np.eye(3))
+    inverse = _core.invert_3x3(redundancy + bound[:, None, None] * np.eye(3))
     dof = np.rint(3 - bound * np.einsum("kaa->k", inverse)).clip(0, 3).astype(np.int64)
     return StepStatistics(np.einsum("ka,kab,kb->k", residual, inverse, residual), dof, np.einsum("kaa->k", redundancy))
 
@@ -111,13 +112,14 @@ def compute_cost_reduction(problem: Problem, poses: Array, at: int) -> float:
     poses together gain at most as much as one outlier. A brief observation, which may have been of another robot,
     therefore cannot overrule the odometry.
     """
-    whole, before, clip = native.graph(problem).cost(poses), _losses(problem, poses), HEALTH.outlier_sigmas**2
-    begin, end, delta, information = problem.odometry
-    freed = information.copy()
-    freed[np.searchsorted(begin, at)] *= HEALTH.removed_step_weight
+    (begin, end, delta, information), clip = problem.odometry, HEALTH.outlier_sigmas**2
+    row, freed = np.searchsorted(begin, at), information.copy()
+    freed[row] *= HEALTH.removed_step_weight
     without = replace(problem, odometry=(begin, end, delta, freed))
-    found = native.graph(without).optimize(poses[None], HEALTH.test_iterations, HEALTH.test_tolerance)
-    after = _losses(without, found.poses[0])
+    graph, error = native.graph(without), se2.between(delta[row], se2.between(poses[at], poses[end[row]]))
+    whole = graph.cost(poses) + error @ (information[row] - freed[row]) @ error / 2
+    found = graph.optimize(poses[None], HEALTH.test_iterations, HEALTH.test_tolerance)
+    before, after = _losses(without, poses), _losses(without, found.poses[0])
     pairs = np.concatenate([np.zeros(0, np.int64), *(s.i * len(poses) + s.j for s in problem.scalars)])
     gained = np.bincount(np.unique(pairs, return_inverse=True)[1], np.minimum(before, clip) - np.minimum(after, clip))
     return float(2 * (whole - found.cost[0]) - (before - after).sum() + np.minimum(gained, clip).sum())

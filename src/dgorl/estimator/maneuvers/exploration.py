@@ -58,8 +58,7 @@ def opening(situation: Situation, movers: Sequence[SegmentKey]) -> dict[SegmentK
 def plan_exploration(
     situation: Situation, unresolved: Sequence[Pair], movers: Sequence[SegmentKey]
 ) -> dict[SegmentKey, Command]:
-    """Return for each robot in ``movers`` the speed and turn rate that best reveal the poses of the ``unresolved``
-    pairs.
+    """Return a speed and turn rate for each of the ``movers``, to best reveal the ``unresolved`` relative poses.
 
     The commands start one second after the time of ``situation``.
     """

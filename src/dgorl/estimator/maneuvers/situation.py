@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
-from math import exp, hypot, inf, radians
+from math import exp, hypot, inf
 from typing import NamedTuple
 
 import numpy as np
@@ -12,11 +12,12 @@ import numpy as np
 from dgorl import se2
 from dgorl.configuration import StatusLimits
 from dgorl.estimate import ReasonCode
-from dgorl.estimator.graph.propagation import Relative, TeamState, first_order, with_second_order
+from dgorl.estimator.graph.propagation import Relative, TeamState
 from dgorl.estimator.maneuvers.paths import positions
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.optimization.residuals import distances, slopes
 from dgorl.estimator.output.prediction import Twist, calibrated_twist
+from dgorl.estimator.output.status import measure_uncertainty
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.store.segments import Segment, SegmentKey
@@ -58,40 +59,36 @@ def active_segments(store: MeasurementStore, now: float) -> Iterator[Segment]:
 
 
 class _AllPairs:
-    """The relative poses of all pairs in one state of the team, which are computed together on first use."""
+    """The relative poses between the robots of one team state. Those from each robot are computed on first use."""
 
     def __init__(self, state: TeamState, limits: StatusLimits) -> None:
         self.state, self._limits = state, limits
-        self.index = {key: k for k, key in enumerate(state.members)}
+        self._members = frozenset(state.members)
+        self._seen_by: dict[SegmentKey, Mapping[SegmentKey, Relative]] = {}
+        self._uncertainty: dict[Pair, float] = {}
 
     def has(self, a: SegmentKey, b: SegmentKey) -> bool:
-        return a in self.index and b in self.index
+        """Return whether the state contains both robots."""
+        return a in self._members and b in self._members
 
     def relative(self, a: SegmentKey, b: SegmentKey) -> Relative:
-        return Relative(*(each[self.index[a], self.index[b]] for each in self._relative))
+        """Return the pose T_a_b with its covariances."""
+        if a not in self._seen_by:
+            self._seen_by[a] = self.state.relative(a)
+        return self._seen_by[a][b]
 
-    @cached_property
-    def _relative(self) -> Relative:
-        """The poses T_a_b (n, n, 3) with their covariances (n, n, 3, 3)."""
-        poses, n = self.state.poses, len(self.index)
-        T_a_b = se2.between(poses[:, None], poses[None])
-        back = se2.adjoint(T_a_b.swapaxes(0, 1))
-        blocks = self.state.covariance.reshape(n, 3, n, 3).swapaxes(1, 2)
-        own, cross = blocks[range(n), range(n)], back @ blocks
-        tangent = own[None] - cross - cross.swapaxes(2, 3) + back @ own[:, None] @ back.swapaxes(2, 3)
-        return Relative(T_a_b, with_second_order(T_a_b, first_order(T_a_b, tangent)), tangent)
+    def uncertainty(self, a: SegmentKey, b: SegmentKey) -> float:
+        """Return the largest σ of either robot's pose in the other's frame, as a fraction of its status limit."""
+        if (a, b) not in self._uncertainty:
+            self._uncertainty[a, b] = max(self._one_way_uncertainty(a, b), self._one_way_uncertainty(b, a))
+        return self._uncertainty[a, b]
 
-    @cached_property
-    def uncertainty(self) -> list[list[float]]:
-        """The largest standard deviation of each pair in either direction, as a share of its status limit."""
-        (T_a_b, covariance, _), limits = self._relative, self._limits
-        xx, xy, yy, tt = (covariance[..., i, j] for i, j in ((0, 0), (0, 1), (1, 1), (2, 2)))
-        accuracy = np.maximum(limits.accuracy, limits.accuracy_per_metre * np.hypot(T_a_b[..., 0], T_a_b[..., 1]))
-        is_robot = np.array([not key.beacon for key in self.index])
-        position = ((xx + yy) / 2 + np.hypot((xx - yy) / 2, xy)) / accuracy**2
-        squared = np.maximum(position, tt * is_robot / radians(limits.heading) ** 2) * is_robot[:, None]
-        shares: list[list[float]] = np.sqrt(np.maximum(squared, squared.T).clip(0.0)).tolist()
-        return shares
+    def _one_way_uncertainty(self, observer: SegmentKey, peer: SegmentKey) -> float:
+        if observer.beacon:
+            return 0.0
+        pose, covariance, _ = self.relative(observer, peer)
+        position, accuracy, heading = measure_uncertainty(pose, covariance, self._limits)
+        return max(position / accuracy, 0.0 if peer.beacon else heading / self._limits.heading)
 
 
 _Hypotheses = Sequence[tuple[float, _AllPairs]]
@@ -209,7 +206,7 @@ class Situation:
         """
         for pairs in (*self._merged, *(hypotheses[0][1] for hypotheses, sure in self._unmerged if (a, b) in sure)):
             if pairs.has(a, b):
-                return pairs.uncertainty[pairs.index[a]][pairs.index[b]]
+                return pairs.uncertainty(a, b)
         return inf
 
     def whitening(self, pair: Pair, speed: float, times: Array) -> Array:

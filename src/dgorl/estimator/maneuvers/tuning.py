@@ -12,8 +12,7 @@ class Tuning:
     link_window_s: float = 5.0
     """Two robots are linked if one has measured the other within this time."""
     median_count: int = 5
-    """The distance between two robots is taken as the median of this many newest measurements, to reject two outliers.
-    """
+    """The distance between two robots is the median of this many newest measurements, to reject two outliers."""
     distance_sigmas: float = 1.5
     """The safety margin on a measured distance between two robots, in standard deviations of a single measurement."""
     pose_sigmas: float = 2.0
@@ -52,8 +51,7 @@ class Tuning:
     weave_shares: tuple[float, ...] = (0.5, 0.75, 1.0)
     """The sizes that are tried for a robot's detour from its formation, as fractions of ``maneuvers.weave``."""
     weave_target: float = 0.8
-    """A detour from a formation is large enough if it lowers the uncertainty to this fraction of ``maneuvers.warning``.
-    """
+    """A detour from a formation suffices if it lowers the uncertainty to this fraction of ``maneuvers.warning``."""
     weave_gain: float = 0.97
     """A detour from a formation is not worth driving if it leaves more than this fraction of the uncertainty."""
 

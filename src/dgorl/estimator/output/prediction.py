@@ -98,7 +98,7 @@ def _timed_out(name: str, peer: PeerEstimate, age: float) -> PeerEstimate:
 
 
 def _twist_of(pose: Array, velocity: Array, own: Twist) -> Twist:
-    """Return a peer's twist in its own frame, from its relative pose (3,), that pose's rate (3,) and the ego's twist."""
+    """Return a peer's twist in its own frame, from its relative pose (3,), its rate (3,) and the ego's twist."""
     (x, y, theta), (dx, dy, dtheta) = pose.tolist(), velocity.tolist()
     c, s = cos(theta), sin(theta)
     vx, vy = dx + own[0] - own[2] * y, dy + own[1] + own[2] * x

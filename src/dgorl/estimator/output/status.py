@@ -5,7 +5,7 @@ from __future__ import annotations
 from math import degrees, hypot, isfinite, radians, sqrt
 
 from dgorl import se2
-from dgorl.configuration import Configuration
+from dgorl.configuration import Configuration, StatusLimits
 from dgorl.estimate import ReasonCode, Status
 from dgorl.estimator.graph.propagation import Relative, first_order
 from dgorl.estimator.output.directions import weak_directions
@@ -14,6 +14,16 @@ from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import Segment
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.se2 import Array
+
+
+def measure_uncertainty(pose: Array, covariance: Array, limits: StatusLimits) -> tuple[float, float, float]:
+    """Return a peer's largest position σ in meters, the limit on that σ at its distance, and its heading σ in degrees.
+
+    ``pose`` (3,) and the ``covariance`` (3, 3) of (x, y, theta) are in the observing robot's frame.
+    """
+    (x, y, _), ((a, b, _), (_, d, _), (_, _, t)) = pose.tolist(), covariance.tolist()
+    sigma = sqrt(max((a + d) / 2 + sqrt(((a - d) / 2) ** 2 + b * b), 0.0))
+    return sigma, max(limits.accuracy, limits.accuracy_per_metre * hypot(x, y)), degrees(sqrt(max(t, 0.0)))
 
 
 def classify(
@@ -25,10 +35,7 @@ def classify(
     without its second-order term, which shows better which direction is uncertain.
     """
     limits = configuration.status
-    (x, y, _), ((a, b, _), (_, d, _), (_, _, t)) = pose.tolist(), covariance.tolist()
-    sigma = sqrt(max((a + d) / 2 + sqrt(((a - d) / 2) ** 2 + b * b), 0.0))
-    accuracy = max(limits.accuracy, limits.accuracy_per_metre * hypot(x, y))
-    heading = degrees(sqrt(max(t, 0.0)))
+    sigma, accuracy, heading = measure_uncertainty(pose, covariance, limits)
     if not (isfinite(sigma) and isfinite(heading)) or sigma > accuracy:
         weak = weak_directions(ego, pose, covariance if linear is None else linear, accuracy, radians(limits.heading))
         directions = ", then ".join(weak) or f"its bearing from {ego}"

@@ -30,8 +30,7 @@ class OutputTuning:
     edge_age_s: float = 5.0
     """The published graph lists only measurements that are at most this many seconds old."""
     chain_lever_arm_m: float = 20.0
-    """The lever arm in meters that converts heading uncertainty to position uncertainty in a chain of relative poses.
-    """
+    """The lever arm in meters that converts heading σ to position σ when chains of relative poses are compared."""
     min_chain_weight: float = 0.05
     """The smallest covariance intersection weight of one relative pose in a chain, as a fraction of the largest.
 

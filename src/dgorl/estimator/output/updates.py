@@ -148,7 +148,7 @@ class Updates:
                 )
 
     def _counts(self, link: Link) -> bool:
-        """Return whether a measured relative pose is recent enough to be a factor of its own, and not part of a prior."""
+        """Return whether a measured relative pose is too recent to have been marginalized into a prior."""
         return all(
             reaches_back_to(c, link.robot, link.stamp_robot) for c in self._components if link.robot in c.sequences
         )

@@ -206,7 +206,7 @@ class View:
         return Reason(ReasonCode.SEVERAL_HYPOTHESES if modes > 1 else ReasonCode.UNCONFIRMED)
 
     def _located(self, own: Segment, segment: Segment, seen: Relative, age: float) -> PeerEstimate:
-        """Return the estimate of a peer whose pose ``seen`` is unambiguous, with the status that its covariance allows."""
+        """Return the estimate of a peer with the unambiguous pose ``seen``. Its covariance decides the status."""
         status, reason = self._classify(seen)
         if segment.key.beacon and status is not Status.UNOBSERVABLE:
             return self._with_pose(segment, seen, Status.POSITION, Reason(ReasonCode.BEACON), age)

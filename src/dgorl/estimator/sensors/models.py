@@ -7,6 +7,7 @@ values to measurements. The package ``calibration`` estimates them.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import product
@@ -207,8 +208,8 @@ class Sensors:
     def applied_to(self, configuration: Configuration) -> Configuration:
         """Return the configuration with the estimated path-loss model. It is cached, because every update needs it."""
         if not self._applied or self._applied[0] is not configuration:
-            radio = self.calibration.radio(configuration.radio)
-            known = configuration if radio == configuration.radio else replace(configuration, radio=radio)
+            known = copy(configuration)  # ``replace`` would validate all settings again at every checkpoint.
+            vars(known)["radio"] = self.calibration.radio(configuration.radio)
             self._applied[:] = configuration, known
         return self._applied[1]
 

@@ -57,7 +57,7 @@ def drift(problem: Problem, segments: list[tuple[int, int]]) -> Drift:
     size = len(problem.initial)
     position, heading, middle = np.zeros(size), np.zeros(size), np.zeros(size, np.int64)
     if len(i):
-        diagonal = np.diagonal(np.linalg.inv(information), axis1=1, axis2=2)
+        diagonal = np.diagonal(_core.invert_3x3(information), axis1=1, axis2=2)
         position[i + 1], heading[i + 1] = diagonal[:, :2].mean(axis=1), diagonal[:, 2]
     for first, count in segments:
         part = slice(first, first + count)

@@ -32,8 +32,7 @@ from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 def search_from_scratch(shapes: Shapes, k: int) -> Array:
-    """Search without an initial guess for the poses of m rigid trajectories, and return B solutions (B, m, 3), best
-    first.
+    """Search from scratch for the poses of m rigid trajectories, and return B solutions (B, m, 3), best first.
 
     Each trajectory of ``shapes`` gets at most ``k`` candidate poses.
     """
@@ -97,8 +96,7 @@ def _count_links(found: Iterable[Sightings], j: int, placed: list[int]) -> int:
 def find_candidate_poses(
     shapes: Shapes, arrangement: Array, placed: list[int], j: int, k: int, warm: Array | None = None
 ) -> Candidates:
-    """Return at most ``k`` candidate poses of the rigid trajectory j, given the poses of those at the indices
-    ``placed``.
+    """Return at most ``k`` candidate poses of the rigid trajectory j, given the poses of those in ``placed``.
 
     ``arrangement`` (m, 3) holds these poses. ``warm`` (W, 3) holds additional initial guesses to try.
     """

@@ -112,7 +112,7 @@ class Reflections:
         return np.concatenate([moved, theta[..., None]], axis=2)
 
     def _misfit(self, arrangement: Array) -> float:
-        """Return the mean clipped range error in meters after the m trajectories are moved by ``arrangement`` (m, 3)."""
+        """Return the mean clipped range error in meters when the m trajectories have the poses (m, 3)."""
         at_i = se2.compose(arrangement[self._i], self._at_i)[:, :2]
         at_j = se2.compose(arrangement[self._j], self._at_j)[:, :2]
         off = np.abs(np.hypot(np.hypot(*(at_i - at_j).T), self._height) - self._distance)
@@ -143,9 +143,7 @@ class Reflections:
         return bool(self._linked[np.ix_(part, part)].sum() >= 2 * (len(part) - 1))
 
     def _split_without(self, cut: tuple[int, ...]) -> list[list[int]]:
-        """Return the index lists into which the trajectories fall apart without those in ``cut``, or an empty list if
-        none.
-        """
+        """Return the connected sets of trajectories that remain without ``cut``, or an empty list if there is one."""
         left = set(range(len(self._linked))) - set(cut)
         parts = []
         while left:

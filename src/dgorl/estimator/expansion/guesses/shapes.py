@@ -37,7 +37,7 @@ class Shapes:
         return len(self.graph.bodies)
 
     def starts(self, arrangements: Array) -> Array:
-        """Convert B sets of poses (B, m, 3) of the m rigid shapes to initial guesses (B, N, 3) for all keyframe poses."""
+        """Convert B sets of poses (B, m, 3) of the m rigid shapes to initial guesses (B, N, 3) for all keyframes."""
         world = self.graph.window.world
         if world is not None:  # The world must stay at the origin.
             own = arrangements[:, self.graph.body[world]][:, None]
