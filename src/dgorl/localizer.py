@@ -20,7 +20,7 @@ from warnings import warn
 import numpy as np
 
 from dgorl.configuration import Configuration
-from dgorl.errors import expect, expect_distinct_names
+from dgorl.errors import expect, expect_distinct_names, expect_leader
 from dgorl.estimate import Estimate
 from dgorl.estimator.arrivals import Arrivals
 from dgorl.estimator.checkpoint import Checkpoint
@@ -247,6 +247,8 @@ class Localizer:
         self.team = team or Team(config, around=robot)
         self._latest: Estimate | None = None
         expect_distinct_names({robot, *self.robots}, self.team.configuration.beacons)
+        if self.robots:
+            expect_leader(self.team.configuration.maneuvers.leader, {robot, *self.robots})
 
     __reduce__ = _refuse_copy
 

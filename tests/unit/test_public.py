@@ -105,6 +105,7 @@ def test_a_maneuver_leader_that_is_not_in_the_team_is_refused(log: dgorl.Log, tm
         lambda: dgorl.localize(log, {"maneuvers": {"leader": "r11"}}),
         lambda: dgorl.localize(log, tmp_path / "settings.yaml"),
         lambda: dgorl.ClosedLoop(starts, misspelled),
+        lambda: Localizer("r1", misspelled, robots=["r2"]),
     ):
         with pytest.raises(ConfigurationError, match=message):
             refused()

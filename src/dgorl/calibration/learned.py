@@ -15,7 +15,7 @@ from dgorl.calibration.statistics import Value, interval
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import LogError
 from dgorl.estimate import Estimate, LearnedParameter, TeamCalibration
-from dgorl.estimator.sensors.models import OF_ENDS, OF_STEPS, Parameter, prior_covariance
+from dgorl.estimator.sensors.models import MOTION_PARAMETERS, MOUNTING_PARAMETERS, Parameter, prior_covariance
 from dgorl.evaluation.sensors import NOISE
 from dgorl.kinds import BY_NAME, KINDS, robots_of
 from dgorl.logs.log import Log
@@ -171,9 +171,9 @@ def _individual_fits(calibration: TeamCalibration, rows: Mapping[tuple[str, tupl
 def _section(learned: LearnedParameter) -> str:
     """Return the title of the printed table for a calibration parameter. Odometry has four, so each fits a terminal."""
     kind = BY_NAME.get(learned.name.partition("_")[0])
-    if learned.name in OF_ENDS:
+    if learned.name in MOUNTING_PARAMETERS:
         return "sensor position and lag"
-    if learned.name in OF_STEPS and not learned.name.endswith("_scale"):
+    if learned.name in MOTION_PARAMETERS and not learned.name.endswith("_scale"):
         return "motion drift"
     if kind is None:
         return "motion noise" if learned.name.endswith(NOISE) else "motion"

@@ -35,7 +35,7 @@ def advance(previous: Checkpoint, store: MeasurementStore, ego: str | None = Non
         formation = form_graph(store, low, g)
     tracked = optimize_merged(previous, store)  # stage 3 for the merged components
     with stage(EXPANSION):  # stages 2 and 3 for the robots that are not merged yet
-        expanded = Expansion(store, strict, g, low).place(tracked.components, tracked.hypothesis_sets, tracked.health)
+        expanded = Expansion(store, strict, g, low).locate(tracked.components, tracked.hypothesis_sets, tracked.health)
 
     merged = tuple(component for component in expanded.components if len(component.sequences) > 1)
     members = {key for component in merged for key in component.segments}

@@ -100,9 +100,26 @@ def test_an_update_extends_the_component_and_uses_its_measurements() -> None:
             lambda: side_by_side().window(0.0, 2.0).propagate(np.zeros((9, 3)), np.eye(6), None, None, 2.0),
             "must have shape",
         ),
+        (
+            lambda: update(side_by_side())[2].odometry_derivatives(np.zeros((7, 3)), np.zeros((2, 12)), 9, 1e-4),
+            "one row per step",
+        ),
+        (
+            lambda: update(side_by_side())[2].odometry_derivatives(np.zeros((8, 3)), np.zeros((2, 12)), 13, 1e-4),
+            "count: must be",
+        ),
+        (lambda: update(side_by_side())[2].mounting_derivatives(0, np.zeros((2, 6))), "must have shape"),
+        (lambda: _core.invert_3x3(np.eye(4)), "must be matrices"),
         (lambda: _core.find_close_passes([(1, 0, 2)], np.zeros((2, 3)), 0, 1.0), "index out of range"),
     ],
 )
 def test_invalid_arguments_are_refused(call, message: str) -> None:
     with pytest.raises(ValueError, match=message):
         call()
+
+
+@pytest.mark.parametrize("variances", [(1.0, 2.0, 3.0), (1e-10, 1e-10, 0.5), (1e-10, 0.5, 1.0)])
+def test_small_inverses_match_numpy_even_if_nearly_singular(variances: tuple[float, ...]) -> None:
+    left, right = np.linalg.qr(np.random.default_rng(0).normal(size=(2, 4, 5, 3, 3)))[0]
+    matrices = left * variances @ right
+    np.testing.assert_allclose(_core.invert_3x3(matrices), np.linalg.inv(matrices), atol=1e-4 / min(variances))

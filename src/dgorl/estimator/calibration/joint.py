@@ -26,8 +26,8 @@ from dgorl.estimator.optimization.problem import DensePrior, Indices
 from dgorl.estimator.optimization.residuals import MODELS, displacement, weights
 from dgorl.estimator.sensors.models import (
     GYRO_PARAMETERS,
-    OF_ENDS,
-    OF_STEPS,
+    MOTION_PARAMETERS,
+    MOUNTING_PARAMETERS,
     OFFSETS,
     Parameter,
     ParameterEvidence,
@@ -206,7 +206,7 @@ def _numbers(window: Window, names: Sequence[str], index: dict[Parameter, int]) 
 def _odometry(store: MeasurementStore, window: Window, poses: Array, index: dict[Parameter, int]) -> Factors:
     assert window.core is not None
     i, j, delta, information = window.problem.robot_odometry
-    names = OF_STEPS if _uses_gyro(store, window) else OF_STEPS[: -len(GYRO_PARAMETERS)]
+    names = MOTION_PARAMETERS if _uses_gyro(store, window) else MOTION_PARAMETERS[: -len(GYRO_PARAMETERS)]
     known = store.sensors.wheels_of(tuple(key.robot for key in window.layout))[:-1]
     error, root = se2.between(delta, se2.between(poses[i], poses[j])), np.linalg.cholesky(information).swapaxes(1, 2)
     derivative = window.core.odometry_derivatives(error, known, len(names), CALIBRATION.derivative_step)
@@ -239,7 +239,7 @@ def _add_mounting_derivatives(f: Factors, window: Window, number: int, index: di
     assert window.core is not None
     source, owners = list(BY_NAME).index(window.problem.scalars[number].kind), window.owner[f.poses]
     derivative = window.core.mounting_derivatives(source, f.jacobian[:, 0])[:, None]
-    which = np.column_stack([f.which, _numbers(window, OF_ENDS, index)[owners].reshape(len(owners), -1)])
+    which = np.column_stack([f.which, _numbers(window, MOUNTING_PARAMETERS, index)[owners].reshape(len(owners), -1)])
     return f._replace(derivative=np.dstack([f.derivative, derivative]), which=which)
 
 

@@ -36,8 +36,8 @@ from dgorl.estimator.expansion.hypotheses import (
 )
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
 from dgorl.estimator.expansion.idle import idle_hypothesis_set
-from dgorl.estimator.expansion.propagation import carry_over
-from dgorl.estimator.expansion.straight import find_curved_paths, motion_of, needs_path_loss
+from dgorl.estimator.expansion.propagation import propagate_hypotheses
+from dgorl.estimator.expansion.straight import explain_ambiguity, find_curved_paths, needs_path_loss
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.relative_motion import Connectivity, find_connectivity
 from dgorl.estimator.graph.component import Component, Group, Step, with_links
@@ -71,7 +71,7 @@ def expand(
     if before is not None and (idle := idle_hypothesis_set(step, before, groups)) is not None:
         return idle
     # Propagate the previous hypotheses by odometry, and add the components that are new to the set.
-    known = [] if before is None else carry_over(step, [h.component for h in before.hypotheses], groups, base)
+    known = [] if before is None else propagate_hypotheses(step, [h.component for h in before.hypotheses], groups, base)
     added = [fresh_component(step, component, base) for component in components]
     unions = [side_by_side([h, *(c for c in added if not c.sequences.keys() & h.sequences.keys())]) for h in known]
     union = with_links(step, unions[0] if unions else side_by_side(added))
@@ -182,7 +182,7 @@ def build_hypothesis_set(
         same = len(optima.mass) == 1 or pin <= graph.window.base
         recent_mass = float(mass) if same else _mass(step, graph.bodies, recent)
         hypotheses.append(Hypothesis(component, float(mass), float(p), recent, recent_mass))
-    motion, groups = motion_of(step, graph, optima.poses[0]), find_connectivity(graph.window, optima.poses[0])
+    motion, groups = explain_ambiguity(step, graph, optima.poses[0]), find_connectivity(graph.window, optima.poses[0])
     # A contradicting link does not show which robot is misplaced. A whole part of the team may be flipped.
     best = Residuals.of(graph.window, optima.poses[0])
     can_merge = not needs_path_loss(step, graph) and not find_contradicted(best, graph.bodies)
@@ -196,8 +196,8 @@ def build_hypothesis_set(
     close_pass = None if before is None else before.close_pass
     if close_pass is not None and not set(close_pass) <= set(graph.keys):
         close_pass = None
-    begun = step.index if before is None else before.first_checkpoint
-    return HypothesisSet(base, graph.bodies, tuple(hypotheses), agreed, motion, misfits, close_pass, begun)
+    first_checkpoint = step.index if before is None else before.first_checkpoint
+    return HypothesisSet(base, graph.bodies, tuple(hypotheses), agreed, motion, misfits, close_pass, first_checkpoint)
 
 
 def _find_agreed_pairs(
@@ -207,8 +207,8 @@ def _find_agreed_pairs(
     probability, keys, body = probabilities(optima.mass), graph.keys, graph.body[graph.newest]
     may_be_flipped = _make_beacon_flip_test(step, graph, optima, probability)
     # Compare each pair in the frame of a robot that moves, because its heading is known.
-    drives = [graph.window.has_moved(key) for key in keys]
-    settled = [
+    is_moving = [graph.window.has_moved(key) for key in keys]
+    agreed = [
         (a, b)
         for a, b in combinations(range(len(keys)), 2)
         if body[a] != body[b]
@@ -216,13 +216,13 @@ def _find_agreed_pairs(
         and not may_be_flipped(int(body[a]), int(body[b]))
         and (
             len(probability) == 1
-            or agreement(optima, probability, *((b, a) if drives[b] > drives[a] else (a, b)))
+            or agreement(optima, probability, *((b, a) if is_moving[b] > is_moving[a] else (a, b)))
             >= SEARCH.acceptance_probability
         )
         and is_well_determined(optima, a, b)
     ]
     world = None if graph.window.world is None else int(graph.body[graph.window.world])
-    return [(keys[a], keys[b]) for a, b in select_rigid_pairs(optima, body, world, settled)]
+    return [(keys[a], keys[b]) for a, b in select_rigid_pairs(optima, body, world, agreed)]
 
 
 def _make_beacon_flip_test(
@@ -241,8 +241,8 @@ def _make_beacon_flip_test(
     ):
         return lambda a, b: False
     turned = find_curved_paths(step, graph, optima.poses[0])
-    bent = {b for b, segments in enumerate(graph.bodies) if turned & set(segments)}
-    return lambda a, b: bool({a, b} & beacons) and not {a, b} & bent
+    curved = {b for b, segments in enumerate(graph.bodies) if turned & set(segments)}
+    return lambda a, b: bool({a, b} & beacons) and not {a, b} & curved
 
 
 def _shorten_hypothesis(step: Step, graph: HypothesisGraph, component: Component, pin: int, likely: bool) -> Component:
@@ -260,7 +260,7 @@ def _shorten_hypothesis(step: Step, graph: HypothesisGraph, component: Component
 
 def _mass(step: Step, groups: Sequence[Group], recent: Component) -> float:
     """Return the unnormalized log probability of a hypothesis whose older poses have been marginalized into a prior."""
-    unit = with_links(step, recent)
-    graph = hypothesis_graph_of(step.store, unit, groups, step.g)
-    poses = graph.start(unit)[None]
+    component = with_links(step, recent)
+    graph = hypothesis_graph_of(step.store, component, groups, step.g)
+    poses = graph.start(component)[None]
     return float(graph.weigh(poses, graph.graph.costs(poses)).mass[0])

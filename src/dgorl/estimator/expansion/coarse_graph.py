@@ -87,7 +87,7 @@ def coarsen(graph: HypothesisGraph, poses: Array) -> CoarseGraph:
         fixed=fixed,
         initial=poses[first_of],
         odometry=_odometry(p, anchor, first_of),
-        scalars=tuple(_readings(_widen(s, variance, p.radio), anchor, offset) for s in p.scalars if len(s.i)),
+        scalars=tuple(_measurements(_widen(s, variance, p.radio), anchor, offset) for s in p.scalars if len(s.i)),
         relative_poses=_relative(p.relative_poses, anchor, offset),
         priors=tuple(_prior(prior, anchor) for prior in p.priors if _is_on_coarse_poses(prior, first_of)),
         radio=p.radio,
@@ -114,9 +114,9 @@ def smooth(step: Step, component: Component) -> Component:
     From there, the full optimization needs a third of the iterations. Raises Undetermined if the graph leaves a pose
     undetermined.
     """
-    unit = with_links(step, component)
-    graph = hypothesis_graph_of(step.store, unit, [tuple(unit.sequences)], step.g)
-    start = graph.start(unit)
+    linked = with_links(step, component)
+    graph = hypothesis_graph_of(step.store, linked, [tuple(linked.sequences)], step.g)
+    start = graph.start(linked)
     coarse = coarsen(graph, start)
     found = coarse.graph.optimize(
         coarse.coarse(start[None]), SEARCH.coarse_tolerance, SEARCH.large_component_iterations
@@ -169,7 +169,7 @@ def _widen(s: Scalars, variance: Array, radio: tuple[float, float]) -> Scalars:
     return replace(s, sigma=np.sqrt(s.sigma**2 + slope**2 * (variance[s.i] + variance[s.j])))
 
 
-def _readings(s: Scalars, anchor: Indices, offset: Array) -> Scalars:
+def _measurements(s: Scalars, anchor: Indices, offset: Array) -> Scalars:
     """Attach measurements to coarse poses. Distances without a robust kernel are averaged per pair over 2.5 s."""
     i, j = anchor[s.i], anchor[s.j]
     at_i, at_j = se2.compose(offset[s.i], s.at_i), se2.compose(offset[s.j], s.at_j)

@@ -112,11 +112,11 @@ def expand_linked(
     # Pairs accepted in different sets may merge several components at once.
     groups = connected_sets((members[a], members[b]) for _, agreement in found for a, b in agreement.pairs)
     done: set[int] = set()
-    joined: list[Component] = []
+    merged: list[Component] = []
     for group in groups:
         mine = [agreement for _, agreement in found if any(members[a] in group for a, _ in agreement.pairs)]
         try:
-            joined.append(merge_accepted(step, mine, [components[k] for k in sorted(group)]))
+            merged.append(merge_accepted(step, mine, [components[k] for k in sorted(group)]))
         except Undetermined:
             continue
         done |= group
@@ -126,7 +126,7 @@ def expand_linked(
         for each, agreement in found
         if len(set(each.linked) - done) + sum(bool(group & set(each.linked)) for group in groups) > 1
     ]
-    return [*(component for k, component in enumerate(components) if k not in done), *joined], hypothesis_sets
+    return [*(component for k, component in enumerate(components) if k not in done), *merged], hypothesis_sets
 
 
 def _find_sets(
@@ -203,13 +203,13 @@ def _find_usable_times(
     A merged segment has no poses before its sliding window, unless a hypothesis still holds them.
     """
     in_hypotheses = {key: s.first for c in previous for key, s in c.hypotheses[0].component.sequences.items()}
-    joined = {
+    merged = {
         key: min(component.sequences[key].first, in_hypotheses.get(key, inf)) / KEYFRAMES_PER_SECOND
         for component in components
         if len(component.sequences) > 1
         for key in component.segments
     }
-    return {key: max(joined.get(key, -inf), valid_from.get(key, -inf)) for key in (*joined, *valid_from)}
+    return {key: max(merged.get(key, -inf), valid_from.get(key, -inf)) for key in (*merged, *valid_from)}
 
 
 def _find_predecessor(previous: Sequence[HypothesisSet], components: Sequence[Component]) -> HypothesisSet | None:

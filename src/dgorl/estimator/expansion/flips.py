@@ -50,21 +50,21 @@ def resolve_flips(
     base = min(component.sequences[key].first for key in component.segments)
     graph = hypothesis_graph_of(step.store, component, groups, step.g)
     known = graph.start(component)
-    close_passes, loose = (
+    close_passes, unknown_headings = (
         _find_open_passes(graph.window, known, since),
         dict(_find_ambiguous_headings(graph.window, since)),
     )
-    turned = [start for rows in loose.values() for start in _other_headings(known, rows)]
+    turned = [start for rows in unknown_headings.values() for start in _other_headings(known, rows)]
     if not (close_passes or turned):
         return component, None
     tried = graph.optimize(np.stack([known, *flipped_guesses(graph, known, close_passes), *turned]), tolerance)
     optima = distinct(tried)
     if len(optima.mass) > 1 and (ambiguous := _find_ambiguous_pairs(graph, optima, step.store.configuration.status)):
         found = build_hypothesis_set(step, graph, optima, component, base, None)
-        settled = [pair for pair in combinations(graph.keys, 2) if pair not in ambiguous]
+        agreed = [pair for pair in combinations(graph.keys, 2) if pair not in ambiguous]
         close_pass = None if turned else _choose_pass_to_report(close_passes, ambiguous)
-        return _without(component, loose.keys()), replace(
-            found, agreed=dict.fromkeys(settled, SEARCH.confirmations), close_pass=close_pass
+        return _without(component, unknown_headings.keys()), replace(
+            found, agreed=dict.fromkeys(agreed, SEARCH.confirmations), close_pass=close_pass
         )
     best = int(np.argmax(tried.mass))
     if not tried.mass[best] > tried.mass[0] + SEARCH.min_log_mass_gain:

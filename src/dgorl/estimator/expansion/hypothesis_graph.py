@@ -15,7 +15,7 @@ from math import pi
 import numpy as np
 
 from dgorl import _core, se2
-from dgorl.estimator.expansion.candidates.bodies import Drift, Sightings, drift, sightings
+from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, Drift, bin_measurements, drift
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.tuning import GRAPH
@@ -117,13 +117,13 @@ class HypothesisGraph:
         """Return the accumulated odometry uncertainty at every pose of the segments."""
         return drift(self.window.problem, [(first, count) for first, _, count in self.window.layout.values()])
 
-    def sightings(self, body: Indices, poses: Array, noise: Drift) -> list[Sightings]:
+    def bin_measurements(self, body: Indices, poses: Array, noise: Drift) -> list[BinnedMeasurements]:
         """Return the measurements between rigidly moved groups of robots (bodies), averaged in time bins.
 
         ``body`` (N,) gives the body index of each pose, or −1 to ignore it. ``poses`` (N, 3) are in their bodies'
         frames, and ``noise`` is their odometry uncertainty.
         """
-        return sightings(self.window.problem, self.window.stamps, body, poses, noise)
+        return bin_measurements(self.window.problem, self.window.stamps, body, poses, noise)
 
 
 def hypothesis_graph_of(

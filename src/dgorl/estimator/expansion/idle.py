@@ -15,7 +15,7 @@ import numpy as np
 from dgorl.estimate import ReasonCode
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.expansion.hypothesis_graph import hypothesis_graph_of
-from dgorl.estimator.expansion.propagation import carry_over
+from dgorl.estimator.expansion.propagation import propagate_hypotheses
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.stationary import is_stationary
 from dgorl.estimator.graph.component import Component, Group, Step, with_links
@@ -40,7 +40,7 @@ def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Grou
     if not all(is_stationary(step.segments[key], step.g - SEARCH.idle_window_s, step.g) for key in keys):
         return None
     base = max(before.base, floor((step.g - SEARCH.idle_window_s) * KEYFRAMES_PER_SECOND))
-    (best,) = carry_over(step, [before.hypotheses[0].component], groups, base)
+    (best,) = propagate_hypotheses(step, [before.hypotheses[0].component], groups, base)
     if len(best.sequences) < len(keys) or best.priors or with_links(step, best).links:
         return None
     graph = hypothesis_graph_of(step.store, best, groups, step.g)

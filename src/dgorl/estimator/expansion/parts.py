@@ -38,10 +38,10 @@ class Parts:
 
     def __post_init__(self) -> None:
         self._component_of = {key: k for k in self.linked for key in self.components[k].segments}
-        self._readings: dict[tuple[int, int], int] = {}
+        self._component_counts: dict[tuple[int, int], int] = {}
         for (a, b), count in self.counts.items():
             pair = _pair(self._component_of[a], self._component_of[b])
-            self._readings[pair] = self._readings.get(pair, 0) + count
+            self._component_counts[pair] = self._component_counts.get(pair, 0) + count
         self._taken: set[int] = set()
         self._part_of = {k: {k} for k in self.linked}
         """For each component's index, the indices of the components that the subsets chosen so far connect it to."""
@@ -58,7 +58,7 @@ class Parts:
         measurements. ``checkpoint`` is the index of the checkpoint. ``still_linked`` returns those segments of a
         hypothesis set that measurements still connect.
         """
-        begun: list[tuple[Part, HypothesisSet | None]] = []
+        continued: list[tuple[Part, HypothesisSet | None]] = []
         for hypothesis_set in previous:
             if (
                 checkpoint - hypothesis_set.first_checkpoint < SEARCH.part_lifetime_checkpoints
@@ -69,11 +69,11 @@ class Parts:
                 )
                 if len(part) > 1 and not self._taken & part.keys():
                     self._take(part)
-                    begun.append((part, hypothesis_set))
-        for part, _ in begun:
+                    continued.append((part, hypothesis_set))
+        for part, _ in continued:
             self._grow(part)
-        yield from begun
-        for (a, b), count in sorted(self._readings.items(), key=lambda item: (-item[1], item[0])):
+        yield from continued
+        for (a, b), count in sorted(self._component_counts.items(), key=lambda item: (-item[1], item[0])):
             if count < OBSERVABILITY.min_link_measurements or self._taken & {a, b} or b in self._part_of[a]:
                 continue
             part = {a: self._excerpt(a, {b}), b: self._excerpt(b, {a})}
@@ -105,7 +105,10 @@ class Parts:
                 and k not in self._taken
                 and min(self._size(k), SEARCH.max_excerpt_segments) <= room
                 and not self._part_of[k] & part.keys()
-                and any(self._readings.get(_pair(k, other), 0) >= OBSERVABILITY.min_link_measurements for other in part)
+                and any(
+                    self._component_counts.get(_pair(k, other), 0) >= OBSERVABILITY.min_link_measurements
+                    for other in part
+                )
             ]
             if not eligible:
                 return

@@ -20,49 +20,51 @@ from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 
 
-def carry_over(step: Step, hypotheses: Sequence[Component], groups: Sequence[Group], base: int) -> list[Component]:
+def propagate_hypotheses(
+    step: Step, hypotheses: Sequence[Component], groups: Sequence[Group], base: int
+) -> list[Component]:
     """Propagate hypotheses to the checkpoint, keeping the segments in ``groups`` from the keyframe ``base`` on.
 
     Older measurements between different components are dropped. Older data within a merged component is marginalized
     into a prior that all hypotheses share. Raises Undetermined if a marginalized pose is undetermined.
     """
     keys = {key for group in groups for key in group}
-    units = [extend(restrict(excerpt(unit, keys), keys), step.segments, step.g) for unit in hypotheses]
-    old = [group for group in groups if any(_first_keyframe(units[0], key) < base for key in group)]
+    components = [extend(restrict(excerpt(component, keys), keys), step.segments, step.g) for component in hypotheses]
+    old = [group for group in groups if any(_first_keyframe(components[0], key) < base for key in group)]
     if not old:
-        return units
-    priors = [p for p in units[0].priors if not any(p.reference in group for group in old)]
+        return components
+    priors = [p for p in components[0].priors if not any(p.reference in group for group in old)]
     for group in old:
         # A prior from before a close pass goes to the largest group only. In two groups it would be counted twice.
-        inside = restrict(excerpt(units[0], group) if group == max(old, key=len) else units[0], group)
+        inside = restrict(excerpt(components[0], group) if group == max(old, key=len) else components[0], group)
         if len(inside.sequences) > 1:
             inside = with_links(step, inside)
             window = assemble(step.store, inside, inside.start, step.g, base)
             unknowns = linearize_parameters(step.store, window, inside.priors, window.problem.initial, base)
             priors += marginalize(window, inside.priors, window.problem.initial, base, unknowns=unknowns)
-    return [Component(_from_keyframe(unit, base), tuple(priors)) for unit in units]
+    return [Component(_from_keyframe(component, base), tuple(priors)) for component in components]
 
 
-def _first_keyframe(unit: Component, key: SegmentKey) -> int:
+def _first_keyframe(component: Component, key: SegmentKey) -> int:
     """Return a segment's first keyframe. For the world or a missing segment, return a value later than any keyframe."""
-    return unit.sequences[key].first if key in unit.sequences and key != WORLD_KEY else 2**62
+    return component.sequences[key].first if key in component.sequences and key != WORLD_KEY else 2**62
 
 
-def _from_keyframe(unit: Component, base: int) -> Mapping[SegmentKey, PoseSequence]:
+def _from_keyframe(component: Component, base: int) -> Mapping[SegmentKey, PoseSequence]:
     """Return a component's pose sequences from the keyframe ``base`` on."""
     kept = {}
-    for key, sequence in unit.sequences.items():
+    for key, sequence in component.sequences.items():
         skip = 0 if key == WORLD_KEY else max(base - sequence.first, 0)
         if skip < len(sequence.poses):
             kept[key] = PoseSequence(sequence.first + skip, sequence.poses[skip:])
     return kept
 
 
-Weighed = tuple[float, TeamState]
+WeightedState = tuple[float, TeamState]
 """The probability of a hypothesis, and the state of the team under that hypothesis."""
 
 
-def hypotheses_now(store: MeasurementStore, hypothesis_set: HypothesisSet, now: float) -> list[Weighed]:
+def hypotheses_now(store: MeasurementStore, hypothesis_set: HypothesisSet, now: float) -> list[WeightedState]:
     """Propagate a set's hypotheses to ``now`` seconds, and return them with the most probable first.
 
     A hypothesis whose graph leaves a pose undetermined is omitted.
@@ -78,18 +80,18 @@ def hypotheses_now(store: MeasurementStore, hypothesis_set: HypothesisSet, now: 
     if not found:
         return []
     probability = probabilities(np.array([mass for mass, _ in found]))
-    weighed = [(float(p), state) for p, (_, state) in zip(probability, found, strict=True)]
-    return sorted(weighed, key=lambda item: -item[0])
+    weighted = [(float(p), state) for p, (_, state) in zip(probability, found, strict=True)]
+    return sorted(weighted, key=lambda item: -item[0])
 
 
 def _propagate_to_now(step: Step, hypothesis_set: HypothesisSet, hypothesis: Hypothesis) -> tuple[float, TeamState]:
     """Extend a hypothesis to the time ``step.g``, and return its log probability mass and the team's poses."""
-    unit = recent = extend(hypothesis.recent, step.segments, step.g)
-    if not unit.segments:
+    component = recent = extend(hypothesis.recent, step.segments, step.g)
+    if not component.segments:
         raise Undetermined("the hypothesis has no trajectory segment left")
-    unit = with_links(step, unit)
-    graph = hypothesis_graph_of(step.store, unit, hypothesis_set.groups, step.g)
-    optima = graph.optimize(graph.start(unit)[None], GRAPH.update_tolerance)
+    component = with_links(step, component)
+    graph = hypothesis_graph_of(step.store, component, hypothesis_set.groups, step.g)
+    optima = graph.optimize(graph.start(component)[None], GRAPH.update_tolerance)
     solution = Solution(optima.poses[0], float(optima.cost[0]), 0, "converged", optima.covariance[0])
     mass = hypothesis.mass + float(optima.mass[0]) - hypothesis.recent_mass
     return mass, propagate_team(graph.window, step.g, solution, consider_covariance(step.store, recent), held=True)

@@ -23,7 +23,7 @@ from dgorl.estimator.optimization.problem import Problem
 from dgorl.estimator.optimization.residuals import measures_distance
 from dgorl.se2 import Array
 
-IGNORED_SIGMA_FACTOR = 1e3
+IGNORED_SIGMA_FACTOR = 1e6
 """Measurements are left out by multiplying their σ by this factor, which keeps the graph's structure."""
 
 

@@ -35,9 +35,9 @@ def odometry_wander(delta: Array, covariance: Array) -> float:
     line, _ = np.linalg.qr(
         np.column_stack([np.ones(count + 1), traveled if traveled[-1] > 0 else np.arange(count + 1)])
     )
-    bend = np.stack([after.astype(float), lever], axis=-1)
-    bend -= np.tensordot(line, np.tensordot(line, bend, (0, 0)), 1)
-    spread = (np.einsum("tka,tkb->kab", bend, bend) * covariance[:, 1:, 1:]).sum()
+    deviation = np.stack([after.astype(float), lever], axis=-1)
+    deviation -= np.tensordot(line, np.tensordot(line, deviation, (0, 0)), 1)
+    spread = (np.einsum("tka,tkb->kab", deviation, deviation) * covariance[:, 1:, 1:]).sum()
     return sqrt(max(float(spread), 0.0) / (count + 1))
 
 
@@ -58,7 +58,7 @@ def mirror_fits(paths: Sequence[Array], wander: Sequence[float]) -> bool:
     return all(straight(path, noise) for path, noise in zip(paths, wander, strict=True))
 
 
-def motion_of(step: Step, graph: HypothesisGraph, poses: Array) -> ReasonCode:
+def explain_ambiguity(step: Step, graph: HypothesisGraph, poses: Array) -> ReasonCode:
     """Return the reason why the poses are ambiguous, such as that no robot has moved or all have driven straight.
 
     ``poses`` (N, 3) is the best hypothesis. The result is ``ReasonCode.NONE`` if no such reason applies.

@@ -46,7 +46,7 @@ class Expansion:
     g: float
     low: float
 
-    def place(
+    def locate(
         self, found: Sequence[Component], hypothesis_sets: Sequence[HypothesisSet], health: Health
     ) -> ExpansionResult:
         """Search for the components' relative poses without the faulty robots, and then locate the faulty robots.
@@ -70,7 +70,7 @@ class Expansion:
                 continue
             still_excluded[fault.faulty] = valid_from[fault.faulty] = self.g
             if fault.without:
-                components, known = self._dissolve(fault, components, known, valid_from)
+                components, known = self._discard_distorted(fault, components, known, valid_from)
             components = [c for c in components if fault.faulty not in c.segments]
             known = [c for c in known if fault.faulty not in c.segments]
         # Excluded robots are located relative to the others.
@@ -82,7 +82,7 @@ class Expansion:
             Health(fault_hypotheses=tuple(unresolved), excluded=still_excluded, valid_from=valid_from),
         )
 
-    def _dissolve(
+    def _discard_distorted(
         self,
         fault: FaultHypothesis,
         components: Sequence[Component],
@@ -91,11 +91,11 @@ class Expansion:
     ) -> tuple[list[Component], list[HypothesisSet]]:
         """Replace the estimates that a faulty robot distorted with those that were made without it."""
         assert fault.faulty is not None
-        rest = [self._alone(key, valid_from) for key in sorted(fault.segments - {fault.faulty})]
+        rest = [self._single_component(key, valid_from) for key in sorted(fault.segments - {fault.faulty})]
         rival = [fault.without[fault.faulty]]
-        joined, known = expand_linked(self.store, rival, rest, valid_from, self.g)
+        merged, known = expand_linked(self.store, rival, rest, valid_from, self.g)
         kept = [c for c in components if not fault.segments & set(c.segments)]
-        return [*kept, *joined], [*(c for c in hypothesis_sets if not fault.segments & c.segments), *known]
+        return [*kept, *merged], [*(c for c in hypothesis_sets if not fault.segments & c.segments), *known]
 
     def _locate_excluded(
         self,
@@ -110,7 +110,7 @@ class Expansion:
         They are located only if ``hypothesis_sets`` is empty, which means that the trusted robots are merged.
         ``still_excluded`` maps each excluded robot to the last time at which it failed to fit. It is updated in place.
         """
-        singles = [self._alone(key, valid_from) for key in sorted(still_excluded)]
+        singles = [self._single_component(key, valid_from) for key in sorted(still_excluded)]
         all_components = [*components, *singles]
         seen: list[HypothesisSet] = []
         if not hypothesis_sets:
@@ -123,6 +123,6 @@ class Expansion:
         still_excluded.update({key: self.g for key in still_excluded if key not in fitting})
         return all_components, [*hypothesis_sets, *seen]
 
-    def _alone(self, key: SegmentKey, valid_from: Stamps) -> Component:
+    def _single_component(self, key: SegmentKey, valid_from: Stamps) -> Component:
         segment = next(t for t in self.store.segments if t.key == key)
         return single_component(segment, max(self.low, valid_from.get(key, self.low)), self.g)

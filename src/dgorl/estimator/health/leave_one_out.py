@@ -51,7 +51,7 @@ class FaultHypothesis:
     misfit: float = 0.0
     """The mean clipped squared residual. It decides when to test again if no member could be blamed."""
 
-    def rests(self, g: float, misfit: float) -> bool:
+    def is_waiting_to_retry(self, g: float, misfit: float) -> bool:
         """Return whether to skip the test at ``g`` seconds, because leaving out a robot recently did not help."""
         return (
             self.faulty is None
@@ -86,12 +86,12 @@ def leave_one_out_tests(
         return []
     linked = [hypothesis_set.hypotheses[0].component for hypothesis_set in hypothesis_sets]
     inside = {key for component in linked for key in component.segments}
-    wholes = [*linked, *(c for c in components if not inside & set(c.segments))]
+    groups = [*linked, *(c for c in components if not inside & set(c.segments))]
     known = {fault.segments: fault for fault in before}
-    large = sum(len(whole.segments) for whole in wholes) > GRAPH.max_joint_segments
-    turn = int(g // CHECKPOINT_INTERVAL) % len(wholes) if large else 0
+    large = sum(len(whole.segments) for whole in groups) > GRAPH.max_joint_segments
+    turn = int(g // CHECKPOINT_INTERVAL) % len(groups) if large else 0
     found = []
-    for k, whole in enumerate(wholes):
+    for k, whole in enumerate(groups):
         last = known.get(frozenset(whole.segments))
         if large and k != turn and (last is None or not last.without):
             found += [last] if last is not None else []
@@ -106,7 +106,7 @@ def leave_one_out_tests(
 def leave_one_out_test(
     store: MeasurementStore,
     whole: Component,
-    joined: Sequence[Component],
+    components: Sequence[Component],
     valid_from: Mapping[SegmentKey, float],
     g: float,
     before: FaultHypothesis | None,
@@ -114,25 +114,25 @@ def leave_one_out_test(
 ) -> FaultHypothesis | None:
     """Look for the faulty robot if ``whole``, a component or a best hypothesis, does not fit at ``g`` seconds.
 
-    ``joined`` holds the current components. ``valid_from`` gives, for some segments, the time from which their data is
-    used. ``before`` is the previous result for the same segments. ``tried`` is the number of worst-fitting robots that
-    are left out, one at a time.
+    ``components`` holds the current groups of merged robots. ``valid_from`` gives, for some segments, the time from
+    which their data is used. ``before`` is the previous result for the same segments. ``tried`` is the number of
+    worst-fitting robots that are left out, one at a time.
     """
     keys = frozenset(whole.segments)
     if not HEALTH.min_leave_one_out_members <= len(keys) <= GRAPH.max_joint_segments or whole.has_world:
         return None
     fit = _fit(store, whole, g)
-    if fit.good:
+    if fit.is_good:
         return None
-    if before is not None and before.rests(g, fit.total / fit.count):
+    if before is not None and before.is_waiting_to_retry(g, fit.total / fit.count):
         return before
-    for component in joined:
+    for component in components:
         rest = frozenset(component.segments)
-        if len(keys - rest) == 1 and rest < keys and (left := _fit(store, component, g)).good:
+        if len(keys - rest) == 1 and rest < keys and (left := _fit(store, component, g)).is_good:
             (faulty,) = keys - rest
             return (
                 _continue_count(FaultHypothesis(g, keys, {}, g, faulty, 1), before)
-                if left.explained_by_absence(fit)
+                if left.explains_misfit_of(fit)
                 else None
             )
     base = max(_choose_start_time(before, g), *(max(key.begin, valid_from.get(key, key.begin)) for key in keys))
@@ -150,9 +150,9 @@ def leave_one_out_test(
             continue
         best = hypothesis_set.hypotheses[0]
         left = _fit(store, best.component, g)
-        if left.good:
+        if left.is_good:
             masses[key] = best.mass + _count_measurements(store, best.component, base, g) / 2
-            if left.explained_by_absence(fit):
+            if left.explains_misfit_of(fit):
                 found[key] = hypothesis_set
     # The faulty robot is the member whose removal explains the measurements best, with p ≥ 0.999.
     faulty_robots = [
@@ -208,10 +208,10 @@ class _Fit:
     members: Mapping[SegmentKey, float]
 
     @property
-    def good(self) -> bool:
+    def is_good(self) -> bool:
         return self.total <= chi2_limit(max(self.count, 1))
 
-    def explained_by_absence(self, whole: _Fit) -> bool:
+    def explains_misfit_of(self, whole: _Fit) -> bool:
         """Return whether leaving out one robot explains why the ``whole`` team fits badly.
 
         This object describes the remaining robots. They must fit well, and the omitted measurements must fit worse than

@@ -46,7 +46,7 @@ def find_unresolved(situation: Situation, limit: float = 1.0) -> tuple[list[Pair
     return unresolved, sorted(movers)
 
 
-def opening(situation: Situation, movers: Sequence[SegmentKey]) -> dict[SegmentKey, Command]:
+def initial_circles(situation: Situation, movers: Sequence[SegmentKey]) -> dict[SegmentKey, Command]:
     """Return a speed and turn rate for each robot in ``movers``, for use while only their distances are known.
 
     The robots drive circles of different sizes, which makes their relative poses observable.
@@ -67,7 +67,9 @@ def plan_exploration(
     informed = {key for pair in scored for key in pair}
     # Standing still is no candidate: it would always be the safest choice, and nothing would ever change.
     candidates = [(speed, share * turn_rate) for share in TUNING.candidate_turns]
-    commands = {key: candidates if key in informed else [first] for key, first in opening(situation, movers).items()}
+    commands = {
+        key: candidates if key in informed else [first] for key, first in initial_circles(situation, movers).items()
+    }
     reach = situation.configuration.maneuvers.clearance + 2 * speed * (DELAY + CHECKPOINT_INTERVAL)
     near = [pair for pair in situation.estimated_distances(reach) if not commands.keys().isdisjoint(pair)]
     pairs = sorted({*scored, *near})

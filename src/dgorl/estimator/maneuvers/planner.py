@@ -13,7 +13,7 @@ from math import ceil, floor
 
 from dgorl.estimate import Maneuver
 from dgorl.estimator.maneuvers.clearance import Maneuvers, is_clear, keep_clear, shortest_duration
-from dgorl.estimator.maneuvers.exploration import Command, find_unresolved, opening, plan_exploration
+from dgorl.estimator.maneuvers.exploration import Command, find_unresolved, initial_circles, plan_exploration
 from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Pair, Situation, active_segments
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.maneuvers.weave import plan_weaves
@@ -84,7 +84,7 @@ def _explore(situation: Situation, plan: _Plan, unlinked: set[SegmentKey], elaps
     """
     commands: dict[SegmentKey, Command] = {}
     if unlinked and any(not unlinked.isdisjoint(pair) for pair in situation.links):
-        commands = opening(situation, [key for key in find_unresolved(situation)[1] if key in unlinked])
+        commands = initial_circles(situation, [key for key in find_unresolved(situation)[1] if key in unlinked])
     active = (pair for pair in plan.unresolved if all(key in situation.segments for key in pair))
     if any(situation.uncertainty(*pair) > plan.limit for pair in active):
         commands |= {key: command for key, command in plan.arcs.items() if key in situation.segments}

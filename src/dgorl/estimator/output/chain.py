@@ -45,7 +45,7 @@ class Step(NamedTuple):
         """The uncertainty of this step in meters, which serves as its length in the path search."""
         return sqrt(self.tangent[0, 0] + self.tangent[1, 1]) + OUTPUT.chain_lever_arm_m * sqrt(self.tangent[2, 2])
 
-    def backwards(self) -> Step:
+    def inverted(self) -> Step:
         """Return the inverse step T_b_a with its covariance."""
         turned = se2.adjoint(self.pose)
         return Step(se2.inverse(self.pose), turned @ self.tangent @ turned.T)
@@ -113,7 +113,7 @@ def _steps(estimates: Mapping[str, Mapping[str, PeerEstimate]], peer: str) -> It
             step = Step(seen.pose, seen.tangent_covariance)
             if seen.status is Status.TRACKED:
                 yield observer, name, step
-                yield name, observer, step.backwards()
+                yield name, observer, step.inverted()
             elif seen.status is Status.POSITION and name == peer:
                 yield observer, name, step
 
@@ -123,9 +123,9 @@ def _shortest_path(estimates: Mapping[str, Mapping[str, PeerEstimate]], ego: str
 
     The search uses Dijkstra's algorithm. The list is empty if there is no path.
     """
-    leads: dict[str, list[tuple[str, Step]]] = {}
+    outgoing: dict[str, list[tuple[str, Step]]] = {}
     for a, b, step in _steps(estimates, peer):
-        leads.setdefault(a, []).append((b, step))
+        outgoing.setdefault(a, []).append((b, step))
     queue: list[tuple[float, str, int]] = [(0.0, ego, -1)]
     taken: list[tuple[Step, int]] = []
     """The steps explored so far, each with the index of its predecessor."""
@@ -133,15 +133,15 @@ def _shortest_path(estimates: Mapping[str, Mapping[str, PeerEstimate]], ego: str
     while queue:
         length, name, last = heappop(queue)
         if name == peer:
-            way = []
+            path = []
             while last >= 0:
                 step, last = taken[last]
-                way.append(step)
-            return way[::-1]
+                path.append(step)
+            return path[::-1]
         if name in done:
             continue
         done.add(name)
-        for other, step in leads.get(name, ()):
+        for other, step in outgoing.get(name, ()):
             if other not in done:
                 taken.append((step, last))
                 heappush(queue, (length + step.length, other, len(taken) - 1))
@@ -160,27 +160,25 @@ def _composed(steps: list[Step]) -> tuple[Array, Array, Array]:
         back = se2.adjoint(se2.inverse(rest))
         tangent = back @ step.tangent @ back.T
         here = se2.compose(step.pose, rest)
-        straight = first_order(here, tangent)
+        linear = first_order(here, tangent)
         # A bearing error moves the peer on an arc around the step's first robot, and a heading error moves it on an arc
         # around the second.
-        bend = (
-            with_second_order(here, straight)
-            - straight
-            + rotate_covariance(step.pose[2], _arc(rest, step.tangent[2, 2]))
+        second_order = (
+            with_second_order(here, linear) - linear + rotate_covariance(step.pose[2], _arc(rest, step.tangent[2, 2]))
         )
         # Express both terms in the peer's frame, which is common to all steps.
-        parts.append((tangent, rotate_covariance(-here[2], bend)))
+        parts.append((tangent, rotate_covariance(-here[2], second_order)))
         rest = here
-    sigma = np.array([sqrt(float(np.trace((tangent + bend)[:2, :2]))) for tangent, bend in parts])
+    sigma = np.array([sqrt(float(np.trace((tangent + second_order)[:2, :2]))) for tangent, second_order in parts])
     weight = np.maximum(sigma, OUTPUT.min_chain_weight * sigma.max()) if sigma.any() else np.ones(len(parts))
     weight /= weight.sum()
     tangent = np.sum([part / w for (part, _), w in zip(parts, weight, strict=True)], axis=0)
-    bend = np.sum([part / w for (_, part), w in zip(parts, weight, strict=True)], axis=0)
-    return rest, first_order(rest, tangent) + rotate_covariance(rest[2], bend), tangent
+    second_order = np.sum([part / w for (_, part), w in zip(parts, weight, strict=True)], axis=0)
+    return rest, first_order(rest, tangent) + rotate_covariance(rest[2], second_order), tangent
 
 
 def _arc(rest: Array, variance: float) -> Array:
     """Return the second-order covariance term (3, 3) of a peer at ``rest`` (3,) for the observer's heading variance."""
     turn = np.array([-rest[1], rest[0], 1.0])
-    straight: Array = variance * np.outer(turn, turn)
-    return with_second_order(rest, straight) - straight
+    linear: Array = variance * np.outer(turn, turn)
+    return with_second_order(rest, linear) - linear

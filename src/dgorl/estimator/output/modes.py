@@ -35,17 +35,17 @@ def limit_to_uniform_heading(seen: Relative) -> Relative:
     if not seen.tangent[2, 2] > UNIFORM_ANGLE_VARIANCE:
         return seen
     x, y, _ = seen.pose
-    straight = first_order(seen.pose, seen.tangent)
-    least = ROUNDING * float(np.trace(straight))
+    linear = first_order(seen.pose, seen.tangent)
+    least = ROUNDING * float(np.trace(linear))
     for turn in np.array([[-y, x, 1.0], [0.0, 0.0, 1.0]]):  # A rotation of the ego, then one of the peer.
-        values, vectors = np.linalg.eigh(straight)
+        values, vectors = np.linalg.eigh(linear)
         most = 1.0 / float(np.sum((turn @ vectors) ** 2 / np.maximum(values, least)))
-        straight = straight - max(most - UNIFORM_ANGLE_VARIANCE, 0.0) * np.outer(turn, turn)
-    turn = straight[2] / straight[2, 2]
-    straight = straight - max(straight[2, 2] - UNIFORM_ANGLE_VARIANCE, 0.0) * np.outer(turn, turn)
-    values, vectors = np.linalg.eigh(straight)  # The subtractions can leave slightly negative eigenvalues.
-    straight = vectors * np.maximum(values, least) @ vectors.T
-    return Relative(seen.pose, with_second_order(seen.pose, straight), rotate_covariance(-seen.pose[2], straight))
+        linear = linear - max(most - UNIFORM_ANGLE_VARIANCE, 0.0) * np.outer(turn, turn)
+    turn = linear[2] / linear[2, 2]
+    linear = linear - max(linear[2, 2] - UNIFORM_ANGLE_VARIANCE, 0.0) * np.outer(turn, turn)
+    values, vectors = np.linalg.eigh(linear)  # The subtractions can leave slightly negative eigenvalues.
+    linear = vectors * np.maximum(values, least) @ vectors.T
+    return Relative(seen.pose, with_second_order(seen.pose, linear), rotate_covariance(-seen.pose[2], linear))
 
 
 def find_modes(
@@ -61,24 +61,24 @@ def find_modes(
         if key not in relative:
             continue
         pose, covariance, tangent = relative[key]
-        for k, place in enumerate(found):
+        for k, mode in enumerate(found):
             # Compare with the tangent covariance. The published one is widened to cover the curve of the range ring, so
             # it would merge distinct poses on that ring.
-            difference, known = se2.between(place.pose, pose), place.tangent_covariance
+            difference, known = se2.between(mode.pose, pose), mode.tangent_covariance
             if known is not None and difference @ np.linalg.solve(known, difference) <= SEARCH.same_optimum_sigmas**2:
-                found[k] = replace(place, probability=place.probability + probability)
+                found[k] = replace(mode, probability=mode.probability + probability)
                 break
         else:
             found.append(PeerHypothesis(probability, pose, covariance, tangent))
-    said = published_probabilities(np.array([place.probability for place in found]))
-    found = [_published(place, float(p)) for place, p in zip(found, said, strict=True)]
-    return tuple(sorted(found, key=lambda place: -place.probability))
+    published = published_probabilities(np.array([mode.probability for mode in found]))
+    found = [_published(mode, float(p)) for mode, p in zip(found, published, strict=True)]
+    return tuple(sorted(found, key=lambda mode: -mode.probability))
 
 
-def _published(place: PeerHypothesis, probability: float) -> PeerHypothesis:
-    if place.tangent_covariance is None:
-        return replace(place, probability=probability)
-    seen = limit_to_uniform_heading(Relative(place.pose, place.covariance, place.tangent_covariance))
+def _published(mode: PeerHypothesis, probability: float) -> PeerHypothesis:
+    if mode.tangent_covariance is None:
+        return replace(mode, probability=probability)
+    seen = limit_to_uniform_heading(Relative(mode.pose, mode.covariance, mode.tangent_covariance))
     return PeerHypothesis(probability, *seen)
 
 

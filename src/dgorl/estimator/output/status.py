@@ -46,7 +46,7 @@ def classify(
     return Status.TRACKED, Reason()
 
 
-def joined_status(
+def classify_as_text(
     ego: str, pose: Array, covariance: Array, configuration: Configuration, linear: Array | None = None
 ) -> tuple[Status, str]:
     """Return the result of :func:`classify` with the reason as text."""

@@ -25,7 +25,7 @@ from dgorl.estimator.calibration.noise import NoiseLevel, degrees_of_freedom
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
-from dgorl.estimator.expansion.propagation import Weighed, hypotheses_now
+from dgorl.estimator.expansion.propagation import WeightedState, hypotheses_now
 from dgorl.estimator.graph.propagation import Relative, TeamState
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.optimization.residuals import reported, residuals, weights
@@ -43,7 +43,7 @@ class HypothesisSetNow:
     ``motion`` names the property of the trajectories, if any, that leaves the poses ambiguous.
     """
 
-    hypotheses: tuple[Weighed, ...]
+    hypotheses: tuple[WeightedState, ...]
     motion: ReasonCode
     unfit: frozenset[SegmentKey] = frozenset()
     """The segments that no hypothesis explains."""
@@ -108,15 +108,17 @@ def calibration_of(checkpoint: Checkpoint, radio: Radio) -> TeamCalibration | No
     if not known.parameters and not checkpoint.noise:
         return None
     configured = {"rssi_at_1m": radio.rssi_at_1m_dbm, "path_loss_exponent": radio.path_loss_exponent}
-    learned = [parameter for parameter in known.parameters if PARAMETERS[parameter.name].odds < np.inf]
-    names, values = [parameter.name for parameter in learned], known.values_of(learned)
+    estimated = [parameter for parameter in known.parameters if PARAMETERS[parameter.name].odds < np.inf]
+    names, values = [parameter.name for parameter in estimated], known.values_of(estimated)
     scale = np.array([name.endswith("_scale") for name in names], dtype=bool)
     values = np.where(scale, np.exp(values), values + [configured.get(name, 0.0) for name in names])
     slope = np.where(scale, values, 1.0)
-    covariance = known.covariance_of(learned) * np.outer(slope, slope)
+    covariance = known.covariance_of(estimated) * np.outer(slope, slope)
     parameters = (
         LearnedParameter(*parameter, value, sigma, parameter in known.released)
-        for parameter, value, sigma in zip(learned, values.tolist(), np.sqrt(np.diag(covariance)).tolist(), strict=True)
+        for parameter, value, sigma in zip(
+            estimated, values.tolist(), np.sqrt(np.diag(covariance)).tolist(), strict=True
+        )
     )
     return TeamCalibration(checkpoint.stamp, tuple(parameters), tuple(_noise(checkpoint.noise)), covariance)
 
@@ -157,13 +159,13 @@ def optimized_graph(
         residual = residuals(state.window.problem, scalars, state.solution.poses)
         weight = weights(residual, scalars.loss)
         error = reported(scalars.kind, residual * scalars.sigma)
-        for i, j, stamp, *said in zip(scalars.i, scalars.j, stamps, residual, weight, error, strict=True):
+        for i, j, stamp, *values in zip(scalars.i, scalars.j, stamps, residual, weight, error, strict=True):
             a, b = robots[i], robots[j]
             row, column = names.index(a), names.index(b)
             adjacency[row, column] += 1
             adjacency[column, row] += 1
             if stamp > state.stamp - OUTPUT.edge_age_s:
-                recent.append(Edge(a, b, scalars.kind, float(stamp), *map(float, said)))
+                recent.append(Edge(a, b, scalars.kind, float(stamp), *map(float, values)))
     newest = {(edge.a, edge.b, edge.kind): edge for edge in recent}
     edges = tuple(newest.values())
     return OptimizedGraph(dict(sorted(poses.items())), edges, adjacency, tuple(recent), _link_states(state, recent))

@@ -42,11 +42,13 @@ class Updates:
     def __init__(self, checkpoint: Checkpoint, store: MeasurementStore) -> None:
         self.checkpoint, self._low = checkpoint, window_start(checkpoint.stamp, store.configuration.window)
         self._calibration = calibration_of(checkpoint, store.configuration.radio)
-        self._components = list(self._recent(store.with_calibration(checkpoint.sensors(store.configuration))))
+        self._components = list(
+            self._shorten_components(store.with_calibration(checkpoint.sensors(store.configuration)))
+        )
         self._cached_segments: list[list[Segment]] | None = None
         """The segments from which the caches below were built. Out-of-order odometry replaces them."""
         self._segments: dict[SegmentKey, Segment] = {}
-        self._prepared: list[LoadedComponent] = []
+        self._loaded: list[LoadedComponent] = []
         self._idle: dict[frozenset[SegmentKey], HypothesisSetNow] = {}
         self._planner = Planner(checkpoint.stamp)
 
@@ -60,8 +62,8 @@ class Updates:
     def _team_at(self, store: MeasurementStore, now: float) -> TeamNow:
         checkpoint = self.checkpoint
         found, faulty_robots = list[TeamState | HypothesisSet](), checkpoint.health.inconsistent
-        for component, state in self._joined(store, now):
-            resolved = self._reopen(store, component, state)
+        for component, state in self._optimize(store, now):
+            resolved = self._resolve_flips(store, component, state)
             best = resolved if isinstance(resolved, TeamState) else state
             # The wrong pose of a kidnapped robot can look like a close pass, which must not unsettle the other robots.
             suspects = self._find_suspects(best)
@@ -77,7 +79,7 @@ class Updates:
             joined,
             tuple(hypothesis_set for hypothesis_set in hypothesis_sets if hypothesis_set.hypotheses),
             faulty_robots,
-            tuple(state for _, state in self._grown(store, checkpoint.health.without_suspect.values(), now))
+            tuple(state for _, state in self._grow_and_optimize(store, checkpoint.health.without_suspect.values(), now))
             if checkpoint.health.without_suspect
             else (),
             formation=checkpoint.formation,
@@ -110,7 +112,7 @@ class Updates:
             )
         return self._idle[hypothesis_set.segments]
 
-    def _recent(self, store: MeasurementStore) -> Iterator[Component]:
+    def _shorten_components(self, store: MeasurementStore) -> Iterator[Component]:
         """Yield the checkpoint's groups of merged robots, with all but their last 10 s marginalized into a prior."""
         checkpoint = self.checkpoint
         for component in grow(store, checkpoint.components, self._low, checkpoint.stamp, checkpoint.health.valid_from):
@@ -120,40 +122,40 @@ class Updates:
                 except Undetermined:  # The updates will then find the component undetermined too.
                     yield component
 
-    def _joined(self, store: MeasurementStore, now: float) -> Iterator[tuple[Component, TeamState]]:
+    def _optimize(self, store: MeasurementStore, now: float) -> Iterator[tuple[Component, TeamState]]:
         """Yield each component with its optimum at ``now`` (seconds).
 
-        Where possible, each takes a single call into the core. This gives the same result as ``_grown``, bit for bit.
+        Where possible, each takes a single call into the core. That equals ``_grow_and_optimize`` bit for bit.
         """
         trajectories = [trajectory.segments for trajectory in store.trajectories.values()]
         if trajectories != self._cached_segments:
             self._cached_segments, self._segments = trajectories, {segment.key: segment for segment in store.segments}
-            self._prepared = [LoadedComponent(store, replace(component, links=())) for component in self._components]
+            self._loaded = [LoadedComponent(store, replace(component, links=())) for component in self._components]
         # Relative poses and beacon observations can merge components at any update, which needs the general path.
         apart = store.configuration.beacons and [len(c.segments) for c in self._components] != [len(self._segments)]
         if (
             apart
-            or any(map(self._counts, find_links(store, self._segments, self._low, now)))
+            or any(map(self._is_unmarginalized, find_links(store, self._segments, self._low, now)))
             or not core_suffices(store)
         ):
-            yield from self._grown(store, self._components, now)
+            yield from self._grow_and_optimize(store, self._components, now)
             return
-        for prepared in self._prepared:
+        for loaded in self._loaded:
             with suppress(Undetermined):  # If a pose is undetermined, the members are reported as not merged.
                 yield (
-                    prepared.component,
-                    prepared.update(
+                    loaded.component,
+                    loaded.update(
                         self._low, now, self.checkpoint.stamp - HEALTH.undetectable_s, HEALTH.update_outlier_sigmas
                     ),
                 )
 
-    def _counts(self, link: Link) -> bool:
+    def _is_unmarginalized(self, link: Link) -> bool:
         """Return whether a measured relative pose is too recent to have been marginalized into a prior."""
         return all(
             reaches_back_to(c, link.robot, link.stamp_robot) for c in self._components if link.robot in c.sequences
         )
 
-    def _grown(
+    def _grow_and_optimize(
         self, store: MeasurementStore, components: Iterable[Component], now: float
     ) -> Iterator[tuple[Component, TeamState]]:
         """Extend the components to ``now`` (seconds), and yield each one that has several members with its optimum."""
@@ -162,7 +164,9 @@ class Updates:
                 with suppress(Undetermined):
                     yield component, team_state(store, component, self._low, now)
 
-    def _reopen(self, store: MeasurementStore, component: Component, state: TeamState) -> TeamState | HypothesisSet:
+    def _resolve_flips(
+        self, store: MeasurementStore, component: Component, state: TeamState
+    ) -> TeamState | HypothesisSet:
         """Test a group of merged robots for flip ambiguities that have arisen since the checkpoint.
 
         Returns the poses of the best solution, or a hypothesis set while several solutions remain plausible. Close

@@ -29,7 +29,7 @@ from dgorl.measurements import WORLD
 Peers = Mapping[SegmentKey, Relative]
 """The pose of each other robot's trajectory segment relative to the observing robot, with its covariances."""
 
-LATELY_S = 30.0
+STATIONARY_SPAN_S = 30.0
 """A peer's reason text calls a robot stationary if it has not moved for this many seconds."""
 
 KEEP_MOVING = "keep moving within range"
@@ -250,7 +250,7 @@ class View:
     def _stationary(self, *segments: Segment) -> str | None:
         """Return the name of the first stationary robot among these trajectory segments, or None."""
         robots = (segment for segment in segments if not segment.key.beacon)
-        return next((t.key.robot for t in robots if is_stationary(t, self._now - LATELY_S, self._now)), None)
+        return next((t.key.robot for t in robots if is_stationary(t, self._now - STATIONARY_SPAN_S, self._now)), None)
 
     def _classify(self, seen: Relative) -> tuple[Status, Reason]:
         """Classify a peer by its covariance, leaving out the effect of the ego's own slightly late odometry."""

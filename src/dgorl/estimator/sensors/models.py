@@ -36,9 +36,9 @@ OFFSETS: Mapping[str, Offset] = {"range": ranging.OFFSET, "rssi": rssi.OFFSET, "
 """The offset parameter of each kind of measurement."""
 
 GYRO_PARAMETERS = tuple(gyro.PARAMETERS)
-OF_STEPS = (*odometry.OF_STEPS, *GYRO_PARAMETERS)
-OF_ENDS = odometry.OF_ENDS
-ODOMETRY_PARAMETERS = (*OF_STEPS, *OF_ENDS)
+MOTION_PARAMETERS = (*odometry.MOTION_PARAMETERS, *GYRO_PARAMETERS)
+MOUNTING_PARAMETERS = odometry.MOUNTING_PARAMETERS
+ODOMETRY_PARAMETERS = (*MOTION_PARAMETERS, *MOUNTING_PARAMETERS)
 """The names of a robot's odometry parameters, in the order that the C++ core expects.
 
 Those that change its motion come first, followed by those that shift its sensors' position.

@@ -27,10 +27,10 @@ PARAMETERS = {
     "lever_arm_left": ParameterModel(0.1, own=0.02, odds=0.1, scaled_by="lag"),
 }
 
-OF_ENDS = ("lag", "lever_arm", "lever_arm_left")
+MOUNTING_PARAMETERS = ("lag", "lever_arm", "lever_arm_left")
 """The parameters that move a robot's sensors relative to its odometry pose."""
 
-OF_STEPS = tuple(name for name in PARAMETERS if name not in OF_ENDS)
+MOTION_PARAMETERS = tuple(name for name in PARAMETERS if name not in MOUNTING_PARAMETERS)
 """The parameters that change the motion which a robot's odometry reports."""
 
 

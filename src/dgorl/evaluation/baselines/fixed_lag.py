@@ -19,7 +19,7 @@ from dgorl.configuration import Configuration
 from dgorl.errors import DgorlError, MissingExtraError, pip_install
 from dgorl.estimate import Estimate, OptimizedGraph, PeerEstimate, Status
 from dgorl.estimator.graph.propagation import Relative, relative_to
-from dgorl.estimator.output.status import joined_status
+from dgorl.estimator.output.status import classify_as_text
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.evaluation.baselines.fixed_lag_factors import MeasurementFactors
 from dgorl.evaluation.baselines.fixed_lag_graph import KeyframeChain, SmootherInput
@@ -140,7 +140,7 @@ class FixedLagTeam:
                 peers[peer] = PeerEstimate(None, None, Status.ISOLATED, 0.0, age, reason)
                 continue
             pose, covariance, tangent = relatives[peer]
-            status, reason = joined_status(robot, pose, covariance, self.configuration)
+            status, reason = classify_as_text(robot, pose, covariance, self.configuration)
             peers[peer] = PeerEstimate(pose, covariance, status, 1.0, age, reason, tangent_covariance=tangent)
         return Estimate(robot, now, peers, dict(self.history.rejected), lambda: _graph(robot, peers))
 

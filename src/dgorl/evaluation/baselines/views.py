@@ -10,7 +10,7 @@ from dgorl import _core
 from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate, OptimizedGraph, PeerEstimate, Status
 from dgorl.estimator.graph.propagation import Relative, relative_to, rotate_covariance, with_second_order
-from dgorl.estimator.output.status import joined_status
+from dgorl.estimator.output.status import classify_as_text
 from dgorl.evaluation.baselines.beliefs import Belief
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
@@ -54,7 +54,7 @@ def team_view(
 
 
 def _known_peer(robot: str, result: Relative, age: float, configuration: Configuration) -> PeerEstimate:
-    status, reason = joined_status(robot, result.pose, result.covariance, configuration)
+    status, reason = classify_as_text(robot, result.pose, result.covariance, configuration)
     return PeerEstimate(result.pose, result.covariance, status, 1.0, age, reason, tangent_covariance=result.tangent)
 
 

@@ -16,7 +16,7 @@ from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import optimize_and_marginalize, optimize_window
 from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.optimization import linearization, native
-from dgorl.estimator.sensors.models import ODOMETRY_PARAMETERS, OF_ENDS, Calibration, Parameter, Sensors
+from dgorl.estimator.sensors.models import MOUNTING_PARAMETERS, ODOMETRY_PARAMETERS, Calibration, Parameter, Sensors
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
@@ -76,7 +76,7 @@ def test_gradient_and_information_match_finite_differences(
         assert evidence.gradient[column] == pytest.approx(
             slope, rel=0.15 if is_approximate else 1e-3, abs=0.6 if is_approximate else 0.01
         )
-        if sensors == ("rssi",) and parameter.name in OF_ENDS:
+        if sensors == ("rssi",) and parameter.name in MOUNTING_PARAMETERS:
             continue  # RSSI constrains these so weakly that the curvature of the residuals dominates.
         assert evidence.information[column, column] == pytest.approx(
             curvature, rel=0.7 if is_approximate else 0.15, abs=1e-5

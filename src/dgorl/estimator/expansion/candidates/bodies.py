@@ -20,7 +20,7 @@ from dgorl.se2 import Array
 
 
 @dataclass(frozen=True)
-class Sightings:
+class BinnedMeasurements:
     """M time-averaged measurements of one kind between the rigid trajectories with the indices ``i`` and ``j`` (M,).
 
     The end points (M, 3) are in the frames of their trajectories. ``value`` and ``sigma`` are in the unit of the
@@ -90,9 +90,9 @@ def binned(code: Indices) -> Bins:
     return Bins(order, starts, np.diff(starts, append=len(order)))
 
 
-def sightings(
+def bin_measurements(
     problem: Problem, stamps: tuple[Array, ...], body: Indices, poses: Array, noise: Drift
-) -> list[Sightings]:
+) -> list[BinnedMeasurements]:
     """Return the measurements between rigidly moved groups of robots (bodies), averaged in time bins.
 
     ``body`` (N,) is the body index of each pose, and ``poses`` (N, 3) are in their bodies' frames. ``stamps`` holds the
@@ -141,16 +141,18 @@ def sightings(
     return found
 
 
-def _summarize(problem: Problem, kind: str, i: Indices, j: Indices, mean: Array, sigma: Array, loss: Loss) -> Sightings:
+def _summarize(
+    problem: Problem, kind: str, i: Indices, j: Indices, mean: Array, sigma: Array, loss: Loss
+) -> BinnedMeasurements:
     value, variance = mean[:, 7], mean[:, 8]
     distance = distances(kind, value, problem.radio)
     slope = slopes(kind, distance, problem.radio)
     whole = np.sqrt(sigma**2 + slope**2 * variance)
-    return Sightings(kind, i, j, mean[:, :3], mean[:, 3:6], mean[:, 6], value, whole, distance, slope, loss)
+    return BinnedMeasurements(kind, i, j, mean[:, :3], mean[:, 3:6], mean[:, 6], value, whole, distance, slope, loss)
 
 
 def body_graph(
-    found: list[Sightings], bodies: int, radio: tuple[float, float], inflate: Array | None = None
+    found: list[BinnedMeasurements], bodies: int, radio: tuple[float, float], inflate: Array | None = None
 ) -> _core.Graph:
     """Build a factor graph with one pose for each of ``bodies`` rigid trajectories, of which the first is fixed.
 

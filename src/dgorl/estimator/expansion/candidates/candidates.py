@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import _core, se2
-from dgorl.estimator.expansion.candidates.bodies import Sightings, body_graph
+from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, body_graph
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.residuals import errors, gradients, measures_distance
@@ -39,7 +39,7 @@ class Candidates:
 
 
 def candidates(
-    found: list[Sightings], radio: tuple[float, float], pi: Array, k: int, rng: Random, warm: Array
+    found: list[BinnedMeasurements], radio: tuple[float, float], pi: Array, k: int, rng: Random, warm: Array
 ) -> Candidates:
     """Return at most k poses T_a_b of the rigid trajectory b relative to a that fit the measurements ``found``.
 
@@ -53,14 +53,14 @@ def candidates(
     return Candidates(*_core.find_candidates(graph, spread, anchors, _annuli(found), warm, pi, k))
 
 
-def _ends(s: Sightings, m: Indices) -> tuple[Array, Array]:
+def _ends(s: BinnedMeasurements, m: Indices) -> tuple[Array, Array]:
     """Return the end points (M, 2) of the measurements with the indices ``m``, on trajectory 0 and on trajectory 1."""
     forward = (s.i[m] == 0)[:, None]
     a, b = s.point_i[m, :2], s.point_j[m, :2]
     return np.where(forward, a, b), np.where(forward, b, a)
 
 
-def _anchors(found: list[Sightings], rng: Random) -> Array:
+def _anchors(found: list[BinnedMeasurements], rng: Random) -> Array:
     """Choose the middle and the newest distance measurement, on whose circles candidate poses are sampled.
 
     Each row (8,) of the result holds both end points, the circle's radius and relative σ, and two random offsets of the
@@ -92,7 +92,7 @@ def _ring(distance: float, sigma: float, height: float) -> tuple[float, float]:
     return sqrt(square), min(distance * sigma / square, 1.0)
 
 
-def _annuli(found: list[Sightings]) -> Array:
+def _annuli(found: list[BinnedMeasurements]) -> Array:
     """Return the rings (R, 7) in which a few ranges, spread over time and robots, place a candidate pose.
 
     Each row holds both end points, their height difference, and the inner and outer radius, all in meters.
@@ -113,7 +113,7 @@ def _annuli(found: list[Sightings]) -> Array:
     return np.concatenate(rings)
 
 
-def _inflation(found: list[Sightings], anchor: Array) -> Array:
+def _inflation(found: list[BinnedMeasurements], anchor: Array) -> Array:
     """Return the variance (M,) in m² to add to each range, because a sampled pose may be half a grid cell off."""
     parts = []
     for s in found:
@@ -124,7 +124,7 @@ def _inflation(found: list[Sightings], anchor: Array) -> Array:
 
 
 def compatibility(
-    found: list[Sightings], bodies: tuple[int, int], a: Candidates, b: Candidates, radio: tuple[float, float]
+    found: list[BinnedMeasurements], bodies: tuple[int, int], a: Candidates, b: Candidates, radio: tuple[float, float]
 ) -> Array:
     """Return the log likelihood (k_a, k_b) of the measurements between two trajectories, for all their candidate poses.
 
@@ -151,7 +151,7 @@ def compatibility(
 
 
 def _residual(
-    s: Sightings,
+    s: BinnedMeasurements,
     rows: Indices,
     swap: NDArray[np.bool_],
     T_a: Array,

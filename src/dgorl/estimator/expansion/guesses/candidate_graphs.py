@@ -17,7 +17,7 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.estimator.expansion.candidates.best_graphs import best_graphs
-from dgorl.estimator.expansion.candidates.bodies import Sightings
+from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements
 from dgorl.estimator.expansion.candidates.candidates import Candidates, candidates, compatibility
 from dgorl.estimator.expansion.guesses.reflections import Reflections, relative_to_first
 from dgorl.estimator.expansion.guesses.shapes import Shapes, shapes_of
@@ -87,7 +87,7 @@ def add_remaining_bodies(shapes: Shapes, arrangements: Array, scores: Array, pla
     return arrangements
 
 
-def _count_links(found: Iterable[Sightings], j: int, placed: list[int]) -> int:
+def _count_links(found: Iterable[BinnedMeasurements], j: int, placed: list[int]) -> int:
     return sum(
         int(np.sum(np.isin(s.i, placed) & (s.j == j)) + np.sum(np.isin(s.j, placed) & (s.i == j))) for s in found
     )
@@ -106,22 +106,22 @@ def find_candidate_poses(
     at = arrangement.copy()
     at[j] = 0.0
     poses = se2.compose(at[shapes.graph.body], shapes.poses)
-    found = shapes.graph.sightings(role[shapes.graph.body], poses, shapes.noise)
+    found = shapes.graph.bin_measurements(role[shapes.graph.body], poses, shapes.noise)
     rng = _make_random_stream(shapes, j)
     return candidates(found, shapes.radio, shapes.graph.pi, k, rng, np.zeros((0, 3)) if warm is None else warm)
 
 
-def reseed(shapes: Shapes, folds: Reflections) -> Array:
+def reseed(shapes: Shapes, reflections: Reflections) -> Array:
     """Return variations (B, m, 3) of a hypothesis, each of which moves one of its m rigid trajectories to a new pose.
 
-    The trajectories in ``shapes`` must share one frame. ``folds`` must be built from them, and supplies each one's
-    mirror image in the line through its neighbors.
+    The trajectories in ``shapes`` must share one frame. ``reflections`` must be built from them, and supplies each
+    one's mirror image in the line through its neighbors.
     """
     here = np.zeros((shapes.size, 3))
     arrangements: list[tuple[float, Array]] = []
     for j in range(shapes.size):
         others = [b for b in range(shapes.size) if b != j]
-        found = find_candidate_poses(shapes, here, others, j, SEARCH.reseed_candidates, folds.other_side(j))
+        found = find_candidate_poses(shapes, here, others, j, SEARCH.reseed_candidates, reflections.other_side(j))
         for pose, mass in zip(found.poses, found.mass - found.mass[:1], strict=True):
             arrangement = here.copy()
             arrangement[j] = pose
@@ -168,12 +168,12 @@ def near_best(step: Step, graph: HypothesisGraph, optima: Optima) -> Array:
     robots. Robots that the measurements contradict are also searched for again together.
     """
     near = shapes_of(graph, optima.poses[0], graph.drift(), step.seed)
-    folds = Reflections(near)
+    reflections = Reflections(near)
     poses_by_body = [
-        folds.mirror_image(),
-        folds.fold(),
+        reflections.mirror_image(),
+        reflections.mirror_subsets(),
         sample_near(near, optima[[0]], SEARCH.warm_samples),
-        reseed(near, folds),
+        reseed(near, reflections),
     ]
     contradicted = find_contradicted(Residuals.of(graph.window, optima.poses[0]), graph.bodies)
     if contradicted:

@@ -69,7 +69,7 @@ class Reflections:
         spun = se2.compose(at, np.column_stack([np.zeros((SEARCH.tried_headings, 2)), turns]))
         return se2.compose(spun, np.array([*-self._middle[j], 0.0]))
 
-    def fold(self) -> Array:
+    def mirror_subsets(self) -> Array:
         """Return B sets of rigid motions (B, m, 3) of the m trajectories, each of which mirrors a few of them.
 
         They are mirrored in the line through the robots to which they have ranges. The sets that fit the ranges best
@@ -90,9 +90,9 @@ class Reflections:
         """
         i, j = groups[:, self._i], groups[:, self._j]
         is_neighbor = np.concatenate([~i & j, i & ~j], axis=1).astype(float)
-        place = np.concatenate([self._at_i[:, :2], self._at_j[:, :2]])
-        middle = place.mean(axis=0) if len(place) else np.zeros(2)
-        x, y = (place - middle).T
+        points = np.concatenate([self._at_i[:, :2], self._at_j[:, :2]])
+        middle = points.mean(axis=0) if len(points) else np.zeros(2)
+        x, y = (points - middle).T
         count = is_neighbor.sum(axis=1)
         sums = is_neighbor @ np.column_stack([x, y, x * x, y * y, x * y]) / np.maximum(count, 1.0)[:, None]
         mean_x, mean_y, xx, yy, xy = sums.T

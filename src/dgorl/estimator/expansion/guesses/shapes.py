@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from dgorl import se2
-from dgorl.estimator.expansion.candidates.bodies import Drift, Sightings
+from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, Drift
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph
 from dgorl.se2 import Array
 
@@ -24,7 +24,7 @@ class Shapes:
     poses: Array
     noise: Drift
     seed: tuple[int, ...]
-    found: list[Sightings]
+    found: list[BinnedMeasurements]
 
     @property
     def radio(self) -> tuple[float, float]:
@@ -47,4 +47,4 @@ class Shapes:
 
 def shapes_of(graph: HypothesisGraph, poses: Array, noise: Drift, seed: tuple[int, ...]) -> Shapes:
     """Treat the trajectories ``poses`` (N, 3) of a graph as rigid shapes, and collect the measurements between them."""
-    return Shapes(graph, poses, noise, seed, graph.sightings(graph.body, poses, noise))
+    return Shapes(graph, poses, noise, seed, graph.bin_measurements(graph.body, poses, noise))

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from dgorl import se2
-from dgorl.estimator.expansion.candidates.bodies import Sightings
+from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements
 from dgorl.estimator.expansion.candidates.candidates import Candidates, compatibility
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.problem import Loss
@@ -25,7 +25,7 @@ def random_candidates(rng: np.random.Generator, count: int, spread: float) -> Ca
     return Candidates(poses, np.zeros(count), spread * np.linalg.inv(random_information(rng, count)))
 
 
-def random_measurements(rng: np.random.Generator, kind: str, count: int) -> Sightings:
+def random_measurements(rng: np.random.Generator, kind: str, count: int) -> BinnedMeasurements:
     """Return plausible measurements in both directions. Two of them involve trajectories other than BODIES."""
     i = np.where(rng.random(count) < 0.5, *BODIES)
     j = np.where(i == BODIES[0], BODIES[1], BODIES[0])
@@ -35,10 +35,10 @@ def random_measurements(rng: np.random.Generator, kind: str, count: int) -> Sigh
     points = rng.normal(size=(2, count, 3)) * 2
     height = rng.normal(size=count) if kind != "bearing" else np.zeros(count)
     unused = np.full(count, np.nan)
-    return Sightings(kind, i, j, *points, height, value, rng.uniform(0.2, 0.5, count), unused, unused, Loss())
+    return BinnedMeasurements(kind, i, j, *points, height, value, rng.uniform(0.2, 0.5, count), unused, unused, Loss())
 
 
-def residuals(s: Sightings, rows: Array, T_a: Array, T_b: Array) -> Array:
+def residuals(s: BinnedMeasurements, rows: Array, T_a: Array, T_b: Array) -> Array:
     """Return expected minus measured values (M,) with the two trajectories at T_a and T_b."""
     result = []
     for m in rows:
@@ -56,7 +56,7 @@ def residuals(s: Sightings, rows: Array, T_a: Array, T_b: Array) -> Array:
     return np.array(result)
 
 
-def log_density(s: Sightings, rows: Array, a: tuple[Array, Array], b: tuple[Array, Array]) -> float:
+def log_density(s: BinnedMeasurements, rows: Array, a: tuple[Array, Array], b: tuple[Array, Array]) -> float:
     """log N(e; 0, s²I + J_a P_a J_aᵀ + J_b P_b J_bᵀ), without the constant that all candidates share."""
     (T_a, P_a), (T_b, P_b) = a, b
     steps = 1e-6 * np.eye(3)
@@ -111,6 +111,6 @@ def test_the_true_poses_are_the_most_compatible():
     a, b = random_candidates(rng, 6, 1e-4), random_candidates(rng, 6, 1e-4)
     s = random_measurements(rng, "range", 40)
     fits = s.value + residuals(s, np.arange(40), a.poses[2], b.poses[4])
-    s = Sightings(s.kind, s.i, s.j, s.point_i, s.point_j, s.height, fits, s.sigma, s.distance, s.slope, s.loss)
+    s = BinnedMeasurements(s.kind, s.i, s.j, s.point_i, s.point_j, s.height, fits, s.sigma, s.distance, s.slope, s.loss)
     theta = compatibility([s], BODIES, a, b, RADIO)
     assert np.unravel_index(np.argmax(theta), theta.shape) == (2, 4)
