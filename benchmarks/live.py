@@ -20,11 +20,11 @@ import dgorl
 from benchmarks import live_agent
 from benchmarks.scoring import Options, describe_seeds, number, score, table
 from dgorl import Configuration, Localizer, Scenario, simulate
-from dgorl.live.agent.sensor_lines import read_line
+from dgorl.live.agent.sensor_lines import InvalidValue, read_line
 from dgorl.live.fleet import fleet as fleets
 from dgorl.live.fleet import results
 from dgorl.live.gossip.gossip import Gossip
-from dgorl.live.gossip.voice import Outgoing
+from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
 from dgorl.live.transport.fault_file import FaultFile
 from dgorl.live.transport.faults import Faulty
@@ -48,7 +48,7 @@ LATENCY_CASES = (
 )
 MEMORY_CASES = (
     ("5 robots, UWB and updates at 2 Hz", replace(UWB, steps=2400), 0.5, 4),
-    ("2 robots, UWB at 1 Hz, updates at 0.2 Hz", replace(UWB, robots=2, area=10.0, period=1.0, steps=86_400), 5.0, 1),
+    ("2 robots, UWB at 1 Hz, updates at 0.2 Hz", replace(UWB, robots=2, period=1.0, steps=86_400), 5.0, 1),
 )
 """The description, the scenario, the update period in seconds, and the network polls per second of each run."""
 MEMORY_SHARES = (0.1, 0.25, 0.5, 0.75, 1.0)
@@ -201,7 +201,10 @@ class _Peer:
         self._due = start + team.configuration.period
 
     def take_line(self, line: bytes, now: float) -> None:
-        measured = read_line(line, self._robot, self._team.roster.members, now, self._team.configuration.history, 0.0)
+        try:
+            measured = read_line(line, self._robot, self._team.roster.members, now, self._team.configuration.history)
+        except InvalidValue:  # An agent leaves out a simulated range of zero, too.
+            return
         assert not isinstance(measured, tuple | Moved)
         self._bundler.add(measured)
 
@@ -209,7 +212,7 @@ class _Peer:
         outgoing: list[Outgoing] = []
         for message in self._transport.poll():
             reaction = self._gossip.receive(message.channel, message.sender, message.payload, message.at)
-            self._bundler.heard(reaction.clocks)
+            self._bundler.add_clock_samples(reaction.clocks)
             outgoing += reaction.send
         if now >= self._due:
             for bundle in self._bundler.cut(self._due):

@@ -80,8 +80,8 @@ class _Scheduler:
                 if (report := agent.step(start, parts=True, max_delay=max_update_delay(1.0))) is not None:
                     report.line()
             else:
-                agent.hear(start)
-                if start >= self._idle_at and not agent.rest():
+                agent.poll(start)
+                if start >= self._idle_at and not agent.use_idle_time():
                     self._idle_at = inf
             spent = time.process_time() - began
             answer.cpu_s += spent
@@ -113,7 +113,7 @@ def main(folder: Path, robot: str, start: float) -> None:
             poll = Poll(*receive(sys.stdin.buffer))
             air.now = poll.now
             for message in poll.messages:
-                link.hear(message.channel, message.sender, message.payload)
+                link.deliver(message.channel, message.sender, message.payload)
             answer = scheduler.step(poll)
             answer.messages = uplink.poll()
             send(sys.stdout.buffer, answer)

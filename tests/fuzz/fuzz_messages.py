@@ -23,7 +23,7 @@ with atheris.instrument_imports(include=["dgorl.protocol.bundles", "dgorl.live"]
     from dgorl.protocol.bundles.wire import LIMITS, encode, open_sealed, seal
 
 from dgorl.measurements import Bearing, ClockReading, Displacement, Odometry, Range, Rssi
-from dgorl.protocol.bundles.bundle import track_epoch
+from dgorl.protocol.bundles.bundle import segment_epoch
 
 ROSTER = Roster("t", {"r1": None, "r2": None, "r3": None}, insecure=True)
 CONFIGURATION = bytes(8)
@@ -34,7 +34,7 @@ COVARIANCE = (1.0, 0.0, 0.0, 1.0, 0.0, 1.0)
 
 def example_bundle(number: int) -> Bundle:
     """Return a bundle with odometry, RSSI, range, bearing and clock measurements."""
-    epoch = track_epoch(7, 0)
+    epoch = segment_epoch(7, 0)
     return Bundle(
         "t", "r2", 7, number, 0, 1.5,
         (Odometry("r2", 0.0, 0.25, 0.5, 0.1, epoch), Displacement("r2", 0.25, 0.5, 0.5, 0.1, 0.2, COVARIANCE, epoch)),

@@ -16,7 +16,7 @@ from pathlib import Path
 from random import Random
 
 from dgorl.live.gossip.gossip import Reaction
-from dgorl.live.gossip.voice import Outgoing
+from dgorl.live.gossip.writer import Outgoing
 from tests.support.team_network import Network, Robot
 
 SPACING = 0.1

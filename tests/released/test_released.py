@@ -131,7 +131,7 @@ def test_an_agent_accepts_the_released_agent_and_names_it_if_that_is_not_mutual(
     assert any(
         m.robot == "r2" and m.stamp > 8 for m in dgorl.open(release / "r1.journal").measurements if hasattr(m, "range")
     )
-    assert [fields for _, fields in agent.remarks] == ([{"upgrade": "r2"}] if release.name == "97bbdc4" else [])
+    assert [fields for _, fields in agent.warnings] == ([{"upgrade": "r2"}] if release.name == "97bbdc4" else [])
 
 
 def test_the_team_hash_is_that_of_the_last_release_whatever_the_defaults_are_now() -> None:

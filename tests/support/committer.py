@@ -11,7 +11,7 @@ from multiprocessing.connection import Connection
 from random import Random
 
 from dgorl.measurements import Odometry
-from dgorl.protocol.bundles.bundle import Bundle, Sealed, track_epoch
+from dgorl.protocol.bundles.bundle import Bundle, Sealed, segment_epoch
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster
 from dgorl.protocol.bundles.wire import seal
 from dgorl.protocol.journal.journal import Journal
@@ -21,7 +21,7 @@ ROSTER = Roster("lab", {"r1": None, "r2": None, "r3": None}, insecure=True)
 
 def make_bundle(robot: str, epoch: int, sequence: int, cut: float, v: float = 0.5) -> Sealed:
     """Return a bundle with one odometry measurement that covers the 0.5 s before ``cut``."""
-    step = Odometry(robot, cut - 0.5, cut, v, 0.1, track_epoch(epoch, 0))
+    step = Odometry(robot, cut - 0.5, cut, v, 0.1, segment_epoch(epoch, 0))
     return seal(Bundle("lab", robot, epoch, sequence, 0, cut, (step,)), UNSIGNED)
 
 

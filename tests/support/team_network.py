@@ -8,7 +8,7 @@ from random import Random
 from typing import Literal
 
 from dgorl.live.gossip.gossip import Gossip
-from dgorl.live.gossip.voice import Outgoing
+from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.transport.faults import Faults, Faulty
 from dgorl.live.transport.memory import Air, MemoryTransport
 from dgorl.live.transport.transport import Received
@@ -28,12 +28,12 @@ STEP = 0.05
 class Disk:
     """A snapshot of a robot's journal.
 
-    ``made`` is the next sequence number, and ``admitted`` lists the accepted epochs.
+    ``made`` is the next sequence number, and ``accepted`` lists the accepted epochs.
     """
 
     epoch: int
     journal: dict[Name, Sealed]
-    admitted: list[tuple[str, int]]
+    accepted: list[tuple[str, int]]
     made: int
 
 
@@ -49,7 +49,7 @@ class Robot:
     air: MemoryTransport
     network: Faulty
     journal: dict[Name, Sealed] = field(default_factory=dict)
-    admitted: list[tuple[str, int]] = field(default_factory=list)
+    accepted: list[tuple[str, int]] = field(default_factory=list)
     arrivals: dict[Name, float] = field(default_factory=dict)
     endings: list[str] = field(default_factory=list)
     """The reason why the robot ended each of its earlier epochs."""
@@ -61,7 +61,7 @@ class Robot:
 
     def disk(self) -> Disk:
         """Return a snapshot of its journal."""
-        return Disk(self.epoch, dict(self.journal), list(self.admitted), self.made)
+        return Disk(self.epoch, dict(self.journal), list(self.accepted), self.made)
 
     @property
     def known(self) -> set[Name]:
@@ -107,7 +107,7 @@ class Network:
             epoch = journal.epoch if journal else self.random.getrandbits(64)
             air = self.air.transport(name, clock)
             faulty = Faulty(air, name, self.faults, lambda: self.air.now)
-            disk = (dict(journal.journal), list(journal.admitted)) if journal else ({}, [])
+            disk = (dict(journal.journal), list(journal.accepted)) if journal else ({}, [])
             next_sequence = journal.made if journal else 0
             self.robots[name] = self._create_robot(name, epoch, air, faulty, next_sequence, *disk)
 
@@ -119,7 +119,7 @@ class Network:
         faulty: Faulty,
         next_sequence: int,
         bundles: dict[Name, Sealed],
-        admitted: list[tuple[str, int]],
+        accepted: list[tuple[str, int]],
         previous: Gossip | None = None,
     ) -> Robot:
         """Create a robot in an epoch from a journal snapshot."""
@@ -140,9 +140,9 @@ class Network:
             began=air.local(self.air.now),
             before=previous,
         )
-        gossip.restore(list(bundles.values()), admitted, air.local(self.air.now))
+        gossip.restore(list(bundles.values()), accepted, air.local(self.air.now))
         bundler = Bundler(TEAM, name, epoch, sequence=next_sequence)
-        return Robot(name, epoch, gossip, bundler, signer, air, faulty, bundles, admitted)
+        return Robot(name, epoch, gossip, bundler, signer, air, faulty, bundles, accepted)
 
     def stop(self, name: str, *, twin: bool = False) -> Robot:
         """Kill a robot or its twin, and return a snapshot of its journal."""
@@ -180,9 +180,9 @@ class Network:
                 self._take(robot, [sealed])
                 self.send(robot, robot.gossip.publish(sealed, now))
         self.send(robot, robot.gossip.tick(now))
-        if reason := robot.gossip.witness.why_ended(now):
+        if reason := robot.gossip.own_epoch.reason_to_renew(now):
             epoch = self.random.getrandbits(64)
-            disk = robot.journal, robot.admitted
+            disk = robot.journal, robot.accepted
             new = self._create_robot(robot.name, epoch, robot.air, robot.network, 0, *disk, previous=robot.gossip)
             new.endings = [*robot.endings, reason]
             self._replace_robot(new, robot)
@@ -195,8 +195,8 @@ class Network:
     def deliver(self, robot: Robot, message: Received) -> None:
         """Deliver a message to a robot."""
         reaction = robot.gossip.receive(message.channel, message.sender, message.payload, message.at)
-        robot.bundler.heard(reaction.clocks)
-        robot.admitted.extend(reaction.admitted)
+        robot.bundler.add_clock_samples(reaction.clocks)
+        robot.accepted.extend(reaction.accepted)
         self._take(robot, reaction.new)
         self.send(robot, reaction.send)
 

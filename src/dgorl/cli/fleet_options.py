@@ -17,7 +17,7 @@ from dgorl.cli.parsing import LogPath, Names, Seconds
 from dgorl.configuration import Configuration
 from dgorl.errors import ConfigurationError
 from dgorl.live.fleet.fleet import Event
-from dgorl.live.transport.fault_file import FaultFile, Parted
+from dgorl.live.transport.fault_file import FaultFile, StoredPartition
 from dgorl.live.transport.faults import Topology
 from dgorl.logs.log import Log
 from dgorl.simulation.scenario import Scenario
@@ -84,14 +84,14 @@ def parse_faults(options: Options, log: Log, configuration: Configuration) -> Fa
     return faults if faults != FaultFile(robots=log.robots, seed=configuration.seed) else None
 
 
-def _parse_partition(text: str, robots: Sequence[str]) -> Parted:
+def _parse_partition(text: str, robots: Sequence[str]) -> StoredPartition:
     names, _, times = text.rpartition(":")
     groups = tuple(tuple(group.split(",")) for group in names.split("|"))
     if len(groups) < 2:
         raise ConfigurationError(f"command line: --partition must be like A,B|C,D:10-20, got {text!r}")
     for robot in (name for group in groups for name in group):
         _check_robot(robot, robots, "partition")
-    return Parted(groups, *_parse_interval(times, "partition"))
+    return StoredPartition(groups, *_parse_interval(times, "partition"))
 
 
 def _parse_interval(text: str, option: str) -> tuple[float, float]:

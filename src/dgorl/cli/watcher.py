@@ -56,7 +56,7 @@ class Watcher:
 
     def _has_epoch_change(self) -> bool:
         """Return whether a robot's epoch number changed, which means either a restart or two machines with one name."""
-        return any(seen.returns and not seen.twins for seen in self.watch.robots.values())
+        return any(seen.returns and not seen.has_duplicate for seen in self.watch.robots.values())
 
     def meet(self, seconds: float) -> None:
         """Listen until all robots on the network have reported, for at most ``seconds``.

@@ -68,8 +68,8 @@ def _all(path: Path) -> Iterator[Finding]:
 
 
 def _updates(found: Contents) -> Iterator[Finding]:
-    runs = len(found.stories)
-    ticks = [tick.now for story in found.stories for tick in story.ticks]
+    runs = len(found.runs)
+    ticks = [tick.now for story in found.runs for tick in story.ticks]
     if not ticks:
         what = f"its agent was started {runs} times and never produced an estimate"
         yield problem(AREA, what, "the agent's log gives the reason; the journal holds nothing to replay")

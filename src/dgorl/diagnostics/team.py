@@ -128,7 +128,7 @@ def _describe_present(heard: Heard, robot: str, seen: Seen) -> Finding:
     if seen.epoch is not None:
         bulletin = seen.bulletin
         told = "" if bulletin is None else f", dgorl {bulletin.version}, {1e3 * bulletin.tick:.1f} ms per update"
-        silent = heard.now - seen.heard
+        silent = heard.now - seen.last_seen
         if robot not in heard.present and silent > PRESENCE_DELAY_S:
             what = f"{robot} has left the network; its last message came {silent:.1f} s ago"
             return problem(AREA, what, "its agent stopped or its link failed; see its log")
@@ -224,7 +224,7 @@ def _files(heard: Heard) -> Iterator[Finding]:
 
 def _message_problems(heard: Heard, seen: Seen) -> Iterator[Finding]:
     """Report invalid messages and repeated restarts of one robot."""
-    if seen.twins:
+    if seen.has_duplicate:
         what = (
             f"two robots use the name {seen.robot}: their messages alternated {seen.turns} times in {heard.seconds:g} s"
         )

@@ -29,7 +29,7 @@ SETTINGS = tuple(as_dict(Configuration()))
 KEYS = ("team", "robots", "insecure", "substep", "transport", "start", "start_stamp", *SETTINGS)
 MOST_ROBOTS = 1024
 
-MOST_TOGETHER = 64
+MOST_ESTIMATED = 64
 """The largest number of robots that one agent estimates. Larger teams must set ``neighbourhood``."""
 
 
@@ -82,10 +82,7 @@ class TeamFile:
 
     @cached_property
     def outdated_hash(self) -> bytes:
-        """The hash that release 97bbdc4 computes for this file.
-
-        An agent of that release rejects the messages of all later releases.
-        """
+        """The hash that release 97bbdc4 computes for this file. It identifies peers that need an upgrade."""
         return self._hash(DEFAULTS_97BBDC4)
 
     @property
@@ -95,8 +92,8 @@ class TeamFile:
 
     def only_adds_robots_to(self, earlier: TeamFile) -> bool:
         """Return whether this file equals an earlier one except for added robots and the ``transport`` section."""
-        together = self.configuration.neighbourhood
-        becomes_large = together != "all" and len(earlier.robots) <= together < len(self.robots)
+        neighborhood = self.configuration.neighbourhood
+        becomes_large = neighborhood != "all" and len(earlier.robots) <= neighborhood < len(self.robots)
         without_added = replace(self, robots={name: key for name, key in self.robots.items() if name in earlier.robots})
         return (
             not becomes_large
@@ -225,11 +222,11 @@ class _Reader:
             what = str(error).removeprefix(": ")
             named = next((word for word in what.replace("`", " ").split() if word in self.lines), "")
             raise self.error(named, what) from error
-        if what := against_rounds(configuration, len(robots)):
+        if what := find_distribution_problem(configuration, len(robots)):
             raise self.error("distribution", what)
-        together = configuration.neighbourhood
-        if len(robots) > MOST_TOGETHER and (together == "all" or together > MOST_TOGETHER):
-            what = f"`neighbourhood` must be at most {MOST_TOGETHER} in a team of {len(robots)} robots"
+        neighborhood = configuration.neighbourhood
+        if len(robots) > MOST_ESTIMATED and (neighborhood == "all" or neighborhood > MOST_ESTIMATED):
+            what = f"`neighbourhood` must be at most {MOST_ESTIMATED} in a team of {len(robots)} robots"
             where = "neighbourhood" if "neighbourhood" in self.lines else "robots"
             raise self.error(where, f"{what}, like `neighbourhood: 12`, the number of robots that each one estimates")
         for name in configuration.beacons.keys() & robots.keys():
@@ -250,17 +247,17 @@ class _Reader:
         except ConfigurationError as error:
             raise self.error("transport", str(error).removeprefix(": ")) from error
 
-    def _starts(self, robots: Mapping[str, object], together: int | Literal["all"]) -> dict[str, Start]:
+    def _starts(self, robots: Mapping[str, object], neighborhood: int | Literal["all"]) -> dict[str, Start]:
         """Return the known initial poses from ``start`` and ``start_stamp``, which is one time or one per robot.
 
         An initial pose applies to the beginning of a robot's odometry. Teams that exchange data only within
         neighborhoods cannot use them, because a robot that comes into range later is first seen somewhere else.
         """
         poses, stamps = self._mapping("start", "map robots to [x, y, theta]"), self.data.get("start_stamp")
-        if poses and together != "all" and len(robots) > together:
-            what = f"`start` needs `neighbourhood: all`, as {len(robots)} robots are more than {together}"
-            if len(robots) > MOST_TOGETHER:
-                what = f"`start` is for teams of at most {MOST_TOGETHER} robots"
+        if poses and neighborhood != "all" and len(robots) > neighborhood:
+            what = f"`start` needs `neighbourhood: all`, as {len(robots)} robots are more than {neighborhood}"
+            if len(robots) > MOST_ESTIMATED:
+                what = f"`start` is for teams of at most {MOST_ESTIMATED} robots"
             raise self.error(
                 "start", f"{what}: distant robots never receive each other's first odometry; remove `start`"
             )
@@ -293,10 +290,10 @@ def _number(value: Any) -> bool:
     return isinstance(value, int | float) and not isinstance(value, bool) and abs(value) < 1e300
 
 
-def against_rounds(configuration: Configuration, robots: int) -> str:
-    """Return why a live team of this size cannot use the configured ``distribution``, or an empty string."""
+def find_distribution_problem(configuration: Configuration, robots: int) -> str:
+    """Return why a live team of this size cannot use distributed optimization as configured, or an empty string."""
     reasons = {
-        "whose clocks differ (`clock: estimated`), as rounds need one clock": configuration.clock != "shared",
+        "whose clocks differ (`clock: estimated`), as rounds need a shared clock": configuration.clock != "shared",
         "with beacons, which send no messages": bool(configuration.beacons),
         "in neighborhoods, whose graphs differ": configuration.neighbourhood != "all"
         and robots > configuration.neighbourhood,

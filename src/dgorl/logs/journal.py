@@ -29,7 +29,7 @@ def read_journal(path: Path) -> Log:
     Raises LogError if the journal cannot be read or holds no update.
     """
     journal = contents(path)
-    runs = [story for story in journal.stories if story.ticks]
+    runs = [story for story in journal.runs if story.ticks]
     if not runs:
         raise LogError(path, None, "an empty journal: the agent stopped before its first update")
     last = runs[-1].run

@@ -103,7 +103,10 @@ DEFAULTS_1FB5A3D: Settings = overlay(
 
 
 def without_released_defaults(settings: Settings) -> dict[str, Any]:
-    """Return the values in a complete configuration of version 0.1.0 that differ from that release's defaults."""
+    """Return the settings that a user chose, given the full configuration that version 0.1.0 stored.
+
+    Values that equal that release's defaults are removed.
+    """
     return difference(settings, DEFAULTS_1FB5A3D if "calibration" in settings else DEFAULTS_97BBDC4)
 
 

@@ -150,7 +150,7 @@ def test_a_first_start_logs_no_warning(launch: Callable[..., Process]) -> None:
     until(lambda: agent.event("joined"))
     records = [json.loads(line) for line in agent.messages.read_text().splitlines()]
     assert any("a new epoch begins" in record["event"] for record in records)
-    assert [record for record in records if record["level"] == "warning" and "no time" not in record["event"]] == []
+    assert [record for record in records if record["level"] == "warning" and "stalled" not in record["event"]] == []
 
 
 def test_two_agents_exchange_data_and_exit_cleanly(launch: Callable[..., Process]) -> None:

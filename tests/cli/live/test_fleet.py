@@ -141,7 +141,7 @@ def test_no_bundle_is_lost_or_renamed_when_every_agent_is_killed(dgorl: Dgorl, l
     assert summary["checks"] == {"robots": ["r1", "r2", "r3"], "equal_data": True, "equal_estimates": True}
     journals = [contents(tmp_path / "live" / f"{robot}.journal") for robot in ("r1", "r2", "r3")]
     assert all(journal.bundles == journals[0].bundles for journal in journals)
-    assert [len(journal.stories) for journal in journals] == [3, 3, 3]
+    assert [len(journal.runs) for journal in journals] == [3, 3, 3]
     numbers = names_by_epoch(journals[0].bundles)
     assert [robot for robot, _ in sorted(numbers)] == ["r1", "r2", "r3"]  # Every agent continued its epoch.
     assert all(len(sequence) == 1 and sequence.low == 0 for sequence in numbers.values())

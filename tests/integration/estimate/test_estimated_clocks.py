@@ -14,7 +14,7 @@ from hypothesis import settings as hypothesis_settings
 from hypothesis import strategies as st
 
 from dgorl import Localizer, Odometry, Status, Team, se2
-from dgorl.live.agent.estimator import team_on
+from dgorl.live.agent.estimator import create_team
 from dgorl.live.clocks.team_time import ClockedTeam
 from dgorl.measurements import ClockReading, known_at
 from dgorl.replay import known_starts
@@ -281,9 +281,9 @@ def test_change_of_reference_clock_restarts_the_estimator(log):
 
 
 def test_shared_clock_mode_ignores_clock_readings(log):
-    team = team_on(settings(log), clock_key("r1"))
+    team = create_team(settings(log), clock_key("r1"))
     assert type(team) is Team
-    assert type(team_on(configured(log), clock_key("r1"))) is ClockedTeam
+    assert type(create_team(configured(log), clock_key("r1"))) is ClockedTeam
     localizer = Localizer("r1", team=team)
     team.add(Odometry("r2", 0.0, 0.5, 1.0, 0.0), clock=("r2", 5))
     team.add_reading(ClockReading("r1", 1, "r2", 5, 0.0, 100.0))
@@ -303,7 +303,7 @@ def test_clock_correction_preserves_the_odometry_displacement():
     raw = Odometry("r2", 0.0, 40.0 * 1.0004, 1.0, 0.5)
     team.add(raw, clock_key("r2"))
     team.update(40.1)
-    mapped = team._given[clock_key("r2")][0][1]
+    mapped = team._converted[clock_key("r2")][0][1]
     assert mapped.end == pytest.approx(40.0, abs=1e-3)
     assert mapped.v * (mapped.end - mapped.start) == pytest.approx(raw.v * (raw.end - raw.start), rel=1e-12)
     assert mapped.omega * (mapped.end - mapped.start) == pytest.approx(raw.omega * (raw.end - raw.start), rel=1e-12)

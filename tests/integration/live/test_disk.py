@@ -24,7 +24,7 @@ def test_unstored_bundles_are_not_sent(lab: type, log: Log, monkeypatch: pytest.
     with monkeypatch.context() as patch:
         patch.setattr(agent.journal, "commit_own", full)
         team.run(8.0)
-        assert agent.troubles[-1] == "r1.journal: cannot be written: disk full"
+        assert agent.journal_errors[-1] == "r1.journal: cannot be written: disk full"
         assert team.reports["r1"][-1].rejected == {"journal": 6}
         for reports in team.reports.values():
             assert read_data_column(reports[-1].data)[key] == known["r2"][key]

@@ -112,7 +112,7 @@ def test_a_failure_during_precomputation_is_contained(team: Lab) -> None:
     team.run(6.0)
     agent = team.agents["r1"]
     raising(agent, "anticipate", lambda now: True)
-    agent.rest()
+    agent.use_idle_time()
     team.run(12.0)
     reasons = {report.stamp: {p.reason for p in report.peers.values()} for report in team.reports["r1"]}
     assert reasons[6.5] == reasons[10.5] == {REASON}

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from dgorl.live.gossip.epochs import CANDIDATES, CANDIDATES_WAITING
+from dgorl.live.gossip.epochs import BUNDLES_WAITING, CANDIDATES
 from dgorl.live.gossip.messages import Bundles, Digest, write
 from dgorl.live.transport.faults import Faults, Partition
 from dgorl.protocol.bundles.bundle import Bundle
@@ -65,10 +65,10 @@ def test_invalid_data_from_a_member_takes_bounded_memory(network: Network) -> No
         r1.gossip.receive("bundles", "r2", write(Bundles(*first, [seal(bundle, key).data]), key), stamp)
         for out in r1.gossip.tick(stamp):
             assert len(out.payload) <= LIMITS.message
-    waiting = r1.gossip._bundle_store.admission.candidates["r2"]
+    waiting = r1.gossip._bundle_store.registry.candidates["r2"]
     assert len(waiting) <= CANDIDATES
-    assert all(len(candidate.bundles) <= CANDIDATES_WAITING for candidate in waiting.values())
-    assert len(r1.gossip._bundle_store.admission.epochs["r2"]) == 1
+    assert all(len(candidate.bundles) <= BUNDLES_WAITING for candidate in waiting.values())
+    assert len(r1.gossip._bundle_store.registry.epochs["r2"]) == 1
     assert len(r1.gossip._missing._wants) <= 10_000
     network.stop("r2")
     network.air.now += 100.0
@@ -79,7 +79,7 @@ def test_invalid_data_from_a_member_takes_bounded_memory(network: Network) -> No
 
 def test_messages_with_a_different_configuration_are_rejected_and_counted(network: Network) -> None:
     r1, r2 = network.robots["r1"], network.robots["r2"]
-    r2.gossip._ingress.accepted_hashes, r2.gossip._voice.configuration = {b"another."}, b"another."
+    r2.gossip._ingress.accepted_hashes, r2.gossip._writer.configuration = {b"another."}, b"another."
     network.run(3.0)
     assert r1.gossip.rejected[Reason.CONFIGURATION] >= 6
     assert r2.gossip.rejected[Reason.CONFIGURATION] >= 12

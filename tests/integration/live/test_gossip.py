@@ -74,7 +74,7 @@ def test_delivery_survives_90_percent_loss(seed: int) -> None:
     """Bundles reach all robots within about two seconds, and the message and byte rates stay within their limits."""
     network = started(5, Faults(loss=0.9, seed=seed), signed=True, seed=seed)
     network.run(15.0)
-    assert all(len(robot.admitted) == 4 for robot in network.robots.values())
+    assert all(len(robot.accepted) == 4 for robot in network.robots.values())
     before = {name: robot.air.traffic for name, robot in network.robots.items()}
     network.run(30.0)
     delivery_delays = delays(network, 15.0)

@@ -50,7 +50,7 @@ def test_a_killed_robot_resumes_from_its_journal() -> None:
     assert disk.known <= r1.known, "no committed bundle is lost"
     own = sorted(name.sequence for name in r1.known if name.robot == "r2")
     assert own == list(range(own[-1] + 1)), "no sequence number is repeated or skipped"
-    assert len(r1.gossip._bundle_store.admission.epochs["r2"]) == 1
+    assert len(r1.gossip._bundle_store.registry.epochs["r2"]) == 1
     assert r2.made == own[-1] + 1
     assert not r2.endings
 
@@ -66,7 +66,7 @@ def test_a_robot_without_its_journal_rejoins_in_a_new_epoch() -> None:
     new = network.robots["r2"].epoch
     assert new != old.epoch
     for robot in network.robots.values():
-        assert robot.gossip._bundle_store.admission.current("r2") == new
+        assert robot.gossip._bundle_store.registry.current("r2") == new
         assert {name.epoch for name in robot.known if name.robot == "r2"} == {old.epoch, new}
 
 

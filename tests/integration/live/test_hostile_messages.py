@@ -14,10 +14,10 @@ from hypothesis import strategies as st
 
 from dgorl.live.gossip.gossip import Gossip, Reaction
 from dgorl.live.gossip.messages import Bundles, Digest, Requests, write
-from dgorl.live.gossip.voice import Outgoing
+from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.transport.transport import MESSAGES_PER_SECOND
 from dgorl.measurements import ClockReading, Odometry
-from dgorl.protocol.bundles.bundle import Bundle, track_epoch
+from dgorl.protocol.bundles.bundle import Bundle, segment_epoch
 from dgorl.protocol.bundles.envelope import Reason
 from dgorl.protocol.bundles.keys import Key, Roster, generate
 from dgorl.protocol.bundles.wire import LIMITS, seal
@@ -32,9 +32,9 @@ def state(robot: Robot) -> object:
     gossip = robot.gossip
     return (
         {key: list(kept) for key, kept in gossip.holds().items()},
-        {name: list(epochs) for name, epochs in gossip._bundle_store.admission.epochs.items()},
-        {name: (n.key, n.heard, n.hears, dict(n.holds)) for name, n in gossip._neighbors.items()},
-        gossip._bundle_store.epoch_stores[gossip._bundle_store.own].had.high,
+        {name: list(epochs) for name, epochs in gossip._bundle_store.registry.epochs.items()},
+        {name: (n.key, n.last_seen, n.in_range, dict(n.holds)) for name, n in gossip._neighbors.items()},
+        gossip._bundle_store.epoch_stores[gossip._bundle_store.own].received.high,
         frozenset(robot.journal),
     )
 
@@ -60,7 +60,7 @@ def head(network: Network, name: str = "r2", **changes: object) -> tuple:
 
 def a_bundle(network: Network, name: str = "r2", number: int = 10_000, **changes: object) -> Bundle:
     epoch = int(changes.pop("epoch", network.robots[name].epoch))  # type: ignore[call-overload]
-    row = Odometry(name, network.now - 0.5, network.now, 9.0, 9.0, track_epoch(epoch, 0))
+    row = Odometry(name, network.now - 0.5, network.now, 9.0, 9.0, segment_epoch(epoch, 0))
     return Bundle(TEAM, name, epoch, number, 0, network.now, (row,), **changes)  # type: ignore[arg-type]
 
 
@@ -219,7 +219,7 @@ def test_a_recorded_day_is_rejected_later() -> None:
         disks = {name: first.robots[name] for name in kept}
         for name in kept:
             disks[name].journal = {n: s for n, s in disks[name].journal.items() if n.robot == "r1"}
-            disks[name].admitted = []
+            disks[name].accepted = []
         second, _ = day(("r1", "r2", "r3"), keys, disks, at=DAY)
         known_before = {name: set(robot.known) for name, robot in second.robots.items()}
         for robot in second.robots.values():
@@ -227,15 +227,15 @@ def test_a_recorded_day_is_rejected_later() -> None:
                 if sender != robot.name:
                     reaction = robot.gossip.receive(out.channel, sender, out.payload, DAY + second.now + 0.1 * k)
                     assert not reaction.new
-                    assert not reaction.admitted
-                    robot.bundler.heard(reaction.clocks)
+                    assert not reaction.accepted
+                    robot.bundler.add_clock_samples(reaction.clocks)
         # Clock readings of the replayed messages spread in live bundles, but no old epoch is accepted.
         second.run(5.0)
         for name, robot in second.robots.items():
             new = robot.known - known_before[name]
             assert new
             assert not any(n.epoch == old[n.robot] for n in new if n.robot not in kept)
-            assert robot.gossip._bundle_store.admission.current("r4") is None
+            assert robot.gossip._bundle_store.registry.current("r4") is None
             assert robot.gossip.live(DAY + second.now) == set(second.robots) - {name}
 
 
@@ -258,11 +258,11 @@ def test_acceptance_needs_a_two_way_exchange_with_a_live_epoch(network: Network)
         ClockReading("r3", epoch, "r2", 5, now, now),
         ClockReading("r3", epoch, "r1", r1.epoch, now - 181.0, now),
     ):
-        assert not send(clock).admitted
-    assert send(ClockReading("r3", epoch, "r1", r1.epoch, now - 1.0, now)).admitted == (("r3", epoch),)
-    assert gossip._bundle_store.admission.current("r3") == epoch
+        assert not send(clock).accepted
+    assert send(ClockReading("r3", epoch, "r1", r1.epoch, now - 1.0, now)).accepted == (("r3", epoch),)
+    assert gossip._bundle_store.registry.current("r3") == epoch
     back = write(Digest(TEAM, "r3", 3, now + 1.0, 0, CONFIGURATION, [], []), key)
-    assert not gossip.receive("digest", "r3", back, now).admitted
+    assert not gossip.receive("digest", "r3", back, now).accepted
 
 
 # Floods

@@ -14,7 +14,7 @@ from dgorl.configuration import Configuration, merge, supplied_settings
 from dgorl.errors import DgorlError, LogError
 from dgorl.evaluation import output
 from dgorl.evaluation.records import collect
-from dgorl.live.agent.estimator import team_on
+from dgorl.live.agent.estimator import create_team
 from dgorl.logs import formats
 from dgorl.logs.convert.targets import TARGETS, write
 from dgorl.logs.log import Log
@@ -190,11 +190,11 @@ def test_a_replay_reproduces_the_clock_estimation(tmp_path, log, configuration):
     path = tmp_path / "r1.journal"
     journal = Journal.open(path, "r1", ROSTER, settings=supplied_settings(configuration), keep=1e9)
     clocks = {"r1": (journal.epoch, 0.0), "r2": (EPOCHS["r2"], 250.0), "r3": (EPOCHS["r3"], -90.0)}
-    team = team_on(configuration, ("r1", journal.epoch))
+    team = create_team(configuration, ("r1", journal.epoch))
     live_estimates, stamps = [], np.arange(1, 61) * 0.5
     bundles = {robot: list(bundles_of(log, robot, epoch, stamps)) for robot, (epoch, _) in clocks.items()}
     for k, now in enumerate(map(float, stamps)):
-        admitted = []
+        accepted = []
         for robot, (_, offset) in clocks.items():
             bundle = shifted(bundles[robot][k].bundle, offset)
             clock_samples = tuple(
@@ -202,9 +202,9 @@ def test_a_replay_reproduces_the_clock_estimation(tmp_path, log, configuration):
                 for peer, (epoch, ahead) in clocks.items()
                 if peer != robot and k % 2
             )
-            admitted.append(seal(dataclasses.replace(bundle, clocks=clock_samples), UNSIGNED))
-        journal.commit_own(admitted[0])
-        for sealed in admitted:
+            accepted.append(seal(dataclasses.replace(bundle, clocks=clock_samples), UNSIGNED))
+        journal.commit_own(accepted[0])
+        for sealed in accepted:
             clock = sealed.bundle.robot, sealed.bundle.epoch
             for reading in sealed.bundle.clocks:
                 team.add_reading(reading)
@@ -213,7 +213,7 @@ def test_a_replay_reproduces_the_clock_estimation(tmp_path, log, configuration):
         at = team.team_now("r1", journal.epoch, now)
         assert at is not None
         live_estimates.append(Tick(at, {"r1": team.view("r1", team.update(at), at)}, {}))
-        journal.tick(now, admitted)
+        journal.tick(now, accepted)
     journal.close()
     result = formats.read(path)
     ticks = list(replay(result, merge(Configuration(), result.configuration, "journal"), initial="unknown"))

@@ -17,7 +17,7 @@ from dgorl.errors import ConfigurationError
 from dgorl.live.agent.json_logs import JsonLines
 from dgorl.live.agent.lines import LINES_WAITING, LinesIn, LinesOut
 from dgorl.live.agent.process import Setup, run
-from dgorl.live.agent.robot_clock import MachineClock, RecordingClock, begin
+from dgorl.live.agent.robot_clock import MachineClock, RecordingClock, wait_for_start
 from dgorl.live.agent.sensor_lines import LONGEST_LINE
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report, read_report
@@ -115,9 +115,9 @@ class TestLinesIn:
         lines, end = pipe
         os.write(end, b"12.5\nnow\n")
         os.close(end)
-        assert begin(lines) == 12.5
+        assert wait_for_start(lines) == 12.5
         with pytest.raises(ConfigurationError, match="first line"):
-            begin(lines)
+            wait_for_start(lines)
 
 
 def test_a_stalled_reader_does_not_block_the_agent(caplog: pytest.LogCaptureFixture) -> None:

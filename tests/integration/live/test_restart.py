@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dgorl.live.gossip.epochs import COPY, OUTLIVED, RENEWAL_BURST, TWIN_SILENCE_S
+from dgorl.live.gossip.epochs import DUPLICATE_SILENCE_S, OUTDATED_JOURNAL, RENEWAL_BURST, SUPERSEDED
 from dgorl.live.gossip.messages import Bundles, write
 from dgorl.live.transport.faults import Faults
 from dgorl.protocol.bundles.bundle import Bundle
@@ -32,7 +32,7 @@ def together(network: Network) -> None:
     for robot in network.robots.values():
         for other in network.robots.values():
             if other is not robot:
-                assert robot.gossip._bundle_store.admission.current(other.name) == other.epoch, (robot.name, other.name)
+                assert robot.gossip._bundle_store.registry.current(other.name) == other.epoch, (robot.name, other.name)
                 assert other.name in robot.gossip.live(network.now), (robot.name, other.name)
                 numbers = {n.sequence for n in robot.known if (n.robot, n.epoch) == (other.name, other.epoch)}
                 assert max(numbers, default=-1) >= other.made - 3, (robot.name, other.name)
@@ -66,7 +66,7 @@ def test_a_superseded_journal_starts_a_new_epoch(off: float) -> None:
     network.run(RECOVERY_S)
     together(network)
     r1 = network.robots["r1"]
-    assert r1.endings == [OUTLIVED]
+    assert r1.endings == [SUPERSEDED]
     assert r1.epoch not in (first.epoch, between.epoch)
     assert rejected(network, Reason.ENDED) > 0
 
@@ -81,7 +81,7 @@ def test_an_outdated_journal_copy_starts_a_new_epoch(copy_age: float) -> None:
     network.start("r1", journal=older)
     network.run(RECOVERY_S)
     together(network)
-    assert network.robots["r1"].endings == [COPY]
+    assert network.robots["r1"].endings == [OUTDATED_JOURNAL]
     named = f"{Reason.CONFLICT}: r1"
     assert rejected(network, named) > 0, "the robot reused sequence numbers until it noticed"
     for name in ("r2", "r3"):
@@ -98,7 +98,7 @@ def test_a_long_outdated_journal_copy_starts_a_new_epoch() -> None:
     network.start("r1", journal=older)
     network.run(RECOVERY_S)
     together(network)
-    assert network.robots["r1"].endings == [COPY]
+    assert network.robots["r1"].endings == [OUTDATED_JOURNAL]
 
 
 @pytest.mark.parametrize("copied", [False, True])
@@ -137,7 +137,7 @@ def test_robots_rejoin_at_half_message_loss(seed: int) -> None:
     network.start("r1", journal=first)
     network.run(2 * RECOVERY_S)
     together(network)
-    assert network.robots["r1"].endings == [OUTLIVED]
+    assert network.robots["r1"].endings == [SUPERSEDED]
 
 
 Step = tuple[str, str, float, float]
@@ -199,7 +199,7 @@ def test_replayed_recordings_end_no_epoch() -> None:
         if sealed.bundle.robot == "r1":
             shown(network, "r2", [sealed.data])
             network.run(0.1)
-    network.run(2 * TWIN_SILENCE_S)
+    network.run(2 * DUPLICATE_SILENCE_S)
     assert not network.robots["r1"].endings
     together(network)
 
@@ -210,7 +210,7 @@ def test_a_member_cannot_forge_the_end_of_an_epoch() -> None:
     for epoch, sequence in ((r1.epoch, r1.made + 10), (99, 0)):
         forged = seal(Bundle(TEAM, "r1", epoch, sequence, 0, network.now + 5.0), r2.signer).data
         shown(network, "r2", [forged])
-        network.run(2 * TWIN_SILENCE_S)
+        network.run(2 * DUPLICATE_SILENCE_S)
     assert not r1.endings
     assert r1.gossip.rejected[Reason.SIGNATURE] == 2
 
@@ -220,7 +220,7 @@ def test_new_epochs_are_rate_limited() -> None:
     first = network.robots["r1"]
     for k in range(60):
         shown(network, "r2", [bundle_of(network, first, 1000 + k, 0, network.now)])
-        network.run(TWIN_SILENCE_S + 0.5)
+        network.run(DUPLICATE_SILENCE_S + 0.5)
     assert 0 < len(network.robots["r1"].endings) <= RENEWAL_BURST + 4
 
 
@@ -235,6 +235,6 @@ def test_conflicting_bundles_are_detected_and_their_epoch_distrusted() -> None:
     assert r3.gossip.rejected[named] > 0, "a robot that receives both bundles passes on the proof"
     assert "r2" not in r1.gossip.live(network.now + 6.0) or network.robots["r2"].endings
     network.run(RECOVERY_S)
-    assert network.robots["r2"].endings == [COPY]
+    assert network.robots["r2"].endings == [OUTDATED_JOURNAL]
     assert (r2.name, r2.epoch) not in r1.gossip.holds()
     together(network)

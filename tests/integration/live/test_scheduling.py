@@ -56,14 +56,14 @@ def run(folder: Path, checkpoints: Checkpoints, faults: Faults, seconds: int, **
     log = simulated(robots=2, steps=2 * seconds, sensors=("range",))
     lab = Lab(log, folder, faults, settings(log, **changes))
     agent, _ = (lab.start(robot) for robot in log.robots)
-    rest = agent.rest
+    rest = agent.use_idle_time
 
     def rest_until_done() -> None:
         with checkpoints.resting():
             while rest():
                 pass
 
-    agent.rest = rest_until_done
+    agent.use_idle_time = rest_until_done
     lab.run(seconds)
     for robot in log.robots:
         lab.stop(robot)
@@ -135,11 +135,11 @@ def test_delayed_updates_compute_each_checkpoint_once_although_data_is_late(tmp_
     step = agent.step
 
     def step_two_seconds_late(now: float) -> Report | None:
-        agent.hear(now)
+        agent.poll(now)
         agent.publish(now, now)
         return step(now, max_delay=3.0) if now >= agent.due + 2.0 else None
 
-    agent.step, agent.rest = step_two_seconds_late, lambda: False
+    agent.step, agent.use_idle_time = step_two_seconds_late, lambda: False
     lab.run(16.0)
     assert [report.stamp for report in lab.reports["r1"]] == [k / 2 for k in range(1, 29)]
     assert +checkpoints.updates == {5.0: 1, 10.0: 1}

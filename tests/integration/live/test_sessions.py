@@ -100,7 +100,7 @@ def test_sighup_reloads_a_valid_team_file_and_survives_an_invalid_one(running: R
         {"added": ["r3"], "estimator_restarts": False},
         {"added": [], "estimator_restarts": True},
     ]
-    runs = [run_record.run for run_record in contents(running.folder / "r1.journal").stories]
+    runs = [run_record.run for run_record in contents(running.folder / "r1.journal").runs]
     assert [(run.robots, run.settings.get("window")) for run in runs] == [
         (("r1", "r2", "r3"), None),
         (("r1", "r3"), 10),

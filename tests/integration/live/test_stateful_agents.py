@@ -86,7 +86,7 @@ class AgentsMachine(RuleBasedStateMachine):
             self.stop(self.name(which))
 
     @rule(which=WHICH)
-    def part(self, which) -> None:
+    def partition(self, which) -> None:
         robots = frozenset(self.lab.log.robots)
         alone = frozenset({self.name(which)})
         self.change(Faults(partitions=(Partition((alone, robots - alone), -inf, inf),)))
@@ -96,11 +96,11 @@ class AgentsMachine(RuleBasedStateMachine):
         self.change(Faults(seed=seed, loss=loss, delay=(0.0, delay), duplicate=0.1, reorder=0.1))
 
     @rule()
-    def mend(self) -> None:
+    def heal(self) -> None:
         self.change(Faults())
 
     @rule(which=WHICH)
-    def carry(self, which) -> None:
+    def kidnap(self, which) -> None:
         agent = self.lab.agents.get(self.name(which))
         if agent is not None:
             agent.take(Moved(self.lab.air.now))
@@ -117,7 +117,7 @@ class AgentsMachine(RuleBasedStateMachine):
     def teardown(self) -> None:
         try:
             if hasattr(self, "lab"):
-                self.mend()
+                self.heal()
                 for robot in self.lab.log.robots:
                     if robot not in self.lab.agents:
                         self.lab.start(robot)
@@ -136,7 +136,7 @@ class AgentsMachine(RuleBasedStateMachine):
         for k in range(1, round(SETTLE_S / STEP)):
             lab.air.now = now + k * STEP
             for agent in lab.agents.values():
-                agent.hear(lab.air.now)
+                agent.poll(lab.air.now)
         final_reports = {robot: agent.estimate(now, final=True) for robot, agent in lab.agents.items()}
         epochs = {robot: agent.journal.epoch for robot, agent in lab.agents.items()}
         held = {robot: read_data_column(report.data) for robot, report in final_reports.items()}

@@ -63,7 +63,7 @@ def test_two_machines_with_one_name_are_reported(lab: type) -> None:
     assert (observed.returns, observed.turns) == (1, 4)  # five epoch changes, of which the first was to a new epoch
     assert "two robots use the name r2: their messages alternated 4 times in 5 s" in team.problems()
     assert not any("started a new epoch" in problem for problem in team.problems())
-    warning = "two robots use this name, they took turns 4 times"
+    warning = "two robots use this name, and their messages alternated 4 times"
     assert warning in team.state()["robots"]["r2"]["lives_twice"]
     assert any(line.startswith("r2: ") and warning in line for line in remarks(team.state()))
     team.run(7.0)
@@ -114,7 +114,7 @@ def test_an_ended_epoch_is_reported_while_it_lasts(lab: type) -> None:
     assert rejects == "own epoch has ended"
     team.run(8.0)
     assert first.journal.epoch != ended
-    (fields,) = [fields for event, fields in first.remarks if "epoch" in event]
+    (fields,) = [fields for event, fields in first.warnings if "epoch" in event]
     assert (fields["ended"], fields["epoch"]) == (f"{ended:016x}", f"{first.journal.epoch:016x}")
     assert any(rejection.reason is Reason.ENDED for rejection in first.rejections), (
         "the log names the sender and the reason"
@@ -139,5 +139,5 @@ def test_conflicting_bundles_are_reported(lab: type) -> None:
     team.run(1.5)
     assert "two of one name: r2" in team.agents["r1"].estimate(team.air.now + STEP).rejected
     team.run(10.0)
-    assert team.agents["r2"].remarks
+    assert team.agents["r2"].warnings
     assert {"r2"} <= set(team.agents["r1"]._gossip.live(team.air.now))

@@ -16,7 +16,7 @@ from dgorl.live.gossip.messages import CHANNEL, Bundles, Digest, Message, Reques
 from dgorl.live.team_file import TeamFile
 from dgorl.live.transport.zenoh import open_session
 from dgorl.measurements import Odometry, Range
-from dgorl.protocol.bundles.bundle import Bundle, track_epoch
+from dgorl.protocol.bundles.bundle import Bundle, segment_epoch
 from dgorl.protocol.bundles.envelope import Reason, unwrap
 from dgorl.protocol.bundles.keys import Key, generate
 from dgorl.protocol.bundles.wire import LIMITS, seal
@@ -125,7 +125,7 @@ class Intruder:
     ) -> Iterator[tuple[str, bytes]]:
         """Return one well-formed message of each kind, with a wrong signature and a future timestamp."""
         key, epoch = key or self._key, epoch or self._epoch
-        row = Odometry(self._victim, 0.0, 0.5, 9.0, 9.0, track_epoch(epoch, 0))
+        row = Odometry(self._victim, 0.0, 0.5, 9.0, 9.0, segment_epoch(epoch, 0))
         bundle = Bundle(self._team.team, self._victim, epoch, 10_000, 0, 0.5, (row,))
         holdings = [(self._victim, epoch, [0, 10_000])]
         contents: tuple[tuple[type[Message], list], ...] = (

@@ -86,7 +86,7 @@ class Lab:
                 if report is not None:
                     self.reports[robot].append(read_report(report.line()))
                 elif k % 10 == 3:
-                    agent.rest()
+                    agent.use_idle_time()
 
     def due_measurements(self, robot: str) -> Iterator[Measurement]:
         lines = self.lines[robot]
@@ -100,7 +100,7 @@ class Lab:
         for k in range(1, round(SETTLE_S / STEP)):
             self.air.now = now + k * STEP
             for agent in self.agents.values():
-                agent.hear(self.air.now)
+                agent.poll(self.air.now)
         for robot, agent in self.agents.items():
             self.reports[robot].append(agent.estimate(now, final=True))
 

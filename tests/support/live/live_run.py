@@ -99,12 +99,12 @@ class LiveRun:
                 sealed = seal(bundle, UNSIGNED)
                 journal.commit_own(sealed)
                 feed.offer(sealed)
-            admitted = feed.due(now, takes_late=localizer.team.takes_late(now))
-            for sealed in admitted:
+            accepted = feed.due(now, takes_late=localizer.team.takes_late(now))
+            for sealed in accepted:
                 for measurement in sealed.bundle.measurements:
                     localizer.add(measurement)
             estimate = localizer.update(now)
-            journal.tick(now, admitted)
+            journal.tick(now, accepted)
             journal.flush()
             self.ticks.append((Tick(now, {"r1": estimate}, {"r1": 0.0}), feed.data))
         journal._database.close()

@@ -44,7 +44,7 @@ def agents(fleet: Fleet, command: Callable[[str], list[str]] | None = None) -> I
             argv = (command or fleet.command)(robot)
             processes[robot] = AgentProcess(argv, fleet.reports(robot), fleet.messages(robot))
         for process in processes.values():
-            process.ready()
+            process.wait_until_ready()
         yield processes
     finally:
         for process in processes.values():
@@ -61,10 +61,10 @@ def play(fleet: Fleet, processes: dict[str, AgentProcess], lead: float = 1.0) ->
         process.begin(start_time)
     for stamp, (robot, line) in fleets.in_order(fleet):
         fleets.wait(stamp, fleet, start_time)
-        processes[robot].say(line)
+        processes[robot].write_line(line)
         yield stamp
     for process in processes.values():
-        process.no_more()
+        process.close_stdin()
     deadline = start_time + (fleet.last + fleet.quiet - fleet.first) / fleet.rate + fleets.PATIENCE
     for robot, process in processes.items():
-        assert process.leaves(deadline), fleet.messages(robot).read_text()
+        assert process.wait_for_exit(deadline), fleet.messages(robot).read_text()

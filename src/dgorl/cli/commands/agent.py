@@ -155,7 +155,7 @@ def _setup(options: argparse.Namespace) -> Setup:
     from dgorl.errors import ConfigurationError
     from dgorl.live.agent.lines import LinesIn
     from dgorl.live.agent.process import Setup
-    from dgorl.live.agent.robot_clock import RecordingClock, begin
+    from dgorl.live.agent.robot_clock import RecordingClock, wait_for_start
     from dgorl.live.transport.fault_file import read_faults
     from dgorl.protocol.journal.file import default_journal
     from dgorl.resources import end_with_parent
@@ -172,7 +172,7 @@ def _setup(options: argparse.Namespace) -> Setup:
     if options.origin is not None:
         if options.at is None:  # A fleet that is killed cannot stop its agents.
             end_with_parent()
-        at = begin(stdin) if options.at is None else options.at
+        at = wait_for_start(stdin) if options.at is None else options.at
         pace = RecordingClock(options.origin, at, options.rate, options.clock_offset, options.clock_drift)
     return Setup(
         robot=options.robot,

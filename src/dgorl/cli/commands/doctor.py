@@ -136,7 +136,7 @@ def _network(path: Path, options: Options) -> Iterator[Finding]:
     except DgorlError as error:
         yield problem("network", str(error), "this machine cannot receive the team's messages until that is fixed")
         return
-    if Interfaces(team.transport).look(addresses(team.transport.group)) is Advice.WAIT:
+    if Interfaces(team.transport).check(addresses(team.transport.group)) is Advice.WAIT:
         what = "this machine has no network: no interface has an address"
         yield problem("network", what, "connect it and check `ip address`; agents join as soon as it has an address")
     yield from diagnosis(Heard(team, watcher.watch, present, now, options.seconds, nameless))

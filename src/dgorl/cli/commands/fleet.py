@@ -38,7 +38,7 @@ from dgorl.evaluation import output
 from dgorl.evaluation.result_folder import RESULTS, fleet_files, planned_files, unrecorded_results
 from dgorl.live.fleet import results
 from dgorl.live.fleet.fleet import Fleet, recommended_substep, run
-from dgorl.live.team_file import against_rounds
+from dgorl.live.team_file import find_distribution_problem
 from dgorl.live.telemetry.report import Report, Rounds
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at
@@ -101,7 +101,7 @@ def fleet_of(options: Options) -> Fleet:
     if options.clock_offset or options.clock_drift:
         changes["clock"] = "estimated"
     configuration = Session(log, options.config, changes, options.initial, (), options.out).configuration()
-    if problem := against_rounds(configuration, len(log.robots)):
+    if problem := find_distribution_problem(configuration, len(log.robots)):
         raise ConfigurationError(problem)
     if configuration.distribution == "gbp" and options.topology != "full":
         raise ConfigurationError(

@@ -14,7 +14,7 @@ from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 
 def steps_of(rows: Array) -> set[int]:
-    """Return the indices of the checkpoint intervals in which beacons need a trajectory.
+    """Return the indices of the 5 s intervals in which beacons need synthetic odometry.
 
     ``rows`` (N, 2) holds the start and end times of robot odometry in seconds. The result covers these times and the
     ``STORE.beacon_hold_s`` that follow them. It does not depend on the order in which the odometry arrived.
@@ -28,34 +28,37 @@ def steps_of(rows: Array) -> set[int]:
 
 
 def zero_displacement(beacon: str, step: int) -> Displacement:
-    """Return the zero displacement of a beacon over the checkpoint interval with the index ``step``."""
+    """Return odometry that reports no motion of a beacon during the 5 s interval with the index ``step``."""
     variance = STORE.beacon_motion_sigma**2 * CHECKPOINT_INTERVAL * KEYFRAMES_PER_SECOND
     covariance = (variance, 0.0, 0.0, variance, 0.0, variance)
     return Displacement(beacon, step * CHECKPOINT_INTERVAL, (step + 1) * CHECKPOINT_INTERVAL, 0.0, 0.0, 0.0, covariance)
 
 
 class Beacons:
-    """The configured beacons, and the checkpoint intervals for which they already have synthetic odometry.
+    """Gives stationary beacons synthetic odometry of zero motion, so that the estimator can treat them like robots.
 
-    ``places`` maps each beacon to its position in meters, or to None if the position is unknown.
+    ``positions`` maps each beacon to its position in meters, or to None if the position is unknown.
     """
 
-    def __init__(self, places: Mapping[str, tuple[float, float] | None]) -> None:
-        self._places = places
+    def __init__(self, positions: Mapping[str, tuple[float, float] | None]) -> None:
+        self._positions = positions
         self._covered: set[int] = set()
 
-    def stand(self, driven: Array) -> dict[str, list[Odometry | Displacement]]:
-        """Return the new synthetic odometry of each beacon for robot odometry with these start and end times (N, 2)."""
-        steps = sorted(steps_of(driven) - self._covered)
+    def cover(self, spans: Array) -> dict[str, list[Odometry | Displacement]]:
+        """Return the zero-motion odometry that each beacon still needs to span the robots' odometry.
+
+        ``spans`` (N, 2) holds the start and end times of that odometry in seconds.
+        """
+        steps = sorted(steps_of(spans) - self._covered)
         self._covered.update(steps)
-        return {name: [zero_displacement(name, step) for step in steps] for name in self._places if steps}
+        return {name: [zero_displacement(name, step) for step in steps] for name in self._positions if steps}
 
     def forget(self, before: float) -> None:
-        """Forget the intervals that ended before this time in seconds."""
+        """Forget which times before ``before`` seconds have synthetic odometry, because the store has dropped it."""
         self._covered = {step for step in self._covered if (step + 1) * CHECKPOINT_INTERVAL > before}
 
     def rewind(self, since: float) -> None:
-        """Forget the intervals that ended after this time in seconds."""
+        """Forget the synthetic odometry after ``since`` seconds, so that it is created again when needed."""
         self._covered = {step for step in self._covered if (step + 1) * CHECKPOINT_INTERVAL <= since}
 
     def starts(self, trajectories: Mapping[str, Trajectory]) -> list[RelativePose]:
@@ -63,7 +66,7 @@ class Beacons:
 
         The heading of a beacon is defined as 0.
         """
-        known = ((name, position) for name, position in sorted(self._places.items()) if position is not None)
+        known = ((name, position) for name, position in sorted(self._positions.items()) if position is not None)
         return [
             start_prior(name, Start(segment.key.begin, (*position, 0.0)))
             for name, position in known

@@ -31,7 +31,7 @@ class Revision(NamedTuple):
 
 
 class GyroRecord:
-    """The raw odometry and yaw rates of one robot. A late measurement causes everything after it to be fused again."""
+    """Fuses one robot's gyro samples into its odometry. After a late measurement, everything later is fused again."""
 
     def __init__(self) -> None:
         self._samples: list[tuple[float, float]] = []
@@ -65,7 +65,7 @@ class GyroRecord:
         return Revision(since, [row.fused for row in self._rows if row.raw.end > since])
 
     def forget(self, before: float) -> None:
-        """Drop the measurements that ended before this time, and keep the gyro state that they led to."""
+        """Drop the measurements that ended before this time in seconds, but keep the gyro bias estimated from them."""
         count = self._first_ending_after(before)
         if count:
             self._initial, self._rows = self._rows[count - 1].state, self._rows[count:]

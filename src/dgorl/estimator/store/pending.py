@@ -17,7 +17,10 @@ from dgorl.times import IMMEDIATE_RECOMPUTATIONS, LATE
 
 
 class Ready(NamedTuple):
-    """The measurements to accept, without duplicates and in queue order. The ``late`` ones are accepted first."""
+    """The measurements to accept now, without duplicates.
+
+    Those in ``late`` are over 10 s old and are accepted first.
+    """
 
     late: list[Measurement]
     fresh: list[Measurement]
@@ -48,7 +51,11 @@ class PendingQueue:
             insort(self._items, item)
 
     def takes_late(self, checkpoint_due: bool) -> bool:
-        """Return whether measurements that are more than ``LATE`` seconds late can be accepted now."""
+        """Return whether measurements that are over 10 s late can be accepted now, although they force a recomputation.
+
+        They can if a full optimization is due anyway (``checkpoint_due``), or if there were few such recomputations
+        lately.
+        """
         return checkpoint_due or self._at_once > 0
 
     def ready(self, now: float, checkpoint_due: bool, known: Callable[[Measurement], bool]) -> Ready:
@@ -77,10 +84,10 @@ class PendingQueue:
         return Ready(list(late), list(fresh))
 
     def note_rewind(self, checkpoint_due: bool, late: bool) -> None:
-        """Record whether late measurements caused a rewind in this update.
+        """Record whether ``late`` measurements forced a recomputation in this update, in order to limit their rate.
 
-        After a checkpoint without late measurements, ``IMMEDIATE_RECOMPUTATIONS`` rewinds may happen immediately.
-        Further ones wait for the next checkpoint.
+        ``checkpoint_due`` says that the update made the full optimization of every 5 s. After one without late data, a
+        few recomputations may happen at once. Further ones wait for the next full optimization.
         """
         if late:
             self._at_once -= not checkpoint_due

@@ -61,7 +61,7 @@ class SegmentKey(_Key):
 class Segment(NamedTuple):
     """One continuous part of a robot's trajectory: its key, and its keyframes and odometry in the C++ core.
 
-    ``wheels`` (12,) is the robot's odometry calibration, if there is one.
+    ``wheels`` (12,) holds the robot's estimated odometry calibration parameters, or None if there are none.
     """
 
     key: SegmentKey
@@ -80,10 +80,10 @@ def odometry(segments: Sequence[Segment], first: Sequence[int], last: Sequence[i
     Each segment contributes its steps from keyframe ``first`` to keyframe ``last``, one segment after another. The
     odometry calibration is applied where it is known.
     """
-    return _core.odometry([segment.core for segment in segments], first, last, wheels_of(segments))
+    return _core.odometry([segment.core for segment in segments], first, last, odometry_calibration_of(segments))
 
 
-def wheels_of(segments: Sequence[Segment]) -> Array | None:
+def odometry_calibration_of(segments: Sequence[Segment]) -> Array | None:
     """Return the odometry calibration (n, 12) of n segments, or None if none of them has one."""
     if all(segment.wheels is None for segment in segments):
         return None
@@ -148,7 +148,7 @@ class Trajectory:
         self._update_segments()
 
     def rewind(self, since: float) -> None:
-        """Drop the odometry that ended after ``since`` seconds."""
+        """Drop the odometry that ended after ``since`` seconds, and rebuild the segments without it."""
         self.core.rewind(since)
         self._update_segments()
 
@@ -167,7 +167,10 @@ def motion_values(motion: Motion) -> Array:
 
 
 def odometry_row(m: Odometry | Displacement, stated: bool = True) -> Row:
-    """Convert odometry to a row for the core. Its own covariance is included only if ``stated`` is true."""
+    """Convert odometry to the 13 numbers that the core stores (see ``Row``).
+
+    The measurement's own covariance is included only if ``stated`` is true.
+    """
     if isinstance(m, Odometry):
         return (m.start, m.end, m.epoch, 3.0 if m.gyro_aided else 1.0, m.v, 0.0, m.omega, *_UNSTATED)
     return (

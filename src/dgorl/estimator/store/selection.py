@@ -31,13 +31,16 @@ T = TypeVar("T")
 def second(stamp: float) -> int:
     """Return the index n of the one-second interval (n − 1, n] that contains the timestamp.
 
-    Such an interval never spans a checkpoint.
+    Rate limits apply per interval. The intervals are closed on the right, so none spans a multiple of 5 s.
     """
     return ceil(stamp)
 
 
 def select_excess(orders: Iterable[Order]) -> list[Order]:
-    """Return the measurements that exceed the rate limits, among those of one robot, one kind and one second."""
+    """Return the measurements to drop because they exceed the rate limits, given and returned as sort keys.
+
+    They must all be of one kind, from one robot and within one second.
+    """
     pairs: Counter[tuple[str, str]] = Counter()
     out = []
     for order in sorted(orders, key=_rank):
@@ -98,51 +101,60 @@ Slot = tuple[object, ...]
 
 
 class Exchanges:
-    """All reports of two-way exchanges. The earliest report of each exchange is used, in whatever order they arrive."""
+    """Keeps each two-way ranging exchange from being used twice when both of its robots report it.
+
+    The earliest report of each exchange is used, in whatever order the reports arrive.
+    """
 
     def __init__(self) -> None:
         self._known: defaultdict[Slot, list[ScalarMeasurement]] = defaultdict(list)
         self._within: defaultdict[int, dict[Order, tuple[Slot, ScalarMeasurement]]] = defaultdict(dict)
 
     def within(self, number: int) -> dict[Order, tuple[Slot, ScalarMeasurement]]:
-        """Return all reports in the one-second interval ``number``, whether used or not.
+        """Return all reports of two-way ranges in the second (``number`` − 1, ``number``], whether used or not.
 
         Each report's sort key maps to its slot (the robot pair and exchange number) and the report itself.
         """
         return self._within.get(number, {})
 
-    def take(self, slot: Slot, reading: ScalarMeasurement) -> tuple[bool, Order | None]:
-        """Add a report. Return whether it is used, and the sort key of the report that it replaces, if any."""
+    def take(self, slot: Slot, report: ScalarMeasurement) -> tuple[bool, Order | None]:
+        """Add one robot's report of the two-way range that ``slot`` (robot pair and exchange number) identifies.
+
+        Returns whether this report is the one to use, and the sort key of the report that it replaces, if any.
+        """
         known = self._known[slot]
-        k = bisect_left(known, reading)
-        if known[k : k + 1] == [reading]:
+        k = bisect_left(known, report)
+        if known[k : k + 1] == [report]:
             return False, None
         counted = known[k].order if _begins_exchange(known, k) else None
-        known.insert(k, reading)
-        self._within[second(reading.stamp)][reading.order] = slot, reading
+        known.insert(k, report)
+        self._within[second(report.stamp)][report.order] = slot, report
         return _begins_exchange(known, k), None if _begins_exchange(known, k + 1) else counted
 
-    def withdraw(self, slot: Slot, reading: ScalarMeasurement) -> tuple[bool, ScalarMeasurement | None]:
-        """Remove a report as if it had never arrived. Return whether it was used, and the report that replaces it."""
+    def withdraw(self, slot: Slot, report: ScalarMeasurement) -> tuple[bool, ScalarMeasurement | None]:
+        """Remove a report of a two-way range as if it had never arrived.
+
+        Returns whether it was in use, and the other robot's report if that is now used instead.
+        """
         known = self._known[slot]
-        k = bisect_left(known, reading)
+        k = bisect_left(known, report)
         counted, follower = _begins_exchange(known, k), _begins_exchange(known, k + 1)
         del known[k]
-        del self._within[second(reading.stamp)][reading.order]
+        del self._within[second(report.stamp)][report.order]
         return counted, known[k] if not follower and _begins_exchange(known, k) else None
 
     def counts(self, order: Order) -> int:
-        """Return the number of exchanges whose used report has this sort key."""
+        """Return how many two-way ranges in use have this timestamp, robots, value, σ and antennas."""
         return sum(_is_used(known, order) for known in self._known.values())
 
     def keep(self, kept: Callable[[float], bool]) -> None:
         """Keep only the reports whose timestamp in seconds satisfies ``kept``."""
-        left = ((slot, [reading for reading in known if kept(reading.stamp)]) for slot, known in self._known.items())
+        left = ((slot, [report for report in known if kept(report.stamp)]) for slot, known in self._known.items())
         self._known = defaultdict(list, {slot: known for slot, known in left if known})
         self._within.clear()
         for slot, known in self._known.items():
-            for reading in known:
-                self._within[second(reading.stamp)][reading.order] = slot, reading
+            for report in known:
+                self._within[second(report.stamp)][report.order] = slot, report
 
 
 def _begins_exchange(known: list[ScalarMeasurement], k: int) -> bool:

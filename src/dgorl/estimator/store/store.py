@@ -93,7 +93,10 @@ class MeasurementStore:
         self._pending.add(measurement)
 
     def takes_late(self, checkpoint_due: bool) -> bool:
-        """Return whether ``accept`` would take measurements that are more than 10 s late."""
+        """Return whether ``accept`` would take measurements that are more than 10 s late.
+
+        ``checkpoint_due`` says that the estimator is about to make its full optimization of every 5 s.
+        """
         return self._pending.takes_late(checkpoint_due)
 
     def accept(self, now: float, checkpoint_due: bool) -> float:
@@ -148,7 +151,7 @@ class MeasurementStore:
                 for robot, trajectory in self.trajectories.items()
                 if robot not in self.configuration.beacons
             ]
-            self._extend_trajectories(self._beacons.stand(np.concatenate([np.zeros((0, 2)), *driven])))
+            self._extend_trajectories(self._beacons.cover(np.concatenate([np.zeros((0, 2)), *driven])))
         for table in self.tables.values():
             table.keep(-inf, since)
             for robot in before:
@@ -222,17 +225,17 @@ class MeasurementStore:
         return limit != "all" and len(self.trajectories.keys() - self.configuration.beacons.keys()) > limit
 
     def horizon(self, now: float) -> float:
-        """Return the time of the oldest measurements that can still link unmerged components at ``now``, in seconds."""
+        """Return the time in seconds of the oldest measurements that can still initialize robots at ``now``."""
         return -inf if self.configuration.window == "all" else now - self.configuration.history
 
     def antennas(self, rows: Rows) -> tuple[Array, Array]:
         """Return the positions (M, 3) of the two antennas of each measurement, in meters in the robots' body frames."""
         own = [list(self.mounted(key.robot).values()) for key in self.numbers]
         most = max(map(len, self._antennas.values()), default=1)
-        places = np.zeros((len(own) + 1, most, 3))  # The last entry is for rows without a segment.
-        for row, antennas in zip(places, own, strict=False):
+        positions = np.zeros((len(own) + 1, most, 3))  # The last entry is for rows without a segment.
+        for row, antennas in zip(positions, own, strict=False):
             row[: len(antennas)] = antennas
-        return places[rows.segment_a, rows.antenna_a], places[rows.segment_b, rows.antenna_b]
+        return positions[rows.segment_a, rows.antenna_a], positions[rows.segment_b, rows.antenna_b]
 
     def mounted(self, robot: str) -> Mapping[str, Place]:
         """Return a robot's antenna positions in meters in its body frame, ordered by antenna index."""
@@ -251,7 +254,7 @@ class MeasurementStore:
         """
         if (kind := BY_CLASS.get(base_class(type(m)))) is not None:
             table = self.tables[kind.name]
-            return known_at(m) <= table.newest and any(map(table.has, self._readings(kind, [m])))
+            return known_at(m) <= table.newest and any(map(table.has, self._calibrate(kind, [m])))
         if isinstance(m, RelativePose):
             index = bisect.bisect_left(self.poses, _pose_order(m), key=_pose_order)
             return self.poses[index : index + 1] == [m]
@@ -261,7 +264,7 @@ class MeasurementStore:
             return m.robot in self.heights and self.heights[m.robot].has(m)
         return isinstance(m, Movement) and m.robot in self.trajectories and self.trajectories[m.robot].has(m)
 
-    def _readings(self, kind: Kind, measured: Iterable[Measurement]) -> Iterator[ScalarMeasurement]:
+    def _calibrate(self, kind: Kind, measured: Iterable[Measurement]) -> Iterator[ScalarMeasurement]:
         """Yield measurements of one kind with their configured calibration applied, skipping unknown antennas."""
         values, calibrated, padding = kind.values, kind.calibrated, (None,) * (len(OPTIONAL) - len(kind.optional))
         for m in measured:
@@ -288,7 +291,7 @@ class MeasurementStore:
             self._heights_of(robot).add(heights) for robot, heights in _by_robot(by_class[Height]).items()
         ]
         earliest_change += [
-            self._take_readings(kind, by_class[measurement_class])
+            self._take_scalars(kind, by_class[measurement_class])
             for measurement_class, kind in BY_CLASS.items()
             if measurement_class in by_class
         ]
@@ -301,17 +304,17 @@ class MeasurementStore:
             table.core.assign_segments(self._cores)
         return min(earliest_change)
 
-    def _take_readings(self, kind: Kind, measured: Sequence[Measurement]) -> float:
-        readings = list(self._readings(kind, measured))
-        if len(readings) < len(measured):
-            self.rejected["of an antenna that `antennas` does not name"] += len(measured) - len(readings)
+    def _take_scalars(self, kind: Kind, measured: Sequence[Measurement]) -> float:
+        scalars = list(self._calibrate(kind, measured))
+        if len(scalars) < len(measured):
+            self.rejected["of an antenna that `antennas` does not name"] += len(measured) - len(scalars)
         stamps = defaultdict(list)
-        for reading in readings:
-            stamps[reading.a].append(reading.stamp)
-            stamps[reading.b].append(reading.stamp)
+        for scalar in scalars:
+            stamps[scalar.a].append(scalar.stamp)
+            stamps[scalar.b].append(scalar.stamp)
         for robot, own in stamps.items():
             _widen(self.named, robot, min(own), max(own))
-        return self.tables[kind.name].add(readings)
+        return self.tables[kind.name].add(scalars)
 
     def _take_odometry(self, odometry: dict[str, list[Movement]], yaw_rates: Mapping[str, list[YawRate]]) -> float:
         for robot in sorted(odometry.keys() & self.configuration.beacons.keys()):
@@ -323,7 +326,7 @@ class MeasurementStore:
                 self.covariance_since[robot] = min(self.covariance_since.get(robot, inf), *stated)
         if self._beacons:
             spans = [(m.start, m.end) for rows in odometry.values() for m in rows]
-            odometry |= self._beacons.stand(np.array(spans).reshape(-1, 2))
+            odometry |= self._beacons.cover(np.array(spans).reshape(-1, 2))
         with_gyro = (yaw_rates.keys() | (odometry.keys() & self._gyros.keys())) - self.configuration.beacons.keys()
         fused = [self._fuse(robot, odometry.pop(robot, []), yaw_rates.get(robot, ())) for robot in sorted(with_gyro)]
         return min([self._extend_trajectories(odometry), *fused])
@@ -360,7 +363,10 @@ class MeasurementStore:
         return earliest_change
 
     def _note_change(self, robot: str, odometry: Sequence[Movement], rebuilt_since: float) -> float:
-        """Update what depends on a robot's trajectory after new odometry. Return the earliest time that changed."""
+        """Reattach measurements to a robot's trajectory segments from ``rebuilt_since`` on, after new odometry.
+
+        Returns the earliest time in seconds from which estimates may change.
+        """
         trajectory = self.trajectories[robot]
         if trajectory.jumps:
             self.rejected[f"odometry of {robot} faster than the limits"] = trajectory.jumps

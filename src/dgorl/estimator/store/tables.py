@@ -24,7 +24,7 @@ from dgorl.kinds import Kind, LinkModel
 from dgorl.se2 import Array
 
 UNCONTESTED_SLOT = ("each",)
-"""The slot of measurements that belong to no time bin or ranging exchange, and are therefore all used."""
+"""The group of measurements that belong to no time bin or two-way ranging exchange, and are therefore all used."""
 
 
 class Rows(NamedTuple):
@@ -50,9 +50,10 @@ class Rows(NamedTuple):
 
 
 class Table:
-    """All measurements of one kind.
+    """All ranges, all RSSI values or all bearings, sorted by time and attached to the robots' trajectory segments.
 
-    A row refers to a trajectory segment by the number that the store assigned to it.
+    With ``thinning``, one measurement per robot pair is kept in each time bin of that many seconds. Segments are
+    referred to by the numbers that the store assigned to them.
     """
 
     def __init__(self, kind: Kind, thinning: float, link_model: LinkModel = LinkModel.INDEPENDENT) -> None:
@@ -72,39 +73,39 @@ class Table:
     def __len__(self) -> int:
         return len(self.core)
 
-    def has(self, reading: ScalarMeasurement) -> bool:
+    def has(self, measurement: ScalarMeasurement) -> bool:
         """Return whether the table contains this measurement.
 
         The result is always False if thinning is enabled or the measurement has an exchange number, because ``add``
         removes those duplicates itself.
         """
-        if self._thinning > 0 or reading.exchange is not None:
+        if self._thinning > 0 or measurement.exchange is not None:
             return False
-        same = self.core.count(reading.order)
-        return same > 0 and same > self._exchanges.counts(reading.order)
+        same = self.core.count(measurement.order)
+        return same > 0 and same > self._exchanges.counts(measurement.order)
 
-    def add(self, readings: Sequence[ScalarMeasurement]) -> float:
+    def add(self, measurements: Sequence[ScalarMeasurement]) -> float:
         """Add measurements, and return the earliest timestamp in seconds at which rows changed, or infinity."""
-        if not readings:
+        if not measurements:
             return inf
-        stamps = {reading.stamp for reading in readings}
+        stamps = {measurement.stamp for measurement in measurements}
         self.newest = max(self.newest, *stamps)
         if self._thinning > 0:
-            return self._take(readings)
+            return self._take(measurements)
         if (
-            len(readings) > STORE.max_rate_per_pair
-            and max(Counter(map(itemgetter(self._author), readings)).values()) > STORE.max_rate_per_pair
+            len(measurements) > STORE.max_rate_per_pair
+            and max(Counter(map(itemgetter(self._author), measurements)).values()) > STORE.max_rate_per_pair
         ):
-            readings = sample(list(readings), lambda reading: reading.order, self._author)
-            stamps = {reading.stamp for reading in readings}
-        if {reading.exchange for reading in readings} == {None}:
-            self.core.insert(set(readings))
+            measurements = sample(list(measurements), lambda measurement: measurement.order, self._author)
+            stamps = {measurement.stamp for measurement in measurements}
+        if {measurement.exchange for measurement in measurements} == {None}:
+            self.core.insert(set(measurements))
             earliest_change = min(stamps)
         else:
-            earliest_change = self._take(readings)
-        return min([earliest_change, *map(self._thin_out, set(map(second, stamps)))])
+            earliest_change = self._take(measurements)
+        return min([earliest_change, *map(self._enforce_rate_limits, set(map(second, stamps)))])
 
-    def _take(self, readings: Sequence[ScalarMeasurement]) -> float:
+    def _take(self, measurements: Sequence[ScalarMeasurement]) -> float:
         """Add measurements, keeping only one per time bin or two-way ranging exchange.
 
         Returns the earliest timestamp in seconds at which rows changed, or infinity.
@@ -112,16 +113,16 @@ class Table:
         earliest_change = inf
         fresh: dict[tuple[object, ...], ScalarMeasurement] = {}
         removed = []
-        for reading in readings:
-            slot, rank = self._slot(reading)
-            wins, loser = self._compete(slot, rank, reading)
+        for measurement in measurements:
+            slot, rank = self._slot(measurement)
+            wins, loser = self._compete(slot, rank, measurement)
             if loser is not None:
                 if fresh.pop((loser, slot), None) is None:
                     removed.append(loser)
                 earliest_change = min(earliest_change, loser[0])
             if wins:
-                fresh[reading.order, slot] = reading
-                earliest_change = min(earliest_change, reading.stamp)
+                fresh[measurement.order, slot] = measurement
+                earliest_change = min(earliest_change, measurement.stamp)
         self.core.remove(removed)
         self.core.insert(fresh.values())
         return earliest_change
@@ -150,38 +151,41 @@ class Table:
             self._best = {slot: best for slot, best in self._best.items() if low <= best[1].stamp <= high}
             self._exchanges.keep(lambda stamp: low <= stamp <= high)
 
-    def _slot(self, reading: ScalarMeasurement) -> tuple[tuple[object, ...], tuple[object, ...]]:
-        """Return a measurement's slot, which is its time bin or ranging exchange, and its rank in that slot.
+    def _slot(self, measurement: ScalarMeasurement) -> tuple[tuple[object, ...], tuple[object, ...]]:
+        """Return the time bin or two-way ranging exchange that a measurement belongs to, and its rank there.
 
-        Only one measurement per slot is used. In a time bin, it is the one with the lowest rank.
+        Only one measurement of each bin or exchange is used. In a time bin, it is the one with the lowest rank.
         """
-        stamp, a, b = reading.stamp, (reading.a, reading.antenna_a), (reading.b, reading.antenna_b)
+        stamp, a, b = measurement.stamp, (measurement.a, measurement.antenna_a), (measurement.b, measurement.antenna_b)
         pair = (a, b) if self._directed or a < b else (b, a)
         if self._thinning > 0:
             index = ceil(stamp / self._thinning) - 1
             distance = abs(stamp - (index + 0.5) * self._thinning)
-            return ("bin", pair, index), (distance, reading.order)
-        if reading.exchange is not None:
-            return ("exchange", pair, reading.exchange), ()
+            return ("bin", pair, index), (distance, measurement.order)
+        if measurement.exchange is not None:
+            return ("exchange", pair, measurement.exchange), ()
         return UNCONTESTED_SLOT, ()
 
     def _compete(
-        self, slot: tuple[object, ...], rank: tuple[object, ...], reading: ScalarMeasurement
+        self, slot: tuple[object, ...], rank: tuple[object, ...], measurement: ScalarMeasurement
     ) -> tuple[bool, Order | None]:
-        """Return whether a measurement is the one to use in its slot, and the sort key of any that it replaces."""
+        """Return whether a measurement is the one to use in its time bin or ranging exchange (``slot``).
+
+        The second result is the sort key of the measurement that it replaces, if any.
+        """
         if slot[0] == "exchange":
-            return self._exchanges.take(slot, reading)
+            return self._exchanges.take(slot, measurement)
         rival = self._best.get(slot)
         if rival is not None and rival[0] <= rank:
             return False, None
         if slot != UNCONTESTED_SLOT:
-            self._best[slot] = (rank, reading)
+            self._best[slot] = (rank, measurement)
         return True, rival[1].order if rival is not None else None
 
-    def _thin_out(self, number: int) -> float:
-        """Enforce the rate limits in the one-second interval ``number``.
+    def _enforce_rate_limits(self, number: int) -> float:
+        """Drop the measurements that exceed the rate limits in the second (``number`` − 1, ``number``].
 
-        Returns the earliest timestamp at which rows changed, or infinity.
+        Returns the earliest timestamp at which the table changed, or infinity.
         """
         span, numbered = (nextafter(number - 1, inf), number), self._exchanges.within(number)
         if not self._may_exceed_limits(span, numbered):

@@ -1,6 +1,7 @@
-"""The logic of a live robot: it bundles its measurements, exchanges bundles, and reports an estimate at each update.
+"""The logic of a live robot: it sends its measurements in signed batches (bundles), and reports an estimate per update.
 
-This module has no sockets, threads or clocks. The caller supplies the time, the transport and the journal.
+This module has no sockets, threads or clocks. The caller supplies the time, the transport and the journal, which is the
+file in which the agent records all bundles.
 """
 
 from __future__ import annotations
@@ -17,10 +18,10 @@ from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import InvalidValue, read_line
 from dgorl.live.agent.upgrades import UpgradeCheck
 from dgorl.live.gossip.gossip import Gossip
-from dgorl.live.gossip.voice import Outgoing
+from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.details import write_details
-from dgorl.live.telemetry.report import Carried, ErrorLine, Report, maneuvers_of
+from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, maneuvers_of
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
 from dgorl.measurements import Measurement, known_at
@@ -34,22 +35,22 @@ from dgorl.protocol.journal.schema import JournalError
 from dgorl.screening import StreamScreen
 
 BAD_LINE, DISK = "bad line", "journal"
-"""The keys in ``rejected`` for unreadable input lines and for failed journal writes."""
+"""The keys under which an estimate's ``rejected`` counts unreadable input lines and failed journal writes."""
 OVERLAP_WARNING_S = 0.05
 """Odometry that overlaps earlier odometry by more than this many seconds causes a warning."""
 QUOTED_BYTES = 80
 """The number of bytes of a bad line that the error line quotes."""
 SENT_AT_ONCE = 8
-"""When the disk recovers, this many of the newest unsent bundles go out at once. Older ones follow gradually."""
+"""When a full disk recovers, this many of the newest unsent bundles go out at once. Older ones follow gradually."""
 ALONE_AFTER_S = 5.0
-"""An agent that has received no message for this long buffers its journal entries to spare the disk."""
+"""After this many seconds without a message, the journal is written in batches, to spare the SD card."""
 
 
 class Agent:
-    """Connects the transport, journal, bundler, gossip protocol and estimator. Call :meth:`step` at 10 Hz or more.
+    """One robot's live localization: it takes measurements, exchanges them with peers, and reports estimates.
 
-    All times are in seconds on the robot's clock, which must not run backward. ``wire_bytes`` returns the number of
-    bytes that the process has sent, including headers.
+    Call :meth:`step` at 10 Hz or more. All times are in seconds on the robot's clock, which must not run backward.
+    ``wire_bytes`` returns the number of bytes that the process has sent, including headers.
     """
 
     def __init__(
@@ -64,9 +65,9 @@ class Agent:
     ) -> None:
         self.robot, self.team = robot, team
         self.transport, self.journal = transport, journal
-        self.troubles: deque[str] = deque(maxlen=100)
+        self.journal_errors: deque[str] = deque(maxlen=100)
         """Journal errors that wait to be logged."""
-        self.remarks: deque[tuple[str, dict[str, object]]] = deque(maxlen=100)
+        self.warnings: deque[tuple[str, dict[str, object]]] = deque(maxlen=100)
         """Warnings that wait to be logged, each with further fields for its log line."""
         self._odometry_end = -inf
         self._signer, self._wire_bytes = signer, wire_bytes
@@ -78,13 +79,13 @@ class Agent:
         self._bundles = 0
         self._update_index = self._published_index = floor(now / team.configuration.period)
         self._link_states: dict[str, LinkState] | None = None
-        """The states for the next telemetry. They take milliseconds to compute, so that happens in idle time."""
+        """The states of the ranging links for the next telemetry message. They are computed in idle time."""
         self._begin_epoch(now, None)
 
     def _begin_epoch(self, now: float, before: Gossip | None) -> None:
-        """Start or resume the epoch (period of continuous odometry) that the journal records.
+        """Create the estimator and the protocol state for the journal's epoch (period of continuous odometry).
 
-        ``before`` is the gossip state of an epoch that has just ended.
+        ``before`` is the protocol state of an epoch that has just ended, whose counters continue.
         """
         team, journal, key = self.team, self.journal, (self.robot, self.journal.epoch)
         self._estimator = Estimator(key, team, journal, self._open_bundles, self._note_journal_error)
@@ -103,12 +104,12 @@ class Agent:
         self._gossip.accept_hashes(team.accepted_hashes)
         self._telemetry = TelemetryWriter(team.team, *key, team.configuration_hash, self._signer)
         self._unsent: deque[Sealed] = deque()
-        self._estimating: float | None = None
-        track = self._restore(now)
-        self._bundler = Bundler(team.team, *key, sequence=journal.next_sequence, track=track, substep=team.substep)
+        self._update_stamp: float | None = None
+        segment = self._restore(now)
+        self._bundler = Bundler(team.team, *key, sequence=journal.next_sequence, track=segment, substep=team.substep)
 
     def take_line(self, line: bytes, now: float, ahead: float = 0.0) -> ErrorLine | None:
-        """Accept a JSON line with one of the robot's own measurements. Return an error line if it cannot be used.
+        """Accept a JSON line with one of the robot's own measurements, and return None or an error to send back.
 
         ``ahead`` is the number of seconds by which the sensor's clock is ahead of the robot's.
         """
@@ -124,7 +125,10 @@ class Agent:
         return None
 
     def note_clock_step(self, before: float, step: float) -> None:
-        """Record that the clock jumped by ``step`` seconds, shortly before it would have shown the time ``before``."""
+        """Record that the clock jumped by ``step`` seconds, from about the time ``before``.
+
+        Odometry that spans the jump is then shortened, so that it does not report motion that never happened.
+        """
         self._clock_step = before, step
 
     def _without_clock_step(self, row: Measurement | Moved) -> Measurement | Moved:
@@ -135,8 +139,12 @@ class Agent:
         return row
 
     def retire(self, epochs: Iterable[int]) -> None:
-        """Declare earlier epochs of this robot as ended, although their timestamps are later than the clock."""
-        self._gossip.witness.retired.update(epochs)
+        """Declare that earlier epochs (runs with continuous odometry) of this robot have ended.
+
+        This is needed after the clock was set back. Their later timestamps would otherwise suggest that a second
+        machine runs under this robot's name.
+        """
+        self._gossip.own_epoch.retired.update(epochs)
 
     def extend_team(self, team: TeamFile) -> None:
         """Continue with a team file that only adds robots, and keep the estimate.
@@ -153,20 +161,23 @@ class Agent:
     def take(self, measured: Measurement | Moved) -> None:
         """Accept one of the robot's own measurements. Raises MeasurementError for another robot's measurement."""
         if isinstance(measured, Moved):
-            self._bundler.moved(measured.stamp)
+            self._bundler.note_kidnapping(measured.stamp)
         else:
             self._bundler.add(measured)
             if isinstance(measured, OdometryRow):
                 self._check_overlap(measured)
 
     def waiting(self) -> list[Measurement | Moved]:
-        """Return the robot's own unsent measurements, and its unsent ``Moved`` notices that it was kidnapped."""
+        """Return the robot's own measurements that have not been sent, so that a new agent or epoch can send them.
+
+        A ``Moved`` item marks a time at which the robot was kidnapped.
+        """
         found: list[Measurement | Moved] = []
-        track = 0
+        segment = 0
         for sealed in self._unsent:
             rows = sealed.bundle.measurements
-            if sealed.bundle.track > track and rows:
-                track = sealed.bundle.track
+            if sealed.bundle.track > segment and rows:
+                segment = sealed.bundle.track
                 found.append(Moved(min(row.start if isinstance(row, OdometryRow) else known_at(row) for row in rows)))
             found.extend(rows)
         return [*found, *self._bundler.waiting]
@@ -179,7 +190,7 @@ class Agent:
     @property
     def rejections(self) -> deque[Rejection]:
         """Rejected messages that wait to be logged."""
-        return self._gossip.rejected.untold
+        return self._gossip.rejected.unlogged
 
     @property
     def failures(self) -> deque[Failure]:
@@ -188,13 +199,13 @@ class Agent:
 
     @property
     def latest(self) -> LatestEstimate | None:
-        """The latest estimate, from which any thread may make predictions. It is None if there is none."""
+        """The latest estimate, from which any thread may make predictions, or None if there is none."""
         return self._estimator.latest
 
     @property
     def due(self) -> float:
         """The time of the next update in seconds, or minus infinity while an update is partly computed."""
-        return -inf if self._estimating is not None else (self._update_index + 1) * self.team.configuration.period
+        return -inf if self._update_stamp is not None else (self._update_index + 1) * self.team.configuration.period
 
     def step(self, now: float, *, parts: bool = False, max_delay: float = 0.0) -> Report | None:
         """Process received messages. If an update is due, also publish a bundle and return the estimate.
@@ -206,21 +217,21 @@ class Agent:
         The others follow in order. A delay lets an overloaded agent recover: the peers' data for a delayed update has
         already arrived, so its checkpoint is computed only once.
         """
-        self.hear(now)
+        self.poll(now)
         period = self.team.configuration.period
         index = floor(now / period)
-        if self._estimating is None:
+        if self._update_stamp is None:
             if index <= self._update_index:
                 return None
-            may_skip = self._estimator.begun != self.due
+            may_skip = self._estimator.prepared_for != self.due
             self._update_index += 1
             if may_skip:
                 self._update_index = max(self._update_index, min(ceil((now - max_delay) / period), index))
             self._publish_once(self._update_index, now)
-            self._estimating = self._update_index * period
-            self._estimator.accept(self._estimating, delay=now - self._estimating)
+            self._update_stamp = self._update_index * period
+            self._estimator.accept(self._update_stamp, delay=now - self._update_stamp)
         self._publish_once(index, now)  # Peers must not time out while this robot works on a long update.
-        stamp = self._estimating
+        stamp = self._update_stamp
         if parts and self._estimator.prepare(stamp):
             return None
         report = self._report(stamp)
@@ -232,30 +243,31 @@ class Agent:
             self._published_index = index
             self.publish(index * self.team.configuration.period, now)
 
-    def rest(self) -> bool:
-        """Use idle time to compute one checkpoint that the next update needs, and return whether more remain.
+    def use_idle_time(self) -> bool:
+        """Do one part of the next update's work in advance, and return whether more parts remain.
 
-        Call this between updates, once the peers' latest bundles have usually arrived. Bundles that arrive afterward
-        and would change the checkpoint wait for a later call, so that the update does not compute it again.
+        The work is the checkpoint, the full optimization that the estimator makes every 5 s. Call this between updates,
+        once the peers' latest data has usually arrived. Data that arrives afterward and would change the checkpoint
+        waits for a later call, so that the update does not compute it again.
         """
-        if self._estimating is not None or self.latest is None:
+        if self._update_stamp is not None or self.latest is None:
             return False
         if self._link_states is None and is_watched(self.transport):
             self._link_states = self._estimator.link_states()
         return self._estimator.anticipate(self._update_index * self.team.configuration.period, self.due)
 
-    def hear(self, now: float) -> None:
-        """Process received messages and send the gossip messages that are due."""
+    def poll(self, now: float) -> None:
+        """Process the messages received from peers, and send the protocol messages that are due at ``now`` seconds."""
         for message in self.transport.poll():
             self._receive(message)
         self._send(self._gossip.tick(now))
         for robot, warning in self._upgrades.warnings(self._gossip, self.team.outdated_hash, now):
-            self.remarks.append((warning, {"upgrade": robot}))
-        if why := self._gossip.witness.why_ended(now):
+            self.warnings.append((warning, {"upgrade": robot}))
+        if why := self._gossip.own_epoch.reason_to_renew(now):
             self._start_new_epoch(why, now)
 
     def _start_new_epoch(self, why: str, now: float) -> None:
-        """Start a new epoch and move the unsent measurements into it."""
+        """Continue under a new epoch number, so that peers relocalize this robot. ``why`` is the reason for the log."""
         ended, waiting = self.journal.epoch, self.waiting()
         try:
             self.journal.renew()
@@ -266,10 +278,10 @@ class Agent:
         self._begin_epoch(now, self._gossip)
         self.take_all(waiting)
         fields: dict[str, object] = {"why": why, "ended": f"{ended:016x}", "epoch": f"{self.journal.epoch:016x}"}
-        self.remarks.append(("this robot's epoch has ended: a new one begins", fields))
+        self.warnings.append(("this robot's epoch has ended: a new one begins", fields))
 
     def publish(self, until: float, now: float, *, final: bool = False) -> None:
-        """Bundle the measurements up to ``until`` seconds, store them in the journal, and send them.
+        """Pack the robot's measurements up to ``until`` seconds into signed bundles, journal them, and send them.
 
         Bundles that cannot be stored wait for the next call. With ``final``, odometry does not wait for gyro samples.
         """
@@ -300,14 +312,17 @@ class Agent:
                 self._gossip.hold(sealed, now)
 
     def estimate(self, now: float, *, final: bool = False) -> Report:
-        """Give the received bundles to the estimator and return the estimate at ``now`` seconds."""
+        """Return the estimate at ``now`` seconds from all received data, whether or not an update is due.
+
+        ``final`` marks the last estimate before the agent exits, for which no data is held back.
+        """
         now = max(now, self._estimator.not_before)
         self._estimator.accept(now, final=final, at_once=True)
         return self._report(now, final=final)
 
     def _report(self, now: float, *, final: bool = False, override: Override | None = None) -> Report:
         peers, clocks, sensors = self._estimator.report_parts(now, override)
-        self._estimating = None
+        self._update_stamp = None
         try:
             self.journal.flush()
         except JournalError as error:
@@ -320,7 +335,7 @@ class Agent:
             data=self._estimator.data,
             present=tuple(sorted(self.transport.present())),
             clocks=dict(clocks),
-            traffic=Carried(
+            traffic=TrafficTotals(
                 traffic.sent_messages,
                 traffic.sent_bytes,
                 traffic.received_messages,
@@ -343,19 +358,22 @@ class Agent:
         self.journal.close()
 
     def _restore(self, now: float) -> int:
-        """Load the journal's bundles into gossip and the estimator, and return the current trajectory segment's number.
+        """Load the data of the previous run from the journal, and return the number of the trajectory segment.
 
-        A new segment begins whenever this robot is kidnapped.
+        The number counts how often this robot has been kidnapped in the current epoch.
         """
         known = list(self._open_bundles(self.journal.known))
-        self._gossip.restore(known, self.journal.admitted, now)
+        self._gossip.restore(known, self.journal.accepted, now)
         for sealed in known:
             self._estimator.offer(sealed)
         own = (s.bundle.track for s in known if (s.bundle.robot, s.bundle.epoch) == (self.robot, self.journal.epoch))
         return max(own, default=0)
 
     def _open_bundles(self, known: Iterable[bytes]) -> Iterator[Sealed]:
-        """Verify and decode stored bundles, and yield those that are still valid under the current team file."""
+        """Verify and decode signed measurement bundles from the journal.
+
+        Those that the team file rules out are skipped.
+        """
         for data in known:
             try:
                 yield open_sealed(data, self.team.roster)
@@ -368,7 +386,7 @@ class Agent:
         for sealed in reaction.new:
             self.journal.receive(sealed)
             self._estimator.offer(sealed)
-        self._bundler.heard(reaction.clocks)
+        self._bundler.add_clock_samples(reaction.clocks)
         self._send(reaction.send)
 
     def _send(self, outgoing: tuple[Outgoing, ...]) -> None:
@@ -380,7 +398,7 @@ class Agent:
         by = self._odometry_end - row.start
         if OVERLAP_WARNING_S < by < inf:
             what = "odometry overlaps earlier odometry; the row that starts first is used"
-            self.remarks.append((what, {"by_s": round(by, 3), "start": row.start, "end": row.end}))
+            self.warnings.append((what, {"by_s": round(by, 3), "start": row.start, "end": row.end}))
         self._odometry_end = max(self._odometry_end, row.end)
 
     def _send_telemetry(self, report: Report, now: float) -> None:
@@ -402,4 +420,4 @@ class Agent:
 
     def _note_journal_error(self, error: JournalError) -> None:
         self._rejected[DISK] += 1
-        self.troubles.append(str(error))
+        self.journal_errors.append(str(error))

@@ -1,8 +1,9 @@
 """Runs the estimator inside an agent, and keeps its exceptions from stopping the agent.
 
-The estimator receives only whole bundles, including the robot's own, so all robots compute the same result. If the
-estimator raises an exception, the agent continues and retries at the next checkpoint. The cause may lie in stored data,
-where it would recur forever. After each further failure, the estimator is therefore restarted with less past data.
+The estimator receives only whole bundles (signed batches of measurements), including the robot's own, so all robots
+compute the same result. If the estimator raises an exception, the agent continues and retries within 5 s. The cause may
+lie in stored data, where it would recur forever. After each further failure, the estimator is therefore restarted with
+less past data.
 """
 
 from __future__ import annotations
@@ -37,11 +38,11 @@ Override = Callable[[TeamNow], TeamNow]
 """A function that replaces the robot's own solution by the result of distributed optimization."""
 
 ReportParts = tuple[Mapping[str, Peer], Mapping[str, Clock], Sensors | None]
-"""The peers, clocks and calibration of a report. The calibration is included once per checkpoint."""
+"""The peer estimates, clock offsets and sensor calibration of a report. The calibration is set once in 5 s."""
 
 
-def team_on(configuration: Configuration, home: ClockKey) -> Team | ClockedTeam:
-    """Return the estimator for the configured clock mode. ``home`` is the robot's own name and epoch."""
+def create_team(configuration: Configuration, home: ClockKey) -> Team | ClockedTeam:
+    """Return an estimator for shared or for unsynchronized clocks. ``home`` is the robot's own name and epoch."""
     if configuration.clock == "shared":
         return Team(replace(configuration, distribution="gossip"), around=home[0])  # Rounds are not simulated.
     from dgorl.live.clocks.team_time import ClockedTeam  # Agents with a shared clock never load this.
@@ -68,23 +69,27 @@ class Estimator:
         self.latest: LatestEstimate | None = None
         """The latest estimate, or None before the first one and while the estimator is failing."""
         self.cpu_s = 0.0
-        """The CPU time in seconds that the current estimate has taken so far, including work in advance."""
-        self.begun = -inf
-        """The time of the update for which bundles were accepted in advance. That update must not be skipped."""
+        """The CPU time in seconds that the current estimate has taken so far, including work in idle time."""
+        self.prepared_for = -inf
+        """The time of the update whose data was accepted in advance, in idle time. It must not be skipped."""
         self.not_before = -inf
-        """The earliest time of an estimate. Before it, a replay of the journal would defer other late bundles."""
+        """The earliest time in seconds for which an estimate may be requested.
+
+        It is set when data that is over 10 s late was accepted in advance. A replay of the journal could not reproduce
+        an earlier estimate.
+        """
         self._anticipated, self._cpu_ahead_s = -inf, 0.0
         self._is_shared = team.configuration.clock == "shared"
         self._clock, self._file, self._journal = clock, team, journal
         self._open_bundles, self._on_journal_error = open_bundles, on_journal_error
         self._guard = FailureGuard(team.configuration.history)
         self._refused: Counter[str] = Counter()
-        self._calibrated = -inf
+        self._calibration_stamp = -inf
         self._begin(())
 
     @property
     def data(self) -> str:
-        """The bundles that the estimate is based on, in the format of the ``data`` column."""
+        """The measurement bundles in use, as ``robot:epoch.FIRST-LAST`` items for the ``data`` key of the output."""
         return self._feed.data
 
     @property
@@ -98,18 +103,18 @@ class Estimator:
         return self._guard.failures
 
     def offer(self, sealed: Sealed) -> None:
-        """Queue a bundle that this robot made or received. Duplicates have no effect."""
+        """Queue a signed bundle of measurements that this robot made or received. Duplicates have no effect."""
         self._feed.offer(sealed)
 
     def accept(self, now: float, *, final: bool = False, at_once: bool = False, delay: float = 0.0) -> None:
-        """Pass the bundles that are due at ``now`` seconds to the estimator.
+        """Pass the queued measurement bundles that are due at ``now`` seconds to the estimator.
 
-        The journal records them first, so that a replay reproduces any failure. With ``at_once``, no bundle waits for
-        a recomputation. ``final`` and ``delay`` are as in :meth:`Feed.due`.
+        The journal records them first, so that a replay reproduces any failure. With ``at_once``, bundles that force a
+        recomputation of past results do not wait for idle time. ``final`` and ``delay`` are as in :meth:`Feed.due`.
         """
         began = time.process_time()
         if not self._guard.is_paused(now):
-            if (past := self._guard.past()) is not None:
+            if (past := self._guard.take_restart_span()) is not None:
                 self._restart(now - past)
             takes_late = False
             with self._guarded(now):
@@ -124,7 +129,7 @@ class Estimator:
         self.cpu_s, self._cpu_ahead_s = self._cpu_ahead_s + time.process_time() - began, 0.0
 
     def prepare(self, now: float) -> bool:
-        """Compute one part of the estimate at ``now`` seconds, and return whether more parts remain."""
+        """Compute one checkpoint (full optimization) for the estimate at ``now``, and return whether more remain."""
         began, more = time.process_time(), False
         if not self._guard.is_paused(now):
             with self._guarded(now):
@@ -133,7 +138,8 @@ class Estimator:
         return more
 
     def work_on(self, now: float, work: Callable[[TeamNow], None]) -> None:
-        """Call ``work`` with the team's state at ``now`` seconds, and record any exception instead of raising it.
+        """Call ``work`` with the estimate of the whole team at ``now`` seconds, and record exceptions instead of
+        raising.
 
         This requires ``clock: shared``.
         """
@@ -144,7 +150,7 @@ class Estimator:
         self.cpu_s += time.process_time() - began
 
     def report_parts(self, now: float, override: Override | None = None) -> ReportParts:
-        """Return the peers, clocks and calibration to report at ``now`` seconds.
+        """Return the peer estimates, the clock offsets and any new sensor calibration to report at ``now`` seconds.
 
         While the estimator is failing, all peers have the status ``isolated``.
         """
@@ -162,7 +168,7 @@ class Estimator:
         return parts
 
     def link_states(self) -> dict[str, LinkState]:
-        """Return the state of this robot's ranging links in the latest estimate, by peer."""
+        """Return for each peer whether the latest estimate finds its ranges normal, non-line-of-sight or stale."""
         states, robot = {}, self._clock[0]
         if self.latest is not None:
             with self._guarded(self.latest.stamp):
@@ -171,11 +177,14 @@ class Estimator:
         return states
 
     def _sensors(self, estimate: Estimate, now: float) -> Sensors | None:
-        """Return the calibration if it has not been reported yet. ``now`` is on the robot's own clock."""
+        """Return the estimate's sensor calibration, or None if it was reported before.
+
+        ``now`` is on the robot's clock.
+        """
         known = estimate.calibration
-        if known is None or known.stamp == self._calibrated:
+        if known is None or known.stamp == self._calibration_stamp:
             return None
-        self._calibrated = known.stamp
+        self._calibration_stamp = known.stamp
         return sensors_of(known, now - (estimate.stamp - known.stamp))
 
     def anticipate(self, previous: float, now: float) -> bool:
@@ -190,18 +199,21 @@ class Estimator:
             if self._anticipated != now:
                 self._anticipated = now
                 self._revise(previous, now)
-            more = self.begun == now and self._is_shared and self._team.prepare(now)
+            more = self.prepared_for == now and self._is_shared and self._team.prepare(now)
             if not more:
                 self._team.anticipate(self._team_stamp + now - previous)
         self._cpu_ahead_s += time.process_time() - began
         return more
 
     def _revise(self, previous: float, now: float) -> None:
-        """Give the estimator the bundles that change the checkpoint of the update at ``now``, if a revision is due."""
+        """Accept the waiting data that changes past results, if it is time to recompute them for the update at ``now``.
+
+        ``previous`` is the time of the last update in seconds.
+        """
         bundles = self._feed.ahead(previous, now, takes_late=self._team.takes_late(now))
         if bundles is None:
             return
-        self.begun = now
+        self.prepared_for = now
         self._ahead += bundles
         for sealed in bundles:
             self._add(sealed.bundle)
@@ -220,9 +232,9 @@ class Estimator:
             self._team.add(measurement, clock)
 
     def _begin(self, known: Iterable[Sealed], since: float = -inf) -> None:
-        """Create the estimator with the given bundles and the known initial poses from ``since`` seconds onward."""
+        """Create an estimator with the measurements in ``known`` and the initial poses from ``since`` seconds on."""
         configuration = self._file.configuration
-        self._team = team_on(configuration, self._clock)
+        self._team = create_team(configuration, self._clock)
         self._feed = Feed(configuration, self._clock)
         self._ahead: list[Sealed] = []
         """Bundles that were accepted between updates. The journal lists them with the next update."""
@@ -233,11 +245,11 @@ class Estimator:
             self._feed.offer(sealed)
 
     def _restart(self, since: float) -> None:
-        """Restart the estimator with only the bundles that arrived after ``since`` seconds."""
+        """Restart a failing estimator with only the data that arrived after ``since`` seconds."""
         self._refused = self.rejected
         known: tuple[bytes, ...] = ()
         try:
-            known = self._journal.begin_anew(since)
+            known = self._journal.record_restart(since)
         except JournalError as error:
             self._on_journal_error(error)
         self._begin(self._open_bundles(known), since)
@@ -246,7 +258,8 @@ class Estimator:
     def _guarded(self, now: float, *, is_ahead: bool = False) -> Iterator[None]:
         """Catch and record any exception of the estimator during the update at ``now`` seconds.
 
-        If the work ``is_ahead`` of that update, the update is journaled now, so that a replay reproduces the failure.
+        ``is_ahead`` says that the work is done in idle time before that update. A failure then writes the update to the
+        journal at once, so that a replay reproduces it.
         """
         try:
             yield
@@ -271,10 +284,10 @@ LOG_INTERVAL_S = 60.0
 
 @dataclass(frozen=True)
 class Failure:
-    """An exception of the estimator during the update at ``tick`` seconds.
+    """An exception that the estimator raised during the update at ``tick`` seconds.
 
-    ``entry`` is the newest journal entry at that time. ``repeated`` counts the unlogged occurrences of the same
-    exception since it was last logged.
+    ``entry`` is the number of the newest journal entry at that time, up to which a replay reproduces it. ``repeated``
+    counts how often the same exception occurred since it was last logged.
     """
 
     error: Exception
@@ -284,7 +297,10 @@ class Failure:
 
 
 class FailureGuard:
-    """Decides when to retry a failed estimator, and which failures to log. ``history`` is in seconds."""
+    """Decides when to retry a failed estimator, and which failures to log.
+
+    ``history`` is the number of seconds of past data that the estimator normally keeps.
+    """
 
     def __init__(self, history: float) -> None:
         self.failures: deque[Failure] = deque(maxlen=100)
@@ -296,11 +312,14 @@ class FailureGuard:
         self._unlogged: dict[str, int] = {}
 
     def is_paused(self, now: float) -> bool:
-        """Return whether the estimator is paused at ``now`` seconds. A failure pauses it until the next checkpoint."""
+        """Return whether the estimator must not run at ``now`` seconds. A failure pauses it for up to 5 s."""
         return now < self._until
 
     def note_failure(self, error: Exception, now: float, entry: int) -> None:
-        """Record an exception at ``now`` seconds, when ``entry`` was the newest entry of the journal."""
+        """Record an exception at ``now`` seconds and pause the estimator.
+
+        ``entry`` is the newest journal entry's number.
+        """
         self._until = checkpoint_due(now) + CHECKPOINT_INTERVAL + DELAY
         self._stamps = [stamp for stamp in self._stamps if now - stamp <= 2 * self._history] + [now]
         again = len(self._stamps) - 2
@@ -311,7 +330,7 @@ class FailureGuard:
             self.failures.append(Failure(error, now, entry, count - 1))
             self._logged_at[where], self._unlogged[where] = now, 0
 
-    def past(self) -> float | None:
+    def take_restart_span(self) -> float | None:
         """Return how many seconds of data a restart of the estimator should keep, or None if no restart is due.
 
         The first failure causes no restart, because more data may resolve it. The second keeps the whole history, and
@@ -322,7 +341,7 @@ class FailureGuard:
 
 
 def isolated_peers(robots: Iterable[str]) -> dict[str, Peer]:
-    """Return the peer entries that are reported while the estimator is failing."""
+    """Return an ``isolated`` estimate without a pose for each robot, to be reported while the estimator is failing."""
     peer = Peer(None, None, Status.ISOLATED, 0.0, None, REASON, RESOLVE_BY, reason_code=ReasonCode.INTERNAL_ERROR)
     return dict.fromkeys(sorted(robots), peer)
 

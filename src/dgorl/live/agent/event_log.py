@@ -24,31 +24,34 @@ log = logging.getLogger("dgorl.agent")
 
 
 class EventLog:
-    """Logs an agent's problems.
+    """Writes an agent's disk errors, estimator failures, rejected data and stalls to the log.
 
-    Call :meth:`look` in every pass of the main loop, and :meth:`report` for each report.
+    Call :meth:`check` in every pass of the main loop, and :meth:`report` for each estimate.
     """
 
     def __init__(self) -> None:
-        self._passed = self._looked = time.monotonic()
+        self._checked_at = self._summarized_at = time.monotonic()
         self._spent = time.process_time()
         self._rejected: Counter[str] = Counter()
 
-    def look(self, agent: Agent) -> None:
+    def check(self, agent: Agent) -> None:
         """Log the problems that occurred since the last call."""
         now = time.monotonic()
-        if now - self._passed > STALL_S:
+        if now - self._checked_at > STALL_S:
             spent = time.process_time() - self._spent
-            fields = {"for_s": round(now - self._passed, 1), "of_it_computing_s": round(spent, 1)}
-            log.warning("no time: the agent was stopped, suspended, or starved", extra={"fields": fields})
-        self._passed = now
+            fields = {"for_s": round(now - self._checked_at, 1), "of_it_computing_s": round(spent, 1)}
+            log.warning("the agent stalled: it was stopped, suspended, or short of CPU time", extra={"fields": fields})
+        self._checked_at = now
         log_problems(agent)
-        if now - self._looked >= SUMMARY_CHECK_S:
-            self._looked, self._spent = now, time.process_time()
+        if now - self._summarized_at >= SUMMARY_CHECK_S:
+            self._summarized_at, self._spent = now, time.process_time()
             log_repeats()
 
     def report(self, report: Report) -> None:
-        """Log each rejection count that has grown since the last report, unless its reason has a detailed message."""
+        """Warn about each reason for which more data was rejected since the previous estimate.
+
+        Reasons that have a detailed log message of their own are skipped.
+        """
         for reason, count in report.rejected.items():
             if (grown := count - self._rejected[reason]) > 0 and reason.partition(": ")[0] not in DETAILED_REASONS:
                 fields = {"reason": reason, "times": grown}
@@ -62,10 +65,10 @@ DETAILED_REASONS = frozenset({BAD_LINE, DISK, *(str(reason) for reason in Reason
 
 def log_problems(agent: Agent) -> None:
     """Log and clear the agent's queued errors, warnings, rejections and estimator failures."""
-    while agent.troubles:
-        log.error(agent.troubles.popleft())
-    while agent.remarks:
-        event, fields = agent.remarks.popleft()
+    while agent.journal_errors:
+        log.error(agent.journal_errors.popleft())
+    while agent.warnings:
+        event, fields = agent.warnings.popleft()
         log.warning(event, extra={"fields": fields})
     while agent.rejections:
         sender, reason, what = agent.rejections.popleft()

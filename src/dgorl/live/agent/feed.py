@@ -1,10 +1,11 @@
-"""Decides when the estimator receives each bundle.
+"""Decides when the estimator receives each bundle (signed batch of one robot's measurements).
 
 Bundles are never split, so the ``data`` column of the output lists exactly which measurements were used.
 
-Most bundles only extend the data after the newest checkpoint, which is cheap. A *revision* accepts the others too:
-those that change a checkpoint, and those that fill a gap in a robot's odometry. Revisions are batched, and an agent
-makes them between updates where it can.
+The estimator fully optimizes every 5 s, and calls the result a checkpoint. Most bundles only extend the data after the
+newest checkpoint, which is cheap. Bundles that change a checkpoint or fill a gap in a robot's odometry force a
+recomputation. Accepting them is called a *revision*. Revisions are batched, and an agent makes them between updates
+where it can.
 """
 
 from __future__ import annotations
@@ -24,10 +25,10 @@ from dgorl.protocol.journal.schema import data_column
 from dgorl.times import CHECKPOINT_INTERVAL, LATE, checkpoint_due
 
 REVISION_INTERVAL_S = 1.5
-"""While some robot's data for a checkpoint is missing, revisions are at least this many seconds apart."""
+"""While some robot's data is still missing, past results are recomputed at most once in this many seconds."""
 
 LATE_BATCH_S = 2.0
-"""Late bundles are collected for up to this many seconds, because each batch causes a recomputation."""
+"""Data that is over 10 s late is collected for up to this many seconds, because each batch causes a recomputation."""
 
 PREDECESSOR_WAIT_S = 8.0
 """A bundle waits up to this many seconds for the one before it, because an odometry gap forces a relocalization."""
@@ -36,26 +37,30 @@ ODOMETRY_GAP_S = 1.0
 """A gap in the odometry of more than this many seconds ends a trajectory segment."""
 
 FUTURE_BYTES = 4_000_000
-"""The largest number of bytes of future bundles that are kept for one epoch."""
+"""The largest number of bytes with future timestamps that are kept from one run (epoch) of a robot."""
 
 NEAR_FUTURE_S = 1.0
 """Bundles more than this many seconds in the future wait in encoded form, which takes 25 times less memory."""
 
 
 class Pacing(Enum):
-    """When an update makes a revision."""
+    """When an update accepts delayed data that forces a recomputation of past results."""
 
     IMMEDIATE = auto()
-    """Always."""
+    """At every update."""
     BATCHED = auto()
-    """When one is due. This suits an agent that has had no idle time since its last update."""
+    """When the delayed data is complete or has waited long enough. This suits an agent without idle time."""
     DEFERRED = auto()
-    """Only if the update must compute a checkpoint anyway. Other revisions wait for the next idle time."""
+    """Only if the update must run a full optimization anyway. Otherwise the data waits for the next idle time."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Queued:
-    """A waiting bundle with its time spans in seconds. An empty span runs from infinity to minus infinity."""
+    """A bundle of measurements that waits for the estimator. ``origin`` is the robot and epoch that made it.
+
+    ``first`` and ``last`` span its measurements, and ``odometry_start`` and ``odometry_end`` its odometry, in seconds.
+    An empty span runs from infinity to minus infinity.
+    """
 
     sealed: Sealed
     origin: tuple[str, int]
@@ -88,11 +93,11 @@ class _Queued:
 
 
 class Feed:
-    """Holds each bundle until an update at which the estimator accepts all of its measurements.
+    """Holds each bundle of measurements until an update at which the estimator can accept all of it.
 
-    ``own`` is the robot's name and epoch. Its own bundles never wait for a revision. ``rejected`` counts bundles that
-    are too old or too far in the future. With ``clock: estimated``, nothing waits here, because the timestamps are not
-    yet in team time.
+    ``own`` is this robot's name and epoch. Its own bundles are never deferred to save a recomputation. ``rejected``
+    counts bundles that are too old or too far in the future. With ``clock: estimated``, nothing waits here, because the
+    robots' timestamps are not comparable yet.
     """
 
     def __init__(self, configuration: Configuration, own: tuple[str, int] | None = None) -> None:
@@ -105,18 +110,20 @@ class Feed:
         self._late_before, self._late_since = inf, inf  # Bundles restored at startup do not wait.
         self._had_stopped = False
         self._revised = -inf
-        """The time of the update for which the last revision was made, in seconds."""
+        """The time in seconds of the last update for which past results were allowed to be recomputed."""
         self._accepted: dict[tuple[str, int], Ranges] = {}
         self._odometry_end: dict[tuple[str, int], float] = {}
         """The end time of the accepted odometry of each epoch, in seconds."""
 
     @property
     def data(self) -> str:
-        """All accepted bundles, in the format of the ``data`` column."""
+        """All bundles passed to the estimator so far, as ``robot:epoch.FIRST-LAST`` items for the output's ``data``
+        key.
+        """
         return data_column(self._accepted)
 
     def offer(self, sealed: Sealed) -> None:
-        """Queue a bundle that this robot made or received. Duplicates have no effect."""
+        """Queue a signed bundle of measurements that this robot made or received. Duplicates have no effect."""
         self._waiting.append(_Queued.of(sealed))
 
     def due(
@@ -152,9 +159,10 @@ class Feed:
         return self._take(now, now, revises=revises, stopped=stopped, takes_late=takes_late and revises)
 
     def ahead(self, previous: float, now: float, *, takes_late: bool) -> tuple[Sealed, ...] | None:
-        """Return the bundles of a revision between the updates at ``previous`` and ``now`` seconds.
+        """Return the bundles to accept in the idle time between the updates at ``previous`` and ``now`` seconds.
 
-        Returns None if no revision is due. An empty result means that the update needs a new checkpoint.
+        Returns None if there is nothing to compute in advance. An empty result means that no bundle is waiting, but the
+        update needs a new checkpoint (full optimization). ``takes_late`` is as in :meth:`due`.
         """
         if not self._shared:
             return self._take_all()
@@ -174,13 +182,13 @@ class Feed:
         return self._revised == -inf or checkpoint_due(now) > checkpoint_due(self._revised)
 
     def _is_expiring(self, queued: _Queued, now: float) -> bool:
-        """Return whether a bundle could become older than the history while it waits for a revision."""
+        """Return whether a waiting bundle will be too old for the estimator within 5 s, so it must not wait longer."""
         return 0.0 <= self._history - (now - min(queued.first, queued.odometry_start)) < CHECKPOINT_INTERVAL
 
     def _is_revision_due(self, now: float, takes_late: bool) -> bool:
-        """Return whether waiting bundles justify computing the current checkpoint again.
+        """Return whether the waiting bundles justify repeating the latest full optimization (checkpoint).
 
-        Those that only fill a gap do not, because newer data of their robot is already in use.
+        Bundles that only fill a gap do not, because newer data of their robot is already in use.
         """
         if takes_late and self._count_late(now):
             return True
@@ -192,7 +200,7 @@ class Feed:
         return is_complete or now - self._revised >= REVISION_INTERVAL_S
 
     def _lagging(self, checkpoint: float) -> set[tuple[str, int]]:
-        """Return the active epochs whose accepted odometry does not reach the checkpoint at this time in seconds."""
+        """Return the (robot, epoch) pairs whose accepted odometry ends up to 10 s before ``checkpoint`` seconds."""
         return {origin for origin, end in self._odometry_end.items() if checkpoint - LATE <= end < checkpoint}
 
     def _take(
@@ -200,7 +208,9 @@ class Feed:
     ) -> tuple[Sealed, ...]:
         """Remove and return the bundles for the update at ``now`` whose measurements end by ``until`` seconds.
 
-        Unless late bundles have ``stopped`` arriving, the newer bundles of their robots wait with them.
+        Only with ``revises`` does this include bundles that force a recomputation, and only with ``takes_late`` those
+        that are over 10 s late. Until such late bundles have ``stopped`` arriving, the newer bundles of their robots
+        wait too.
         """
         blocked = set() if stopped else {queued.origin for queued in self._waiting if queued.is_late(now)}
         if takes_late:
@@ -266,7 +276,7 @@ class Feed:
         self._early = defaultdict(_Early, {origin: early for origin, early in self._early.items() if early.waiting})
 
     def _drop_superseded(self, offered: list[_Queued], now: float) -> None:
-        """Drop the future bundles of a robot that has since started a new epoch with a corrected clock."""
+        """Drop the bundles with future timestamps of each robot that has since restarted with a corrected clock."""
         on_time = {q.origin for q in offered if now - LATE_BATCH_S <= q.sealed.bundle.cut <= now + NEAR_FUTURE_S}
         corrected = {robot for robot, _ in on_time}
         for origin in [origin for origin in self._early if origin[0] in corrected and origin not in on_time]:
@@ -296,7 +306,10 @@ class Feed:
 
 
 class _Early:
-    """The encoded future bundles of one epoch. ``waiting`` is a heap of (due time, arrival order, bytes)."""
+    """Bundles with future timestamps from one run of a robot, kept encoded to save memory.
+
+    ``waiting`` is a heap of (due time in seconds, arrival order, signed bytes).
+    """
 
     def __init__(self) -> None:
         self.waiting: list[tuple[float, int, bytes]] = []

@@ -28,34 +28,35 @@ class _Logged:
 
 
 class Repeats:
-    """Counts repeated events. :meth:`first` says whether to log one, and :meth:`due` returns the summaries."""
+    """Counts repeated log events, so that each kind is logged once and then summarized once a minute."""
 
     def __init__(self) -> None:
         self._logged: dict[Hashable, _Logged] = {}
 
     def first(self, kind: Hashable, now: float) -> bool:
-        """Return True for the first event of a kind. Otherwise count the event and return False."""
-        told = self._logged.get(kind)
-        if told is None and len(self._logged) >= MOST_KINDS:
-            kind, told = None, self._logged.get(None)
-        if told is None:
+        """Return True for the first event of a kind, which should be logged. Otherwise count it and return False."""
+        logged = self._logged.get(kind)
+        if logged is None and len(self._logged) >= MOST_KINDS:
+            kind, logged = None, self._logged.get(None)
+        if logged is None:
             self._logged[kind] = _Logged(now)
             return True
-        told.unlogged += 1
+        logged.unlogged += 1
         return False
 
-    def due(self, now: float, *, all_of_it: bool = False) -> list[tuple[Hashable, int, float]]:
-        """Return (kind, count, seconds) for each kind whose summary is due. The kind None stands for untracked kinds.
+    def due(self, now: float, *, flush_all: bool = False) -> list[tuple[Hashable, int, float]]:
+        """Return (kind of event, unlogged repeats, seconds since it was logged) for each summary that is due.
 
-        With ``all_of_it``, every pending summary is returned, as is needed at exit.
+        The kind None stands for all events beyond ``MOST_KINDS``. With ``flush_all``, every pending summary is
+        returned, as is needed at exit.
         """
         found = []
-        for kind, told in list(self._logged.items()):
-            ago = now - told.at
-            if ago < SUMMARY_INTERVAL_S and not all_of_it:
+        for kind, logged in list(self._logged.items()):
+            ago = now - logged.at
+            if ago < SUMMARY_INTERVAL_S and not flush_all:
                 continue
-            if told.unlogged:
-                found.append((kind, told.unlogged, ago))
+            if logged.unlogged:
+                found.append((kind, logged.unlogged, ago))
                 self._logged[kind] = _Logged(now)
             elif ago >= SUMMARY_INTERVAL_S:
                 del self._logged[kind]
@@ -64,7 +65,7 @@ class Repeats:
 
 log = logging.getLogger("dgorl.agent")
 
-MANY = "dgorl.agent", logging.WARNING, "many kinds of trouble", None
+MANY = "dgorl.agent", logging.WARNING, "further kinds of warnings were not logged individually", None
 
 
 class JsonLines(logging.Formatter):
@@ -76,7 +77,7 @@ class JsonLines(logging.Formatter):
 
     def format(self, record: logging.LogRecord) -> str:
         """Return the JSON line, with control characters escaped."""
-        said: dict[str, Any] = {
+        fields: dict[str, Any] = {
             "time": round(record.created, 3),
             "level": record.levelname.lower(),
             "robot": self._robot,
@@ -84,8 +85,8 @@ class JsonLines(logging.Formatter):
             **getattr(record, "fields", {}),
         }
         if record.exc_info:
-            said["exception"] = self.formatException(record.exc_info)
-        return printable(json.dumps(said, ensure_ascii=False, separators=(",", ":"), default=str))
+            fields["exception"] = self.formatException(record.exc_info)
+        return printable(json.dumps(fields, ensure_ascii=False, separators=(",", ":"), default=str))
 
 
 class RateLimitedHandler(logging.StreamHandler[Any]):
@@ -104,10 +105,10 @@ class RateLimitedHandler(logging.StreamHandler[Any]):
         if record.levelno < logging.WARNING or self._repeats.first(kind, time.monotonic()):
             super().emit(record)
 
-    def tell(self, *, all_of_it: bool = False) -> None:
-        """Write the summaries that are due, or all pending ones with ``all_of_it``."""
+    def write_summaries(self, *, flush_all: bool = False) -> None:
+        """Log how often each warning was repeated, if a minute has passed or ``flush_all`` is set."""
         with self.lock or threading.Lock():
-            for kind, times, seconds in self._repeats.due(time.monotonic(), all_of_it=all_of_it):
+            for kind, times, seconds in self._repeats.due(time.monotonic(), flush_all=flush_all):
                 name, level, event, more = kind if isinstance(kind, tuple) else MANY
                 record = logging.LogRecord(name, level, "", 0, "%s", (event,), None)
                 record.fields = {"times": times, "within_s": round(seconds, 1), **({"of": more} if more else {})}
@@ -121,14 +122,14 @@ def log_to_stderr(robot: str, level: str) -> None:
     logging.basicConfig(level=level.upper(), handlers=[handler], force=True)
     logging.captureWarnings(True)
     sys.excepthook = _unexpected
-    threading.excepthook = lambda told: _unexpected(told.exc_type, told.exc_value, told.exc_traceback)
+    threading.excepthook = lambda logged: _unexpected(logged.exc_type, logged.exc_value, logged.exc_traceback)
 
 
-def log_repeats(*, all_of_it: bool = False) -> None:
+def log_repeats(*, flush_all: bool = False) -> None:
     """Write the summaries of repeated warnings. Call this once a second and at exit."""
     for handler in logging.getLogger().handlers:
         if isinstance(handler, RateLimitedHandler):
-            handler.tell(all_of_it=all_of_it)
+            handler.write_summaries(flush_all=flush_all)
 
 
 def _unexpected(kind: type[BaseException], error: BaseException | None, trace: TracebackType | None) -> None:

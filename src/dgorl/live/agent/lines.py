@@ -39,7 +39,7 @@ class LinesIn:
         self._rest = bytearray()
 
     def __iter__(self) -> Iterator[bytes]:
-        """Yield lines as they arrive. A new iterator continues with the next line."""
+        """Yield lines as they arrive. A new iterator continues where the previous one stopped."""
         rest = self._rest
         while True:
             while (end := rest.find(b"\n")) >= 0:
@@ -123,14 +123,14 @@ class LinesOut:
                 continue
 
 
-class Door(Protocol):
+class AgentOutput(Protocol):
     """The interface through which other programs on the robot receive the agent's output."""
 
     def estimate(self, line: bytes) -> None:
-        """Publish an estimate line."""
+        """Publish the JSON line with the estimate of one update."""
 
     def prediction(self, line: bytes) -> None:
-        """Publish a prediction line. This is called from another thread, and only if predictions were requested."""
+        """Publish a JSON line with the latest estimate, propagated to the current time. Another thread calls this."""
 
     def error(self, line: bytes) -> None:
         """Publish an error line in response to a bad input line."""
@@ -162,17 +162,17 @@ class LocalSession:
                 "transport/link/rx/max_message_size": 2**20,
             }
         )
-        self._session.declare_subscriber(f"local/{robot}/measurements", Callback(self._hear, indirect=False))
+        self._session.declare_subscriber(f"local/{robot}/measurements", Callback(self._receive, indirect=False))
         self._estimate = self._session.declare_publisher(f"local/{robot}/estimate")
         self._prediction = self._session.declare_publisher(f"local/{robot}/prediction")
         self._errors = self._session.declare_publisher(f"local/{robot}/errors")
 
     def estimate(self, line: bytes) -> None:
-        """Publish an estimate line."""
+        """Publish the JSON line with the estimate of one update."""
         self._estimate.put(line)
 
     def prediction(self, line: bytes) -> None:
-        """Publish a prediction line."""
+        """Publish a JSON line with the latest estimate, propagated to the current time."""
         self._prediction.put(line)
 
     def error(self, line: bytes) -> None:
@@ -183,7 +183,7 @@ class LocalSession:
         """Close the session and release its port."""
         self._session.close()  # type: ignore[no-untyped-call]
 
-    def _hear(self, sample: zenoh.Sample) -> None:
+    def _receive(self, sample: zenoh.Sample) -> None:
         if sample.kind == zenoh.SampleKind.PUT:
             for line in sample.payload.to_bytes().splitlines():
                 self._take(line)

@@ -19,7 +19,7 @@ from dgorl.live.agent.agent import Agent
 from dgorl.live.agent.event_log import EventLog
 from dgorl.live.agent.hangup import Hangup
 from dgorl.live.agent.json_logs import log_repeats
-from dgorl.live.agent.lines import Door, LineQueue, LinesIn, LinesOut, LocalSession, port_of
+from dgorl.live.agent.lines import AgentOutput, LineQueue, LinesIn, LinesOut, LocalSession, port_of
 from dgorl.live.agent.predictions import PredictionPublisher
 from dgorl.live.agent.robot_clock import MachineClock, Pace
 from dgorl.live.team_file import TeamFile
@@ -55,7 +55,7 @@ DISK_RETRY_S = 2.0
 """The interval at which a full disk is tried again, in seconds."""
 
 IDLE_FRACTION = 0.25
-"""The next update is prepared after this fraction of the update period, when the peers' bundles have arrived."""
+"""The next update is prepared after this fraction of the update period, when the peers' data has arrived."""
 UPDATE_DELAY_S = 0.003
 """Each update is delayed by this many seconds, so that the robot's own latest measurements are included."""
 
@@ -69,11 +69,12 @@ log = logging.getLogger("dgorl.agent")
 class Setup:
     """The options of an agent process. Times are in seconds on the robot's clock.
 
-    Measurements come from ``stdin``, from the Zenoh endpoint ``local``, or through ``door``. ``door`` is called with a
-    function that accepts input lines, and returns the object that receives the agent's output.
+    Measurements come from ``stdin``, from the Zenoh endpoint ``local``, or from a bridge such as ROS 2. ``door``
+    creates that bridge: it gets a function that accepts input lines, and returns the object that receives the agent's
+    output.
 
     ``pace`` replaces the system clock in ``dgorl fleet`` and in simulations. The last update is at ``until``, after
-    which the agent exchanges bundles for another ``settle`` seconds.
+    which the agent exchanges data for another ``settle`` seconds.
     """
 
     robot: str
@@ -83,7 +84,7 @@ class Setup:
     synchronous: Synchronous = "full"
     stdin: LinesIn | None = None
     local: str | None = None
-    door: Callable[[Callable[[bytes], None]], Door] | None = None
+    door: Callable[[Callable[[bytes], None]], AgentOutput] | None = None
     faults: Faults | None = None
     pace: Pace | None = None
     until: float | None = None
@@ -106,10 +107,10 @@ def run(setup: Setup) -> None:
 
 
 class _Process:
-    """Runs the agent in sessions.
+    """Runs an agent, and replaces it with a new one after a large clock step or a change of the settings.
 
-    A session has its own journal connection, transport and estimator. A large clock step or changed settings start a
-    new session. The inputs and outputs stay open, so the robot's other programs are not disturbed.
+    Each agent's lifetime is a session, with its own journal connection, transport and estimator. The inputs and outputs
+    stay open across sessions, so the robot's other programs are not disturbed.
     """
 
     def __init__(self, setup: Setup, stop: StopSignals, hangup: Hangup) -> None:
@@ -119,7 +120,7 @@ class _Process:
         self.rate = 1.0 if setup.pace is None else setup.pace.rate
         self.lines = LineQueue()
         self.out = LinesOut(sys.stdout.fileno())
-        self.local: Door | None = None
+        self.local: AgentOutput | None = None
         self.event_log = EventLog()
         self._try_at = self._network_at = time.monotonic()
         self.needs_exec = False
@@ -141,7 +142,7 @@ class _Process:
             if self.local is not None:
                 self.local.close()
             self.out.close()
-        log_repeats(all_of_it=True)
+        log_repeats(flush_all=True)
         log.info("left", extra={"fields": {"cpu_s": round(time.process_time(), 3), "peak_rss_mb": peak_rss_mb()}})
 
     def _run_session(self) -> None:
@@ -201,9 +202,10 @@ class _Process:
         return journal
 
     def _journal_not_ahead(self) -> Journal:
-        """Open the journal, or set it aside and start a new one if its last update is later than the clock.
+        """Open the journal. If its last update lies in the future, rename it and start a new one.
 
-        Time must not run backward within an epoch, and a new journal begins a new epoch.
+        This happens when the clock was set back. Peers require increasing timestamps, unless the robot starts a new
+        epoch, as it does with a new journal.
         """
         journal, now = _open_journal(self.setup), self.now()
         if journal.last is None or journal.last <= now + SET_BACK_S:
@@ -223,9 +225,9 @@ class _Process:
         if time.monotonic() < self._try_at:
             return False
         self._try_at = time.monotonic() + DISK_RETRY_S
-        from dgorl.protocol.journal.none import room
+        from dgorl.protocol.journal.none import has_free_space
 
-        return room(self.setup.journal)
+        return has_free_space(self.setup.journal)
 
     def _log_start(self, journal: Journal) -> None:
         fields: dict[str, object] = {"team": self.setup.team.team, "journal": str(self.setup.journal.absolute())}
@@ -256,7 +258,7 @@ class _Process:
             if should_restart():
                 return True
             if ended:
-                agent.hear(now)
+                agent.poll(now)
                 agent.publish(end, now, final=True)
             elif now >= min(agent.due, end) + grace:
                 report = agent.step(min(now, end), parts=True, max_delay=max_update_delay(self.rate))
@@ -266,10 +268,10 @@ class _Process:
                     idle_at = report.stamp + IDLE_FRACTION * agent.team.configuration.period
                 ended = now >= end and agent.due > end
             else:
-                agent.hear(now)
-                if now >= idle_at and (agent.due > end or not agent.rest()):
+                agent.poll(now)
+                if now >= idle_at and (agent.due > end or not agent.use_idle_time()):
                     idle_at = inf
-            self.event_log.look(agent)
+            self.event_log.check(agent)
             if self.interfaces.watched and time.monotonic() >= self._network_at:
                 self._check_interfaces(self.network)
             wake_at = inf if ended else min(agent.due + grace, idle_at)
@@ -277,10 +279,10 @@ class _Process:
         self._take_lines(agent)
         self._predictions.close()
         last = min(self.now(), end)
-        agent.hear(self.now())
+        agent.poll(self.now())
         agent.publish(last, self.now(), final=True)
         self._publish_report(agent.estimate(last, final=True))
-        self.event_log.look(agent)
+        self.event_log.check(agent)
         return False
 
     def _take_lines(self, agent: Agent) -> None:
@@ -365,7 +367,7 @@ class _Process:
 
     def _take(self, line: bytes) -> None:
         if not self.lines.put(line, wait=False):
-            log.warning("too many lines at once: one is lost")
+            log.warning("the input queue is full, so a measurement line was dropped")
 
     def _read(self, stdin: LinesIn) -> None:
         """Queue the lines from stdin. A writer that is faster than the agent is blocked."""
@@ -389,7 +391,7 @@ class _Process:
     def _check_interfaces(self, network: NetworkTransport) -> None:
         """Join the network as soon as an interface has an address, and warn until then. Raises NetworkError."""
         self._network_at = time.monotonic() + INTERFACE_CHECK_S
-        match self.interfaces.look(addresses(self._group)):
+        match self.interfaces.check(addresses(self._group)):
             case Advice.WAIT:
                 log.warning("no network: no interface has an address; the team is out of reach")
             case Advice.JOIN:
@@ -405,7 +407,7 @@ def max_update_delay(rate: float) -> float:
 
 
 def agent_class(team: TeamFile) -> type[Agent]:
-    """Return the agent class for the team's ``distribution`` setting."""
+    """Return the plain agent class, or the one for distributed optimization if the team's settings ask for it."""
     if team.configuration.distribution == "gossip":
         return Agent
     from dgorl.live.agent.rounds import AgentInRounds  # Agents that only gossip never load this.

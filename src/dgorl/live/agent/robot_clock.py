@@ -34,12 +34,12 @@ class SteadyClock:
         return max(self._anchor + monotonic, self._earliest)
 
     def follow(self, monotonic: float, *, may_run_backward: bool) -> None:
-        """Adopt the wall clock. After a backward step, this clock pauses unless it may run backward."""
+        """Set this clock to the wall clock. After a backward step it pauses instead, unless ``may_run_backward``."""
         self._earliest = -inf if may_run_backward else self.now(monotonic)
         self._anchor += self.difference
         self.difference, self.jumps = 0.0, 0
 
-    def look(self, wall: float, monotonic: float) -> float:
+    def detect_step(self, wall: float, monotonic: float) -> float:
         """Return how many seconds the wall clock has stepped since the last call, or 0 if it has not stepped."""
         difference = wall - self._anchor - monotonic
         step, self.difference = difference - self.difference, difference
@@ -60,7 +60,7 @@ log = logging.getLogger("dgorl.agent")
 
 
 class Pace(Protocol):
-    """A robot clock that replaces the system clock."""
+    """A clock that replaces the system clock when an agent follows a recording or a simulator."""
 
     @property
     def rate(self) -> float:
@@ -117,13 +117,12 @@ class MachineClock:
         return self._steady.now(time.monotonic())
 
     def ahead(self) -> float:
-        """Return how many seconds the wall clock, which sensors use, has stepped ahead of this clock.
-
-        Steps are logged.
+        """Return how many seconds the wall clock, which sensors use, has stepped ahead of this clock, and log new
+        steps.
         """
         before, wall, after = time.monotonic(), time.time(), time.monotonic()
         # If the process was interrupted between reading the two clocks, their difference means nothing.
-        if after - before < SMALLEST_STEP_S / 5 and (jump := self._steady.look(wall, after)):
+        if after - before < SMALLEST_STEP_S / 5 and (jump := self._steady.detect_step(wall, after)):
             log.warning("the wall clock jumped", extra={"fields": {"by_s": round(jump, 3)}})
         return self._steady.difference if self._steady.jumps else 0.0
 
@@ -132,7 +131,7 @@ class MachineClock:
         self._steady.follow(time.monotonic(), may_run_backward=may_run_backward)
 
 
-def begin(lines: LinesIn) -> float:
+def wait_for_start(lines: LinesIn) -> float:
     """Log that the agent is ready, and return the start time that ``dgorl fleet`` sends as the first input line.
 
     The time is in seconds on the monotonic clock. Raises ConfigurationError if that line is not a number.

@@ -68,7 +68,7 @@ class Optimization:
         self._round, self._rounds_run, self._sent = -1, 0, 0
 
     def round(self, number: int) -> bytes | None:
-        """Return this robot's message for a round, or None if that round has already been run or passed."""
+        """Run the round ``number`` and return this robot's message for it, or None if that round is over."""
         if not self._round < number < len(self._senders):
             return None
         self._round = number
@@ -82,31 +82,34 @@ class Optimization:
         self._senders[max(self._round, 0)].add(sender)
 
     def result(self) -> tuple[TeamState, Rounds] | None:
-        """Return the optimized component and the statistics of the rounds, or None if the optimization failed."""
+        """Return the optimized poses of the participants and the statistics of the rounds, or None on failure."""
         poses, problem, central = self._participant.poses(), self.state.window.problem, self.state.solution
         if poses is None or not np.abs(poses - central.poses).max() < DIVERGED_M:
             return None
         gap = (native.graph(problem).cost(poses) - central.cost) / positive_cost(problem, central.poses)
         distance = float(np.hypot(*(poses - central.poses)[:, :2].T).max())
-        heard = tuple(tuple(sorted(robots)) for robots in self._senders)
-        return _at(self.state, poses), Rounds(self.robots, self._rounds_run, self._sent, gap, distance, heard)
+        senders = tuple(tuple(sorted(robots)) for robots in self._senders)
+        return _at(self.state, poses), Rounds(self.robots, self._rounds_run, self._sent, gap, distance, senders)
 
 
 def _at(state: TeamState, poses: Array) -> TeamState:
-    """Return the state with its sliding-window poses replaced by ``poses``, of shape (N, 3).
+    """Return the robots' estimate with the poses of its sliding window replaced by ``poses``, of shape (N, 3).
 
     The robots' current poses move with them, and the covariance grows by their deviation from the centralized optimum.
     """
     newest = state.window.newest
     now = np.array(state.poses)
     now[: len(newest)] = se2.compose(poses[newest], se2.between(state.solution.poses[newest], now[: len(newest)]))
-    left = se2.between(now, state.poses).ravel()
-    covariance = state.covariance + np.outer(left, left)
+    deviation = se2.between(now, state.poses).ravel()
+    covariance = state.covariance + np.outer(deviation, deviation)
     return replace(state, poses=now, covariance=covariance, solution=replace(state.solution, poses=poses))
 
 
 class AgentInRounds(Agent):
-    """The agent for ``distribution: gbp`` and ``consensus``. Call :meth:`hear` at least once per round."""
+    """An agent that optimizes together with its peers, by belief propagation or consensus, in rounds of messages.
+
+    Call :meth:`poll` at least once per round, which lasts 50 ms.
+    """
 
     def _begin_epoch(self, now: float, before: Gossip | None) -> None:
         super()._begin_epoch(now, before)
@@ -117,34 +120,34 @@ class AgentInRounds(Agent):
         self._rates = defaultdict[str, Bucket](lambda: Bucket(MESSAGES_PER_SECOND, MESSAGES_PER_SECOND))
 
     def step(self, now: float, *, parts: bool = False, max_delay: float = 0.0) -> Report | None:
-        """Process messages and publish bundles. When an optimization ends, return its report and start the next one."""
-        self.hear(now)
+        """Exchange measurements. When a distributed optimization ends, return its estimate and start the next one."""
+        self.poll(now)
         period = self.team.configuration.period
         before, self._update_index = self._update_index, floor(now / period)
         if self._update_index > before:
             self.publish(self._update_index * period, now)
-        ticks = ceil(ROUND_COUNTS[self.team.configuration.distribution] * ROUND_S / period)
-        if self._update_index // ticks == before // ticks:
+        updates = ceil(ROUND_COUNTS[self.team.configuration.distribution] * ROUND_S / period)
+        if self._update_index // updates == before // updates:
             return None
         report = None if self._stamp is None else self._end(self._stamp, now)
-        first = self._update_index // ticks * ticks
+        first = self._update_index // updates * updates
         self._began, self._stamp = first * period, (first - ceil(GOSSIP_WAIT_S / period)) * period
         self._estimator.accept(self._stamp, at_once=True, delay=now - self._stamp)
         self._estimator.work_on(self._stamp, self._join)
         return report
 
-    def rest(self) -> bool:
+    def use_idle_time(self) -> bool:
         """Do nothing, because the rounds use the time between reports."""
         return False
 
-    def hear(self, now: float) -> None:
+    def poll(self, now: float) -> None:
         """Process received messages, and run a round if one is due."""
-        super().hear(now)
+        super().poll(now)
         if self._stamp is not None:
             self._estimator.work_on(self._stamp, lambda _: self._run_round(floor((now - self._began) / ROUND_S + 1e-6)))
 
     def estimate(self, now: float, *, final: bool = False) -> Report:
-        """Return the robot's own centralized estimate at ``now`` seconds."""
+        """Return the estimate at ``now`` seconds that this robot computes alone, without rounds of messages."""
         self._stamp = self._optimization = None
         return super().estimate(now, final=final)
 

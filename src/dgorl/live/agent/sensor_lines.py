@@ -38,7 +38,7 @@ FUTURE_LIMIT_S = 10.0
 """A timestamp more than this many seconds ahead of the robot's clock must come from another clock."""
 
 
-POSSIBLE = {
+VALUE_LIMITS = {
     "bearing": (-6.3, 6.3, "rad; is it in degrees?"),
     "yaw_rate": (-40.0, 40.0, "rad/s; is it in degrees per second?"),
     "range": (0.0, 1e5, "m; is it in mm?"),
@@ -118,9 +118,9 @@ def _line(kind: Kind) -> Any:
     return msgspec.defstruct(kind.name, fields, bases=(_Line,), frozen=True, tag=kind.name)
 
 
-_READINGS = {_line(kind): kind for kind in KINDS}
+_SCALAR_LINES = {_line(kind): kind for kind in KINDS}
 
-_AnyLine: Any = Union[(_Odometry, _Displacement, _YawRate, _Height, _Position, _Pose, _Moved, *_READINGS)]
+_AnyLine: Any = Union[(_Odometry, _Displacement, _YawRate, _Height, _Position, _Pose, _Moved, *_SCALAR_LINES)]
 _lines: msgspec.json.Decoder[_Line] = msgspec.json.Decoder(_AnyLine)
 
 _VALUE_KEYS = {
@@ -184,7 +184,7 @@ def line_of(measurement: Measurement | Moved) -> bytes:
         case RelativePose():
             raise MeasurementError("a known initial pose has no input line; put it under `start` in the team file")
         case _:
-            line = next(line for line, kind in _READINGS.items() if kind is kind_of(measurement))
+            line = next(line for line, kind in _SCALAR_LINES.items() if kind is kind_of(measurement))
             _, _, stamp, *rest = kind_of(measurement).values(measurement)
             parsed = line(stamp, robots_of(measurement)[1], *rest)
     return msgspec.json.encode(parsed)
@@ -218,7 +218,7 @@ def _require_valid(kind: str, value: float | None) -> None:
 
 
 def _require_possible(kind: str, key: str, value: float) -> None:
-    least, most, unit = POSSIBLE.get(kind, (-LARGEST, LARGEST, ""))
+    least, most, unit = VALUE_LIMITS.get(kind, (-LARGEST, LARGEST, ""))
     if not least <= value <= most:
         raise MeasurementError(f"{key} cannot be {value:g} {unit}")
 
@@ -251,7 +251,7 @@ def _measured(parsed: _Line, robot: str) -> Measurement | Moved | tuple[Range, B
             if not abs(parsed.stamp) <= LARGEST:
                 raise MeasurementError(f"stamp must be a time in seconds, got {parsed.stamp}")
             return Moved(parsed.stamp)
-    kind, (stamp, peer, *rest) = _READINGS[type(parsed)], msgspec.structs.astuple(parsed)
+    kind, (stamp, peer, *rest) = _SCALAR_LINES[type(parsed)], msgspec.structs.astuple(parsed)
     _require_valid(kind.name, rest[0])
     _require_possible(kind.name, kind.fields[3], rest[0])
     return kind.measured(robot, peer, stamp, *rest)

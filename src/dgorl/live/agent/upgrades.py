@@ -10,14 +10,17 @@ from dgorl.protocol.bundles.bundle import Bundle, Name
 from dgorl.protocol.bundles.wire import GYRO_VERSION, format_version
 
 CHECK_INTERVAL_S = 5.0
-"""Gossip delivers a bundle to a neighbor with a good link well within this time."""
+"""The interval between checks in seconds. A bundle reaches a neighbor with a good link well within this time."""
 
 MISSED_CHECKS = 3
 """A neighbor is reported if it lacks a gyro-aided bundle at this many checks in a row."""
 
 
 class UpgradeCheck:
-    """Reports each outdated robot once. Messages carry no version number, so the version is inferred."""
+    """Detects peers whose dgorl is too old to accept this robot's data, and reports each of them once.
+
+    Messages carry no version number, so it is inferred from the hash of the team file and from data that never arrives.
+    """
 
     def __init__(self) -> None:
         self._next_check = -inf
@@ -26,7 +29,7 @@ class UpgradeCheck:
         self._reported: set[str] = set()
 
     def note_published(self, bundle: Bundle) -> None:
-        """Remember the first bundle since the last check that version 0.1.0 cannot read."""
+        """Remember a sent bundle with gyro-aided odometry. Peers that never come to hold it have an old version."""
         if self._probe is None and format_version(bundle) >= GYRO_VERSION:
             self._probe = bundle.name
 

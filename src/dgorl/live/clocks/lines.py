@@ -42,7 +42,7 @@ class Line(NamedTuple):
 
 
 class Pair:
-    """The clock samples between two clocks a < b, as sorted pairs (time on a, time on b).
+    """The send and receive times of the messages between two clocks a < b, as sorted (time on a, time on b).
 
     ``there`` holds the messages that a sent to b, and ``back`` those that b sent to a.
     """
@@ -73,10 +73,10 @@ class Pair:
         return min((p[1] for points in (self.there, self.back) for p in points if p[1] > after), default=inf)
 
     def between(self, low: float, high: float, high_b: float) -> tuple[list[Point], list[Point]]:
-        """Return the samples of each direction that are later than ``low`` on clock a and within an upper limit.
+        """Return the timestamp pairs of the messages from a to b, and from b to a, within a time span.
 
-        The limit is ``high`` on clock a or ``high_b`` on clock b. Meeting either one suffices, because one clock may
-        have stepped ahead.
+        They must be later than ``low`` on clock a, and not later than ``high`` on clock a or ``high_b`` on clock b.
+        Either upper limit suffices, because one clock may have stepped ahead.
         """
         there, back = (
             [p for p in points[_first(points, low) :] if p[0] <= high or p[1] <= high_b]
@@ -99,9 +99,10 @@ def pair_point(reading: ClockReading) -> tuple[ClockKey, ClockKey, Point, bool]:
 
 
 def fit(there: Sequence[Point], back: Sequence[Point], a: float, b: float) -> Line | None:
-    """Fit the offset and drift of clock b against clock a, or return None without samples in both directions.
+    """Fit the offset and drift of clock b against clock a, or return None without messages in both directions.
 
-    ``a`` and ``b`` are the times in seconds that serve as the origin on each clock.
+    ``there`` and ``back`` hold (time on a, time on b) for the messages from a to b and from b to a. ``a`` and ``b`` are
+    the times in seconds that serve as the origin on each clock.
     """
     upper = [(x - a, (y - b) - (x - a)) for x, y in there]
     lower = [(x - a, (y - b) - (x - a)) for x, y in back]

@@ -20,7 +20,7 @@ from dgorl.measurements import LARGEST, ClockKey
 from dgorl.times import CHECKPOINT_INTERVAL
 
 LAG = 10.0
-"""A map uses only samples that are this many seconds older than it, so late samples rarely force a recomputation."""
+"""A clock conversion uses only messages that are this many seconds old, so late ones rarely force a recomputation."""
 
 ENTRY_LAG = 2.0
 """The shorter lag in seconds that applies to a new clock, so that it is synchronized quickly."""
@@ -45,12 +45,13 @@ PairFit = tuple[tuple[ClockKey, ClockKey], Line]
 """Two clocks (a, b), and the fit of b against a."""
 
 
-class PlacedClock(NamedTuple):
-    """A clock's map at checkpoint g. The clock reads ``begin`` at team time g and ``end`` at g + 5 s.
+class ClockMap(NamedTuple):
+    """The linear conversion between one robot's clock and team time (the shared time base) from g to g + 5 s.
 
-    ``drift`` is the estimated ratio of team time to own time, minus 1. ``sigma`` and ``sigma_drift`` are the standard
-    deviations of ``end`` and ``drift``. The clock was first synchronized at team time ``entered``, when it read
-    ``shown``. ``since`` is its first time after a step, if it had one.
+    The clock reads ``begin`` at team time g and ``end`` at g + 5 s. ``drift`` is the estimated ratio of team time to
+    own time, minus 1. ``sigma`` and ``sigma_drift`` are the standard deviations of ``end`` and ``drift``. The clock was
+    first synchronized at team time ``entered``, when it read ``shown``. ``since`` is its first time after a step, if it
+    had one.
     """
 
     begin: float
@@ -63,20 +64,23 @@ class PlacedClock(NamedTuple):
     since: float = -inf
 
     def team(self, g: float, local: float) -> float:
-        """Convert the clock's own time to team time, for the checkpoint at ``g``."""
+        """Convert the clock's own time to team time. ``g`` is the team time at which this conversion begins."""
         return local + (g - self.begin) + (CHECKPOINT_INTERVAL / (self.end - self.begin) - 1.0) * (local - self.begin)
 
     def local(self, g: float, team: float) -> float:
-        """Convert a team time to the clock's own time. After g + 5, the estimated drift is extrapolated."""
+        """Convert a team time to the clock's own time.
+
+        This conversion begins at ``g``, and is extrapolated after 5 s.
+        """
         if team > g + CHECKPOINT_INTERVAL:
             return self.end + (team - g - CHECKPOINT_INTERVAL) / (1.0 + self.drift)
         return self.begin + (team - g) * ((self.end - self.begin) / CHECKPOINT_INTERVAL)
 
 
-class SeenClock(NamedTuple):
-    """The prediction for a clock before checkpoint g is solved. It is expected to read ``at`` at g + 5 s.
+class ClockPrediction(NamedTuple):
+    """The initial guess for a clock's next 5 s of conversion to team time. At their end, it should read ``at``.
 
-    Samples up to team time ``cut`` are used. ``known`` says whether the clock was already synchronized.
+    Messages up to team time ``cut`` will be used. ``known`` says whether the clock was already synchronized.
     """
 
     at: float
@@ -87,56 +91,61 @@ class SeenClock(NamedTuple):
     known: bool
 
     def local(self, until: float) -> float:
-        """Return the predicted time on this clock ``until`` seconds before g + 5."""
+        """Return the predicted time on this clock ``until`` seconds of team time before it reads ``at``."""
         return self.at - until / (1.0 + self.drift)
 
     @property
     def latest(self) -> float:
-        """The latest time on this clock for which a sample can be used."""
+        """The latest timestamp on this clock that a message may have if it is to be used for the conversion."""
         return self.local(CHECKPOINT_INTERVAL + ENTRY_LAG)
 
 
 @dataclass(frozen=True)
 class ClockCheckpoint:
-    """All clock maps at team time ``stamp``. ``seen`` also includes the clocks that could not be synchronized."""
+    """The conversions of all synchronized clocks to team time, for the 5 s from ``stamp``.
+
+    ``predictions`` holds their initial guesses, also for the clocks that could not be synchronized.
+    """
 
     stamp: float
-    placed: Mapping[ClockKey, PlacedClock]
-    seen: Mapping[ClockKey, SeenClock] = field(default_factory=lambda: MappingProxyType({}))
+    maps: Mapping[ClockKey, ClockMap]
+    predictions: Mapping[ClockKey, ClockPrediction] = field(default_factory=lambda: MappingProxyType({}))
 
-    def knows(self, stamps: Iterable[tuple[ClockKey, float]]) -> bool:
-        """Return whether a sample with these timestamps could have influenced this checkpoint."""
-        both = [(seen, stamp) for key, stamp in stamps if (seen := self.seen.get(key)) is not None]
+    def depends_on(self, stamps: Iterable[tuple[ClockKey, float]]) -> bool:
+        """Return whether a message with these (clock, timestamp) pairs could have changed these conversions."""
+        both = [(seen, stamp) for key, stamp in stamps if (seen := self.predictions.get(key)) is not None]
         end = self.stamp + CHECKPOINT_INTERVAL
         if len(both) == 2 and all(seen.known for seen, _ in both):
             cut = max(seen.cut for seen, _ in both)
             return any(stamp <= seen.local(end - cut) for seen, stamp in both)
         return any(stamp <= seen.latest for seen, stamp in both)
 
-    def tells(self, stamps: Iterable[tuple[ClockKey, float]], g: float) -> bool:
-        """Return whether a sample with these timestamps was taken before team time ``g``."""
-        times = [placed.team(self.stamp, t) for key, t in stamps if (placed := self.placed.get(key)) is not None]
+    def precedes(self, stamps: Iterable[tuple[ClockKey, float]], g: float) -> bool:
+        """Return whether a message with these (clock, timestamp) pairs was exchanged before team time ``g``."""
+        times = [clock_map.team(self.stamp, t) for key, t in stamps if (clock_map := self.maps.get(key)) is not None]
         return any(time < g for time in times)
 
 
-def next_checkpoint(node: ClockCheckpoint, pairs: Pairs, until: float) -> ClockCheckpoint | None:
-    """Return the next checkpoint that has samples to use, or None if there is none up to ``until`` seconds."""
+def next_checkpoint(checkpoint: ClockCheckpoint, pairs: Pairs, until: float) -> ClockCheckpoint | None:
+    """Return the clock conversions of the next 5 s interval with messages, or None if it begins after ``until``."""
     earliest = inf
-    for key, placed in node.placed.items():
-        low = placed.local(node.stamp, node.stamp - LAG - MEMORY)
+    for key, clock_map in checkpoint.maps.items():
+        low = clock_map.local(checkpoint.stamp, checkpoint.stamp - LAG - MEMORY)
         for other, pair in pairs.get(key, {}).items():
-            if earliest < node.stamp:
+            if earliest < checkpoint.stamp:
                 break
-            if key < other or other not in node.placed:
-                earliest = min(earliest, placed.team(node.stamp, pair.next(low, 0 if key < other else 1)))
-    if until < node.stamp + CHECKPOINT_INTERVAL or earliest == inf:
+            if key < other or other not in checkpoint.maps:
+                earliest = min(earliest, clock_map.team(checkpoint.stamp, pair.next(low, 0 if key < other else 1)))
+    if until < checkpoint.stamp + CHECKPOINT_INTERVAL or earliest == inf:
         return None
-    g = max(floor(min(earliest, until) / CHECKPOINT_INTERVAL) * CHECKPOINT_INTERVAL, node.stamp + CHECKPOINT_INTERVAL)
-    return _advance(node, pairs, g) if g <= until else None
+    g = max(
+        floor(min(earliest, until) / CHECKPOINT_INTERVAL) * CHECKPOINT_INTERVAL, checkpoint.stamp + CHECKPOINT_INTERVAL
+    )
+    return _advance(checkpoint, pairs, g) if g <= until else None
 
 
-def _advance(node: ClockCheckpoint, pairs: Pairs, g: float) -> ClockCheckpoint:
-    guesses = {key: _predict(placed, node.stamp, g) for key, placed in node.placed.items()}
+def _advance(checkpoint: ClockCheckpoint, pairs: Pairs, g: float) -> ClockCheckpoint:
+    guesses = {key: _predict(clock_map, checkpoint.stamp, g) for key, clock_map in checkpoint.maps.items()}
     _reach(guesses, pairs, g)
     lines: dict[tuple[ClockKey, ClockKey], Line] = {}
     for a in sorted(guesses):
@@ -144,20 +153,22 @@ def _advance(node: ClockCheckpoint, pairs: Pairs, g: float) -> ClockCheckpoint:
             line = _line(pairs[a][b], guesses[a], guesses[b], g)
             if line is not None:
                 lines[a, b] = line
-    placed = {}
-    for part in _components(guesses, lines):
-        placed.update(_solve(part, guesses, lines, node, g))
-    return ClockCheckpoint(g, placed, guesses)
+    clock_map = {}
+    for component in _components(guesses, lines):
+        clock_map.update(_solve(component, guesses, lines, checkpoint, g))
+    return ClockCheckpoint(g, clock_map, guesses)
 
 
-def _predict(placed: PlacedClock, before: float, g: float) -> SeenClock:
+def _predict(clock_map: ClockMap, before: float, g: float) -> ClockPrediction:
     ahead = g - before
-    sigma = placed.sigma + ahead * placed.sigma_drift  # Errors of successive checkpoints are correlated.
-    cut = max(g - LAG, placed.entered - ENTRY_LAG)
-    return SeenClock(placed.local(before, g + CHECKPOINT_INTERVAL), placed.drift, sigma, placed.sigma_drift, cut, True)
+    sigma = clock_map.sigma + ahead * clock_map.sigma_drift  # Errors of successive checkpoints are correlated.
+    cut = max(g - LAG, clock_map.entered - ENTRY_LAG)
+    return ClockPrediction(
+        clock_map.local(before, g + CHECKPOINT_INTERVAL), clock_map.drift, sigma, clock_map.sigma_drift, cut, True
+    )
 
 
-def _reach(guesses: dict[ClockKey, SeenClock], pairs: Pairs, g: float) -> None:
+def _reach(guesses: dict[ClockKey, ClockPrediction], pairs: Pairs, g: float) -> None:
     """Add to ``guesses`` a rough prediction for each new clock that is linked to a known one by two-way samples.
 
     The link may pass through other new clocks.
@@ -173,11 +184,13 @@ def _reach(guesses: dict[ClockKey, SeenClock], pairs: Pairs, g: float) -> None:
             points = [[p for p in some if early < p[axis] <= late] for some in (pair.there, pair.back)]
             if all(points):
                 newest = max((p[axis], p[1 - axis]) for some in points for p in some)
-                guesses[other] = SeenClock(newest[1] + guesses[key].at - newest[0], 0.0, inf, inf, g - ENTRY_LAG, False)
+                guesses[other] = ClockPrediction(
+                    newest[1] + guesses[key].at - newest[0], 0.0, inf, inf, g - ENTRY_LAG, False
+                )
                 waiting.append(other)
 
 
-def _line(pair: Pair, a: SeenClock, b: SeenClock, g: float) -> Line | None:
+def _line(pair: Pair, a: ClockPrediction, b: ClockPrediction, g: float) -> Line | None:
     cut = g + CHECKPOINT_INTERVAL - max(a.cut, b.cut)
     there, back = pair.between(a.local(cut + MEMORY), a.local(cut), b.local(cut))
     return fit(there, back, a.at, b.at)
@@ -185,47 +198,50 @@ def _line(pair: Pair, a: SeenClock, b: SeenClock, g: float) -> Line | None:
 
 def _components(keys: Iterable[ClockKey], links: Iterable[tuple[ClockKey, ClockKey]]) -> list[list[ClockKey]]:
     """Return the connected components of a graph in sorted order."""
-    part = {key: [key] for key in keys}
+    component = {key: [key] for key in keys}
     for a, b in links:
-        if part[a] is not part[b]:
-            part[a].extend(part[b])
-            for key in part[b]:
-                part[key] = part[a]
-    return sorted({id(some): sorted(some) for some in part.values()}.values())
+        if component[a] is not component[b]:
+            component[a].extend(component[b])
+            for key in component[b]:
+                component[key] = component[a]
+    return sorted({id(some): sorted(some) for some in component.values()}.values())
 
 
 def _solve(
-    part: list[ClockKey],
-    guesses: Mapping[ClockKey, SeenClock],
+    component: list[ClockKey],
+    guesses: Mapping[ClockKey, ClockPrediction],
     lines: Mapping[tuple[ClockKey, ClockKey], Line],
-    node: ClockCheckpoint,
+    checkpoint: ClockCheckpoint,
     g: float,
-) -> dict[ClockKey, PlacedClock]:
-    """Return the maps of connected clocks by least squares. The clock that was synchronized first is held fixed."""
-    members = [key for key in part if key in node.placed]
+) -> dict[ClockKey, ClockMap]:
+    """Return the conversions to team time of clocks that exchange messages, by least squares over their pairwise fits.
+
+    The clock that was synchronized first is held fixed.
+    """
+    members = [key for key in component if key in checkpoint.maps]
     if not members:
         return {}
     # The fits constrain only differences between clocks, so one clock must be held fixed.
-    pinned = min(members, key=lambda key: (node.placed[key].entered, key))
-    others = {key: 2 * k for k, key in enumerate(key for key in part if key != pinned)}
-    own = [((a, b), line) for (a, b), line in lines.items() if a in guesses and a in part and b in part]
+    pinned = min(members, key=lambda key: (checkpoint.maps[key].entered, key))
+    others = {key: 2 * k for k, key in enumerate(key for key in component if key != pinned)}
+    own = [((a, b), line) for (a, b), line in lines.items() if a in guesses and a in component and b in component]
     solution, covariance = _least_squares(others, pinned, guesses[pinned].drift, own)
-    found = {pinned: _extrapolate(guesses[pinned], node, pinned, g)}
+    found = {pinned: _extrapolate(guesses[pinned], checkpoint, pinned, g)}
     for key, k in others.items():
         error, drift = float(solution[k]), float(solution[k + 1])
         sigma = hypot(sqrt(covariance[k, k]), guesses[pinned].sigma)
         guess = guesses[key]
-        if key not in node.placed:
+        if key not in checkpoint.maps:
             if sigma < ENTRY_SIGMA:
                 end = guess.at - error / (1.0 + drift)
                 begin = end - CHECKPOINT_INTERVAL / (1.0 + drift)
-                found[key] = PlacedClock(begin, end, drift, sigma, sqrt(covariance[k + 1, k + 1]), g, begin)
+                found[key] = ClockMap(begin, end, drift, sigma, sqrt(covariance[k + 1, k + 1]), g, begin)
         elif sigma > guess.sigma and abs(error) <= 3.0 * (sigma + guess.sigma):  # The prediction is better.
-            found[key] = _extrapolate(guess, node, key, g)
+            found[key] = _extrapolate(guess, checkpoint, key, g)
         else:
             end = guess.at - error / (1.0 + drift)
             found[key] = _slew(
-                node, key, g, end, drift, sigma, sqrt(covariance[k + 1, k + 1]), _since(key, own, guesses)
+                checkpoint, key, g, end, drift, sigma, sqrt(covariance[k + 1, k + 1]), _since(key, own, guesses)
             )
     return found
 
@@ -263,7 +279,7 @@ def _least_squares(
 
 
 def _since(
-    key: ClockKey, lines: Iterable[tuple[tuple[ClockKey, ClockKey], Line]], seen: Mapping[ClockKey, SeenClock]
+    key: ClockKey, lines: Iterable[tuple[tuple[ClockKey, ClockKey], Line]], seen: Mapping[ClockKey, ClockPrediction]
 ) -> float:
     """Return a clock's first time after its latest step, or minus infinity if the fits show none."""
     stamps = [-inf]
@@ -275,13 +291,13 @@ def _since(
     return max(stamps)
 
 
-def _extrapolate(guess: SeenClock, node: ClockCheckpoint, key: ClockKey, g: float) -> PlacedClock:
-    sigma_drift = guess.sigma_drift if node.placed[key].entered == -inf else hypot(guess.sigma_drift, WANDER)
-    return _slew(node, key, g, guess.at, guess.drift, guess.sigma, sigma_drift)
+def _extrapolate(guess: ClockPrediction, checkpoint: ClockCheckpoint, key: ClockKey, g: float) -> ClockMap:
+    sigma_drift = guess.sigma_drift if checkpoint.maps[key].entered == -inf else hypot(guess.sigma_drift, WANDER)
+    return _slew(checkpoint, key, g, guess.at, guess.drift, guess.sigma, sigma_drift)
 
 
 def _slew(
-    node: ClockCheckpoint,
+    checkpoint: ClockCheckpoint,
     key: ClockKey,
     g: float,
     end: float,
@@ -289,11 +305,14 @@ def _slew(
     sigma: float,
     sigma_drift: float,
     since: float = -inf,
-) -> PlacedClock:
-    """Return a map that continues the previous one and reaches ``end`` at g + 5, or restarts after a clock step."""
-    before = node.placed[key]
-    begin = before.local(node.stamp, g)
+) -> ClockMap:
+    """Return a clock's conversion for g to g + 5 s that starts where its previous one ended and reaches ``end``.
+
+    If that would need too fast or slow a rate, the clock has stepped, and the conversion starts afresh.
+    """
+    before = checkpoint.maps[key]
+    begin = before.local(checkpoint.stamp, g)
     if SLEW_RATES[0] * CHECKPOINT_INTERVAL <= end - begin <= SLEW_RATES[1] * CHECKPOINT_INTERVAL:
-        return PlacedClock(begin, end, drift, sigma, sigma_drift, before.entered, before.shown)
+        return ClockMap(begin, end, drift, sigma, sigma_drift, before.entered, before.shown)
     begin = end - CHECKPOINT_INTERVAL / (1.0 + drift)
-    return PlacedClock(begin, end, drift, sigma, sigma_drift, before.entered, before.shown, max(since, -LARGEST))
+    return ClockMap(begin, end, drift, sigma, sigma_drift, before.entered, before.shown, max(since, -LARGEST))

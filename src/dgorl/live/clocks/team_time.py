@@ -45,13 +45,13 @@ class ClockedTeam:
         self.rewinds = self.restarts = 0
         self._known: defaultdict[ClockKey, set[Measurement]] = defaultdict(set)
         self._waiting: defaultdict[ClockKey, list[Measurement]] = defaultdict(list)
-        self._given: defaultdict[ClockKey, list[tuple[Measurement, Measurement | None]]] = defaultdict(list)
+        self._converted: defaultdict[ClockKey, list[tuple[Measurement, Measurement | None]]] = defaultdict(list)
         self._pieces: Mapping[ClockKey, list[Piece]] = {}
         self._updated = -inf
 
     @property
     def history(self) -> MeasurementStore:
-        """The measurement store, in team time."""
+        """The store of accepted measurements, with timestamps converted to the time base that all robots share."""
         return self._team.history
 
     def add(self, measurement: Measurement, clock: ClockKey | None = None) -> None:
@@ -66,7 +66,7 @@ class ClockedTeam:
             bisect.insort(self._waiting[clock], measurement, key=known_at)
 
     def add_reading(self, reading: ClockReading) -> None:
-        """Add a clock sample. Order and duplicates do not matter."""
+        """Add the send and receive time of one message between robots. Order and duplicates do not matter."""
         self.clocks.add(reading)
 
     def add_birth(self, clock: ClockKey, stamp: float) -> None:
@@ -88,13 +88,15 @@ class ClockedTeam:
         return self.clocks.chain.team(key, local_now)
 
     def prepare(self, now: float) -> bool:
-        """Compute one checkpoint that ``update(now)`` needs, and return whether more remain."""
+        """Compute one checkpoint (full optimization) that ``update(now)`` needs, and return whether more remain."""
         return self._team.prepare(self._bring_up_to(now))
 
     def anticipate(self, now: float) -> None:
-        """Compute the checkpoint for ``update(now)`` in advance, with the data that just missed the last update."""
+        """Do the full optimization that ``update(now)`` will need in advance, with data that just missed the last
+        update.
+        """
         if now - self._updated <= DELAY and checkpoint_due(now) > checkpoint_due(self._updated):
-            self._give(self._updated, not_before=checkpoint_due(self._updated))
+            self._convert_waiting(self._updated, not_before=checkpoint_due(self._updated))
             self._team.receive(self._updated)
         self._team.anticipate(now)
 
@@ -105,7 +107,7 @@ class ClockedTeam:
     def update(self, now: float) -> TeamNow:
         """Return the team's state at team time ``now`` in seconds. Raises ValueError if ``now`` is not a valid time."""
         now = self._updated = self._bring_up_to(now)
-        return replace(self._team.update(now), clocks=self._states(now), unplaced=self._unplaced())
+        return replace(self._team.update(now), clocks=self._states(now), unplaced=self._unsynchronized())
 
     def view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         """Return the estimate in the frame of one robot."""
@@ -130,17 +132,17 @@ class ClockedTeam:
             team = self.clocks.chain.team(self.clocks.home, home)
             if self.clocks.chain.reference != reference and team is not None:
                 now = team
-            self._give(now)
+            self._convert_waiting(now)
         return now
 
     def _home(self, team: float | None) -> float | None:
-        """Convert a team time to the own clock. Before any map exists, the two are equal."""
+        """Convert a team time to this robot's clock. Before any clock is synchronized, the two are equal."""
         if team is None or not self.clocks.chain.pieces:
             return team
         return self.clocks.chain.local(self.clocks.home, team)
 
     def _advance(self, home: float) -> None:
-        """Update the maps to the time ``home`` on the own clock, and undo conversions that have changed."""
+        """Extend the clock conversions to the time ``home`` on this robot's clock, and undo any that have changed."""
         chain = self.clocks.chain
         if not self.clocks.advance(home):
             return
@@ -156,13 +158,13 @@ class ClockedTeam:
     def _restart(self) -> None:
         """Restart the estimator, because a new reference clock changes every timestamp."""
         self._team = self._new_team()
-        self.restarts += any(self._given.values())
+        self.restarts += any(self._converted.values())
         self._requeue(-inf)
 
     def _rewind_changed(self, now: float) -> None:
         """Rewind the estimator to before the first measurement whose team time has changed."""
         earliest = inf
-        for clock, given in self._given.items():
+        for clock, given in self._converted.items():
             if _changed(self._pieces.get(clock, []), self.clocks.chain.pieces.get(clock, [])):
                 for raw, before in given:
                     mapped = self._map(clock, raw)
@@ -181,13 +183,13 @@ class ClockedTeam:
             self.rewinds += 1
 
     def _requeue(self, since: float) -> None:
-        """Queue again all measurements after team time ``since``."""
-        for clock, given in self._given.items():
+        """Queue the measurements after team time ``since`` again, so that their timestamps are converted anew."""
+        for clock, given in self._converted.items():
             back = [raw for raw, mapped in given if mapped is None or known_at(mapped) > since]
-            self._given[clock] = [item for item in given if item[1] is not None and known_at(item[1]) <= since]
+            self._converted[clock] = [item for item in given if item[1] is not None and known_at(item[1]) <= since]
             self._waiting[clock] = sorted([*back, *self._waiting[clock]], key=known_at)
 
-    def _give(self, now: float, not_before: float | None = None) -> None:
+    def _convert_waiting(self, now: float, not_before: float | None = None) -> None:
         """Convert the measurements up to team time ``now`` and pass them to the estimator.
 
         A clock is skipped if its first waiting measurement is earlier than the team time ``not_before``.
@@ -204,7 +206,7 @@ class ClockedTeam:
             ready = bisect.bisect_right(waiting, local, key=known_at)
             for raw in waiting[:ready]:
                 mapped = self._map(clock, raw)
-                self._given[clock].append((raw, mapped))
+                self._converted[clock].append((raw, mapped))
                 if mapped is None:
                     self.history.rejected["the clock jumped"] += 1
                 else:
@@ -232,11 +234,11 @@ class ClockedTeam:
 
     def _forget(self, before: float) -> None:
         """Drop the converted measurements that are older than team time ``before``."""
-        for clock, given in self._given.items():
+        for clock, given in self._converted.items():
             local = self.clocks.chain.local(clock, before)
             if local is not None and given and known_at(given[0][0]) < local:
                 self._known[clock].difference_update(raw for raw, _ in given if known_at(raw) < local)
-                self._given[clock] = [item for item in given if known_at(item[0]) >= local]
+                self._converted[clock] = [item for item in given if known_at(item[0]) >= local]
 
     def _states(self, now: float) -> dict[str, ClockState]:
         newest: dict[str, ClockKey] = {}
@@ -245,24 +247,26 @@ class ClockedTeam:
             newest[key[0]] = key
         states = {}
         for robot, key in sorted(newest.items()):
-            local, placed = self.clocks.chain.local(key, now), pieces[key][-1][1]
+            local, clock_map = self.clocks.chain.local(key, now), pieces[key][-1][1]
             if local is not None:
-                states[robot] = ClockState(key[1], now - local, placed.drift, placed.sigma)
+                states[robot] = ClockState(key[1], now - local, clock_map.drift, clock_map.sigma)
         return states
 
-    def _unplaced(self) -> frozenset[str]:
+    def _unsynchronized(self) -> frozenset[str]:
         """Return the robots that have waiting measurements and no synchronized clock."""
         pieces = self.clocks.chain.pieces
-        placed = {robot for robot, _ in pieces} or {self.clocks.home[0]}
-        return frozenset(robot for (robot, _), waiting in self._waiting.items() if waiting) - placed
+        clock_map = {robot for robot, _ in pieces} or {self.clocks.home[0]}
+        return frozenset(robot for (robot, _), waiting in self._waiting.items() if waiting) - clock_map
 
 
 def _changed(before: list[Piece], after: list[Piece]) -> bool:
-    """Return whether a clock's maps have changed for times that were already converted."""
+    """Return whether a clock's conversion to team time has changed for times that were already converted."""
     old = dict(before)
-    jumped = any(placed.since > -inf and g not in old for g, placed in after)
+    jumped = any(clock_map.since > -inf and g not in old for g, clock_map in after)
     return (
-        jumped or any(old.get(g) not in (None, placed) for g, placed in after) or not {g for g, _ in after} & set(old)
+        jumped
+        or any(old.get(g) not in (None, clock_map) for g, clock_map in after)
+        or not {g for g, _ in after} & set(old)
     )
 
 

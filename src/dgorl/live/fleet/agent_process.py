@@ -31,33 +31,33 @@ class AgentProcess:
                 start_new_session=True,  # Ctrl-C must reach only the fleet, which then stops the agents.
             )
 
-    def ready(self) -> None:
+    def wait_until_ready(self) -> None:
         """Wait until the agent only needs its start time. Raises DgorlError if it exits or takes too long."""
         deadline, sign = time.monotonic() + STARTUP_TIMEOUT_S, f'"{READY}","pid":{self._process.pid}'
         while sign not in self._messages.read_text(encoding="utf-8"):
             if self._process.poll() is not None or time.monotonic() > deadline:
-                raise DgorlError(f"an agent does not start; see {self._messages}")
+                raise DgorlError(f"an agent failed to start; see {self._messages}")
             time.sleep(0.02)
 
     def begin(self, at: float) -> AgentProcess:
         """Let the agent join the team. ``at`` is the time on the monotonic clock at which the log begins."""
-        self.say(repr(at).encode())
+        self.write_line(repr(at).encode())
         return self
 
-    def say(self, line: bytes) -> None:
+    def write_line(self, line: bytes) -> None:
         """Write a line to the agent's stdin. Nothing happens if the agent has exited."""
         assert self._process.stdin is not None
         with suppress(BrokenPipeError):
             self._process.stdin.write(line + b"\n")
             self._process.stdin.flush()
 
-    def no_more(self) -> None:
+    def close_stdin(self) -> None:
         """Close the agent's stdin."""
         assert self._process.stdin is not None
         with suppress(BrokenPipeError):
             self._process.stdin.close()
 
-    def leaves(self, deadline: float) -> bool:
+    def wait_for_exit(self, deadline: float) -> bool:
         """Wait for the agent to exit until ``deadline`` on the monotonic clock.
 
         Return whether it exited with code 0.
@@ -67,7 +67,7 @@ class AgentProcess:
         except subprocess.TimeoutExpired:
             return False
 
-    def leave(self) -> None:
+    def terminate(self) -> None:
         """Ask the agent to shut down cleanly."""
         self._process.terminate()
 
@@ -76,4 +76,4 @@ class AgentProcess:
         if self._process.poll() is None:
             self._process.kill()
             self._process.wait()
-        self.no_more()
+        self.close_stdin()

@@ -15,10 +15,10 @@ from dgorl.estimator.optimization.problem import Exchange
 from dgorl.live.telemetry.report import Report, Rounds
 
 
-def exchanges_of(reports: Iterable[Report], way: str) -> tuple[Exchange, ...]:
+def exchanges_of(reports: Iterable[Report], method: str) -> tuple[Exchange, ...]:
     """Return one record per distributed optimization, with the worst result among the robots that took part.
 
-    An optimization is identified by its update time and its group of robots. ``way`` is the ``distribution`` setting.
+    An optimization is identified by its update time and its group of robots. ``method`` is ``gbp`` or ``consensus``.
     """
     found: defaultdict[tuple[float, tuple[str, ...]], dict[str, Rounds]] = defaultdict(dict)
     for report in reports:
@@ -27,22 +27,25 @@ def exchanges_of(reports: Iterable[Report], way: str) -> tuple[Exchange, ...]:
     return tuple(
         Exchange(
             robots=len(robots),
-            rounds=min(each.made for each in told.values()),
-            sent=fmean(each.sent_bytes for each in told.values()),
-            cost_gap=max(each.cost_gap for each in told.values()),
-            distance=max(each.distance_m for each in told.values()),
-            broken=_broken(robots, told) if way == "consensus" else None,
+            rounds=min(each.made for each in by_robot.values()),
+            sent=fmean(each.sent_bytes for each in by_robot.values()),
+            cost_gap=max(each.cost_gap for each in by_robot.values()),
+            distance=max(each.distance_m for each in by_robot.values()),
+            broken=_violated_assumptions(robots, by_robot) if method == "consensus" else None,
         )
-        for (_, robots), told in sorted(found.items())
+        for (_, robots), by_robot in sorted(found.items())
     )
 
 
-def _broken(robots: tuple[str, ...], told: Mapping[str, Rounds]) -> tuple[str, ...]:
-    """Return the paper's assumptions on the mixing weights that the actual message deliveries violated."""
-    hears = np.zeros((max(len(each.heard) for each in told.values()), len(robots), len(robots)), bool)
-    for robot, each in told.items():
-        hears[:, robots.index(robot)] = [[peer in heard for peer in robots] for heard in each.heard]
+def _violated_assumptions(robots: tuple[str, ...], by_robot: Mapping[str, Rounds]) -> tuple[str, ...]:
+    """Return which conditions for the convergence of consensus the actual message deliveries violated.
+
+    ``by_robot`` holds each robot's record of whose messages it received in each round.
+    """
+    in_range = np.zeros((max(len(each.heard) for each in by_robot.values()), len(robots), len(robots)), bool)
+    for robot, each in by_robot.items():
+        in_range[:, robots.index(robot)] = [[peer in senders for peer in robots] for senders in each.heard]
     monitor = AssumptionsMonitor(len(robots), DISTRIBUTED.connectivity_rounds)
-    for before, now in pairwise(hears):
+    for before, now in pairwise(in_range):
         monitor.observe(weights_of_round(before, now))
     return monitor.report().broken

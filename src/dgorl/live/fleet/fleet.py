@@ -40,7 +40,7 @@ due, so the batches do not change any estimate.
 """
 
 CATCH_UP_S = 3.0
-"""Bundles are exchanged for at least this many real seconds after the log ends, because the machine may be busy."""
+"""Agents exchange data for at least this many real seconds after the log ends, because the machine may be busy."""
 PATIENCE = 30.0
 """An agent that is still running this many seconds after its end time is killed."""
 FAST_ODOMETRY_S, SUBSTEP_S = 0.0201, 0.1
@@ -58,11 +58,12 @@ class Event:
 
 @dataclass(frozen=True)
 class Fleet:
-    """The specification of a fleet run. Times are in seconds of log time.
+    """The plan for running one real agent process per robot of a log. Times are in seconds of log time.
 
     ``starts`` holds the known initial poses, if any. ``rate`` is the playback speed. ``offsets`` in seconds and
-    ``drifts`` in ppm distort the robots' clocks. ``events`` must be sorted. Bundles are exchanged for ``settle``
-    seconds after the log ends. ``substep`` is the team file's key of that name.
+    ``drifts`` in ppm distort the robots' clocks. ``events`` kill and start agents, and must be sorted. Data is
+    exchanged for ``settle`` seconds after the log ends. Odometry is composed into steps of ``substep`` seconds before
+    it is sent.
     """
 
     log: Log
@@ -133,7 +134,7 @@ class Fleet:
 
 
 def recommended_substep(log: Log) -> float:
-    """Return the ``substep`` in seconds that a team with this log's odometry rate should use."""
+    """Return the duration in seconds into which this log's odometry should be composed before sending, or 0."""
     steps = [m.end - m.start for m in log.measurements if isinstance(m, Odometry | Displacement)]
     return SUBSTEP_S if steps and median(steps) <= FAST_ODOMETRY_S else 0.0
 
@@ -156,23 +157,23 @@ def run(fleet: Fleet, prepared: Callable[[], None] = lambda: None) -> None:
     everyone = [process for robot in processes.values() for process in robot]
     try:
         for process in everyone:
-            process.ready()
+            process.wait_until_ready()
         at = time.monotonic() + LEAD_S[0] + LEAD_S[1] * len(processes)
         running = {robot: process.pop(0).begin(at) for robot, process in processes.items() if not fleet.late(robot)}
         for stamp, what in due:
             wait(stamp, fleet, at)
             if not isinstance(what, Event):
                 for robot in what.keys() & running.keys():
-                    running[robot].say(b"\n".join(what[robot]))
+                    running[robot].write_line(b"\n".join(what[robot]))
             elif what.kind == "join":
                 running[what.robot] = processes[what.robot].pop(0).begin(at)
             elif what.robot in running:
                 running.pop(what.robot).kill()
         for process in running.values():
-            process.no_more()
+            process.close_stdin()
         deadline = at + (fleet.last + fleet.quiet - fleet.first) / fleet.rate + PATIENCE
         for robot, process in running.items():
-            if not process.leaves(deadline):
+            if not process.wait_for_exit(deadline):
                 raise DgorlError(f"{robot}: its agent failed or did not exit; see {fleet.messages(robot)}")
     finally:
         for process in everyone:
@@ -204,7 +205,7 @@ Due = Event | tuple[str, bytes]
 
 
 def in_order(fleet: Fleet) -> list[tuple[float, Due]]:
-    """Return the events and every robot's input lines, sorted by the log time at which they are due."""
+    """Return the kills and starts of agents and all (robot, JSON input line) pairs, each with its log time, sorted."""
     due: list[tuple[float, int, Due]] = [(event.stamp, 0, event) for event in fleet.events]
     epochs: dict[str, int] = {}
     for measurement in sorted(fleet.log.measurements, key=known_at):

@@ -31,9 +31,9 @@ LOSSES_EVERY = 5.0
 
 @dataclass(frozen=True)
 class Checks:
-    """Whether the journals agree, among the robots that ran until the end.
+    """Whether the agents that ran until the end agree with each other, judging by their journals.
 
-    ``data`` says whether the journals hold the same bundles. ``estimates`` says whether they give bit-identical
+    ``data`` says whether the journals hold the same measurements. ``estimates`` says whether they give bit-identical
     estimates at the last update, and is None if the data differs or clocks are estimated. ``differences`` describes any
     disagreement. ``last`` holds each robot's final estimate, recomputed from its whole journal.
     """
@@ -59,9 +59,9 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
     tick_s: dict[str, Array] = {}
     stamps: list[Array] = []
     calibrations: list[tuple[TeamCalibration, ...]] = [()]
-    for robot, said in _counted(fleet, reports).items():
-        own = collect((_tick(report, fleet.pace(robot)) for report in said), fleet.log.truth)
-        data = tuple(report.data for report in said)
+    for robot, own_reports in _counted(fleet, reports).items():
+        own = collect((_tick(report, fleet.pace(robot)) for report in own_reports), fleet.log.truth)
+        data = tuple(report.data for report in own_reports)
         pairs |= {names: replace(pair, data=data) for names, pair in own.pairs.items()}
         tick_s |= own.tick_s
         stamps.append(own.stamps)
@@ -71,29 +71,35 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
     every = np.unique(np.concatenate(stamps))
     known = max(calibrations, key=len)  # The robots' calibrations are nearly equal, so one is enough.
     pairs = dict(sorted(pairs.items()))
-    took = exchanges_of((report for said in reports.values() for report in said), fleet.configuration.distribution)
-    return Records(tuple(sorted(tick_s)), every, tick_s, pairs, fleet.log.truth, calibrations=known, exchanges=took)
+    exchanges = exchanges_of(
+        (report for own_reports in reports.values() for report in own_reports), fleet.configuration.distribution
+    )
+    return Records(
+        tuple(sorted(tick_s)), every, tick_s, pairs, fleet.log.truth, calibrations=known, exchanges=exchanges
+    )
 
 
 def records_for_figures(fleet: Fleet, reports: Mapping[str, Sequence[Report]], last: Mapping[str, Estimate]) -> Records:
-    """Return the records for plotting, with the reports of all robots grouped by update time.
+    """Return the agents' estimates and the ground truth for plotting, grouped by update time.
 
-    Only the robots that have a final estimate in ``last`` are listed as egos.
+    Only the robots that have a final estimate in ``last`` serve as reference frames.
     """
     ticks: dict[float, dict[str, Report]] = {}
-    for robot, said in _counted(fleet, reports).items():
-        for report in said:
+    for robot, own_reports in _counted(fleet, reports).items():
+        for report in own_reports:
             ticks.setdefault(fleet.pace(robot).to_recording(report.stamp), {})[robot] = report
     rows = (
-        Tick(t, {name: _estimate(r, t) for name, r in heard.items()}, {name: r.tick_s for name, r in heard.items()})
-        for t, heard in sorted(ticks.items())
+        Tick(
+            t, {name: _estimate(r, t) for name, r in by_robot.items()}, {name: r.tick_s for name, r in by_robot.items()}
+        )
+        for t, by_robot in sorted(ticks.items())
     )
     return replace(collect(rows, fleet.log.truth), egos=tuple(sorted(last)), last=last)
 
 
 def traffic_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> dict[str, dict[str, float | None]]:
     """Return each robot's bytes sent per second of log time and its number of bundles, across all restarts."""
-    return {robot: _traffic(said, fleet) for robot, said in reports.items() if said}
+    return {robot: _traffic(own_reports, fleet) for robot, own_reports in reports.items() if own_reports}
 
 
 def losses_of(
@@ -101,8 +107,8 @@ def losses_of(
 ) -> list[tuple[float, list[tuple[str, str, float]]]]:
     """Return each link's message loss rate over time, as pairs (log time, list of (sender, receiver, rate))."""
     spans: dict[int, dict[tuple[str, str], list[float]]] = {}
-    for robot, said in _counted(fleet, reports).items():
-        for report in said:
+    for robot, own_reports in _counted(fleet, reports).items():
+        for report in own_reports:
             span = spans.setdefault(int(fleet.pace(robot).to_recording(report.stamp) // LOSSES_EVERY), {})
             for sender, share in report.losses.items():
                 span.setdefault((sender, robot), []).append(share)
@@ -114,24 +120,24 @@ def losses_of(
 
 def check(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Checks:
     """Compare the bundles in the journals, and the estimates that they give at the last update."""
-    robots = tuple(robot for robot, said in reports.items() if said and said[-1].final)
+    robots = tuple(robot for robot, own_reports in reports.items() if own_reports and own_reports[-1].final)
     holdings = {robot: data_column(names_by_epoch(contents(fleet.journal(robot)).bundles)) for robot in robots}
     equal = len(set(holdings.values())) <= 1
     differences = [] if equal else [f"{robot} holds {data}" for robot, data in holdings.items()]
     if fleet.configuration.clock == "estimated":
         return Checks(robots, equal, None, tuple(differences), {})
 
-    def made(ego: str, keeper: str) -> Estimate:
-        journals, starts = [fleet.journal(keeper)], start_priors(fleet.starts)
-        return recompute(journals, holdings[keeper], fleet.last, ego, fleet.configuration, starts)
+    def made(ego: str, journal_owner: str) -> Estimate:
+        journals, starts = [fleet.journal(journal_owner)], start_priors(fleet.starts)
+        return recompute(journals, holdings[journal_owner], fleet.last, ego, fleet.configuration, starts)
 
     last = {robot: made(robot, robot) for robot in robots}
     if not equal:
         return Checks(robots, False, None, tuple(differences), last)
-    for ego, keeper in pairwise([*robots, *robots[:1]]):
-        own, others = peers_of(last[ego]), peers_of(made(ego, keeper))
+    for ego, journal_owner in pairwise([*robots, *robots[:1]]):
+        own, others = peers_of(last[ego]), peers_of(made(ego, journal_owner))
         unlike = [peer for peer in sorted({*own, *others}) if own.get(peer) != others.get(peer)]
-        differences += [f"{ego}'s estimate of {peer} differs in the journal of {keeper}" for peer in unlike]
+        differences += [f"{ego}'s estimate of {peer} differs in the journal of {journal_owner}" for peer in unlike]
     return Checks(robots, True, not differences, tuple(differences), last)
 
 
@@ -148,11 +154,13 @@ def _reports(path: Path) -> Iterator[Report]:
 def _counted(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> dict[str, list[Report]]:
     """Return the reports within the log's duration, without final reports that only repeat the last update."""
     counted = {}
-    for robot, said in reports.items():
-        stamps = [fleet.pace(robot).to_recording(report.stamp) for report in said]
-        inside = [r for r, t in zip(said, stamps, strict=True) if fleet.first <= t <= fleet.last + 1e-9 and not r.final]
+    for robot, own_reports in reports.items():
+        stamps = [fleet.pace(robot).to_recording(report.stamp) for report in own_reports]
+        inside = [
+            r for r, t in zip(own_reports, stamps, strict=True) if fleet.first <= t <= fleet.last + 1e-9 and not r.final
+        ]
         if fleet.configuration.distribution != "gossip":  # These reports lag by seconds, so the final one is needed.
-            inside += [report for report in said[-1:] if report.final]
+            inside += [report for report in own_reports[-1:] if report.final]
         if inside:
             counted[robot] = inside
     return counted
@@ -161,8 +169,8 @@ def _counted(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> dict[str,
 def _tick(report: Report, pace: RecordingClock) -> Tick:
     stamp = pace.to_recording(report.stamp)
     estimate = _estimate(report, stamp)
-    if (said := report.calibration) is not None:
-        known = TeamCalibration(pace.to_recording(said.stamp), said.parameters, said.noise)
+    if (own_reports := report.calibration) is not None:
+        known = TeamCalibration(pace.to_recording(own_reports.stamp), own_reports.parameters, own_reports.noise)
         estimate = replace(estimate, calibration=known)
     return Tick(stamp, {report.robot: estimate}, {report.robot: report.tick_s})
 
@@ -176,10 +184,10 @@ def _no_graph() -> OptimizedGraph:
     raise DgorlError("a report holds no graph; recompute the estimate from journals")
 
 
-def _traffic(said: Sequence[Report], fleet: Fleet) -> dict[str, float | None]:
-    """Sum one robot's traffic. The counters restart from zero with every start of the agent."""
-    ends = [a for a, b in pairwise(said) if b.traffic.sent_messages < a.traffic.sent_messages]
-    ends.append(said[-1])
+def _traffic(own_reports: Sequence[Report], fleet: Fleet) -> dict[str, float | None]:
+    """Return one robot's bytes sent per second and its number of bundles, summed over all starts of its agent."""
+    ends = [a for a, b in pairwise(own_reports) if b.traffic.sent_messages < a.traffic.sent_messages]
+    ends.append(own_reports[-1])
     seconds = max(fleet.last - fleet.first, fleet.configuration.period)
     wire = [report.traffic.wire_bytes for report in ends]
     return {
@@ -196,5 +204,5 @@ def final_of(fleet: Fleet, checks: Checks) -> dict[str, Any]:
 
 
 def as_summary(checks: Checks) -> dict[str, Any]:
-    """Return the ``checks`` entry of ``summary.json``."""
+    """Return the robots that were compared, and whether their data and estimates agree, for ``summary.json``."""
     return {"robots": list(checks.robots), "equal_data": checks.data, "equal_estimates": checks.estimates}

@@ -1,7 +1,7 @@
-"""Verifies received bundles and keeps them for relaying.
+"""Verifies received bundles (signed batches of one robot's measurements) and keeps them for relaying.
 
-An epoch is a period in which one robot's odometry is continuous. Its bundles are held back until the epoch is admitted,
-which means that it has passed the check against replayed messages in ``epochs``.
+An epoch is a period in which one robot's odometry is continuous. Its bundles are held back until the epoch is accepted,
+which means that it has passed the check against replayed recordings in ``epochs``.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from math import inf
 
-from dgorl.live.gossip.epochs import EpochAdmission, Witness
+from dgorl.live.gossip.epochs import EpochRegistry, OwnEpochMonitor
 from dgorl.live.gossip.messages import Key
 from dgorl.live.gossip.neighbors import RECENT_S, Vicinity
 from dgorl.protocol.bundles.bundle import Name, Ranges, Sealed
@@ -37,14 +37,14 @@ class _Kept:
 
 
 class EpochStore:
-    """The bundles of one epoch of one robot.
+    """The signed measurement bundles of one robot from one epoch (period of continuous odometry).
 
-    ``had`` holds the sequence numbers that need not be received again, and ``kept`` those that can be relayed. Bundles
-    more than ``retention`` seconds older than the newest are dropped.
+    ``received`` holds the sequence numbers that need not be received again, and ``kept`` those that can be relayed.
+    Bundles more than ``retention`` seconds older than the newest are dropped.
     """
 
     def __init__(self, retention: float) -> None:
-        self.had, self.kept = Ranges(), Ranges()
+        self.received, self.kept = Ranges(), Ranges()
         self.newest = -float("inf")
         """The creation time of the newest bundle, in seconds on its author's clock."""
         self.changed = -float("inf")
@@ -57,13 +57,13 @@ class EpochStore:
         self._bytes = 0
 
     def add(self, sealed: Sealed, now: float) -> bool:
-        """Keep a bundle. Return False if it was received before."""
+        """Keep a bundle that arrived at ``now`` seconds, and drop expired ones. Return False for a duplicate."""
         number = sealed.bundle.sequence
-        if number in self.had:
+        if number in self.received:
             return False
-        if number > self.had.high:
+        if number > self.received.high:
             self.last, self._last_cut = sealed.data, sealed.bundle.cut
-        self.had.add(number)
+        self.received.add(number)
         self.changed = max(self.changed, now)
         self.newest = max(self.newest, sealed.bundle.cut)
         self.kept.add(number)
@@ -77,10 +77,13 @@ class EpochStore:
             self._drop(self.kept.low)
         return True
 
-    def contradicted(self, number: int, cut: float) -> bool:
-        """Return whether a bundle's number and creation time conflict with the order of the stored bundles."""
+    def conflicts_with(self, number: int, cut: float) -> bool:
+        """Return whether a bundle with this sequence number and creation time is out of order with the stored ones.
+
+        Times must rise with the numbers, so this shows that the robot has reused numbers.
+        """
         later, earlier = cut > self.newest + SET_BACK_S, cut < self._last_cut - SET_BACK_S
-        return (number < self.had.high and later) or (number > self.had.high and earlier)
+        return (number < self.received.high and later) or (number > self.received.high and earlier)
 
     def data(self, number: int) -> bytes | None:
         """Return the signed bytes of a bundle, or None if it is not kept."""
@@ -96,14 +99,14 @@ class EpochStore:
         self._bundles[number].sent = now
 
     def clear(self) -> None:
-        """Drop all bundles, but remember that they were received."""
+        """Free the memory of all bundles, but remember their numbers so that they are not requested again."""
         while self.kept:
             self._drop(self.kept.low)
 
     def _drop(self, number: int) -> None:
         self._bytes -= len(self._bundles.pop(number).data)
         self.kept.drop_below(number + 1)
-        self.had.add(0, number)
+        self.received.add(0, number)
 
 
 IN_TRANSIT_BUNDLES, IN_TRANSIT_S = 4, 2.0
@@ -114,41 +117,46 @@ SILENT_S = 10.0
 
 
 def _conflict(one: Body, other: Body) -> bool:
-    """Return whether two bundles of one epoch have the same number, or numbers and times in opposite order."""
+    """Return whether two bundles prove that their robot reused sequence numbers within one epoch.
+
+    They do if they differ but have the same number, or if their numbers and creation times are in opposite order.
+    """
     if (one.robot, one.epoch) != (other.robot, other.epoch):
         return False
     if one.sequence == other.sequence:
         return one != other
-    first, second = (one, other) if one.sequence < other.sequence else (other, one)
-    return first.cut > second.cut + SET_BACK_S
+    first, is_conflicting = (one, other) if one.sequence < other.sequence else (other, one)
+    return first.cut > is_conflicting.cut + SET_BACK_S
 
 
 class BundleStore:
-    """The bundles that one robot keeps: those of all robots, or only of the robots in ``vicinity``.
+    """Verifies the signed measurement bundles that a robot receives, and keeps them for relaying.
 
-    ``own`` is the name and epoch of this robot. ``duplicates`` counts bundles that were received more than once.
+    ``own`` is this robot's name and epoch. In a large team, only the bundles of the nearby robots in ``vicinity`` are
+    kept. ``duplicates`` counts bundles that were received more than once.
     """
 
     def __init__(
         self, own: Key, roster: Roster, history: float, limits: SizeLimits, vicinity: Vicinity | None = None
     ) -> None:
-        self.own, self.witness = own, Witness()
+        self.own, self.own_epoch = own, OwnEpochMonitor()
         self.vicinity = vicinity or Vicinity(own[0], roster)
-        self.admission = EpochAdmission(own, history)
+        self.registry = EpochRegistry(own, history)
         self.epoch_stores: dict[Key, EpochStore] = {}
         self.duplicates = 0
         self._recently_kept: dict[bytes, Name] = {}
         self.roster, self._limits = roster, limits
         self._live_for = history + RETENTION_MARGIN_S
-        self._retention = self._live_for if self.vicinity.whole else min(history, RECENT_S) + RETENTION_MARGIN_S
+        self._retention = self._live_for if self.vicinity.is_whole_team else min(history, RECENT_S) + RETENTION_MARGIN_S
         self.epoch_stores[own] = EpochStore(self._retention)
 
     def open(self, data: bytes, sender: Key, now: float) -> tuple[Name, Sealed | None]:
-        """Process a bundle that ``sender`` transmitted. Return its name, and the bundle if it is new and usable.
+        """Verify and store a signed bundle that ``sender`` transmitted. Return its name, and the bundle if it is new.
 
-        A new bundle of an epoch that is not admitted yet is held back. Raises Rejected if the bundle is invalid.
+        A bundle is held back, and None is returned for it, until its author's epoch is proven not to be a replayed
+        recording. Raises Rejected if the bundle is invalid.
         """
-        if data in self._recently_kept and self.admission.admitted(sender):
+        if data in self._recently_kept and self.registry.is_accepted(sender):
             self.duplicates += 1
             return self._recently_kept[data], None
         signature, text = unwrap_bundle(data, self._limits.bundle)
@@ -156,46 +164,46 @@ class BundleStore:
         key, name = (body.robot, body.epoch), Name(body.robot, body.epoch, body.sequence)
         if key != sender and not self.vicinity.keeps(body.robot):
             return name, None
-        told = key == sender or self.admission.admitted(sender)
-        if not told and body.robot != self.own[0]:
-            raise Rejected(Reason.EPOCH, "relayed by a robot whose epoch is not admitted")
+        is_trusted = key == sender or self.registry.is_accepted(sender)
+        if not is_trusted and body.robot != self.own[0]:
+            raise Rejected(Reason.EPOCH, "relayed by a robot whose epoch is not accepted")
         epoch_store = self.epoch_stores.get(key)
         known = self._data(name)
-        second = epoch_store is not None and epoch_store.contradicted(name.sequence, body.cut)
+        is_conflicting = epoch_store is not None and epoch_store.conflicts_with(name.sequence, body.cut)
         if known == data or (
-            known is None and not second and epoch_store is not None and name.sequence in epoch_store.had
+            known is None and not is_conflicting and epoch_store is not None and name.sequence in epoch_store.received
         ):
             self.duplicates += 1
             return name, None
-        if key in self.admission.distrusted:
-            self.admission.check(key)
+        if key in self.registry.distrusted:
+            self.registry.check(key)
         verify(PURPOSE, body.robot, signature, text, self.roster, version_of(data))
         sealed = Sealed(data, content(body, self.roster))
         if body.robot == self.own[0]:
-            self._check_own_bundle(sealed, known is not None or second, now)
-            if not told:
-                raise Rejected(Reason.EPOCH, "relayed by a robot whose epoch is not admitted")
-        other = known or (epoch_store.last if epoch_store is not None and second else None)
+            self._check_own_bundle(sealed, known is not None or is_conflicting, now)
+            if not is_trusted:
+                raise Rejected(Reason.EPOCH, "relayed by a robot whose epoch is not accepted")
+        other = known or (epoch_store.last if epoch_store is not None and is_conflicting else None)
         if other is not None:
-            self.admission.distrust(key, (other, data))
-            self.admission.check(key)
+            self.registry.distrust(key, (other, data))
+            self.registry.check(key)
         if epoch_store is None:
-            self.admission.candidate(key).add(sealed)
+            self.registry.candidate(key).add(sealed)
             return name, None
         self.keep(sealed, now)
         return name, sealed
 
-    def _check_own_bundle(self, sealed: Sealed, second: bool, now: float) -> None:
-        """Raise Rejected if an unknown bundle with this robot's own signature proves that its epoch has ended.
+    def _check_own_bundle(self, sealed: Sealed, is_conflicting: bool, now: float) -> None:
+        """Raise Rejected if a bundle with this robot's own signature proves that its journal is outdated.
 
-        ``second`` says that a different bundle with the same name is stored.
+        The robot must then start a new epoch. ``is_conflicting`` says that the bundle contradicts a stored one.
         """
         bundle = sealed.bundle
         if (bundle.robot, bundle.epoch) == self.own:
-            if second or not self.witness.knows(bundle.sequence):
-                self.witness.note_copy()
+            if is_conflicting or not self.own_epoch.was_used(bundle.sequence):
+                self.own_epoch.note_copy()
                 raise Rejected(Reason.ENDED, f"{bundle.name} has this robot's signature but is not in its journal")
-        elif self.witness.lived(bundle, now):
+        elif self.own_epoch.note_other_epoch(bundle, now):
             raise Rejected(Reason.ENDED, f"{bundle.name} was made after this epoch began")
 
     def note_return(self, data: bytes, key: Key, now: float) -> None:
@@ -205,26 +213,29 @@ class BundleStore:
         message from epoch ``key``. As proof, it must contain a clock sample of one of this robot's recent messages.
         Raises Rejected if the bundle is invalid.
         """
-        current = self.admission.current(key[0])
+        current = self.registry.current(key[0])
         epoch_store = None if current is None else self.epoch_stores.get((key[0], current))
         if epoch_store is None or now - epoch_store.changed < SILENT_S or key not in self.epoch_stores:
             return
         bundle = open_sealed(data, self.roster).bundle
-        heard = max((told.sent for told in bundle.clocks if (told.peer, told.peer_epoch) == self.own), default=-inf)
-        if (bundle.robot, bundle.epoch) == key and heard >= now - SILENT_S:
-            self.admission.prefer(key)
+        newest_sample = max((c.sent for c in bundle.clocks if (c.peer, c.peer_epoch) == self.own), default=-inf)
+        if (bundle.robot, bundle.epoch) == key and newest_sample >= now - SILENT_S:
+            self.registry.prefer(key)
 
     def proof(self, robot: str) -> list[bytes]:
-        """Return bundles that ``robot`` signed itself and that prove to that robot that its epoch has ended."""
-        signed = [data for key, pair in self.admission.distrusted.items() if key[0] == robot for data in pair][-2:]
-        current = self.admission.current(robot)
+        """Return bundles that ``robot`` signed itself, and that show it that it is running with an outdated journal.
+
+        They are two conflicting bundles, if any are known, followed by the newest bundle of its latest epoch.
+        """
+        signed = [data for key, pair in self.registry.distrusted.items() if key[0] == robot for data in pair][-2:]
+        current = self.registry.current(robot)
         epoch_store = None if current is None else self.epoch_stores.get((robot, current))
         return signed if epoch_store is None or epoch_store.last is None else [*signed, epoch_store.last]
 
     def accept_proof(self, bundles: Sequence[bytes]) -> bool:
-        """Return whether the bundles of a message are a :meth:`proof` of a conflict, and if so end that epoch.
+        """Return whether a message's bundles prove that a robot reused sequence numbers, and if so reject its epoch.
 
-        The two conflicting bundles are compared with each other, because this robot may have dropped its own copies.
+        The first two bundles are compared with each other, because this robot may have dropped its own copies.
         """
         if not 2 <= len(bundles) <= 3:
             return False
@@ -239,61 +250,68 @@ class BundleStore:
             return False
         key = one.robot, one.epoch
         if key == self.own:
-            self.witness.note_copy()
+            self.own_epoch.note_copy()
         elif self.vicinity.keeps(one.robot):
-            self.admission.distrust(key, pair)
+            self.registry.distrust(key, pair)
         return True
 
     def keep(self, sealed: Sealed, now: float) -> None:
-        """Store a bundle of an admitted epoch."""
+        """Store a verified bundle for relaying. Its epoch must have passed the check against replayed recordings."""
         robot, epoch, sequence = sealed.bundle.name
         epoch_store = self.epoch_stores[robot, epoch]
         if not epoch_store.kept and (catch_up := self.vicinity.catch_up(robot)) is not None:
-            epoch_store.had.add(0, sequence - catch_up - 1)
+            epoch_store.received.add(0, sequence - catch_up - 1)
         epoch_store.add(sealed, now)
         self._recently_kept[sealed.data] = sealed.name
-        self.admission.learn(sealed.bundle)
+        self.registry.note_clock_samples(sealed.bundle)
 
-    def admit(self, now: float) -> tuple[list[Sealed], list[Key]]:
-        """Admit all waiting epochs that are proven to be live. Return their waiting bundles and their keys."""
+    def accept_epochs(self, now: float) -> tuple[list[Sealed], list[Key]]:
+        """Accept the epochs (runs of robots) that have now passed the check against replayed recordings.
+
+        Returns their bundles, which were held back until now, and their (robot, epoch) pairs.
+        """
         new: list[Sealed] = []
-        admitted: list[Key] = []
-        while key := next(self.admission.ready(lambda live: self._clock(live, now)), None):
-            waiting = sorted(self.admission.candidate(key).bundles.items())
-            self._admit_epoch(key)
-            admitted.append(key)
+        accepted: list[Key] = []
+        while key := next(self.registry.ready(lambda live: self._clock(live, now)), None):
+            waiting = sorted(self.registry.candidate(key).bundles.items())
+            self._accept_epoch(key)
+            accepted.append(key)
             for _, sealed in waiting:
                 self.keep(sealed, now)
                 new.append(sealed)
-        return new, admitted
+        return new, accepted
 
-    def restore(self, bundles: Sequence[Sealed], admitted: Iterable[Key], now: float) -> None:
-        """Restore bundles from the journal in order of arrival. Their epochs and those in ``admitted`` are admitted."""
+    def restore(self, bundles: Sequence[Sealed], accepted: Iterable[Key], now: float) -> None:
+        """Load the journal's bundles, in order of arrival, after a restart.
+
+        Their epochs and the (robot, epoch) pairs in ``accepted`` need not pass the check against replayed recordings
+        again.
+        """
         last = {(sealed.bundle.robot, sealed.bundle.epoch): index for index, sealed in enumerate(bundles)}
-        for key in sorted({*admitted, *last}, key=lambda key: (last.get(key, -1), key)):
-            if not self.admission.admitted(key):
-                self._admit_epoch(key)
+        for key in sorted({*accepted, *last}, key=lambda key: (last.get(key, -1), key)):
+            if not self.registry.is_accepted(key):
+                self._accept_epoch(key)
         for sealed in bundles:
             if (sealed.bundle.robot, sealed.bundle.epoch) in self.epoch_stores:
                 self.keep(sealed, now)
-        self.admission.sort()
-        self.vicinity.linger(self.admission.epochs, now)
+        self.registry.sort()
+        self.vicinity.linger(self.registry.epochs, now)
 
-    def tidy(self, now: float) -> None:
-        """Drop the bundles of long-silent epochs and of robots that are no longer near.
+    def clean_up(self, now: float) -> None:
+        """Drop the bundles of robots that have long been silent or are no longer near.
 
-        Their epochs stay admitted and their sequence numbers stay known, so a robot that returns is accepted at once.
+        Their epochs and sequence numbers stay known, so a robot that returns is accepted at once.
         """
         self._recently_kept.clear()
         for (robot, _), epoch_store in self.epoch_stores.items():
             if now - epoch_store.changed > self._retention or not self.vicinity.keeps(robot):
                 epoch_store.clear()
-        self.admission.forget(lambda robot: not self.vicinity.keeps(robot))
+        self.registry.forget(lambda robot: not self.vicinity.keeps(robot))
 
     def holds(self) -> dict[Key, Ranges]:
         """Return the sequence numbers of the bundles that can be relayed, by robot and epoch."""
-        keys = self.epoch_stores if self.vicinity.whole else self.admission.of(self.vicinity.kept)
-        distrusted = self.admission.distrusted
+        keys = self.epoch_stores if self.vicinity.is_whole_team else self.registry.of(self.vicinity.kept)
+        distrusted = self.registry.distrusted
         return {key: kept for key in keys if (kept := self.epoch_stores[key].kept) and key not in distrusted}
 
     def lacks(self, key: Key, held: Ranges, newest: int) -> Ranges:
@@ -303,22 +321,22 @@ class BundleStore:
         only the last ``newest`` numbers are considered.
         """
         epoch_store = self.epoch_stores.get(key)
-        if key in self.admission.distrusted:
+        if key in self.registry.distrusted:
             return Ranges()
         if epoch_store is not None:
-            lacking = held.minus(epoch_store.had)
+            lacking = held.minus(epoch_store.received)
             if not epoch_store.kept and (catch_up := self.vicinity.catch_up(key[0])) is not None:
                 lacking.drop_below(held.high - catch_up)
             return lacking
-        waiting = self.admission.waits(key)
+        waiting = self.registry.find_candidate(key)
         lacking = held.minus(waiting.numbers if waiting else Ranges())
         lacking.drop_below(held.high - newest + 1)
         return lacking
 
     def missing(self, held: Mapping[Key, Ranges], newest: int) -> dict[Key, Ranges]:
-        """Return the bundles that a neighbor holds (``held``) and this robot lacks.
+        """Return the sequence numbers, by robot and epoch, that a neighbor holds (``held``) and this robot lacks.
 
-        Only robots whose data this robot requests are considered: the whole team, or nearby robots in a large team.
+        In a large team, only nearby robots are considered. ``newest`` is as in :meth:`lacks`.
         """
         return {
             key: lacking
@@ -326,15 +344,15 @@ class BundleStore:
             if self.vicinity.wants(key[0]) and (lacking := self.lacks(key, numbers, newest))
         }
 
-    def beyond(self, held: Mapping[Key, Ranges], now: float, *, settled: bool = False) -> dict[Key, Ranges]:
-        """Return the bundles of current epochs that this robot holds and a neighbor lacks.
+    def lacked_by(self, held: Mapping[Key, Ranges], now: float, *, settled: bool = False) -> dict[Key, Ranges]:
+        """Return the sequence numbers, by robot and epoch, of the bundles that this robot holds and a neighbor lacks.
 
-        ``held`` lists the neighbor's bundles. Sequence numbers below the lowest one that the neighbor holds are
-        ignored. With ``settled``, the newest bundles are omitted, because they may still be in transit.
+        ``held`` lists the neighbor's bundles. Numbers below its lowest one are ignored, because it may have dropped
+        them. With ``settled``, the newest bundles are omitted, because they may still be in transit.
         """
         beyond: dict[Key, Ranges] = {}
         for key, kept in self.holds().items():
-            if self.admission.current(key[0]) != key[1] or not self.vicinity.shares(key[0]):
+            if self.registry.current(key[0]) != key[1] or not self.vicinity.shares(key[0]):
                 continue
             epoch_store = self.epoch_stores[key]
             of_key = held.get(key, Ranges())
@@ -348,19 +366,19 @@ class BundleStore:
         key = name.robot, name.epoch
         if key in self.epoch_stores:
             return self.epoch_stores[key].data(name.sequence)
-        waiting = self.admission.waits(key)
+        waiting = self.registry.find_candidate(key)
         sealed = waiting.bundles.get(name.sequence) if waiting else None
         return sealed.data if sealed else None
 
-    def _admit_epoch(self, key: Key) -> None:
-        forgotten = self.admission.admit(key)
+    def _accept_epoch(self, key: Key) -> None:
+        forgotten = self.registry.accept(key)
         if forgotten is not None:
             self.epoch_stores.pop((key[0], forgotten), None)
         self.epoch_stores[key] = EpochStore(self._retention)
 
     def _clock(self, key: Key, now: float) -> float | None:
-        """Return the newest known time of an epoch on its own clock, or None if the epoch is not live."""
+        """Return the latest known time on the clock of a robot's epoch, or None if it is long silent or distrusted."""
         if key == self.own:
             return now
-        epoch_store = None if key in self.admission.distrusted else self.epoch_stores.get(key)
+        epoch_store = None if key in self.registry.distrusted else self.epoch_stores.get(key)
         return epoch_store.newest if epoch_store and now - epoch_store.changed <= self._live_for else None

@@ -2,11 +2,11 @@
 
 An epoch is a period in which one robot's odometry is continuous. A random number identifies it.
 
-A new epoch is admitted through a two-way exchange of clock samples. Its bundles must report a recent message of a live
+A new epoch is accepted through a two-way exchange of clock samples. Its bundles must report a recent message of a live
 epoch, and that live epoch must report a message of the new one. A recording cannot do this, because it knows neither
 the random number of a later epoch nor a later timestamp.
 
-The robot's own epoch is live, and so is every admitted epoch that sent data within the history. This includes epochs
+The robot's own epoch is live, and so is every accepted epoch that sent data within the history. This includes epochs
 that have ended since, so that robots which restart together can still vouch for each other.
 """
 
@@ -22,12 +22,12 @@ from dgorl.protocol.bundles.bundle import Bundle, Ranges, Sealed
 from dgorl.protocol.bundles.envelope import Reason, Rejected
 
 CANDIDATES = 4
-"""The largest number of epochs of one robot that wait for admission."""
+"""The largest number of epochs (runs) of one robot that wait for the check against replayed recordings."""
 
 ROBOTS_WAITING = 64
 """The largest number of robots with waiting epochs. It bounds the memory that replayed recordings take."""
 
-CANDIDATES_WAITING, WAITING_BYTES = 64, 100_000
+BUNDLES_WAITING, WAITING_BYTES = 64, 100_000
 """The largest number of bundles, and of encoded bytes, that are kept for a waiting epoch."""
 
 MOST_RECEPTIONS = 256
@@ -35,30 +35,33 @@ MOST_RECEPTIONS = 256
 
 
 class Candidate:
-    """An epoch that waits for admission, with its newest bundles."""
+    """An epoch (run of a robot) that may still be a replayed recording, with its newest measurement bundles."""
 
     def __init__(self) -> None:
         self.bundles: dict[int, Sealed] = {}
         self._bytes = 0
-        self.tells: dict[Key, float] = {}
+        self.received_from: dict[Key, float] = {}
         """For each epoch that the candidate received messages from, the latest send time.
 
         The time is in seconds on the sender's clock.
         """
 
     def add(self, sealed: Sealed) -> None:
-        """Keep a bundle, and drop the oldest if a limit is exceeded."""
+        """Hold back a bundle, and note from its clock samples whose messages its author has received.
+
+        The oldest bundles are dropped if a size limit is exceeded.
+        """
         if sealed.bundle.sequence in self.bundles:
             return
         self.bundles[sealed.bundle.sequence] = sealed
-        for reading in sealed.bundle.clocks:
-            live = reading.peer, reading.peer_epoch
-            self.tells[live] = max(reading.sent, self.tells.get(live, reading.sent))
+        for sample in sealed.bundle.clocks:
+            live = sample.peer, sample.peer_epoch
+            self.received_from[live] = max(sample.sent, self.received_from.get(live, sample.sent))
         self._bytes += len(sealed.data)
-        while len(self.bundles) > CANDIDATES_WAITING or self._bytes > WAITING_BYTES:
+        while len(self.bundles) > BUNDLES_WAITING or self._bytes > WAITING_BYTES:
             self._bytes -= len(self.bundles.pop(min(self.bundles)).data)
-        while len(self.tells) > MOST_RECEPTIONS:
-            del self.tells[next(iter(self.tells))]
+        while len(self.received_from) > MOST_RECEPTIONS:
+            del self.received_from[next(iter(self.received_from))]
 
     @property
     def numbers(self) -> Ranges:
@@ -66,11 +69,11 @@ class Candidate:
         return Ranges((number, number) for number in self.bundles)
 
 
-class EpochAdmission:
-    """The admitted epochs of each robot in chronological order, and the epochs that wait for admission.
+class EpochRegistry:
+    """Tracks which epochs (runs of a robot) are proven not to be replayed recordings, and their order in time.
 
-    An epoch is admitted once it is proven not to be a replayed recording. A message counts as recent if it was sent at
-    most ``fresh`` seconds before its sender's newest known time.
+    Proven epochs are called accepted. The proof is a two-way exchange of recent messages with an accepted epoch. A
+    message counts as recent if it was sent at most ``fresh`` seconds before its sender's newest known time.
     """
 
     KEPT = 8
@@ -86,23 +89,23 @@ class EpochAdmission:
         self._receptions: dict[Key, OrderedDict[Key, float]] = {}
 
     def current(self, robot: str) -> int | None:
-        """Return a robot's latest admitted epoch, or None."""
+        """Return the number of a robot's latest epoch (run) that is proven to be live, or None."""
         epochs = self.epochs.get(robot)
         return epochs[-1] if epochs else None
 
     def of(self, robots: Iterable[str]) -> Iterator[Key]:
-        """Return the admitted epochs of the given robots."""
+        """Return the (robot, epoch) pairs of these robots that have passed the check against replayed recordings."""
         return ((robot, epoch) for robot in robots for epoch in self.epochs.get(robot, ()))
 
-    def admitted(self, key: Key) -> bool:
-        """Return whether an epoch is admitted."""
+    def is_accepted(self, key: Key) -> bool:
+        """Return whether a (robot, epoch) pair has passed the check against replayed recordings."""
         return key[1] in self.epochs.get(key[0], ())
 
     def check(self, key: Key) -> None:
-        """Raise Rejected if the epoch is distrusted or has been superseded by a later one."""
+        """Raise Rejected if a robot signed conflicting data in this epoch, or has since started a later epoch."""
         if key in self.distrusted:
             raise Rejected(Reason.CONFLICT, f"{key[0]} signed two different bundles with the same name", key[0])
-        if self.admitted(key) and self.current(key[0]) != key[1]:
+        if self.is_accepted(key) and self.current(key[0]) != key[1]:
             raise Rejected(Reason.EPOCH, "the sender has since started a later epoch")
 
     def distrust(self, key: Key, signed: tuple[bytes, bytes]) -> None:
@@ -113,8 +116,11 @@ class EpochAdmission:
         if len(of_robot) > CANDIDATES:
             del self.distrusted[of_robot[0]]
 
-    def admit(self, key: Key) -> int | None:
-        """Admit an epoch. Return the robot's oldest epoch if that is forgotten to make room."""
+    def accept(self, key: Key) -> int | None:
+        """Record that a (robot, epoch) pair is live.
+
+        Return the robot's oldest epoch if it is forgotten to make room.
+        """
         epochs = self.epochs.setdefault(key[0], [])
         self.candidates.get(key[0], OrderedDict[int, Candidate]()).pop(key[1], None)
         forgotten = epochs.pop(0) if len(epochs) == self.KEPT else None
@@ -123,24 +129,21 @@ class EpochAdmission:
         self._insert(key, epochs)
         return forgotten
 
-    def forget(self, far: Callable[[str], bool]) -> None:
-        """Drop the waiting epochs and reception records of each robot for which ``far`` returns True.
-
-        Admitted epochs stay admitted.
-        """
-        for robot in [robot for robot in self.candidates if far(robot)]:
+    def forget(self, is_far: Callable[[str], bool]) -> None:
+        """Free the records of each robot for which ``is_far`` returns True, except for its list of accepted epochs."""
+        for robot in [robot for robot in self.candidates if is_far(robot)]:
             del self.candidates[robot]
-        for key in [key for key in self._receptions if far(key[0])]:
+        for key in [key for key in self._receptions if is_far(key[0])]:
             del self._receptions[key]
 
     def prefer(self, key: Key) -> None:
-        """Make an admitted epoch the current one of its robot."""
+        """Treat this epoch as its robot's latest one, because it turned out to be still running."""
         epochs = self.epochs[key[0]]
         epochs.remove(key[1])
         epochs.append(key[1])
 
     def candidate(self, key: Key) -> Candidate:
-        """Return the record of a waiting epoch, creating it if necessary.
+        """Return the data held for an epoch that may still be a replayed recording, creating the record if needed.
 
         To make room, the least recently used record may be dropped.
         """
@@ -153,53 +156,57 @@ class EpochAdmission:
             waiting.popitem(last=False)
         return candidate
 
-    def waits(self, key: Key) -> Candidate | None:
-        """Return the record of a waiting epoch, or None."""
+    def find_candidate(self, key: Key) -> Candidate | None:
+        """Return the data held for an epoch that awaits the check against replayed recordings, or None."""
         return self.candidates.get(key[0], OrderedDict[int, Candidate]()).get(key[1])
 
-    def heard(self, key: Key, now: float) -> None:
-        """Record that this robot received a message of a waiting epoch at ``now`` seconds."""
+    def note_message(self, key: Key, now: float) -> None:
+        """Record a message from a (robot, epoch) pair at ``now`` seconds, as one half of the proof that it is live."""
         self._note_reception(self.own, key, now)
 
-    def learn(self, bundle: Bundle) -> None:
-        """Record the epochs whose messages the author of an admitted bundle has received, from its clock samples."""
-        for reading in bundle.clocks:
-            self._note_reception((bundle.robot, bundle.epoch), (reading.peer, reading.peer_epoch), bundle.cut)
+    def note_clock_samples(self, bundle: Bundle) -> None:
+        """Record whose messages a bundle's author has received, so that it can vouch that these senders are live."""
+        for sample in bundle.clocks:
+            self._note_reception((bundle.robot, bundle.epoch), (sample.peer, sample.peer_epoch), bundle.cut)
 
     def sort(self) -> None:
         """Put each robot's epochs in chronological order, which is unknown until their bundles have been loaded."""
         for robot, epochs in self.epochs.items():
-            as_admitted = epochs.copy()
+            unsorted = epochs.copy()
             epochs.clear()
-            for epoch in as_admitted:
+            for epoch in unsorted:
                 self._insert((robot, epoch), epochs)
 
     def ready(self, clock: Callable[[Key], float | None]) -> Iterator[Key]:
-        """Yield the waiting epochs that can be admitted.
+        """Yield the waiting (robot, epoch) pairs that have exchanged recent messages both ways with a live robot.
 
-        ``clock`` returns the newest known time of an epoch on its own clock, or None if the epoch is not live.
+        A replayed recording cannot do that. ``clock`` returns the newest known time of an epoch on its own clock, or
+        None if the epoch is not live.
         """
         for robot, waiting in self.candidates.items():
             for epoch, candidate in waiting.items():
-                if any(self._two_way((robot, epoch), live, sent, clock) for live, sent in candidate.tells.items()):
+                if any(
+                    self._has_two_way_exchange((robot, epoch), live, sent, clock)
+                    for live, sent in candidate.received_from.items()
+                ):
                     yield robot, epoch
 
-    def _two_way(self, key: Key, live: Key, sent: float, clock: Callable[[Key], float | None]) -> bool:
-        told = self._receptions.get(live, OrderedDict[Key, float]()).get(key)
+    def _has_two_way_exchange(self, key: Key, live: Key, sent: float, clock: Callable[[Key], float | None]) -> bool:
+        received = self._receptions.get(live, OrderedDict[Key, float]()).get(key)
         newest = clock(live)
-        return told is not None and newest is not None and min(told, sent) >= newest - self._fresh
+        return received is not None and newest is not None and min(received, sent) >= newest - self._fresh
 
     def _insert(self, key: Key, epochs: list[int]) -> None:
-        """Insert an epoch in chronological order, which may differ from the order of admission."""
+        """Insert an epoch into its robot's chronological list ``epochs``. Epochs may become known in any order."""
         if key == self.own:
-            place = len(epochs)
+            index = len(epochs)
         else:
-            later = (k for k, epoch in enumerate(epochs) if self._followed(key, (key[0], epoch)))
-            place = next(later, len(epochs))
-        epochs.insert(place, key[1])
+            later = (k for k, epoch in enumerate(epochs) if self._precedes(key, (key[0], epoch)))
+            index = next(later, len(epochs))
+        epochs.insert(index, key[1])
 
-    def _followed(self, key: Key, other: Key) -> bool:
-        """Return whether some robot received ``other`` later than ``key``. Both are epochs of the same robot."""
+    def _precedes(self, key: Key, other: Key) -> bool:
+        """Return whether the epoch ``key`` ran before ``other`` of the same robot, by when peers received them."""
         if other == self.own:
             return True
         last = ((self._last(robot, key), self._last(robot, other)) for robot in self.epochs)
@@ -217,14 +224,14 @@ class EpochAdmission:
         return None
 
     def _note_reception(self, live: Key, key: Key, stamp: float) -> None:
-        told = self._receptions.setdefault(live, OrderedDict())
-        told[key] = max(stamp, told.get(key, stamp))
-        told.move_to_end(key)
-        if len(told) > MOST_RECEPTIONS:
-            told.popitem(last=False)
+        received = self._receptions.setdefault(live, OrderedDict())
+        received[key] = max(stamp, received.get(key, stamp))
+        received.move_to_end(key)
+        if len(received) > MOST_RECEPTIONS:
+            received.popitem(last=False)
 
 
-TWIN_SILENCE_S = 3.0
+DUPLICATE_SILENCE_S = 3.0
 """A second machine with this robot's name counts as stopped after this many seconds without new bundles."""
 
 RENEWAL_BURST, RENEWAL_INTERVAL_S = 3, 60.0
@@ -233,15 +240,15 @@ RENEWAL_BURST, RENEWAL_INTERVAL_S = 3, 60.0
 EPOCHS = 64
 """The number of this robot's other epochs whose highest sequence number is remembered."""
 
-COPY = "the journal is an older copy: others hold bundles of this epoch that it does not know"
-OUTLIVED = "the robot has used a later epoch since: it was last run with a different journal"
+OUTDATED_JOURNAL = "the journal is an older copy: others hold bundles of this epoch that it does not know"
+SUPERSEDED = "the robot has used a later epoch since: it was last run with a different journal"
 
 
-class Witness:
-    """Detects that this robot's own epoch has ended, as happens when it starts with an outdated journal.
+class OwnEpochMonitor:
+    """Detects that this robot must start a new epoch (run), because it was started with an outdated journal.
 
     Such a robot would reuse sequence numbers, or continue an epoch that its peers have replaced. A peer's claim is
-    never trusted. The only accepted proof is a bundle that carries this robot's signature and is unknown to it. This
+    never trusted. The only proof is a measurement bundle that carries this robot's signature and is unknown to it. This
     object outlives epochs, so each proof takes effect only once.
     """
 
@@ -259,38 +266,52 @@ class Witness:
         seconds on the robot's clock. Earlier runs used the sequence numbers below ``made``.
         """
         self._born, self._made, self._began = born, made, began
-        self._copied = False
-        self._heard: float | None = None
-        self._lives = False
+        self._is_copy = False
+        self._other_seen_at: float | None = None
+        self._is_other_running = False
 
-    def knows(self, sequence: int) -> bool:
-        """Return whether an earlier run used this sequence number, whose bundle the journal may have lost."""
+    def was_used(self, sequence: int) -> bool:
+        """Return whether this robot used a bundle sequence number before its restart, even if the journal lost it."""
         return sequence < self._made
 
     def note_copy(self) -> None:
         """Record that a bundle of this robot's epoch exists which its journal lacks, so the journal is an old copy."""
-        self._copied = True
+        self._is_copy = True
 
-    def lived(self, bundle: Bundle, now: float) -> bool:
-        """Return whether a bundle of another epoch of this robot was made after the own epoch began, and record it."""
+    def note_other_epoch(self, bundle: Bundle, now: float) -> bool:
+        """Return whether a bundle that this robot signed in another epoch is newer than the start of its current one.
+
+        If so, the current epoch has been superseded, and :meth:`reason_to_renew` will report that.
+        """
         if bundle.cut <= self._born or bundle.epoch in self.retired:
             return False
         if bundle.sequence > self._highest.get(bundle.epoch, -1):
             self._highest[bundle.epoch] = bundle.sequence
             if len(self._highest) > EPOCHS:
                 del self._highest[next(iter(self._highest))]
-            self._heard = now
-            self._lives |= bundle.cut >= self._began
+            self._other_seen_at = now
+            self._is_other_running |= bundle.cut >= self._began
         return True
 
-    def twin(self, now: float) -> bool:
+    def has_running_duplicate(self, now: float) -> bool:
         """Return whether another machine is running under this robot's name.
 
         If so, this robot starts no new epoch until that machine falls silent.
         """
-        return self._lives and not self._copied and self._heard is not None and now - self._heard < TWIN_SILENCE_S
+        return (
+            self._is_other_running
+            and not self._is_copy
+            and self._other_seen_at is not None
+            and now - self._other_seen_at < DUPLICATE_SILENCE_S
+        )
 
-    def why_ended(self, now: float) -> str:
-        """Return the reason for starting a new epoch now, or an empty string if none is needed or allowed yet."""
-        why = COPY if self._copied else OUTLIVED if self._heard is not None and not self.twin(now) else ""
+    def reason_to_renew(self, now: float) -> str:
+        """Return why this robot must start a new epoch now, or an empty string. New epochs are rate-limited."""
+        why = (
+            OUTDATED_JOURNAL
+            if self._is_copy
+            else SUPERSEDED
+            if self._other_seen_at is not None and not self.has_running_duplicate(now)
+            else ""
+        )
         return why if why and self._bucket.take(1.0, now) else ""

@@ -27,14 +27,14 @@ from math import inf
 from typing import Literal, NamedTuple
 
 from dgorl.live.gossip.bundle_store import BundleStore
-from dgorl.live.gossip.epochs import Witness
+from dgorl.live.gossip.epochs import OwnEpochMonitor
 from dgorl.live.gossip.ingress import Ingress
-from dgorl.live.gossip.messages import HOLDINGS, Bundles, Digest, Key, Message, RelayDigest, Requests, flat
+from dgorl.live.gossip.messages import HOLDINGS, Bundles, Digest, Key, Message, RelayDigest, Requests, flatten
 from dgorl.live.gossip.missing import Missing
 from dgorl.live.gossip.neighbors import Links, Vicinity
 from dgorl.live.gossip.push import Pushes
 from dgorl.live.gossip.sending import Sender
-from dgorl.live.gossip.voice import Digests, MessageWriter, Outgoing
+from dgorl.live.gossip.writer import Digests, MessageWriter, Outgoing
 from dgorl.measurements import ClockReading
 from dgorl.protocol.bundles.bundle import Name, Ranges, Sealed
 from dgorl.protocol.bundles.envelope import Reason, Rejected, Rejections
@@ -45,23 +45,31 @@ REQUEST_INTERVAL_S, CLEANUP_INTERVAL_S = 0.25, 5.0
 """The intervals in seconds at which missing bundles are requested and old ones are dropped."""
 
 CANDIDATE_BUNDLES = 32
-"""Only this many of the newest bundles are requested for an epoch that is not admitted yet."""
+"""Only this many of the newest bundles are requested from an epoch that may still be a replayed recording."""
 
 DIGEST_INTERVALS = 16
-"""The largest number of sequence intervals that a digest lists for one epoch."""
+"""The largest number of intervals of sequence numbers that a message lists for one robot and epoch."""
 
 
 class Reaction(NamedTuple):
-    """The result of receiving a message: new bundles, messages to send, clock samples and newly admitted epochs."""
+    """The result of receiving a message.
+
+    ``new`` holds the measurement bundles that were not known before, and ``send`` the messages to broadcast in
+    response. ``clocks`` holds the message's send and receive times. ``accepted`` lists the (robot, epoch) pairs that it
+    proved live.
+    """
 
     new: tuple[Sealed, ...] = ()
     send: tuple[Outgoing, ...] = ()
     clocks: tuple[ClockReading, ...] = ()
-    admitted: tuple[Key, ...] = ()
+    accepted: tuple[Key, ...] = ()
 
 
 class Gossip:
-    """One robot's gossip state. ``rejected`` counts rejections by reason, and ``counts`` the messages sent."""
+    """One robot's side of the protocol that delivers all measurement bundles to all robots.
+
+    ``rejected`` counts rejected messages by reason, and ``counts`` the sent messages by channel.
+    """
 
     def __init__(
         self,
@@ -82,25 +90,25 @@ class Gossip:
 
         ``configuration`` is the 8-byte team hash. Peers can catch up on the last ``history`` seconds. If the team is
         larger than ``neighbourhood``, only bundles of nearby robots are kept. ``born``, ``made`` and ``began`` are
-        passed to ``Witness.begin``. ``before`` is the state of the previous epoch in the same process.
+        passed to ``OwnEpochMonitor.begin``. ``before`` is the state of the previous epoch in the same process.
         """
         self.robot, self.epoch = robot, epoch
         self.rejected: Rejections = Rejections() if before is None else before.rejected
         self.counts: Counter[str] = Counter() if before is None else before.counts
-        self._voice = MessageWriter((robot, epoch), roster, signer, configuration)
+        self._writer = MessageWriter((robot, epoch), roster, signer, configuration)
         self._ingress: Ingress = Ingress(robot, roster, [configuration], LIMITS) if before is None else before._ingress
-        self.witness: Witness = Witness() if before is None else before.witness
+        self.own_epoch: OwnEpochMonitor = OwnEpochMonitor() if before is None else before.own_epoch
         """Detects that this robot's own epoch has ended."""
-        self.witness.begin(born, made, began)
+        self.own_epoch.begin(born, made, began)
         self._vicinity = Vicinity(robot, roster, neighbourhood)
         self._bundle_store = BundleStore((robot, epoch), roster, history, LIMITS, self._vicinity)
-        self._bundle_store.witness = self.witness
+        self._bundle_store.own_epoch = self.own_epoch
         self._links, self._missing, self._pushes = Links(), Missing(), Pushes()
         others = len(roster.robots) - 1
-        self._sender = Sender(robot, others, self._voice, self._bundle_store, self._links, self._pushes, self.counts)
+        self._sender = Sender(robot, others, self._writer, self._bundle_store, self._links, self._pushes, self.counts)
         self._neighbors = self._links.neighbors
         self._digests = Digests(f"{robot}:{epoch}")
-        self._next_ask, self._next_tidy = -inf, -inf
+        self._next_request, self._next_cleanup = -inf, -inf
 
     # Receiving
 
@@ -114,41 +122,41 @@ class Gossip:
             self.rejected.take(sender, rejected)
             return Reaction()
         try:
-            self._bundle_store.admission.check(message.key)
+            self._bundle_store.registry.check(message.key)
         except Rejected as rejected:
             return self._refuse(message, rejected, now)
-        self._vicinity.meet(sender)
-        reading = ClockReading(self.robot, self.epoch, sender, message.epoch, message.stamp, now)
-        if not self._bundle_store.admission.admitted(message.key):
-            return self._from_candidate(message, now)._replace(clocks=(reading,))
-        if self._links.hear(message, now):
-            self._digests.hasten(now)
+        self._vicinity.note_message(sender)
+        sample = ClockReading(self.robot, self.epoch, sender, message.epoch, message.stamp, now)
+        if not self._bundle_store.registry.is_accepted(message.key):
+            return self._from_candidate(message, now)._replace(clocks=(sample,))
+        if self._links.note_message(message, now):
+            self._digests.send_soon(now)
         try:
-            reaction = self._take(message, now)
+            reaction = self._process(message, now)
         except Rejected as rejected:
             self.rejected.take(sender, rejected)
             reaction = Reaction()
-        return reaction._replace(send=(*reaction.send, *self._sender.due(now)), clocks=(reading,))
+        return reaction._replace(send=(*reaction.send, *self._sender.due(now)), clocks=(sample,))
 
     def _refuse(self, message: Message, rejected: Rejected, now: float) -> Reaction:
-        """Reject a message of a superseded or distrusted epoch, and send its robot the proof."""
+        """Count a message from an epoch that has ended, and answer with signed data that proves this to its sender."""
         self.rejected.take(message.robot, rejected)
         try:
-            if rejected.reason is Reason.EPOCH and (sealed := self._sealed(message)):
+            if rejected.reason is Reason.EPOCH and (sealed := self._bundles_in(message)):
                 self._bundle_store.note_return(sealed[0], message.key, now)
         except Rejected as wrong:
             self.rejected.take(message.robot, wrong)
         return Reaction(send=self._prove(message.robot, now))
 
     def _from_candidate(self, message: Message, now: float) -> Reaction:
-        """Process a message of an epoch that is not admitted yet. Only the sender's own bundles are used."""
-        self._bundle_store.admission.heard(message.key, now)
-        self._bundle_store.admission.candidate(message.key)
-        self._links.call(message, now)
+        """Process a message whose sender may still be a replayed recording. Only the sender's own bundles are kept."""
+        self._bundle_store.registry.note_message(message.key, now)
+        self._bundle_store.registry.candidate(message.key)
+        self._links.note_unaccepted(message, now)
         self._open(message, now)
-        return self._admit(now)
+        return self._accept(now)
 
-    def _sealed(self, message: Message) -> list[bytes]:
+    def _bundles_in(self, message: Message) -> list[bytes]:
         """Return the signed bundles in a message."""
         try:
             return message.bundles() if isinstance(message, Bundles) else []
@@ -156,34 +164,34 @@ class Gossip:
             self.rejected.take(message.robot, rejected)
             return []
 
-    def _take(self, message: Message, now: float) -> Reaction:
-        """Process a message of an admitted neighbor."""
+    def _process(self, message: Message, now: float) -> Reaction:
+        """Handle a verified neighbor's list of held bundles, its request, or the bundles that it sends."""
         neighbor = self._neighbors[message.robot]
         match message:
             case Digest():
                 neighbor.digest(message)
-                if self._bundle_store.beyond(neighbor.holds, now, settled=True):
-                    neighbor.lags(now)
+                if self._bundle_store.lacked_by(neighbor.holds, now, settled=True):
+                    neighbor.note_lag(now)
                     if not self._pushes.on:
-                        self._digests.hasten(now)
+                        self._digests.send_soon(now)
             case Requests():
                 self._sender.answer(message, now)
             case Bundles():
                 new, conflicting = self._open(message, now)
                 for sealed in new:
                     self._sender.relay(sealed, message.robot, now)
-                reaction = self._admit(now)
+                reaction = self._accept(now)
                 send = (out for robot in conflicting for out in self._prove(robot, now))
                 return reaction._replace(new=(*new, *reaction.new), send=tuple(send))
         return Reaction()
 
     def _open(self, message: Message, now: float) -> tuple[list[Sealed], list[str]]:
-        """Return the new bundles of admitted epochs in a message, and the robots whose conflict its sender has missed.
+        """Verify the bundles in a message. Return the new ones, and the robots that are known to have signed conflicts.
 
-        A sender that relays bundles of a distrusted epoch needs the proof. The proof thus travels back along the relays
-        to the author, which may be out of this robot's range. Rejections are counted.
+        A robot is returned if the sender still relays its data, and so needs the proof of the conflict. The proof thus
+        travels back along the relays to the author, which may be out of this robot's range. Rejections are counted.
         """
-        bundles = self._sealed(message)
+        bundles = self._bundles_in(message)
         new: list[Sealed] = []
         conflicting: dict[str, None] = {}
         for data in bundles:
@@ -201,17 +209,17 @@ class Gossip:
         return new, [] if self._bundle_store.accept_proof(bundles) else list(conflicting)
 
     def _prove(self, robot: str, now: float) -> tuple[Outgoing, ...]:
-        """Return a message with the proof that an epoch of ``robot`` has ended, unless one was sent recently."""
-        return self._voice.prove(robot, self._bundle_store.proof(robot), now)
+        """Return a message that shows ``robot`` that its journal is outdated, unless one was sent recently."""
+        return self._writer.prove(robot, self._bundle_store.proof(robot), now)
 
-    def _admit(self, now: float) -> Reaction:
-        """Admit the epochs that are proven to be live, and relay their bundles."""
-        new, admitted = self._bundle_store.admit(now)
+    def _accept(self, now: float) -> Reaction:
+        """Release and relay the held-back bundles of senders that are now proven not to be replayed recordings."""
+        new, accepted = self._bundle_store.accept_epochs(now)
         for sealed in new:
             self._sender.relay(sealed, sealed.bundle.robot, now)
-        if admitted:
-            self._digests.hasten(now)
-        return Reaction(tuple(new), admitted=tuple(admitted))
+        if accepted:
+            self._digests.send_soon(now)
+        return Reaction(tuple(new), accepted=tuple(accepted))
 
     # Sending
 
@@ -226,38 +234,42 @@ class Gossip:
         self._sender.hold(sealed.bundle.name, now)
 
     def tick(self, now: float) -> tuple[Outgoing, ...]:
-        """Return the messages that are due. Call this at 10 Hz or more."""
+        """Return the periodic messages due at ``now`` seconds: lists of held bundles, requests and repeated bundles.
+
+        Call this at 10 Hz or more.
+        """
         out: list[Outgoing] = []
         self._sender.begin(now)
-        if self._pushes.begin(self._links.loss_to_bear(now)):
+        if self._pushes.begin(self._links.decisive_loss(now)):
             self._sender.clear()
-            self._digests.hasten(now)
-        if now >= self._next_tidy:
-            self._next_tidy = now + CLEANUP_INTERVAL_S
-            if not self._vicinity.whole:
+            self._digests.send_soon(now)
+        if now >= self._next_cleanup:
+            self._next_cleanup = now + CLEANUP_INTERVAL_S
+            if not self._vicinity.is_whole_team:
                 self._links.forget(now)
-            self._bundle_store.tidy(now)
-            self._pushes.tidy(now)
-        if now >= self._next_ask:
-            self._next_ask = now + REQUEST_INTERVAL_S
-            self._vicinity.look(self._links, now, pushing=self._pushes.on)
-            out.extend(self._ask(now))
+            self._bundle_store.clean_up(now)
+            self._pushes.clean_up(now)
+        if now >= self._next_request:
+            self._next_request = now + REQUEST_INTERVAL_S
+            self._vicinity.update(self._links, now, pushing=self._pushes.on)
+            out.extend(self._request_missing(now))
         if self._digests.due(now):
             out.append(self._digest(now))
         if self._pushes.due(now):
             out.extend(self._sender.push(now))
         return (*out, *self._sender.due(now))
 
-    def restore(self, bundles: Sequence[Sealed], admitted: Iterable[Key], now: float) -> None:
+    def restore(self, bundles: Sequence[Sealed], accepted: Iterable[Key], now: float) -> None:
         """Resume after a restart with the journal's bundles, in order of arrival.
 
-        Their epochs count as admitted, and so do those in ``admitted``.
+        Their epochs and the (robot, epoch) pairs in ``accepted`` need not pass the check against replayed recordings
+        again.
         """
-        self._bundle_store.restore(bundles, admitted, now)
+        self._bundle_store.restore(bundles, accepted, now)
         self._ingress.restore(bundles)
 
     def accept_hashes(self, hashes: Iterable[bytes]) -> None:
-        """Also accept messages that carry one of these team hashes."""
+        """Also accept messages with these hashes of the team file, which older releases compute differently."""
         self._ingress.accepted_hashes.update(hashes)
 
     def extend_team(self, roster: Roster, configuration: bytes) -> None:
@@ -265,8 +277,8 @@ class Gossip:
 
         Messages with the earlier hashes are still accepted.
         """
-        self._voice.roster = self._ingress.roster = self._bundle_store.roster = self._vicinity.roster = roster
-        self._voice.configuration = configuration
+        self._writer.roster = self._ingress.roster = self._bundle_store.roster = self._vicinity.roster = roster
+        self._writer.configuration = configuration
         self.accept_hashes([configuration])
         self._sender.others = len(roster.robots) - 1
 
@@ -274,12 +286,12 @@ class Gossip:
 
     @property
     def hash_of(self) -> Mapping[str, bytes]:
-        """The team hash in the latest verified message of each robot."""
+        """The hash of the team file that each robot stated in its latest verified message."""
         return self._ingress.hash_of
 
     def lacking(self, name: Name, now: float) -> set[str]:
         """Return the neighbors with a good link that do not report holding the bundle."""
-        return {robot for robot in self._links.heard_well(now) if not self._neighbors[robot].has(name)}
+        return {robot for robot in self._links.with_good_link(now) if not self._neighbors[robot].has(name)}
 
     def live(self, now: float) -> frozenset[str]:
         """Return the robots from which this robot has recently received messages directly."""
@@ -301,28 +313,31 @@ class Gossip:
 
     def _digest(self, now: float) -> Outgoing:
         self._digests.note_sent(
-            now, pressing=self._missing.pressing(now), pushing=self._pushes.on, unmet=self._sender.unmet(now)
+            now,
+            has_overdue=self._missing.has_overdue(now),
+            pushing=self._pushes.on,
+            is_discovering=self._sender.is_discovering(now),
         )
-        holds = [(*key, flat(kept, DIGEST_INTERVALS)) for key, kept in sorted(self.holds().items())[:HOLDINGS]]
-        hears = self._vicinity.hears(self._links, now)
-        if self._vicinity.whole:
-            return self._sender.say(Digest(*self._voice.head(now), holds, hears))
+        holds = [(*key, flatten(kept, DIGEST_INTERVALS)) for key, kept in sorted(self.holds().items())[:HOLDINGS]]
+        in_range = self._vicinity.in_range(self._links, now)
+        if self._vicinity.is_whole_team:
+            return self._sender.sign(Digest(*self._writer.head(now), holds, in_range))
         relays = self._vicinity.relays(self._links, now)
-        return self._sender.say(RelayDigest(*self._voice.head(now), holds, hears, relays))
+        return self._sender.sign(RelayDigest(*self._writer.head(now), holds, in_range, relays))
 
-    def _ask(self, now: float) -> Iterable[Outgoing]:
+    def _request_missing(self, now: float) -> Iterable[Outgoing]:
         live = self._links.live(now).values()
         missing = [self._bundle_store.missing(neighbor.holds, CANDIDATE_BUNDLES) for neighbor in live]
         self._missing.refresh(missing, now)
         if self._pushes.on:
-            requests = self._missing.standing(lambda name: self._links.holders(name, now), now)
+            requests = self._missing.push_mode_requests(lambda name: self._links.holders(name, now), now)
         else:
             requests = self._missing.requests(
                 lambda name: self._links.holders(name, now), self._sender.copies(now), now
             )
         if requests:
             wants = [
-                (robot, [(*key, flat(numbers, DIGEST_INTERVALS)) for key, numbers in wanted.items()])
+                (robot, [(*key, flatten(numbers, DIGEST_INTERVALS)) for key, numbers in wanted.items()])
                 for robot, wanted in requests.items()
             ]
-            yield self._sender.say(Requests(*self._voice.head(now), wants))
+            yield self._sender.sign(Requests(*self._writer.head(now), wants))

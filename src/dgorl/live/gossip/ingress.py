@@ -13,10 +13,7 @@ from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.wire import SizeLimits
 
 UNRECORDED_S = 2.0
-"""Messages received up to this many seconds before a restart may be missing from the journal.
-
-The journal records a message through its clock sample, which is stored with a delay.
-"""
+"""Messages received up to this many seconds before a restart may have left no trace in the journal."""
 
 REPLAY_WINDOW_S = 5.0
 """A message is rejected if it was sent more than this many seconds before its sender's newest one."""
@@ -33,7 +30,7 @@ class MessageStamps:
         self._before: dict[int, float] = {}
 
     def check(self, epoch: int, stamp: float) -> None:
-        """Raise Rejected if the timestamp was seen before, or is too old to be checked."""
+        """Raise Rejected if a message's send time was seen before in this epoch, or is too old to rule out a replay."""
         newest, seen = self._epochs.get(epoch, (stamp, ()))
         if stamp in seen or stamp < newest - REPLAY_WINDOW_S or stamp <= self._before.get(epoch, stamp - 1.0):
             what = f"the send time {stamp} s is repeated or too old; the sender's newest message is from {newest} s"
@@ -94,7 +91,7 @@ class Ingress:
         return message
 
     def restore(self, bundles: Sequence[Sealed]) -> None:
-        """After a restart, reject all messages that are not newer than what the journal's bundles show.
+        """After a restart, mark all messages up to the times in the journal's bundles as seen, to prevent their replay.
 
         This does nothing if the process has already received messages, because it then knows the exact timestamps.
         """
@@ -103,7 +100,7 @@ class Ingress:
         for bundle in (sealed.bundle for sealed in bundles):
             newest = {(bundle.robot, bundle.epoch): bundle.cut}
             if bundle.robot == self.robot:
-                newest |= {(told.peer, told.peer_epoch): told.sent for told in bundle.clocks}
+                newest |= {(sample.peer, sample.peer_epoch): sample.sent for sample in bundle.clocks}
             for (robot, epoch), stamp in newest.items():
                 if robot in self.roster:
                     self._stamps[robot].restore(epoch, stamp + UNRECORDED_S)

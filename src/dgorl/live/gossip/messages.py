@@ -38,7 +38,11 @@ Key = tuple[str, int]
 
 
 class Head(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=True):
-    """The header of every message. ``stamp`` is the send time in seconds, and ``configuration`` is the team hash."""
+    """The header of every message. ``robot`` is the sender, and ``epoch`` identifies its current run.
+
+    ``stamp`` is the send time in seconds. ``number`` counts the sender's messages modulo 128, which reveals losses.
+    ``configuration`` is the hash of the sender's team file.
+    """
 
     team: Text
     robot: Text
@@ -54,14 +58,14 @@ class Head(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=T
 
 
 class Digest(Head, frozen=True):
-    """Lists the bundles that the sender holds and the robots that it receives directly."""
+    """A message that lists the measurement bundles that the sender holds, and the robots that it receives directly."""
 
     holds: Holdings
-    hears: Annotated[list[Text], Meta(max_length=512)]
+    in_range: Annotated[list[Text], Meta(max_length=512)]
 
 
 class RelayDigest(Digest, frozen=True):
-    """A digest in a large team, which also names the neighbors that should relay the sender's bundles."""
+    """A list of held bundles in a large team, which also names the neighbors that should relay the sender's data."""
 
     relays: Annotated[list[Text], Meta(max_length=512)] = []
 
@@ -77,13 +81,13 @@ class Requests(Head, frozen=True):
         for _, holdings in self.wants:
             for robot, epoch, numbers in holdings:
                 of_epoch = wanted.setdefault((robot, epoch), Ranges())
-                for low, high in unflat(numbers):
+                for low, high in unflatten(numbers):
                     of_epoch.add(low, high)
         return wanted
 
 
 class Bundles(Head, frozen=True):
-    """Carries signed bundles of any robot, either as a list or compressed by :func:`packed`."""
+    """Carries signed bundles of any robot, either as a list or compressed by :func:`compress`."""
 
     sealed: list[bytes] | bytes
 
@@ -132,8 +136,8 @@ def read(
 ) -> Unverified:
     """Decode a message without verifying its signature.
 
-    Raises Rejected unless it names this team and ``sender``, carries one of ``hashes``, and has at most ``largest``
-    bytes.
+    Raises Rejected unless it names this team and ``sender``, carries one of the team file ``hashes``, and has at most
+    ``largest`` bytes.
     """
     if channel not in _decoders:
         raise Rejected(Reason.MALFORMED, f"no channel `{channel}`")
@@ -151,7 +155,7 @@ def read(
     return Unverified(message, channel, signature, body)  # type: ignore[arg-type]
 
 
-def packed(sealed: Sequence[bytes]) -> list[bytes] | bytes:
+def compress(sealed: Sequence[bytes]) -> list[bytes] | bytes:
     """Return bundles in the form that a message carries: compressed if that is shorter, and as a list otherwise."""
     plain = list(sealed)
     encoded = msgspec.msgpack.encode(plain)
@@ -159,12 +163,12 @@ def packed(sealed: Sequence[bytes]) -> list[bytes] | bytes:
     return deflated if len(deflated) < len(encoded) else plain
 
 
-def flat(ranges: Ranges, newest: int) -> list[int]:
+def flatten(ranges: Ranges, newest: int) -> list[int]:
     """Return the last ``newest`` intervals of a set of sequence numbers as a list: first, last, first, last, ..."""
     return [end for interval in list(ranges)[-newest:] for end in interval]
 
 
-def unflat(numbers: list[int]) -> Ranges:
+def unflatten(numbers: list[int]) -> Ranges:
     """Convert a flat list of interval ends to a set. Raises Rejected if its length is odd."""
     if len(numbers) % 2:
         raise Rejected(Reason.MALFORMED, "an interval has no end")

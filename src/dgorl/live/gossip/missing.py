@@ -28,7 +28,8 @@ MOST_HOLDERS = 4
 """The largest number of robots from which one bundle is requested at once."""
 
 BLOCK = 16
-"""This many consecutive bundles are requested from the same robot."""
+"""This many consecutive bundles are requested from the same robot, and the next block from another, to share the load.
+"""
 
 
 @dataclass(slots=True)
@@ -38,7 +39,7 @@ class _Want:
 
 
 class Missing:
-    """The missing bundles, each with the time of its next request and the number of requests so far."""
+    """Schedules requests for the measurement bundles that neighbors hold and this robot lacks."""
 
     def __init__(self) -> None:
         self._wants: dict[Name, _Want] = {}
@@ -58,7 +59,7 @@ class Missing:
         )
         self._wants = {name: self._wants.get(name) or _Want(now + TRANSIT_S) for name in together}
 
-    def pressing(self, now: float) -> bool:
+    def has_overdue(self, now: float) -> bool:
         """Return whether any bundle has been missing for longer than normal transit takes."""
         return any(want.asked or want.due <= now for want in self._wants.values())
 
@@ -79,17 +80,17 @@ class Missing:
             known = holders(name)
             repeats = len(chosen) <= FEW_BUNDLES and len(known) < eager and (want.asked + 1) % eager != 0
             wait = 0.0 if repeats else RETRY_S + RETRY_PER_BUNDLE_S * len(chosen)
-            self._ask(requests, name, known, many, now + wait)
+            self._add_request(requests, name, known, many, now + wait)
         return requests
 
-    def standing(self, holders: Callable[[Name], Sequence[str]], now: float) -> dict[str, dict[Key, Ranges]]:
-        """Return the requests for push mode, which is used on very lossy links.
+    def push_mode_requests(self, holders: Callable[[Name], Sequence[str]], now: float) -> dict[str, dict[Key, Ranges]]:
+        """Return the bundles to request from each neighbor on links so lossy that every call must repeat the requests.
 
-        They are repeated at every call, and any neighbor that holds a bundle may answer.
+        ``holders`` returns the neighbors that hold a bundle. Any of them may answer, whichever was asked.
         """
         requests: dict[str, dict[Key, Ranges]] = {}
         for name in self._due(now, AT_ONCE):
-            self._ask(requests, name, holders(name), 1, now)
+            self._add_request(requests, name, holders(name), 1, now)
         return requests
 
     def _due(self, now: float, most: int) -> list[Name]:
@@ -97,7 +98,7 @@ class Missing:
         due = [name for name, want in self._wants.items() if want.due <= now]
         return sorted(due, key=lambda name: self._wants[name].asked)[:most]
 
-    def _ask(
+    def _add_request(
         self, requests: dict[str, dict[Key, Ranges]], name: Name, known: Sequence[str], many: int, due: float
     ) -> None:
         want = self._wants[name]

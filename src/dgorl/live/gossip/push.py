@@ -18,7 +18,7 @@ from dgorl.live.transport.transport import Bucket
 from dgorl.protocol.bundles.bundle import Name
 
 START_LOSS, STOP_LOSS = 0.7, 0.55
-"""Push mode starts above the first loss rate and ends below the second."""
+"""A robot repeats missing data unasked (push mode) above the first loss rate, and stops below the second."""
 
 PUSH_INTERVAL_S = 0.09
 """The interval in seconds at which bundles are selected for pushing."""
@@ -39,7 +39,7 @@ CONSIDERED_BUNDLES = 32
 """Only this many of the newest bundles that a neighbor lacks are considered for each epoch."""
 
 INTRODUCTION_BUNDLES = 8
-"""This many of the robot's newest bundles are pushed to a robot whose epoch is not admitted yet."""
+"""This many of the robot's newest bundles are repeated for a newcomer, which needs them to prove both live."""
 
 REQUEST_LIFETIME_S, ASKED_AT_ONCE = 5.0, 128
 """A request stays valid for this many seconds, and for this many of the newest bundles of an epoch."""
@@ -58,14 +58,14 @@ REPEAT_THRESHOLD = 0.3
 
 
 class Demand(NamedTuple):
-    """The number of robots that lack a bundle, their mean loss rate, and whether any of them requested it."""
+    """The number of neighbors that lack a bundle, their mean message loss rate, and whether any requested it."""
 
     robots: int
     loss: float
     asked: bool = False
 
-    def and_one(self, loss: float, *, asked: bool = False) -> Demand:
-        """Return these statistics with one more robot added."""
+    def with_robot(self, loss: float, *, asked: bool = False) -> Demand:
+        """Return the demand after adding one more neighbor, whose link loses the fraction ``loss`` of messages."""
         mean = (self.robots * self.loss + loss) / (self.robots + 1)
         return Demand(self.robots + 1, mean, self.asked or asked)
 
@@ -74,7 +74,7 @@ NOBODY = Demand(0, 0.0)
 
 
 class Pushes:
-    """The state of push mode: whether it is on, the open requests, and the recent transmissions."""
+    """Chooses which bundles to repeat unasked on very lossy links. ``on`` says whether this push mode is active."""
 
     def __init__(self) -> None:
         self.on = False
@@ -86,12 +86,15 @@ class Pushes:
         self._next = -float("inf")
 
     def begin(self, loss: float) -> bool:
-        """Switch push mode on or off according to the loss rate. Return True if it was just switched on."""
+        """Switch unrequested repetition on or off for this message loss rate.
+
+        Return True if it was just switched on.
+        """
         before, self.on = self.on, loss > (STOP_LOSS if self.on else START_LOSS)
         return self.on and not before
 
     def due(self, now: float) -> bool:
-        """Return whether it is time to push, and if so, schedule the next time."""
+        """Return whether it is time to repeat the bundles that neighbors lack, and if so, schedule the next time."""
         if not self.on or now < self._next:
             return False
         self._next = now + PUSH_INTERVAL_S
@@ -122,22 +125,25 @@ class Pushes:
                 for name in asked
                 if now - at < REQUEST_LIFETIME_S and not neighbor.has(name) and (name.robot, name.epoch) in kept
             }
-            for key, missing in bundle_store.beyond(neighbor.holds, now).items():
+            for key, missing in bundle_store.lacked_by(neighbor.holds, now).items():
                 if key != neighbor.key:
                     for number in missing.newest(CONSIDERED_BUNDLES):
                         lacks.setdefault(Name(*key, number), False)
             for name, wanted in lacks.items():
-                lacking[name] = lacking.get(name, NOBODY).and_one(neighbor.losses.share, asked=wanted)
-        for caller in links.calling(now):
+                lacking[name] = lacking.get(name, NOBODY).with_robot(neighbor.losses.share, asked=wanted)
+        for newcomer in links.live_unaccepted(now):
             for number in bundle_store.epoch_stores[bundle_store.own].kept.newest(INTRODUCTION_BUNDLES):
                 name = Name(*bundle_store.own, number)
-                lacking[name] = lacking.get(name, NOBODY).and_one(caller.losses.share)
+                lacking[name] = lacking.get(name, NOBODY).with_robot(newcomer.losses.share)
         return lacking
 
     def next(
         self, lacking: Mapping[Name, Demand], bundle_store: BundleStore, first: Name | None, now: float
     ) -> dict[Name, bytes]:
-        """Select the bundles for one message, beginning with ``first`` if it is given."""
+        """Return the signed bytes, by name, of the most needed bundles that fit one message.
+
+        ``lacking`` says which neighbors need each bundle. The bundle ``first``, if given, is always included.
+        """
         is_repairing = self._messages_sent % REPAIR_EVERY == 0
         worth: list[tuple[bool, float, Name]] = []
         for name, demand in lacking.items():
@@ -173,7 +179,7 @@ class Pushes:
         for name in bundles:
             self._sent[name] = now, self._recent_copies(name, now) + 1.0
 
-    def tidy(self, now: float) -> None:
+    def clean_up(self, now: float) -> None:
         """Forget old transmissions and requests."""
         self._sent = {name: (at, times) for name, (at, times) in self._sent.items() if now - at < 5 * DISCOUNT_TIME_S}
         self._asked = {

@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from math import inf, log
 
 from dgorl.live.gossip.bundle_store import BundleStore
-from dgorl.live.gossip.messages import Bundles, Key, Message, Requests, packed, unflat
+from dgorl.live.gossip.messages import Bundles, Key, Message, Requests, compress, unflatten
 from dgorl.live.gossip.missing import AT_ONCE, FEW_BUNDLES
 from dgorl.live.gossip.neighbors import Links
 from dgorl.live.gossip.push import AT_ONCE as PUSHED_AT_ONCE
 from dgorl.live.gossip.push import Pushes
-from dgorl.live.gossip.voice import MessageWriter, Outgoing
+from dgorl.live.gossip.writer import MessageWriter, Outgoing
 from dgorl.live.transport.transport import Bucket
 from dgorl.protocol.bundles.bundle import Name, Ranges, Sealed
 
@@ -66,7 +66,7 @@ class Outbox:
         return self._bucket.level(now) > 0
 
     def charge(self, bytes_: int, now: float) -> None:
-        """Count other traffic against the rate limit."""
+        """Count bytes that were sent without this queue against its rate limit."""
         self._bucket.charge(bytes_, now)
 
     def note_sent(self, name: Name, bytes_: int, now: float) -> None:
@@ -118,20 +118,20 @@ STARTUP_COPIES = 4
 
 
 class Sender:
-    """Builds one robot's outgoing messages. ``counts`` counts them by channel."""
+    """Builds the messages with a robot's own, relayed and requested bundles. ``counts`` counts messages by channel."""
 
     def __init__(
         self,
         robot: str,
         others: int,
-        voice: MessageWriter,
+        writer: MessageWriter,
         bundle_store: BundleStore,
         links: Links,
         pushes: Pushes,
         counts: Counter[str],
     ) -> None:
         self._robot, self.others, self._counts = robot, others, counts
-        self._voice, self._bundle_store, self._links, self._pushes = voice, bundle_store, links, pushes
+        self._writer, self._bundle_store, self._links, self._pushes = writer, bundle_store, links, pushes
         self._outbox = Outbox()
         self._began = inf
 
@@ -139,28 +139,30 @@ class Sender:
         """Record the startup time. Later calls have no effect."""
         self._began = min(self._began, now)
 
-    def unmet(self, now: float) -> bool:
+    def is_discovering(self, now: float) -> bool:
         """Return whether the robot has just started and has not yet received a message from every peer."""
-        return now - self._began < STARTUP_S and self._links.met() < self.others
+        return now - self._began < STARTUP_S and self._links.count_seen() < self.others
 
     def copies(self, now: float, probability: float = DELIVERY_PROBABILITY) -> int:
         """Return how many times to send a bundle so that it arrives with ``probability`` at the current loss rate."""
         loss = self._links.loss(now)
         return min(MOST_COPIES, max(1, round(log(1.0 - probability) / log(loss)))) if loss > 0.0 else 1
 
-    def say(self, message: Message) -> Outgoing:
-        """Sign and count a message."""
-        said = self._voice.say(message)
-        self._counts[f"{said.channel} sent"] += 1
+    def sign(self, message: Message) -> Outgoing:
+        """Encode and sign a message, and count it in the traffic statistics."""
+        outgoing = self._writer.sign(message)
+        self._counts[f"{outgoing.channel} sent"] += 1
         if self._pushes.on:
-            self._outbox.charge(len(said.payload), message.stamp)
-        return said
+            self._outbox.charge(len(outgoing.payload), message.stamp)
+        return outgoing
 
     def publish(self, name: Name, now: float) -> tuple[Outgoing, ...]:
         """Return the messages with a new bundle of this robot and any other bundles that are due."""
         if self._pushes.on:
             return self.push(now, name)
-        self._outbox.add(name, now, STARTUP_COPIES if self.unmet(now) else self.copies(now, OWN_DELIVERY_PROBABILITY))
+        self._outbox.add(
+            name, now, STARTUP_COPIES if self.is_discovering(now) else self.copies(now, OWN_DELIVERY_PROBABILITY)
+        )
         return self._bundles(self._outbox.due(now + BATCH_DELAY_S), now, at_once=name)
 
     def hold(self, name: Name, now: float) -> None:
@@ -171,7 +173,7 @@ class Sender:
     def relay(self, sealed: Sealed, sender: str, now: float) -> None:
         """Queue a new bundle for relaying if a neighbor needs it and it is this robot's turn."""
         name = sealed.bundle.name
-        relays = self._links.relays if self._bundle_store.vicinity.whole else self._links.passes_on
+        relays = self._links.relays if self._bundle_store.vicinity.is_whole_team else self._links.relays_in_large_team
         if not self._pushes.on and relays(name, sender, self._robot, now):
             self._outbox.add(name, now + BATCH_DELAY_S, self.copies(now))
 
@@ -182,7 +184,7 @@ class Sender:
             return
         for addressee, wanted in message.wants:
             if addressee == self._robot:
-                self._send_all({(robot, epoch): unflat(numbers) for robot, epoch, numbers in wanted}, now)
+                self._send_all({(robot, epoch): unflatten(numbers) for robot, epoch, numbers in wanted}, now)
 
     def _send_all(self, wanted: Mapping[Key, Ranges], now: float) -> None:
         """Queue the requested bundles that are kept here and were not just sent."""
@@ -196,7 +198,7 @@ class Sender:
                         self._outbox.add(Name(*key, number), now + BATCH_DELAY_S, copies)
 
     def clear(self) -> None:
-        """Empty the outbox."""
+        """Cancel all scheduled transmissions of bundles."""
         self._outbox.clear()
 
     def due(self, now: float) -> tuple[Outgoing, ...]:
@@ -206,7 +208,10 @@ class Sender:
         return self._bundles(self._outbox.due(now + BATCH_DELAY_S), now)
 
     def push(self, now: float, first: Name | None = None) -> tuple[Outgoing, ...]:
-        """Return as many push messages as the rate limits allow. The bundle ``first`` is sent in any case."""
+        """Return messages that repeat what neighbors lack, for very lossy links, as far as the rate limits allow.
+
+        The bundle ``first`` is sent in any case.
+        """
         out: list[Outgoing] = []
         lacking = self._pushes.lacking(self._bundle_store, self._links, now)
         for _ in range(PUSHED_AT_ONCE):
@@ -215,8 +220,8 @@ class Sender:
             bundles = self._pushes.next(lacking, self._bundle_store, first, now)
             if not bundles:
                 break
-            sealed = packed(list(bundles.values()))
-            out.append(self.say(Bundles(*self._voice.head(now), sealed)))
+            sealed = compress(list(bundles.values()))
+            out.append(self.sign(Bundles(*self._writer.head(now), sealed)))
             self._pushes.note_sent(bundles, len(out[-1].payload), now)
             first = None
         return tuple(out)
@@ -234,11 +239,11 @@ class Sender:
             if name != at_once and not self._outbox.allows(now):
                 break
             if chunk and sum(map(len, chunk)) + len(data) > MESSAGE_BYTES:
-                out.append(self.say(Bundles(*self._voice.head(now), chunk)))
+                out.append(self.sign(Bundles(*self._writer.head(now), chunk)))
                 chunk = []
             chunk.append(data)
             epoch_store.mark_sent(name.sequence, now)
             self._outbox.note_sent(name, len(data), now)
         if chunk:
-            out.append(self.say(Bundles(*self._voice.head(now), chunk)))
+            out.append(self.sign(Bundles(*self._writer.head(now), chunk)))
         return tuple(out)

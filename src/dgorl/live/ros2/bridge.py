@@ -29,9 +29,10 @@ log = logging.getLogger("dgorl.ros2")
 
 
 class Bridge:
-    """Exchanges messages until it is closed. The caller closes the node afterward.
+    """Connects an agent to ROS 2: it forwards sensor topics to the agent, and publishes the agent's estimates.
 
-    ``send_line`` and ``subscribe_early`` are passed to :class:`Inputs`. Raises DgorlError if a topic cannot be created.
+    ``send_line`` and ``subscribe_early`` are passed to :class:`Inputs`. The caller closes the node after the bridge.
+    Raises DgorlError if a topic cannot be created.
     """
 
     def __init__(

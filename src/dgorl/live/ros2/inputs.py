@@ -72,7 +72,7 @@ class Inputs:
         self._map, self._expected = settings.bag_map, self._expected_topics(settings.bag_map)
 
     def use_map(self, bag_map: BagMap) -> None:
-        """Switch to a new topic map at the next :meth:`poll`.
+        """Switch to a new assignment of topics to robots and sensors at the next :meth:`poll`.
 
         The robot's own odometry and gyro continue without a gap.
         """

@@ -69,7 +69,7 @@ def peer_velocity(stamped: Message, peer: Peer) -> Message | None:
 
 
 def maneuver(stamped: Message, move: Move) -> Message:
-    """Return a maneuver as a velocity command with the header ``stamped``."""
+    """Return the motion that the estimator recommends as a geometry_msgs/TwistStamped with the header ``stamped``."""
     return {"header": stamped, "twist": {"linear": {"x": move.v}, "angular": {"z": move.omega}}}
 
 

@@ -170,7 +170,7 @@ def _with_twist_fields(bag_map: BagMap, robot: str, message_type: str) -> BagMap
 
 
 def rules_for(bag_map: BagMap, robot: str, topic: str) -> BagMap:
-    """Return the part of the topic map that applies to ``topic``, without the odometry of other robots."""
+    """Return the part of a map from topics to sensors that applies to ``topic``, without other robots' odometry."""
 
     def restrict(name: str, entry: Robot) -> Robot:
         is_here = name == robot and entry.odometry is not None and entry.odometry.topic == topic

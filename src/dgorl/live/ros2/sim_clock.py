@@ -16,7 +16,7 @@ log = logging.getLogger("dgorl.ros2")
 
 
 class SimClock:
-    """The latest time on ``/clock``, in the form of an agent's ``Pace``. It never goes backward."""
+    """The latest time on ``/clock``, as a replacement for an agent's system clock. It never goes backward."""
 
     rate = 1.0
 

@@ -1,7 +1,7 @@
-"""The details of a bulletin: each peer's reason code and velocity, and the state of each ranging link.
+"""An addition to each telemetry message: each peer's reason code and velocity, and the state of each ranging link.
 
-They travel in a message of their own, just before their bulletin, because older monitors reject a bulletin with more
-fields.
+These details travel in a message of their own, just before the telemetry, because older monitors reject telemetry with
+more fields.
 """
 
 from __future__ import annotations
@@ -25,9 +25,10 @@ from dgorl.protocol.bundles.wire import Text
 
 
 class Details(Head, frozen=True):
-    """The header equals that of the bulletin. Velocities are in mm/s and mrad/s.
+    """A message with each peer's reason code and velocity (mm/s, mrad/s), and the state of each ranging link.
 
-    Reason codes and link states are text, so that a monitor can skip those that a later version adds.
+    Its header equals that of the telemetry message that it belongs to. Reason codes and link states are text, so that a
+    monitor can skip those that a later version adds.
     """
 
     peers: Annotated[list[tuple[Text, Text, tuple[Small, Small, Small] | None]], Meta(max_length=NAMES)]
@@ -40,7 +41,10 @@ _STATES = {state.value: state for state in LinkState}
 
 
 def write_details(head: Head, peers: Mapping[str, Peer], links: Mapping[str, LinkState], signer: Signer) -> bytes:
-    """Encode and sign the details that accompany a bulletin. ``links`` are the robot's own, by peer."""
+    """Encode and sign the peers' reason codes and velocities, and the states of this robot's ranging ``links``.
+
+    ``head`` is the header of the telemetry message that they belong to.
+    """
     rows = [(name, peer.reason_code.value, _thousandths(peer.velocity)) for name, peer in peers.items()]
     states = [(name, state.value) for name, state in links.items()]
     body = Details(*msgspec.structs.astuple(head), rows[:NAMES], states[:NAMES])  # type: ignore[call-arg]
@@ -48,18 +52,18 @@ def write_details(head: Head, peers: Mapping[str, Peer], links: Mapping[str, Lin
 
 
 def read_details(payload: bytes, sender: str, roster: Roster) -> Details:
-    """Verify and decode the details of ``sender``. Raises Rejected if they are invalid."""
+    """Verify and decode a message with the reason codes, velocities and link states of ``sender``. Raises Rejected."""
     signature, data = unwrap(payload, LARGEST_TELEMETRY)
     details = decode(_decoder, data)
     check_head(details, sender, roster)
     verify(DETAILS, sender, signature, data, roster)
     if not all(valid_name(name) for name, _ in details.links):
-        raise Rejected(Reason.MALFORMED, "a name that no robot can have")
+        raise Rejected(Reason.MALFORMED, "the message contains an invalid robot name")
     return details
 
 
 def with_details(bulletin: Telemetry, details: Details | None) -> Telemetry:
-    """Return the bulletin with its details, or unchanged if these belong to another bulletin."""
+    """Return a telemetry message with reason codes, velocities and link states added, if ``details`` belongs to it."""
     if details is None or (details.epoch, details.stamp) != (bulletin.epoch, bulletin.stamp):
         return bulletin
     peers = dict(bulletin.peers)

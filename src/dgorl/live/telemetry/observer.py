@@ -40,17 +40,18 @@ _digests = msgspec.msgpack.Decoder(Digest)
 
 @dataclass
 class Seen:
-    """What an observer has received from one robot. A bulletin is one telemetry message.
+    """Everything that a monitor has received from one robot. A bulletin is one telemetry message.
 
-    ``first`` and ``heard`` are the arrival times of the first and latest message on the observer's clock. ``began``
-    holds the first bulletin of each epoch. ``returns`` counts changes to a new epoch. ``turns`` counts changes back to
-    an earlier one, which suggest two machines with one name, and ``turned`` is the time of the latest. ``rejected``
-    counts invalid messages by reason, and ``details`` holds the latest explanation of each.
+    ``first`` and ``last_seen`` are the arrival times of the first and latest message on the monitor's clock. An epoch
+    is one run of the robot, and ``began`` holds the first bulletin of each. ``returns`` counts changes to a new epoch.
+    ``turns`` counts changes back to an earlier one, which suggest two machines with one name, and ``turned`` is the
+    time of the latest. ``rejected`` counts invalid messages by reason, and ``details`` holds the latest explanation of
+    each.
     """
 
     robot: str
     first: float = inf
-    heard: float = -inf
+    last_seen: float = -inf
     epoch: int | None = None
     returns: int = 0
     turns: int = 0
@@ -61,20 +62,20 @@ class Seen:
     digest: Digest | None = None
     began: dict[int, Telemetry] = field(default_factory=dict)
     bulletin: Telemetry | None = None
-    lately: tuple[Telemetry, ...] = ()
-    """The recent bulletins of all epochs."""
-    told: float = -inf
-    """The arrival time of the latest bulletin in seconds."""
+    recent_bulletins: tuple[Telemetry, ...] = ()
+    """The telemetry messages of the last 5 s, from all of the robot's epochs."""
+    bulletin_at: float = -inf
+    """The arrival time of the latest telemetry message in seconds."""
     rejected: Counter[str] = field(default_factory=Counter)
     details: dict[str, str] = field(default_factory=dict)
     _ahead: deque[float] = field(default_factory=lambda: deque(maxlen=CLOCK_SAMPLES))
 
     def live(self, now: float) -> bool:
         """Return whether a message from the robot arrived recently."""
-        return now - self.heard < LINK_TIMEOUT_S
+        return now - self.last_seen < LINK_TIMEOUT_S
 
     @property
-    def twins(self) -> bool:
+    def has_duplicate(self) -> bool:
         """Whether two machines use this robot's name, judged by repeated changes back to an earlier epoch.
 
         A single change back may just be a robot that resumed an earlier journal.
@@ -83,13 +84,13 @@ class Seen:
 
     @property
     def earlier(self) -> Telemetry | None:
-        """The first bulletin of the current epoch."""
+        """The first telemetry message of the robot's current run (epoch), against which its counters are compared."""
         return None if self.epoch is None else self.began.get(self.epoch)
 
     @property
     def rejects(self) -> list[str]:
         """The reasons for which the robot recently rejected data, if they indicate two machines with one name."""
-        counts = [bulletin.rejected for bulletin in self.lately if bulletin.epoch == self.epoch]
+        counts = [bulletin.rejected for bulletin in self.recent_bulletins if bulletin.epoch == self.epoch]
         grown = [reason for reason, count in counts[-1].items() if count > counts[0].get(reason, 0)] if counts else []
         return [reason for reason in grown if reason.partition(": ")[0] in (Reason.ENDED, Reason.CONFLICT)]
 
@@ -130,7 +131,7 @@ class Observer:
                 seen.rejected[rejected.reason] += 1
                 seen.details[rejected.reason] = str(rejected)
 
-    def heard(self, now: float) -> frozenset[str]:
+    def live_robots(self, now: float) -> frozenset[str]:
         """Return the robots from which a valid message arrived recently."""
         return frozenset(robot for robot, seen in self.robots.items() if seen.live(now))
 
@@ -160,7 +161,10 @@ class Observer:
 
 
 def read_digest(payload: bytes, sender: str, roster: Roster) -> Digest:
-    """Verify and decode a digest of ``sender``, whatever its team hash. Raises Rejected if it is invalid."""
+    """Verify and decode the message in which ``sender`` lists the data that it holds. Raises Rejected if invalid.
+
+    The hash of the team file is not checked, so that a monitor can report robots with another file.
+    """
     signature, body = unwrap(payload, LIMITS.message)
     digest = decode(_digests, body)
     check_head(digest, sender, roster)
@@ -180,14 +184,14 @@ def _in_new_epoch(seen: Seen, epoch: int, at: float) -> Seen:
         turned=at if again else seen.turned,
         epochs=epochs,
         began={known: bulletin for known, bulletin in seen.began.items() if known in epochs},
-        lately=seen.lately,
+        recent_bulletins=seen.recent_bulletins,
         rejected=seen.rejected,
         details=seen.details,
     )
 
 
 def _remember(seen: Seen, decoded: Digest | Telemetry, at: float) -> None:
-    seen.first, seen.heard = min(seen.first, at), max(seen.heard, at)
+    seen.first, seen.last_seen = min(seen.first, at), max(seen.last_seen, at)
     seen._ahead.append(decoded.stamp - at)
     if decoded.stamp > seen.stamp:
         seen.stamp, seen.configuration = decoded.stamp, decoded.configuration
@@ -196,5 +200,8 @@ def _remember(seen: Seen, decoded: Digest | Telemetry, at: float) -> None:
             seen.digest = decoded
     elif seen.bulletin is None or decoded.stamp > seen.bulletin.stamp:
         seen.began.setdefault(decoded.epoch, decoded)
-        seen.bulletin, seen.told = decoded, at
-        seen.lately = (*(each for each in seen.lately if each.stamp >= decoded.stamp - RECENT_S), decoded)
+        seen.bulletin, seen.bulletin_at = decoded, at
+        seen.recent_bulletins = (
+            *(each for each in seen.recent_bulletins if each.stamp >= decoded.stamp - RECENT_S),
+            decoded,
+        )

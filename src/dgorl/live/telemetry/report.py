@@ -18,7 +18,7 @@ Upper = tuple[float, float, float, float, float, float]
 _UPPER = np.triu_indices(3)
 
 
-class Place(msgspec.Struct, frozen=True):
+class Hypothesis(msgspec.Struct, frozen=True):
     """One pose hypothesis of an ambiguous peer."""
 
     probability: float
@@ -28,7 +28,7 @@ class Place(msgspec.Struct, frozen=True):
 
 
 class Peer(msgspec.Struct, frozen=True):
-    """The JSON form of :class:`dgorl.PeerEstimate`.
+    """The estimate of one peer in an agent's JSON output, with the fields of :class:`dgorl.PeerEstimate`.
 
     ``age`` is null if nothing was received from the peer. ``z`` and ``z_sigma`` are omitted without height
     measurements.
@@ -41,7 +41,7 @@ class Peer(msgspec.Struct, frozen=True):
     age: float | None
     reason: str
     resolve_by: str
-    hypotheses: tuple[Place, ...] = ()
+    hypotheses: tuple[Hypothesis, ...] = ()
     tangent_covariance: Upper | None = None
     z: float | msgspec.UnsetType = msgspec.UNSET
     z_sigma: float | msgspec.UnsetType = msgspec.UNSET
@@ -51,9 +51,9 @@ class Peer(msgspec.Struct, frozen=True):
 
 
 class Clock(msgspec.Struct, frozen=True):
-    """A robot's clock. Team time is its time plus ``offset`` seconds, which has the standard deviation ``sigma``.
+    """The estimate of a robot's clock. Its time plus ``offset`` seconds is the time that the team shares.
 
-    ``drift`` is the rate of change of the offset in s/s.
+    ``sigma`` is the standard deviation of the offset in seconds, and ``drift`` its rate of change in s/s.
     """
 
     offset: float
@@ -62,9 +62,9 @@ class Clock(msgspec.Struct, frozen=True):
 
 
 class Sensors(msgspec.Struct, frozen=True):
-    """The JSON form of :class:`dgorl.estimate.TeamCalibration`, without the covariance.
+    """The estimated calibration parameters and noise levels of the team's sensors, in an agent's JSON output.
 
-    ``stamp`` is the time of its checkpoint in seconds on the robot's clock.
+    ``stamp`` is the time at which they were computed, in seconds on the robot's clock.
     """
 
     stamp: float
@@ -73,14 +73,14 @@ class Sensors(msgspec.Struct, frozen=True):
 
 
 class Move(msgspec.Struct, frozen=True):
-    """The JSON form of :class:`dgorl.Maneuver`, in m/s, rad/s and seconds."""
+    """A motion that the estimator recommends: ``v`` in m/s and ``omega`` in rad/s for ``duration`` seconds."""
 
     v: float
     omega: float
     duration: float
 
 
-class Carried(msgspec.Struct, frozen=True):
+class TrafficTotals(msgspec.Struct, frozen=True):
     """The messages and payload bytes that an agent has sent and received since it started.
 
     ``wire_bytes`` counts every copy and header that was sent. It is null if the system does not report it.
@@ -128,7 +128,7 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     data: str
     present: tuple[str, ...]
     clocks: dict[str, Clock]
-    traffic: Carried
+    traffic: TrafficTotals
     rejected: dict[str, int]
     tick_s: float
     final: bool = False
@@ -201,7 +201,7 @@ def clocks_of(estimate: Estimate) -> dict[str, Clock]:
 
 
 def sensors_of(known: TeamCalibration, stamp: float) -> Sensors:
-    """Convert a calibration to its JSON form. ``stamp`` is its checkpoint's time on the robot's clock."""
+    """Convert a sensor calibration to its JSON form. ``stamp`` is when it was computed, on the robot's clock."""
     return Sensors(stamp, known.parameters, known.noise)
 
 
@@ -237,7 +237,7 @@ def _peer(peer: PeerEstimate) -> Peer:
         float(peer.age) if isfinite(peer.age) else None,
         peer.reason,
         peer.resolve_by,
-        tuple(map(_place, peer.hypotheses)),
+        tuple(map(_encode_hypothesis, peer.hypotheses)),
         None if peer.tangent_covariance is None else _upper(peer.tangent_covariance),
         msgspec.UNSET if peer.z is None else peer.z,
         msgspec.UNSET if peer.z_sigma is None else peer.z_sigma,
@@ -247,14 +247,14 @@ def _peer(peer: PeerEstimate) -> Peer:
     )
 
 
-def _hypothesis(place: Place) -> PeerHypothesis:
+def _hypothesis(place: Hypothesis) -> PeerHypothesis:
     tangent = None if place.tangent_covariance is None else _matrix(place.tangent_covariance)
     return PeerHypothesis(place.probability, np.array(place.pose), _matrix(place.covariance), tangent)
 
 
-def _place(h: PeerHypothesis) -> Place:
+def _encode_hypothesis(h: PeerHypothesis) -> Hypothesis:
     tangent = None if h.tangent_covariance is None else _upper(h.tangent_covariance)
-    return Place(float(h.probability), _pose(h.pose), _upper(h.covariance), tangent)
+    return Hypothesis(float(h.probability), _pose(h.pose), _upper(h.covariance), tangent)
 
 
 def _pose(pose: Array) -> Pose:

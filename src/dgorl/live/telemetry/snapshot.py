@@ -16,33 +16,33 @@ from dgorl.protocol.journal.schema import hexadecimal
 
 
 def snapshot(
-    team: TeamFile, watch: Observer, present: Collection[str], now: float, nameless: int = 0
+    team: TeamFile, observer: Observer, present: Collection[str], now: float, nameless: int = 0
 ) -> dict[str, Any]:
     """Return the state of the team as JSON-compatible data, at ``now`` seconds on the observer's clock.
 
     ``present`` are the names on the network, and ``nameless`` counts participants with invalid names. ``clock.ahead_s``
     is relative to team time if clocks are estimated, and to the robots' median otherwise.
     """
-    clocks = clocks_ahead(team, watch, now)
+    clocks = clocks_ahead(team, observer, now)
     return {
         "team": team.team,
         "clock": team.configuration.clock,
-        "robots": {robot: _robot(team, seen, robot in present, clocks, now) for robot, seen in watch.robots.items()},
-        "strangers": sorted({*present, *watch.strangers} - set(team.robots)),
-        "nameless": nameless or int(watch.nameless > 0),
+        "robots": {robot: _robot(team, seen, robot in present, clocks, now) for robot, seen in observer.robots.items()},
+        "strangers": sorted({*present, *observer.strangers} - set(team.robots)),
+        "nameless": nameless or int(observer.nameless > 0),
     }
 
 
-def clocks_ahead(team: TeamFile, watch: Observer, now: float) -> dict[str, tuple[float, float | None]]:
+def clocks_ahead(team: TeamFile, observer: Observer, now: float) -> dict[str, tuple[float, float | None]]:
     """Return how many seconds each robot's clock is ahead, with its standard deviation if it is estimated.
 
     The reference is team time if clocks are estimated, and the median of the robots' clocks otherwise. With only two
     robots, that median includes the observer's clock. Silent and unsynchronized robots are omitted.
     """
-    live = {robot: seen for robot, seen in watch.robots.items() if seen.live(now)}
+    live = {robot: seen for robot, seen in observer.robots.items() if seen.live(now)}
     if team.configuration.clock == "estimated":
-        placed = {robot: seen.bulletin.clocks.get(robot) for robot, seen in live.items() if seen.bulletin}
-        return {robot: (-clock.offset, clock.sigma) for robot, clock in placed.items() if clock}
+        clocks = {robot: seen.bulletin.clocks.get(robot) for robot, seen in live.items() if seen.bulletin}
+        return {robot: (-clock.offset, clock.sigma) for robot, clock in clocks.items() if clock}
     ahead = {robot: seen.ahead for robot, seen in live.items() if seen.ahead is not None}
     middle = median([*ahead.values(), 0.0] if len(ahead) == 2 else ahead.values()) if ahead else 0.0
     return {robot: (value - middle, None) for robot, value in ahead.items()}
@@ -63,20 +63,23 @@ def _robot(
     same = None if seen.configuration is None else seen.configuration in team.accepted_hashes
     return {
         "present": present,
-        "heard_s_ago": None if seen.epoch is None else round(now - seen.heard, 2),
+        "heard_s_ago": None if seen.epoch is None else round(now - seen.last_seen, 2),
         "epoch": None if seen.epoch is None else hexadecimal(seen.epoch),
         "same_team_file": same,
         "clock": {"ahead_s": _rounded(ahead, 4), "sigma_s": _rounded(sigma, 4)},
         "rejected_here": dict(seen.rejected),
-        "lives_twice": _lives_twice(seen, now),
-        "says": None if seen.bulletin is None else _bulletin(seen.bulletin, now - seen.told),
+        "lives_twice": _duplicate_evidence(seen, now),
+        "says": None if seen.bulletin is None else _bulletin(seen.bulletin, now - seen.bulletin_at),
     }
 
 
-def _lives_twice(seen: Seen, now: float) -> list[str]:
+def _duplicate_evidence(seen: Seen, now: float) -> list[str]:
     """Return the current evidence that two machines use this robot's name."""
-    twins = seen.twins and now - seen.turned < LINK_TIMEOUT_S
-    return [*([f"two robots use this name, they took turns {seen.turns} times"] if twins else []), *seen.rejects]
+    has_duplicate = seen.has_duplicate and now - seen.turned < LINK_TIMEOUT_S
+    return [
+        *([f"two robots use this name, and their messages alternated {seen.turns} times"] if has_duplicate else []),
+        *seen.rejects,
+    ]
 
 
 def _bulletin(bulletin: Telemetry, ago: float) -> dict[str, Any]:

@@ -19,7 +19,7 @@ from msgspec import Meta
 import dgorl
 from dgorl.estimate import LinkState, Status
 from dgorl.live.gossip.messages import Head
-from dgorl.live.telemetry.report import Carried, Clock, Peer, Place, Pose, Report, Sensors, Upper
+from dgorl.live.telemetry.report import Clock, Hypothesis, Peer, Pose, Report, Sensors, TrafficTotals, Upper
 from dgorl.live.transport.transport import TELEMETRY, Losses
 from dgorl.measurements import LARGEST, WORLD, valid_name
 from dgorl.protocol.bundles.envelope import Reason, Rejected, decode, unwrap, verify, wrap
@@ -27,7 +27,7 @@ from dgorl.protocol.bundles.keys import Roster, Signer
 from dgorl.protocol.bundles.wire import BITS_64, Text, short
 
 BULLETIN_INTERVAL_S = 0.4
-"""The shortest interval between two bulletins in seconds."""
+"""The shortest interval between two telemetry messages in seconds."""
 NAME_LENGTH = 64
 """The largest number of characters in a name."""
 MOST_HYPOTHESES = 4
@@ -37,7 +37,7 @@ REASON_LENGTH = 200
 NAMES = 512
 """The largest number of items in any list."""
 LARGEST_TELEMETRY = 2**17
-"""The size limit of a bulletin in bytes. It is enough for 64 ambiguous peers."""
+"""The size limit of a telemetry message in bytes. It is enough for 64 ambiguous peers."""
 FARTHEST = 10**9
 """Lengths in millimeters and angles in milliradians are clipped to this magnitude."""
 
@@ -55,7 +55,7 @@ _Rates = tuple[Small | None, Small | None, Small | None]
 """Bytes per second: payload sent, payload received, and all data sent including headers."""
 
 
-class _Place(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=True):
+class _Hypothesis(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=True):
     probability: Small
     pose: tuple[Small, Small, Small]
     spread: _Spread
@@ -66,10 +66,10 @@ class _Peer(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=
     status: Status
     probability: Small
     age: float | None
-    place: _Place | None
+    best: _Hypothesis | None
     reason: Words = ""
     resolve_by: Words = ""
-    places: Annotated[list[_Place], Meta(max_length=MOST_HYPOTHESES)] = []
+    hypotheses: Annotated[list[_Hypothesis], Meta(max_length=MOST_HYPOTHESES)] = []
 
 
 class _Bulletin(Head, frozen=True):
@@ -89,14 +89,14 @@ _bulletins = msgspec.msgpack.Decoder(_Bulletin)
 
 @dataclass(frozen=True)
 class Telemetry:
-    """A decoded bulletin: the state of ``robot`` at ``stamp`` seconds on its own clock.
+    """A decoded telemetry message: the estimates and statistics of ``robot`` at ``stamp`` seconds on its own clock.
 
     ``version`` is its version of dgorl. ``peers``, ``clocks``, ``losses``, ``rejected`` and ``present`` are as in its
-    Report. ``sent``, ``received`` and ``wire`` are in bytes per second, and None in the first bulletin. ``tick`` is the
+    Report. ``sent``, ``received`` and ``wire`` are in bytes per second, and None in the first message. ``tick`` is the
     CPU time of an update in seconds. ``odd`` holds its calibration parameters that are outside the normal range.
 
     ``detailed`` names the peers whose reason code and velocity are known, and ``links`` gives the state of the robot's
-    ranging links by peer. Both are empty unless the bulletin's details have arrived.
+    ranging links by peer. Both come from a second message, and are empty if that was lost.
     """
 
     robot: str
@@ -120,23 +120,23 @@ class Telemetry:
 
 
 class TelemetryWriter:
-    """Encodes and signs one robot's bulletins."""
+    """Encodes and signs the short telemetry messages that one robot sends to monitors."""
 
     def __init__(self, team: str, robot: str, epoch: int, configuration: bytes, signer: Signer) -> None:
         self._head = team, robot, epoch
         self._configuration, self._signer = configuration, signer
         self._number = 0
-        self._before: tuple[float, Carried] | None = None
+        self._before: tuple[float, TrafficTotals] | None = None
         self._odd: list[tuple[str, float]] = []
 
     def head(self, now: float) -> Head:
-        """Return the header of the latest bulletin, which was written at ``now`` seconds."""
+        """Return the header of the latest telemetry message, which was written at ``now`` seconds."""
         return Head(*self._head, short(now), self._number, self._configuration)
 
     def due(self, report: Report, losses: Mapping[str, float], now: float) -> bytes | None:
         """Encode a report as a signed telemetry message, or return None if it is too soon to send another."""
         if report.calibration is not None:
-            self._odd = _odd(report.calibration, report.robot)
+            self._odd = _unusual_calibration(report.calibration, report.robot)
         if self._before is not None and now - self._before[0] < BULLETIN_INTERVAL_S:
             return None
         self._number = (self._number + 1) % Losses.MODULUS
@@ -161,14 +161,14 @@ class TelemetryWriter:
 
 
 def read_telemetry(payload: bytes, sender: str, roster: Roster) -> Telemetry:
-    """Verify and decode a bulletin of ``sender``, whatever its team hash. Raises Rejected if it is invalid."""
+    """Verify and decode a telemetry message of ``sender``, even with another team file. Raises Rejected if invalid."""
     signature, data = unwrap(payload, LARGEST_TELEMETRY)
     body = decode(_bulletins, data)
     check_head(body, sender, roster)
     verify(TELEMETRY, sender, signature, data, roster)
     named = chain((peer.robot for peer in body.peers), body.present, (n for n, *_ in chain(body.clocks, body.losses)))
     if not all(name == WORLD or valid_name(name) for name in named):
-        raise Rejected(Reason.MALFORMED, "a name that no robot can have")
+        raise Rejected(Reason.MALFORMED, "the message contains an invalid robot name")
     ages = (peer.age for peer in body.peers if peer.age is not None)
     odd = (value for _, value in body.odd)
     if not all(map(isfinite, chain(ages, odd, *(values for _, *values in body.clocks)))):
@@ -201,7 +201,7 @@ def check_head(head: Head, sender: str, roster: Roster) -> None:
         raise Rejected(Reason.MALFORMED, "the timestamp or epoch is out of range")
 
 
-def _odd(known: Sensors, robot: str) -> list[tuple[str, float]]:
+def _unusual_calibration(known: Sensors, robot: str) -> list[tuple[str, float]]:
     """Return the robot's calibration parameters whose median estimate is outside the normal range."""
     found = []
     for name, (low, high) in NORMAL_RANGES.items():
@@ -211,8 +211,11 @@ def _odd(known: Sensors, robot: str) -> list[tuple[str, float]]:
     return found
 
 
-def _rates(before: tuple[float, Carried] | None, now: float, carried: Carried) -> _Rates:
-    """Return the data rates since ``before``, which holds the time and the traffic totals of an earlier bulletin."""
+def _rates(before: tuple[float, TrafficTotals] | None, now: float, totals: TrafficTotals) -> _Rates:
+    """Return the bytes per second sent, received, and sent including headers, between ``before`` and ``now``.
+
+    ``before`` holds an earlier time in seconds and the totals at that time.
+    """
     if before is None:
         return None, None, None
     seconds, then = now - before[0], before[1]
@@ -221,36 +224,36 @@ def _rates(before: tuple[float, Carried] | None, now: float, carried: Carried) -
         return None if until is None or before is None else to_small((until - before) / seconds)
 
     return (
-        rate(carried.sent_bytes, then.sent_bytes),
-        rate(carried.received_bytes, then.received_bytes),
-        rate(carried.wire_bytes, then.wire_bytes),
+        rate(totals.sent_bytes, then.sent_bytes),
+        rate(totals.received_bytes, then.received_bytes),
+        rate(totals.wire_bytes, then.wire_bytes),
     )
 
 
 def _peer(name: str, peer: Peer) -> _Peer:
-    place = None
+    best = None
     if peer.pose is not None and peer.covariance is not None:
-        place = _place(peer.probability, peer.pose, peer.covariance)
+        best = _encode_hypothesis(peer.probability, peer.pose, peer.covariance)
     return _Peer(
         name,
         peer.status,
         to_small(1e3 * peer.probability),
         None if peer.age is None else round(peer.age, 2),
-        place,
+        best,
         peer.reason[:REASON_LENGTH],
         peer.resolve_by[:REASON_LENGTH],
-        [_place(p.probability, p.pose, p.covariance) for p in peer.hypotheses[:MOST_HYPOTHESES]],
+        [_encode_hypothesis(p.probability, p.pose, p.covariance) for p in peer.hypotheses[:MOST_HYPOTHESES]],
     )
 
 
-def _place(probability: float, pose: Pose, covariance: Upper) -> _Place:
+def _encode_hypothesis(probability: float, pose: Pose, covariance: Upper) -> _Hypothesis:
     xx, xy, xt, yy, yt, tt = covariance
     x, y, t = (sqrt(max(variance, 0.0)) for variance in (xx, yy, tt))
 
     def correlation(value: float, scale: float) -> int:
         return to_small(1e3 * value / scale) if scale > 0.0 else 0
 
-    return _Place(
+    return _Hypothesis(
         to_small(1e3 * probability),
         (to_small(1e3 * pose[0]), to_small(1e3 * pose[1]), to_small(1e3 * pose[2])),
         (
@@ -265,24 +268,24 @@ def _place(probability: float, pose: Pose, covariance: Upper) -> _Place:
 
 
 def _decode_peer(peer: _Peer) -> Peer:
-    place = peer.place and _decode_hypothesis(peer.place)
+    best = peer.best and _decode_hypothesis(peer.best)
     return Peer(
-        place.pose if place else None,
-        place.covariance if place else None,
+        best.pose if best else None,
+        best.covariance if best else None,
         peer.status,
         1e-3 * peer.probability,
         peer.age,
         peer.reason,
         peer.resolve_by,
-        tuple(map(_decode_hypothesis, peer.places)),
+        tuple(map(_decode_hypothesis, peer.hypotheses)),
     )
 
 
-def _decode_hypothesis(place: _Place) -> Place:
-    x, y, theta = (1e-3 * value for value in place.pose)
-    sx, sy, st, xy, xt, yt = (1e-3 * value for value in place.spread)
+def _decode_hypothesis(best: _Hypothesis) -> Hypothesis:
+    x, y, theta = (1e-3 * value for value in best.pose)
+    sx, sy, st, xy, xt, yt = (1e-3 * value for value in best.spread)
     upper = sx * sx, xy * sx * sy, xt * sx * st, sy * sy, yt * sy * st, st * st
-    return Place(1e-3 * place.probability, (x, y, theta), upper)
+    return Hypothesis(1e-3 * best.probability, (x, y, theta), upper)
 
 
 def to_small(value: float) -> int:

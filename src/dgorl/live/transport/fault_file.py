@@ -10,7 +10,7 @@ from dgorl.errors import ConfigurationError
 from dgorl.live.transport.faults import Faults, Partition, Topology, topology
 
 
-class Parted(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class StoredPartition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A network partition from ``start`` to ``end`` in recording time. Messages pass only within each group."""
 
     groups: tuple[tuple[str, ...], ...]
@@ -27,7 +27,7 @@ class FaultFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     delay: tuple[float, float] = (0.0, 0.0)
     duplicate: float = 0.0
     reorder: float = 0.0
-    partitions: tuple[Parted, ...] = ()
+    partitions: tuple[StoredPartition, ...] = ()
     topology: Topology = "full"
 
     def faults(self) -> Faults:

@@ -36,7 +36,7 @@ class Partition:
     start: float
     end: float
 
-    def parts(self, a: str, b: str, now: float) -> bool:
+    def separates(self, a: str, b: str, now: float) -> bool:
         """Return whether the partition separates two robots at ``now`` seconds."""
         return self.start <= now < self.end and not any(a in group and b in group for group in self.groups)
 
@@ -47,7 +47,10 @@ def everywhere(sender: str, receiver: str, now: float) -> bool:
 
 
 def topology(name: Topology, robots: Sequence[str]) -> Reaches:
-    """Return the range function for a fully connected team, or for a line or ring in the order of ``robots``."""
+    """Return a function that says whether a receiver is in radio range of a sender.
+
+    With ``line`` and ``ring``, only robots that are adjacent in ``robots`` are in range. With ``full``, all are.
+    """
     place = {robot: index for index, robot in enumerate(robots)}
 
     def reaches(sender: str, receiver: str, now: float) -> bool:
@@ -77,7 +80,9 @@ class Faults:
 
     def connected(self, sender: str, receiver: str, now: float) -> bool:
         """Return whether messages can pass from the sender to the receiver at ``now`` seconds."""
-        return self.reaches(sender, receiver, now) and not any(p.parts(sender, receiver, now) for p in self.partitions)
+        return self.reaches(sender, receiver, now) and not any(
+            p.separates(sender, receiver, now) for p in self.partitions
+        )
 
 
 class Faulty:
@@ -101,7 +106,7 @@ class Faulty:
         self._inner.send(channel, payload)
 
     def is_watched(self) -> bool:
-        """Return whether the inner transport knows of a monitor."""
+        """Return whether the wrapped transport knows that a monitor is listening."""
         return is_watched(self._inner)
 
     def poll(self) -> list[Received]:

@@ -11,19 +11,20 @@ QUEUE = 100_000
 """The largest number of messages that a transport holds between polls."""
 
 
-Hearers = Callable[[str], Iterable[str]]
+Receivers = Callable[[str], Iterable[str]]
 """A function that returns the names of the robots that are currently in range of a robot."""
 
 
 class Air:
-    """The medium that in-memory transports share. Its owner advances ``now``, in seconds.
+    """A simulated broadcast network that connects in-memory transports. Its owner advances ``now``, in seconds.
 
-    ``hearers`` is called for every message, so robots may move. Without it, every robot receives every message.
+    ``receivers`` returns the robots in range of a sender. It is called for every message, so robots may move. Without
+    it, every robot receives every message.
     """
 
-    def __init__(self, now: float = 0.0, hearers: Hearers | None = None) -> None:
+    def __init__(self, now: float = 0.0, receivers: Receivers | None = None) -> None:
         self.now = now
-        self._hearers = hearers
+        self._receivers = receivers
         self._transports: dict[str, list[MemoryTransport]] = {}
 
     def transport(self, robot: str, clock: Callable[[float], float] = float) -> MemoryTransport:
@@ -32,14 +33,14 @@ class Air:
         self._transports.setdefault(robot, []).append(transport)
         return transport
 
-    def carry(self, sender: MemoryTransport, channel: str, payload: bytes) -> None:
+    def broadcast(self, sender: MemoryTransport, channel: str, payload: bytes) -> None:
         """Deliver a message to all other transports in range."""
-        for transport in self._in_reach(sender):
-            transport.hear(channel, sender.robot, payload)
+        for transport in self._in_range(sender):
+            transport.deliver(channel, sender.robot, payload)
 
     def others(self, transport: MemoryTransport) -> frozenset[str]:
         """Return the names of the other robots in range of a transport."""
-        return frozenset(other.robot for other in self._in_reach(transport))
+        return frozenset(other.robot for other in self._in_range(transport))
 
     def leave(self, transport: MemoryTransport) -> None:
         """Detach a transport."""
@@ -50,9 +51,9 @@ class Air:
         """Return whether a transport is attached."""
         return transport in self._transports.get(transport.robot, ())
 
-    def _in_reach(self, transport: MemoryTransport) -> Iterator[MemoryTransport]:
+    def _in_range(self, transport: MemoryTransport) -> Iterator[MemoryTransport]:
         """Return the other transports in range. Those with the same robot name are always in range."""
-        names = self._transports if self._hearers is None else (transport.robot, *self._hearers(transport.robot))
+        names = self._transports if self._receivers is None else (transport.robot, *self._receivers(transport.robot))
         return (other for name in names for other in self._transports.get(name, ()) if other is not transport)
 
 
@@ -66,7 +67,7 @@ class MemoryTransport:
         self._sent, self._sent_bytes, self._received, self._received_bytes, self._dropped = 0, 0, 0, 0, 0
 
     def local(self, now: float) -> float:
-        """Convert a shared time to this robot's clock."""
+        """Convert a time of the simulated network to this robot's clock, in seconds."""
         return self._clock(now)
 
     def send(self, channel: str, payload: bytes) -> None:
@@ -76,9 +77,9 @@ class MemoryTransport:
             return
         self._sent += 1
         self._sent_bytes += len(payload)
-        self._air.carry(self, channel, payload)
+        self._air.broadcast(self, channel, payload)
 
-    def hear(self, channel: str, sender: str, payload: bytes) -> None:
+    def deliver(self, channel: str, sender: str, payload: bytes) -> None:
         """Queue a delivered message."""
         if len(self._queue) >= QUEUE:
             self._dropped += 1

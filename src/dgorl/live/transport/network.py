@@ -225,9 +225,12 @@ class Interfaces:
         self._interface = network.interface
         self._joined: Addresses | None = None
 
-    def look(self, now: Addresses) -> Advice | None:
-        """Return what to do given the current addresses, or None. The caller is expected to follow the advice."""
-        there = self._of_use(now)
+    def check(self, now: Addresses) -> Advice | None:
+        """Return whether the agent must wait, join the network or restart, given the current addresses ``now``.
+
+        None means that nothing has to be done. The caller must follow the advice, because joining is advised only once.
+        """
+        there = self._usable(now)
         if self.watched and not there:
             return Advice.WAIT
         if self._joined is None:
@@ -235,7 +238,7 @@ class Interfaces:
             return Advice.JOIN
         return Advice.BEGIN_ANEW if self.watched and there - self._joined else None
 
-    def _of_use(self, addresses: Addresses) -> Addresses:
+    def _usable(self, addresses: Addresses) -> Addresses:
         """Return the addresses that multicast discovery would use."""
         if self._interface != "auto":
             return frozenset((name, address) for name, address in addresses if self._interface in (name, address))

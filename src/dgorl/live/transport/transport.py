@@ -8,7 +8,7 @@ from typing import Literal, NamedTuple, Protocol, runtime_checkable
 Channel = Literal["digest", "bundles", "requests", "rounds", "estimate", "details"]
 TELEMETRY: Channel = "estimate"
 DETAILS: Channel = "details"
-"""The channel for the details of telemetry, which only a :class:`Watchable` transport carries."""
+"""The channel for reason codes, velocities and link states. It is used only while a monitor is known to listen."""
 ROUNDS: Channel = "rounds"
 """The channel for distributed optimization."""
 GOSSIPED: tuple[Channel, ...] = ("digest", "bundles", "requests", ROUNDS)
@@ -45,14 +45,14 @@ class Traffic:
 
 @runtime_checkable
 class Watchable(Protocol):
-    """A transport that knows whether a monitor is listening. An agent computes details only for a monitor."""
+    """A transport that knows whether a monitor is listening, so that the agent can skip extra telemetry otherwise."""
 
     def is_watched(self) -> bool:
-        """Return whether a monitor is subscribed to the details."""
+        """Return whether a monitor is subscribed to this robot's detailed telemetry."""
 
 
 def is_watched(transport: object) -> bool:
-    """Return whether a transport knows that a monitor is subscribed to the details."""
+    """Return whether a monitor is subscribed to detailed telemetry. This is False if the transport cannot tell."""
     return isinstance(transport, Watchable) and transport.is_watched()
 
 
@@ -134,15 +134,15 @@ class Losses:
 
     _FADES = 0.95
 
-    __slots__ = ("_came", "_last", "_lost")
+    __slots__ = ("_arrived", "_last", "_lost")
 
     def __init__(self) -> None:
         self._last: int | None = None
-        self._came, self._lost = 0.0, 0.0
+        self._arrived, self._lost = 0.0, 0.0
 
     def count(self, number: int) -> None:
-        """Record the arrival of the message with this number."""
-        self._came, self._lost = self._came * self._FADES + 1.0, self._lost * self._FADES
+        """Record the arrival of a message with this value of the sender's counter. Skipped values count as lost."""
+        self._arrived, self._lost = self._arrived * self._FADES + 1.0, self._lost * self._FADES
         ahead = 1 if self._last is None else (number - self._last) % self.MODULUS
         if ahead <= self.MODULUS // 2:
             self._lost += min(ahead - 1, self.MOST)
@@ -153,4 +153,4 @@ class Losses:
     @property
     def share(self) -> float:
         """The estimated fraction of lost messages, from 0 to just below 1."""
-        return self._lost / (self._lost + self._came) if self._came else 0.0
+        return self._lost / (self._lost + self._arrived) if self._arrived else 0.0

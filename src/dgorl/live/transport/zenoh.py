@@ -85,12 +85,12 @@ class ZenohTransport:
     ) -> None:
         self._robot, self._clock = None if watching else robot, clock
         self._lock = Lock()
-        self._inbox: deque[Received] = deque()
+        self._pending: deque[Received] = deque()
         self._waiting = 0
         self._present: set[str] = set()
         self._nameless: set[str] = set()
         self._sent, self._sent_bytes, self._received, self._received_bytes, self._dropped = 0, 0, 0, 0, 0
-        self._refused, self._excess, self._braking = 0, 0, Lock()
+        self._refused, self._excess, self._throttling = 0, 0, Lock()
         self._keys: dict[str, tuple[str, str]] = {}
         self._rates = {name: Bucket(RATE, BURST) for name in members}
         self._others = Bucket(RATE, BURST)
@@ -141,7 +141,7 @@ class ZenohTransport:
             self._sent_bytes += len(payload)
 
     def is_watched(self) -> bool:
-        """Return whether a monitor is subscribed to the details."""
+        """Return whether a monitor is subscribed to this robot's detailed telemetry."""
         publisher = self._publishers.get(DETAILS)
         try:
             return publisher is not None and bool(publisher.matching_status.matching)  # type: ignore[attr-defined]
@@ -151,7 +151,7 @@ class ZenohTransport:
     def poll(self) -> list[Received]:
         """Return the messages that arrived since the last poll, in order of arrival."""
         with self._lock:
-            inbox, self._inbox, self._waiting = self._inbox, deque(), 0
+            inbox, self._pending, self._waiting = self._pending, deque(), 0
         return list(inbox)
 
     def present(self) -> frozenset[str]:
@@ -202,10 +202,10 @@ class ZenohTransport:
             return
         size = len(sample.payload)
         with self._lock:
-            if len(self._inbox) >= QUEUE or self._waiting + size > QUEUE_BYTES:
+            if len(self._pending) >= QUEUE or self._waiting + size > QUEUE_BYTES:
                 self._dropped += 1
                 return
-            self._inbox.append(Received(channel, sender, sample.payload.to_bytes(), at))
+            self._pending.append(Received(channel, sender, sample.payload.to_bytes(), at))
             self._waiting += size
             self._received += 1
             self._received_bytes += size
@@ -227,11 +227,11 @@ class ZenohTransport:
             self._refused += sender not in ("", self._robot)
             self._excess += 1
             brake = self._excess % THROTTLE_EVERY == 0
-        if brake and self._braking.acquire(blocking=False):
+        if brake and self._throttling.acquire(blocking=False):
             try:
                 sleep(THROTTLE_S)
             finally:
-                self._braking.release()
+                self._throttling.release()
 
     def _on_liveliness(self, sample: zenoh.Sample) -> None:
         robot, _ = _named(str(sample.key_expr))

@@ -15,7 +15,10 @@ from dgorl.measurements import ClockReading, Displacement, Height, Measurement, 
 
 
 class Name(NamedTuple):
-    """The unique name of a bundle: the robot that made it, that robot's 64-bit epoch, and a sequence number."""
+    """The unique name of a bundle of measurements: its robot, that robot's 64-bit epoch, and a sequence number.
+
+    The epoch is a random number that identifies one run of the robot with continuous odometry.
+    """
 
     robot: str
     epoch: int
@@ -52,7 +55,7 @@ class Bundle:
 
     @property
     def name(self) -> Name:
-        """The name that identifies this bundle within the team."""
+        """The robot, epoch and sequence number that identify this bundle within the team."""
         return Name(self.robot, self.epoch, self.sequence)
 
     @property
@@ -63,19 +66,22 @@ class Bundle:
 
 @dataclass(frozen=True, slots=True)
 class Sealed:
-    """A bundle together with its signed encoding. ``data`` decodes to exactly ``bundle``."""
+    """A bundle of measurements together with its signed encoding. ``data`` decodes to exactly ``bundle``."""
 
     data: bytes
     bundle: Bundle
 
     @property
     def name(self) -> Name:
-        """The name of the bundle."""
+        """The robot, epoch and sequence number that identify the bundle."""
         return self.bundle.name
 
 
-def track_epoch(epoch: int, track: int) -> int:
-    """Return the ``Odometry.epoch`` of a trajectory segment. It is a 53-bit hash, so that a double can hold it."""
+def segment_epoch(epoch: int, track: int) -> int:
+    """Return the ``Odometry.epoch`` for a robot's run ``epoch`` after ``track`` kidnappings.
+
+    Each kidnapping thus starts a new trajectory segment. The result is a 53-bit hash, so that a double can hold it.
+    """
     digest = blake2b(epoch.to_bytes(8, "big") + track.to_bytes(8, "big"), digest_size=8).digest()
     return int.from_bytes(digest, "big") >> 11
 

@@ -27,7 +27,7 @@ from dgorl.measurements import (
     YawRate,
     known_at,
 )
-from dgorl.protocol.bundles.bundle import Bundle, Moved, track_epoch
+from dgorl.protocol.bundles.bundle import Bundle, Moved, segment_epoch
 from dgorl.protocol.bundles.gyro_queue import GyroQueue
 from dgorl.protocol.bundles.wire import LIMITS, NAMES, ROWS, SizeLimits, peers, size
 
@@ -47,10 +47,11 @@ OdometryRow = Odometry | Displacement
 
 
 class Bundler:
-    """Collects one robot's measurements and packs them into bundles. ``dropped`` counts lost ones by reason.
+    """Collects one robot's measurements and packs them into numbered batches (bundles) for sending.
 
-    ``sequence`` and ``track`` continue an earlier run of the same epoch. Odometry rows shorter than ``substep`` seconds
-    are composed by :func:`merge_rows`.
+    ``sequence`` is the next bundle's number and ``track`` the number of kidnappings so far, which continue after a
+    restart. Odometry shorter than ``substep`` seconds is composed by :func:`merge_rows`. ``dropped`` counts lost
+    measurements by reason.
     """
 
     def __init__(
@@ -71,8 +72,8 @@ class Bundler:
         self._waiting: list[Measurement] = []
         self._gyro = GyroQueue()
         self._moved: list[float] = []
-        self._carried = -np.inf
-        self._heard: dict[tuple[str, int], ClockReading] = {}
+        self._kidnapped_at = -np.inf
+        self._clock_samples: dict[tuple[str, int], ClockReading] = {}
         self._published: dict[tuple[str, int], float] = {}
 
     def add(self, measurement: Measurement) -> None:
@@ -103,20 +104,23 @@ class Bundler:
         """The measurements and kidnapping notices that are not in a bundle yet."""
         return (*self._gyro.samples, *self._waiting, *map(Moved, self._moved))
 
-    def moved(self, stamp: float) -> None:
-        """Start a new trajectory segment at ``stamp`` seconds. Odometry that spans this time is dropped."""
+    def note_kidnapping(self, stamp: float) -> None:
+        """Record that the robot was picked up at ``stamp`` seconds, which starts a new trajectory segment.
+
+        Odometry that spans this time is dropped.
+        """
         if len(self._moved) >= ROWS_WAITING:
             self.dropped["too many at once"] += 1
         else:
             insort(self._moved, stamp)
 
-    def heard(self, readings: Iterable[ClockReading]) -> None:
-        """Queue clock samples. For each peer, only the sample with the shortest delay is kept."""
-        for reading in readings:
-            key = reading.peer, reading.peer_epoch
-            best = self._heard.get(key)
-            if best is None or reading.received - reading.sent < best.received - best.sent:
-                self._heard[key] = reading
+    def add_clock_samples(self, samples: Iterable[ClockReading]) -> None:
+        """Queue the send and receive times of peers' messages. For each peer, only the least delayed one is kept."""
+        for clock_sample in samples:
+            key = clock_sample.peer, clock_sample.peer_epoch
+            best = self._clock_samples.get(key)
+            if best is None or clock_sample.received - clock_sample.sent < best.received - best.sent:
+                self._clock_samples[key] = clock_sample
 
     def cut(self, now: float, *, final: bool = False) -> tuple[Bundle, ...]:
         """Return bundles with the measurements up to ``now`` seconds, or no bundle if there is nothing to send.
@@ -127,12 +131,12 @@ class Bundler:
         ready = self._thinned(self._take_due(now, final))
         bounds = self._moved[: bisect_right(self._moved, now)]
         del self._moved[: len(bounds)]
-        parts = self._by_track(ready, bounds)
+        parts = self._split_by_segment(ready, bounds)
         clocks = self._clocks(now)
         bundles: list[Bundle] = []
         for index, part in enumerate(parts):
-            track, told = self.track + index, clocks if index == len(parts) - 1 else ()
-            bundles.extend(self._bundles(part, told, track, now))
+            track, own_clocks = self.track + index, clocks if index == len(parts) - 1 else ()
+            bundles.extend(self._bundles(part, own_clocks, track, now))
         self.track += len(bounds)
         self.sequence += len(bundles)
         return tuple(replace(bundle, sequence=self.sequence - len(bundles) + k) for k, bundle in enumerate(bundles))
@@ -156,7 +160,7 @@ class Bundler:
         return [*self._gyro.fuse(odometry), *others]
 
     def _thinned(self, rows: Sequence[Measurement]) -> list[Measurement]:
-        """Return the rows without those that the estimator's rate limit would discard anyway."""
+        """Return the measurements without those that the estimator's rate limit would discard anyway."""
         kept: list[Measurement] = [row for row in rows if isinstance(row, OdometryRow)]
         for kind in KINDS:
             of_kind: list[Scalar] = [row for row in rows if isinstance(row, kind.measurement)]
@@ -165,43 +169,44 @@ class Bundler:
         poses = sample([row for row in rows if isinstance(row, RelativePose)], pose_order, 1)
         kept += poses
         heights: list[Height] = [row for row in rows if isinstance(row, Height)]
-        told = sample(heights, _height_order, 1)
-        kept += told
+        kept += sample(heights, _height_order, 1)
         if len(kept) < len(rows):
             self.dropped["more readings than count"] += len(rows) - len(kept)
         return kept
 
-    def _by_track(self, rows: Sequence[Measurement], bounds: Sequence[float]) -> list[list[Measurement]]:
-        """Split rows at the kidnapping times in ``bounds``. Odometry that spans one of them is dropped."""
+    def _split_by_segment(self, rows: Sequence[Measurement], bounds: Sequence[float]) -> list[list[Measurement]]:
+        """Split measurements at the kidnapping times in ``bounds``. Odometry that spans one of them is dropped."""
         parts: list[list[Measurement]] = [[] for _ in range(len(bounds) + 1)]
         for row in rows:
             if not isinstance(row, OdometryRow):
                 parts[bisect_right(bounds, row.stamp)].append(row)
-            elif row.start < self._carried or any(row.start < bound < row.end for bound in bounds):
+            elif row.start < self._kidnapped_at or any(row.start < bound < row.end for bound in bounds):
                 self.dropped["odometry while the robot was carried"] += 1
             else:
                 parts[bisect_right(bounds, row.start)].append(row)
         if bounds:
-            self._carried = bounds[-1]
+            self._kidnapped_at = bounds[-1]
         return parts
 
     def _clocks(self, now: float) -> tuple[ClockReading, ...]:
-        waiting = (key for key in self._heard if now - self._published.get(key, -np.inf) >= CLOCK_SAMPLE_INTERVAL_S)
+        waiting = (
+            key for key in self._clock_samples if now - self._published.get(key, -np.inf) >= CLOCK_SAMPLE_INTERVAL_S
+        )
         due = sorted(islice(waiting, MOST_CLOCK_SAMPLES))
-        self._published = {key: told for key, told in self._published.items() if now - told < CLOCK_SAMPLE_INTERVAL_S}
+        self._published = {key: at for key, at in self._published.items() if now - at < CLOCK_SAMPLE_INTERVAL_S}
         self._published |= dict.fromkeys(due, now)
-        readings = tuple(self._heard.pop(key) for key in due)
-        if len(self._heard) > NAMES:
-            self._heard.clear()
-        return readings
+        samples = tuple(self._clock_samples.pop(key) for key in due)
+        if len(self._clock_samples) > NAMES:
+            self._clock_samples.clear()
+        return samples
 
     def _bundles(
         self, rows: Sequence[Measurement], clocks: Sequence[ClockReading], track: int, now: float
     ) -> list[Bundle]:
-        """Return the bundles of one trajectory segment. Rows are halved until each bundle fits the size limits."""
+        """Pack the measurements of one trajectory segment, splitting them until each bundle fits the size limits."""
         if not rows and not clocks:
             return []
-        epoch = track_epoch(self.epoch, track)
+        epoch = segment_epoch(self.epoch, track)
         steps = [_in_epoch(m, epoch) for m in rows if isinstance(m, OdometryRow)]
         steps = merge_rows(sorted(steps, key=lambda m: (m.start, m.end)), self._substep)
         steps.sort(key=lambda m: isinstance(m, Displacement))
@@ -218,8 +223,8 @@ class Bundler:
             tuple(m for m in rows if isinstance(m, Height)),
             tuple(m for m in rows if isinstance(m, RelativePose)),
         )
-        told = (steps, bundle.heights, bundle.poses)
-        longest = max(*map(len, told), *Counter(map(type, bundle.readings)).values())
+        tables = (steps, bundle.heights, bundle.poses)
+        longest = max(*map(len, tables), *Counter(map(type, bundle.readings)).values())
         if longest <= ROWS and len(peers(bundle)) <= NAMES and size(bundle) <= self._limits.bundle:
             return [bundle]
         count = len(rows) + len(clocks)
@@ -238,11 +243,12 @@ def _in_epoch(row: OdometryRow, epoch: int) -> OdometryRow:
 
 
 def merge_rows(rows: Sequence[OdometryRow], substep: float) -> list[OdometryRow]:
-    """Compose odometry rows shorter than ``substep`` seconds into displacements. A substep of 0 changes nothing.
+    """Compose odometry measurements shorter than ``substep`` seconds into displacements, to save bandwidth.
 
-    The rows must belong to one trajectory segment and be sorted by start time. Contiguous rows that start within the
-    same multiple of ``substep`` become one displacement. Stated covariances are propagated. Without them, the
-    configured noise applies to the sum, which slightly understates the noise of a path that turns back.
+    The measurements must belong to one trajectory segment and be sorted by start time. Contiguous ones that start
+    within the same multiple of ``substep`` become one displacement, and a substep of 0 changes nothing. Stated
+    covariances are propagated. Without them, the configured noise applies to the sum, which slightly understates the
+    noise of a path that turns back.
     """
     if substep <= 0:
         return list(rows)
@@ -272,7 +278,7 @@ def _can_compose(before: OdometryRow, row: OdometryRow, substep: float) -> bool:
 
 
 def _composed(rows: Sequence[OdometryRow]) -> Displacement:
-    """Compose rows into one displacement. For d = d1·d2, Σ = J1 Σ1 J1ᵀ + J2 Σ2 J2ᵀ with Ji = ∂d/∂di."""
+    """Compose consecutive odometry into one displacement. For d = d1·d2, Σ = J1 Σ1 J1ᵀ + J2 Σ2 J2ᵀ with Ji = ∂d/∂di."""
     x, y, theta, covariance = 0.0, 0.0, 0.0, np.zeros((3, 3))
     stated = all(_stated(row) is not None for row in rows)
     for row in rows:  # Scalars are used because this runs for every row of fast odometry.
@@ -291,8 +297,8 @@ def _composed(rows: Sequence[OdometryRow]) -> Displacement:
 
 def _order(row: Scalar) -> Order:
     """Return the sort key of a range, RSSI or bearing measurement."""
-    said = values_of(row)
-    return said.stamp, said.first, said.second, said.value, said.sigma or 0.0, 0, 0
+    values = values_of(row)
+    return values.stamp, values.first, values.second, values.value, values.sigma or 0.0, 0, 0
 
 
 def _height_order(row: Height) -> Order:
@@ -300,7 +306,7 @@ def _height_order(row: Height) -> Order:
 
 
 def _delta(row: OdometryRow) -> tuple[float, float, float]:
-    """Return the motion (dx, dy, dtheta) of an odometry row. The angle is not wrapped."""
+    """Return the motion (dx, dy, dtheta) of an odometry measurement in meters and radians. The angle is not wrapped."""
     if isinstance(row, Displacement):
         return row.dx, row.dy, row.dtheta
     return se2.arc((row.v, 0.0, row.omega), row.end - row.start)

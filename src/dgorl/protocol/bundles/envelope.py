@@ -44,7 +44,7 @@ class Reason(StrEnum):
 
 
 class Rejected(DgorlError):
-    """Received data that must not be used. ``counted`` is its key in the counts, which may name a robot."""
+    """Received data that must not be used. ``counted`` is its key in the agent's ``rejected`` statistics."""
 
     def __init__(self, reason: Reason, detail: str = "", robot: str = "") -> None:
         self.reason, self.robot = reason, robot
@@ -62,7 +62,10 @@ _envelopes = msgspec.msgpack.Decoder(_Envelope)
 
 
 def wrap(purpose: str, body: bytes, signer: Signer, version: int = VERSION) -> bytes:
-    """Sign a body for one purpose and return the encoded envelope."""
+    """Sign ``body`` and return it encoded as ``[version, signature, body]``.
+
+    ``purpose`` is the kind of message. It is signed too, so that the signature is useless for another kind.
+    """
     return msgspec.msgpack.encode(_Envelope(version, signer.sign(_signed(purpose, body, version)), body))
 
 
@@ -117,13 +120,13 @@ class Rejection(NamedTuple):
 
 
 class Rejections(Counter[str]):
-    """Counts rejections by reason. ``untold`` queues those that have not been logged yet."""
+    """Counts rejections by reason. ``unlogged`` queues those that have not been logged yet."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.untold: deque[Rejection] = deque(maxlen=MOST_UNLOGGED)
+        self.unlogged: deque[Rejection] = deque(maxlen=MOST_UNLOGGED)
 
     def take(self, sender: str, rejected: Rejected) -> None:
         """Count a rejection and queue it for the log."""
         self[rejected.counted] += 1
-        self.untold.append(Rejection(sender, rejected.reason, str(rejected)))
+        self.unlogged.append(Rejection(sender, rejected.reason, str(rejected)))

@@ -28,7 +28,7 @@ from dgorl.measurements import (
     RelativePose,
     known_at,
 )
-from dgorl.protocol.bundles.bundle import Bundle, Sealed, track_epoch
+from dgorl.protocol.bundles.bundle import Bundle, Sealed, segment_epoch
 from dgorl.protocol.bundles.envelope import (
     OVERHEAD,
     VERSION,
@@ -92,7 +92,11 @@ class _Height(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_field
 
 
 class Body(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=True):
-    """The decoded but unchecked body of a bundle. The ``TABLES`` follow these fields, and may be omitted if empty."""
+    """A decoded bundle of measurements whose values are not checked yet.
+
+    The fields in ``TABLES`` follow these, and may be omitted if empty. Measurements refer to ``stamps`` and ``names``
+    by index.
+    """
 
     team: Text
     robot: Text
@@ -161,7 +165,10 @@ def reopen(data: bytes) -> Sealed:
 
 
 def peek(text: bytes, roster: Roster) -> Body:
-    """Decode a body without verifying its signature. Raises Rejected if it is malformed or not from this team."""
+    """Decode the bytes of a bundle without checking its signature.
+
+    Raises Rejected if malformed or from another team.
+    """
     body = decode(_bodies, text)
     if body.team != roster.team:
         raise Rejected(Reason.TEAM, f"the data is for team `{body.team}`, but this team is `{roster.team}`")
@@ -173,7 +180,7 @@ def peek(text: bytes, roster: Roster) -> Body:
 
 
 def content(body: Body, roster: Roster) -> Bundle:
-    """Convert a body to a bundle. Raises Rejected if it holds an impossible value or an unknown name."""
+    """Build the measurements of a decoded bundle. Raises Rejected for an impossible value or an unknown robot."""
     try:
         bundle = _bundle(body)
     except (MeasurementError, IndexError) as error:
@@ -195,7 +202,7 @@ def size(bundle: Bundle) -> int:
 
 
 def encode(bundle: Bundle) -> bytes:
-    """Return the encoded body of a bundle."""
+    """Return a bundle's measurements and header as MessagePack, without a signature."""
     stamps = _Table(chain.from_iterable(_stamps(m) for m in bundle.measurements))
     names = {name: index for index, name in enumerate(sorted(peers(bundle)))}
     twists = [
@@ -209,24 +216,24 @@ def encode(bundle: Bundle) -> bytes:
         for m in bundle.odometry
         if isinstance(m, Displacement)
     ]
-    heard: dict[str, list[Any]] = {name: [] for name in TABLES}
+    by_table: dict[str, list[Any]] = {name: [] for name in TABLES}
     for m in bundle.readings:
-        said, peer = values_of(m), names[robots_of(m)[1]]
-        rest = [short(value) if isinstance(value, float) else value for value in said[4:]]
-        row = _trimmed([peer, stamps[said.stamp], short(said.value)], rest)
-        heard[kind_of(m).plural].append(row)
-    heard["clocks"] = [[names[c.peer], c.peer_epoch, short(c.sent), short(c.received)] for c in bundle.clocks]
-    heard["heights"] = [
+        values, peer = values_of(m), names[robots_of(m)[1]]
+        rest = [short(value) if isinstance(value, float) else value for value in values[4:]]
+        row = _trimmed([peer, stamps[values.stamp], short(values.value)], rest)
+        by_table[kind_of(m).plural].append(row)
+    by_table["clocks"] = [[names[c.peer], c.peer_epoch, short(c.sent), short(c.received)] for c in bundle.clocks]
+    by_table["heights"] = [
         _trimmed([stamps[m.stamp], short(m.z)], [None if m.sigma is None else short(m.sigma)]) for m in bundle.heights
     ]
-    heard["poses"] = [
+    by_table["poses"] = [
         [names[p.robot], stamps[p.stamp], *map(short, (p.x, p.y, p.theta)), [short(value) for value in p.covariance]]
         for p in bundle.poses
     ]
     rows = sorted(bundle.odometry, key=lambda row: isinstance(row, Displacement))
-    heard["gyro_aided"] = [index for index, row in enumerate(rows) if row.gyro_aided]
+    by_table["gyro_aided"] = [index for index, row in enumerate(rows) if row.gyro_aided]
     head = [bundle.team, bundle.robot, bundle.epoch, bundle.sequence, bundle.track, short(bundle.cut)]
-    tables = [stamps.values, list(names), twists, displacements, *heard.values()]
+    tables = [stamps.values, list(names), twists, displacements, *by_table.values()]
     return msgspec.msgpack.encode(_trimmed(head, tables))
 
 
@@ -238,19 +245,19 @@ def short(value: float) -> float | int:
 
 
 def _bundle(body: Body) -> Bundle:
-    me, epoch = body.robot, track_epoch(body.epoch, body.track)
+    me, epoch = body.robot, segment_epoch(body.epoch, body.track)
     t, names = body.stamps, body.names
-    heard = {name: getattr(body, name) for name in TABLES}
-    aided = set(heard["gyro_aided"])
+    by_table = {name: getattr(body, name) for name in TABLES}
+    aided = set(by_table["gyro_aided"])
     twists = (Odometry(me, t[s], t[e], v, omega, epoch, k in aided) for k, (s, e, v, omega) in enumerate(body.twists))
     displacements = (
         Displacement(me, t[d.start], t[d.end], d.dx, d.dy, d.dtheta, d.covariance, epoch, k in aided)
         for k, d in enumerate(body.displacements, len(body.twists))
     )
     readings = (
-        kind.measured(me, names[peer], t[stamp], *said)
+        kind.measured(me, names[peer], t[stamp], *values)
         for kind in KINDS
-        for peer, stamp, *said in map(msgspec.structs.astuple, heard[kind.plural])
+        for peer, stamp, *values in map(msgspec.structs.astuple, by_table[kind.plural])
     )
     return Bundle(
         body.team,
@@ -261,9 +268,9 @@ def _bundle(body: Body) -> Bundle:
         body.cut,
         (*twists, *displacements),
         tuple(readings),
-        tuple(ClockReading(me, body.epoch, names[peer], *rest) for peer, *rest in heard["clocks"]),
-        tuple(Height(me, t[m.stamp], m.z, m.sigma) for m in heard["heights"]),
-        tuple(RelativePose(me, names[peer], t[stamp], *said) for peer, stamp, *said in heard["poses"]),
+        tuple(ClockReading(me, body.epoch, names[peer], *rest) for peer, *rest in by_table["clocks"]),
+        tuple(Height(me, t[m.stamp], m.z, m.sigma) for m in by_table["heights"]),
+        tuple(RelativePose(me, names[peer], t[stamp], *values) for peer, stamp, *values in by_table["poses"]),
     )
 
 

@@ -19,12 +19,12 @@ BATCH = 500
 NAMED = f"WHERE kind = {Kind.BUNDLE} AND robot = ? AND epoch = ? AND sequence = ?"
 
 
-class Memory(NamedTuple):
+class RestoredState(NamedTuple):
     """The state that an agent restores from its journal at startup.
 
-    ``last`` is the time of the newest update in seconds. ``known`` holds the recent signed bundles in order of arrival,
-    and ``admitted`` the (robot, epoch) pairs of those that the estimator received. All stored bundles of the robot's
-    own epoch have sequence numbers below ``written``.
+    ``last`` is the time of the newest update in seconds. ``known`` holds the recent signed measurement bundles in order
+    of arrival, and ``accepted`` the (robot, epoch) pairs of those that the estimator received. All stored bundles of
+    the robot's own epoch have sequence numbers below ``written``.
     """
 
     team: str
@@ -32,7 +32,7 @@ class Memory(NamedTuple):
     epoch: int
     last: float | None
     known: tuple[bytes, ...]
-    admitted: frozenset[tuple[str, int]]
+    accepted: frozenset[tuple[str, int]]
     written: int
 
 
@@ -59,7 +59,7 @@ class Entries:
         self._database.execute(f"PRAGMA user_version = {VERSION}")
 
     def set_robots(self, robots: tuple[str, ...]) -> None:
-        """Replace the list of robots in the newest run."""
+        """Replace the list of the team's robots in the record of the agent's latest start."""
         number, body = self._database.execute(
             f"SELECT number, body FROM entries WHERE kind = {Kind.RUN} ORDER BY number DESC LIMIT 1"
         ).fetchone()
@@ -75,13 +75,13 @@ class Entries:
         """Record the epoch that the robot's own bundles have from now on."""
         self._database.execute("UPDATE facts SET value = ? WHERE name = 'epoch'", (hexadecimal(epoch),))
 
-    def add_tick(self, now: float, admitted: Sequence[Entry]) -> None:
+    def add_tick(self, now: float, accepted: Sequence[Entry]) -> None:
         """Record an update at ``now`` seconds, and the bundles that the estimator received before it."""
-        body = msgspec.msgpack.encode([self.number(sealed) for sealed in admitted])
+        body = msgspec.msgpack.encode([self.number(sealed) for sealed in accepted])
         self._database.execute(f"INSERT INTO entries (kind, now, body) VALUES ({Kind.TICK}, ?, ?)", (now, body))
 
     def number(self, sealed: Entry | Sealed) -> int:
-        """Return the entry number of a bundle, inserting it if necessary. An existing entry is not replaced."""
+        """Return the database row number of a signed bundle, and insert the bundle first if it is not stored yet."""
         row = self._database.execute(f"SELECT number FROM entries {NAMED}", _name(sealed)).fetchone()
         return row[0] if row else self._insert(sealed)
 
@@ -90,21 +90,24 @@ class Entries:
         self._database.execute(f"DELETE FROM entries {NAMED}", _name(sealed))
         self._insert(sealed)
 
-    def memory(self, keep: float) -> Memory:
-        """Return the state to resume from, with the bundles of the last ``keep`` seconds. Damaged rows may raise."""
+    def memory(self, keep: float) -> RestoredState:
+        """Return what a restarted agent needs, with the bundles of the last ``keep`` seconds.
+
+        Damaged rows may raise.
+        """
         facts = facts_of(self._database)
         epoch = int(facts["epoch"], 16)
         row = self._database.execute(
             f"SELECT now FROM entries WHERE kind = {Kind.TICK} ORDER BY number DESC LIMIT 1"
         ).fetchone()
         last = float(row[0]) if row else None
-        known, admitted = self.recall(-inf if last is None else last - keep)
+        known, accepted = self.recall(-inf if last is None else last - keep)
         (largest,) = self._database.execute(
             f"SELECT max(sequence) FROM entries WHERE kind = {Kind.BUNDLE} AND robot = ? AND epoch = ?",
             (facts["robot"], facts["epoch"]),
         ).fetchone()
         written = 0 if largest is None else int(largest) + 1
-        return Memory(facts["team"], facts["robot"], epoch, last, known, admitted, written)
+        return RestoredState(facts["team"], facts["robot"], epoch, last, known, accepted, written)
 
     def size(self) -> int:
         """Return the number of bytes in use, not counting the write-ahead log."""
@@ -115,9 +118,10 @@ class Entries:
         return int(page * (pages - free))
 
     def rotate(self, since: float) -> None:
-        """Delete one batch of the oldest entries.
+        """Delete one batch of the oldest entries, to limit the size of the journal.
 
-        Everything from the last update at or before ``since`` seconds onward is kept, and so is the entry of its run.
+        Everything from the last update at or before ``since`` seconds onward is kept, and so are the settings in force
+        then.
         """
         settled = self._settled(since)
         self._database.execute(
@@ -128,7 +132,10 @@ class Entries:
         )
 
     def recall(self, since: float) -> tuple[tuple[bytes, ...], frozenset[tuple[str, int]]]:
-        """Return ``known`` and ``admitted``, as in Memory, for the time after the last update up to ``since``."""
+        """Return the signed bundles stored after the last update up to ``since`` seconds, in order of arrival.
+
+        The second result holds the (robot, epoch) pairs of those bundles that the estimator received.
+        """
         rows = self._database.execute(
             f"SELECT number, kind, robot, epoch, body FROM entries WHERE number > ? AND kind != {Kind.RUN} "
             "ORDER BY number",
@@ -136,14 +143,14 @@ class Entries:
         )
         known: list[bytes] = []
         origins: dict[int, tuple[str, int]] = {}
-        admitted: set[tuple[str, int]] = set()
+        accepted: set[tuple[str, int]] = set()
         for number, kind, robot, epoch, body in rows:
             if kind == Kind.BUNDLE:
                 known.append(bytes(body))
                 origins[number] = (robot, int(epoch, 16))
             else:
-                admitted.update(origins[n] for n in msgspec.msgpack.decode(body, type=list[int]) if n in origins)
-        return tuple(known), frozenset(admitted)
+                accepted.update(origins[n] for n in msgspec.msgpack.decode(body, type=list[int]) if n in origins)
+        return tuple(known), frozenset(accepted)
 
     def first(self, robot: str, epoch: int) -> bytes | None:
         """Return the signed bundle with the lowest sequence number in an epoch, or None."""

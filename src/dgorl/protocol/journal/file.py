@@ -20,7 +20,7 @@ from typing import NamedTuple
 import msgspec
 from platformdirs import user_state_path
 
-from dgorl.protocol.journal.entries import Entries, Memory
+from dgorl.protocol.journal.entries import Entries, RestoredState
 from dgorl.protocol.journal.pending import SUFFIX, Base, PendingBundle, PendingFile
 from dgorl.protocol.journal.schema import JournalError, connect, create, facts_of, has_journal_header, is_journal
 
@@ -55,7 +55,7 @@ def make_folder(journal: Path) -> None:
     try:
         journal.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     except OSError as error:
-        what = f"{journal.parent}: cannot be made: {error.strerror}; name another place with --journal FILE"
+        what = f"{journal.parent}: cannot be created: {error.strerror}; choose another file with --journal FILE"
         raise JournalError(what) from error
 
 
@@ -96,15 +96,16 @@ class Opened(NamedTuple):
     """An open journal database, its restored state, and the new path of a damaged predecessor, if any."""
 
     database: sqlite3.Connection
-    memory: Memory
+    memory: RestoredState
     aside: Path | None
 
 
 def open_journal(path: Path, facts: Mapping[str, str], keep: float, *, marked: bool) -> Opened:
-    """Open the journal at ``path``, or create it with ``facts`` if it is missing or damaged.
+    """Open the journal at ``path``, or create it if it is missing or damaged.
 
-    Bundles of the last ``keep`` seconds are restored. ``marked`` says that a valid mark exists, so the file was a
-    journal however it looks now. Raises JournalError if the file was never a journal, or cannot be opened or moved.
+    A new journal gets the team, robot and epoch in ``facts``. Bundles of the last ``keep`` seconds are restored.
+    ``marked`` says that a valid ``-mark`` file lies beside it, so it was a journal however it looks now. Raises
+    JournalError if the file was never a journal, or cannot be opened or moved.
     """
     aside = None
     try:
@@ -122,12 +123,12 @@ def open_journal(path: Path, facts: Mapping[str, str], keep: float, *, marked: b
             create(path, facts)
             whole = _open_intact(path, keep)
         except sqlite3.Error as error:
-            raise JournalError(f"{path}: cannot be made: {error}") from error
+            raise JournalError(f"{path}: cannot be created: {error}") from error
         assert whole is not None
     return Opened(*whole, aside)
 
 
-def _open_intact(path: Path, keep: float) -> tuple[sqlite3.Connection, Memory] | None:
+def _open_intact(path: Path, keep: float) -> tuple[sqlite3.Connection, RestoredState] | None:
     """Open a journal and check every page. Return None if there is no journal yet.
 
     Raises one of DAMAGE if it is damaged, and JournalError if a newer version wrote it.
@@ -152,7 +153,7 @@ def _open_intact(path: Path, keep: float) -> tuple[sqlite3.Connection, Memory] |
 
 
 def _recover_pending(path: Path, database: sqlite3.Connection) -> None:
-    """Commit the entries that a killed agent left in the pending file."""
+    """Move the entries that a killed agent had buffered in the ``-pending`` file into the database."""
     pending, entries = PendingFile(path), Entries(database)
     base, records = pending.read()
     if base == Base(int(facts_of(database)["epoch"], 16), entries.newest()):
@@ -161,7 +162,7 @@ def _recover_pending(path: Path, database: sqlite3.Connection) -> None:
             if isinstance(record, PendingBundle):
                 entries.number(record.entry)
             else:
-                entries.add_tick(record.now, [entry for name in record.admitted if (entry := entries.find(name))])
+                entries.add_tick(record.now, [entry for name in record.accepted if (entry := entries.find(name))])
         database.execute("COMMIT")
     pending.remove()
 
@@ -189,7 +190,7 @@ def _beside(path: Path, suffix: str) -> Path:
 
 
 MARK_BYTES = 128
-"""The size of a mark in bytes. It fits one disk sector, so it is written completely or not at all."""
+"""The size of the ``-mark`` file in bytes. It fits one disk sector, so it is written completely or not at all."""
 
 BOOT = Path("/proc/sys/kernel/random/boot_id")
 """The Linux file whose contents change with every boot."""
@@ -197,7 +198,7 @@ BOOT = Path("/proc/sys/kernel/random/boot_id")
 
 @dataclass(frozen=True)
 class MarkState:
-    """The contents of a mark. ``next`` is the first sequence number of ``epoch`` that was never sent.
+    """The contents of a journal's ``-mark`` file. ``next`` is the first sequence number of ``epoch`` never sent.
 
     ``boot`` is empty if all sent bundles were flushed to the disk. Otherwise it identifies the boot during which they
     were written, so that a power cut can be detected.
@@ -209,10 +210,16 @@ class MarkState:
 
 
 class Mark:
-    """The open mark file of a journal. Its lock keeps other agents out until it is closed or the process ends."""
+    """The ``-mark`` file beside a journal, which holds the next unused sequence number even if the database is cut off.
+
+    Its lock keeps other agents from using the journal until it is closed or the process ends.
+    """
 
     def __init__(self, journal: Path) -> None:
-        """Open and lock the mark. Raises JournalError if the journal is in use or the mark cannot be written."""
+        """Open and lock the file.
+
+        Raises JournalError if another agent uses the journal or the file cannot be written.
+        """
         self.path = journal.with_name(journal.name + "-mark")
         try:
             self._file = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
@@ -225,7 +232,7 @@ class Mark:
             raise JournalError(f"{journal}: in use by a running agent; stop that agent first") from error
 
     def read(self) -> MarkState | None:
-        """Return the contents, or None if the mark is new or damaged."""
+        """Return the stored epoch and next sequence number, or None if the file is new or damaged."""
         text, _, check = os.pread(self._file, MARK_BYTES, 0).rstrip(b"\n ").rpartition(b" ")
         try:
             if not text or int(check, 16) != zlib.crc32(text):
@@ -236,7 +243,7 @@ class Mark:
             return None
 
     def write(self, state: MarkState, *, force: bool = False) -> None:
-        """Replace the contents. They always survive ``kill -9``, and with ``force`` also a power cut.
+        """Store the epoch and next sequence number. They survive ``kill -9``, and with ``force`` also a power cut.
 
         Raises JournalError if writing fails.
         """
@@ -250,7 +257,7 @@ class Mark:
             raise JournalError(f"{self.path}: cannot be written: {error.strerror}; nothing was sent") from error
 
     def close(self) -> None:
-        """Close the mark and release the lock."""
+        """Close the file and release its lock, so that another agent may use the journal."""
         os.close(self._file)
 
 

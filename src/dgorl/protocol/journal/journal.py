@@ -22,7 +22,7 @@ from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.envelope import Rejected
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.wire import peek, unwrap_bundle
-from dgorl.protocol.journal.entries import Entries, Entry, Memory
+from dgorl.protocol.journal.entries import Entries, Entry, RestoredState
 from dgorl.protocol.journal.file import Mark, MarkState, boot, open_journal
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile, PendingUpdate, Record
 from dgorl.protocol.journal.schema import LARGEST_BUNDLE, VERSION, JournalError, Run, hexadecimal
@@ -56,14 +56,14 @@ class Journal:
     committed entry.
 
     Three attributes describe the previous run. ``last`` is the time of its last update, ``known`` holds its recent
-    signed bundles in order of arrival, and ``admitted`` holds the (robot, epoch) pairs that its estimator received.
+    signed bundles in order of arrival, and ``accepted`` holds the (robot, epoch) pairs that its estimator received.
     ``notices`` are messages for the log about how the journal was opened.
     """
 
     epoch: int
     next_sequence: int
     known: tuple[bytes, ...]
-    admitted: frozenset[tuple[str, int]]
+    accepted: frozenset[tuple[str, int]]
     last: float | None
     newest: int
     born: float | None
@@ -92,7 +92,7 @@ class Journal:
             self._database.execute(f"PRAGMA cache_size = -{CACHE}")
             self._entries = Entries(self._database)
             self._now = self.last = memory.last
-            self.known, self.admitted = memory.known, memory.admitted
+            self.known, self.accepted = memory.known, memory.accepted
             notices = [f"{path}: cannot be read, set aside as {aside.name}"] if aside else []
             self.notices = (*notices, *self._resume(state, memory, roster.team, epoch))
             self.born = self._born(roster)
@@ -160,9 +160,9 @@ class Journal:
         """Queue a bundle that was received from another robot."""
         self._queue.append(Entry(sealed.name, sealed.data))
 
-    def tick(self, now: float, admitted: Sequence[Sealed]) -> None:
-        """Queue an update at ``now`` seconds, before which the estimator received ``admitted`` in that order."""
-        self._queue.append((now, tuple(Entry(sealed.name, sealed.data) for sealed in admitted)))
+    def tick(self, now: float, accepted: Sequence[Sealed]) -> None:
+        """Queue an update at ``now`` seconds, before which the estimator received ``accepted`` in that order."""
+        self._queue.append((now, tuple(Entry(sealed.name, sealed.data) for sealed in accepted)))
         self._now = now
 
     def flush(self) -> None:
@@ -177,10 +177,10 @@ class Journal:
                 self._entries.rotate(self._now - self._keep)
 
     def set_buffering(self, is_buffering: bool) -> None:
-        """Switch between committing every update and collecting entries in the pending file, which writes far less.
+        """Switch between a database commit per update and buffering in a side file, which wears an SD card far less.
 
-        Buffered entries survive ``kill -9``. A power cut loses them and starts a new epoch. Raises JournalError if the
-        disk cannot be written.
+        Buffered entries survive ``kill -9``. A power cut loses them, and the robot then starts a new epoch. Raises
+        JournalError if the disk cannot be written.
         """
         if is_buffering == self._is_buffering:
             return
@@ -197,7 +197,7 @@ class Journal:
             self._entries.set_robots(robots)
         self._run = replace(self._run, robots=robots)
 
-    def begin_anew(self, since: float) -> tuple[bytes, ...]:
+    def record_restart(self, since: float) -> tuple[bytes, ...]:
         """Record a restart of the estimator, and return the signed bundles that arrived after ``since`` seconds.
 
         Raises JournalError if writing fails.
@@ -208,7 +208,7 @@ class Journal:
         return known
 
     def renew(self) -> None:
-        """Start a new epoch, and refresh ``known`` and ``admitted`` as if the journal had just been opened.
+        """Start a new epoch (run of the robot) whose bundles are numbered from 0, as if the journal were newly opened.
 
         Raises JournalError if writing fails. The current epoch then continues.
         """
@@ -218,7 +218,7 @@ class Journal:
         with self._committed("full"):
             self._entries.set_epoch(epoch)
             self._entries.add_run(run)
-            self.known, self.admitted = self._entries.recall(-inf if self._now is None else self._now - self._keep)
+            self.known, self.accepted = self._entries.recall(-inf if self._now is None else self._now - self._keep)
         self._run, self.epoch, self.next_sequence, self.born = run, epoch, 0, None
         self._write_mark(0)
 
@@ -234,7 +234,10 @@ class Journal:
             self._mark.close()
 
     def _buffer(self, own: Sequence[Entry] = ()) -> bool:
-        """Append the newly queued entries and ``own`` to the pending file. Return False if they need a commit."""
+        """Append the queued entries and the bundles ``own`` to the buffer file.
+
+        Return False if they need a commit instead.
+        """
         if not self._is_buffering or len(self._queue) + len(own) > BUFFERED_ENTRIES + 1:
             return False
         records = [_record(item) for item in (*islice(self._queue, self._buffered, None), *own)]
@@ -247,12 +250,15 @@ class Journal:
         self._buffered = len(self._queue)
         return True
 
-    def _resume(self, state: MarkState | None, memory: Memory, team: str, new: int) -> list[str]:
-        """Continue the stored epoch if that is safe, and start the epoch ``new`` otherwise. Return notices."""
+    def _resume(self, state: MarkState | None, memory: RestoredState, team: str, new: int) -> list[str]:
+        """Continue the stored epoch if no sequence number can be reused, and otherwise start the epoch ``new``.
+
+        Returns messages for the log. Raises JournalError if the journal belongs to another robot or team.
+        """
         for what, theirs, ours in (("robot", memory.robot, self.robot), ("team", memory.team, team)):
             if theirs != ours:
                 raise JournalError(
-                    f"{self.path}: the journal of {what} `{theirs}`, not `{ours}`; give another file name"
+                    f"{self.path}: this is the journal of {what} `{theirs}`, not `{ours}`; give another file name"
                 )
         broken = _broken(state, memory.epoch)
         if memory.epoch == new or state is None or broken:
@@ -263,9 +269,7 @@ class Journal:
                 self._entries.set_epoch(new)
         else:
             self.epoch, self.next_sequence = memory.epoch, max(memory.written, state.next)
-            lost = (
-                f"has lost its end; own bundles up to {state.next - 1} were sent, up to {memory.written - 1} are here"
-            )
+            lost = f"is truncated: bundles up to {state.next - 1} were sent, but it ends at {memory.written - 1}"
             notices = [f"{self.path}: {lost}"] if memory.written < state.next else []
         self._write_mark(self.next_sequence, force=True)
         return notices
@@ -312,16 +316,19 @@ class Journal:
 def _record(item: Entry | _Tick) -> Record:
     if isinstance(item, Entry):
         return PendingBundle(item)
-    now, admitted = item
-    return PendingUpdate(now, tuple(entry.name for entry in admitted))
+    now, accepted = item
+    return PendingUpdate(now, tuple(entry.name for entry in accepted))
 
 
 def _broken(state: MarkState | None, epoch: int) -> str:
-    """Return why the epoch cannot continue, or an empty string if the mark proves which numbers were sent."""
+    """Return why a restarted robot might reuse sequence numbers of ``epoch``, or an empty string if it cannot.
+
+    ``state`` is the content of the ``-mark`` file, which records the numbers that were sent.
+    """
     if state is None:
-        return "its mark is missing or damaged"
+        return "its -mark file is missing or damaged"
     if state.epoch != epoch:
-        return "its mark belongs to another epoch"
+        return "its -mark file belongs to another epoch"
     if state.boot and state.boot != boot():
         return "the machine was switched off before all entries were on the disk"
     return ""

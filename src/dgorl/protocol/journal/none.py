@@ -22,50 +22,51 @@ SQLITE_FULL = {sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR}
 
 
 class NoJournal(Journal):
-    """Lets an agent receive, relay and estimate without a journal. The robot's own bundles cannot be sent.
+    """Stands in for the journal while the disk is full, so that an agent can still receive, relay and estimate.
 
-    Its epoch appears only in messages, and never in a bundle. ``why`` is the error that opening the journal raised.
+    The robot's own measurements cannot be sent, because they must be stored first. ``why`` is the error that opening
+    the journal raised.
     """
 
     def __init__(self, path: Path, robot: str, why: JournalError) -> None:
         self.path, self.robot, self._why, self.refused = path, robot, why, str(why)
         self.epoch, self.next_sequence = SystemRandom().getrandbits(64), 0
-        self.known, self.admitted, self.last, self.newest, self.notices = (), frozenset(), None, 0, ()
+        self.known, self.accepted, self.last, self.newest, self.notices = (), frozenset(), None, 0, ()
         self.born = None
 
     def commit_own(self, *bundles: Sealed) -> None:
-        """Raise the disk's JournalError."""
+        """Raise the disk's JournalError, so that the robot's own bundles are not sent."""
         raise self._why
 
     def receive(self, sealed: Sealed) -> None:
-        """Do nothing."""
+        """Discard a received bundle, because there is no file to store it in."""
 
-    def tick(self, now: float, admitted: Sequence[Sealed]) -> None:
-        """Do nothing."""
+    def tick(self, now: float, accepted: Sequence[Sealed]) -> None:
+        """Discard the record of an update, because there is no file to store it in."""
 
     def flush(self) -> None:
-        """Raise the disk's JournalError."""
+        """Raise the disk's JournalError, because nothing can be written."""
         raise self._why
 
     def set_buffering(self, is_buffering: bool) -> None:
-        """Do nothing."""
+        """Do nothing, because no entries are written."""
 
     def set_robots(self, robots: tuple[str, ...]) -> None:
-        """Do nothing."""
+        """Do nothing, because the team's robots cannot be recorded without a file."""
 
     def renew(self) -> None:
-        """Raise the disk's JournalError."""
+        """Raise the disk's JournalError, because a new epoch cannot be recorded."""
         raise self._why
 
-    def begin_anew(self, since: float) -> tuple[bytes, ...]:
+    def record_restart(self, since: float) -> tuple[bytes, ...]:
         """Return no bundles, because none were stored."""
         return ()
 
     def close(self) -> None:
-        """Do nothing."""
+        """Do nothing, because no file is open."""
 
 
-def room(journal: Path) -> bool:
+def has_free_space(journal: Path) -> bool:
     """Return whether the disk has enough space for a new journal."""
     probe = journal.with_name(journal.name + "-probe")
     try:

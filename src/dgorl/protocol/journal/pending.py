@@ -26,14 +26,14 @@ _FRAME = struct.Struct("<II")
 
 
 class Base(msgspec.Struct, array_like=True, frozen=True, tag=0):
-    """The state of the database that the file continues: its epoch and the number of its newest entry."""
+    """The first record of the buffer file: the epoch and the newest entry number of the database that it continues."""
 
     epoch: int
     newest: int
 
 
 class PendingBundle(msgspec.Struct, array_like=True, frozen=True, tag=1):
-    """A signed bundle."""
+    """A signed bundle of measurements that is buffered and not in the database yet."""
 
     entry: Entry
 
@@ -42,7 +42,7 @@ class PendingUpdate(msgspec.Struct, array_like=True, frozen=True, tag=2):
     """An update at ``now`` seconds, and the bundles that the estimator received before it."""
 
     now: float
-    admitted: tuple[Name, ...]
+    accepted: tuple[Name, ...]
 
 
 Record = PendingBundle | PendingUpdate
@@ -51,19 +51,19 @@ _records: msgspec.msgpack.Decoder[Base | Record] = msgspec.msgpack.Decoder(Base 
 
 
 class PendingFile:
-    """The pending file of one journal."""
+    """The file beside a journal that buffers entries between the rare commits of an agent without peers."""
 
     def __init__(self, journal: Path) -> None:
         self.path = journal.with_name(journal.name + SUFFIX)
 
     def append(self, records: Iterable[Record], base: Base | None = None) -> None:
-        """Append records, or start the file again if ``base`` is given. Raises OSError."""
+        """Append records. With ``base``, replace the file by one that continues that database state. Raises OSError."""
         bodies = [msgspec.msgpack.encode(record) for record in (*([base] if base else []), *records)]
         with self.path.open("wb" if base else "ab") as file:
             file.write(b"".join(_FRAME.pack(len(body), zlib.crc32(body)) + body for body in bodies))
 
     def read(self) -> tuple[Base | None, list[Record]]:
-        """Return the base and all records before the first incomplete one. A missing file gives no base."""
+        """Return the database state that the file continues, or None without a file, and the intact records."""
         try:
             records = list(_decode(self.path.read_bytes()))
         except OSError:

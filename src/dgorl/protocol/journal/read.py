@@ -30,7 +30,7 @@ class RecordedUpdate:
 
 @dataclass(frozen=True)
 class RecordedRun:
-    """One run of the agent and its updates."""
+    """The settings with which an agent was started, and the updates that it made until it stopped."""
 
     run: Run
     ticks: tuple[RecordedUpdate, ...]
@@ -40,14 +40,14 @@ class RecordedRun:
 class Contents:
     """Everything in a journal.
 
-    ``stories`` are its runs. ``bundles`` includes those that the estimator never received. ``dropped`` is the number of
-    old entries that were deleted to save space.
+    ``runs`` has one item per start of the agent. ``bundles`` holds all measurement bundles, including those that the
+    estimator never received. ``dropped`` is the number of old entries that were deleted to save space.
     """
 
     path: Path
     team: str
     robot: str
-    stories: tuple[RecordedRun, ...]
+    runs: tuple[RecordedRun, ...]
     bundles: Mapping[Name, Bundle]
     dropped: int
 
@@ -62,7 +62,7 @@ def contents(path: str | Path) -> Contents:
         raise LogError(path, None, str(error)) from error
     except (sqlite3.Error, KeyError, ValueError) as error:
         raise LogError(path, None, f"cannot be read as a journal: {error}") from error
-    named = {found.robot, *(name for story in found.stories for name in story.run.robots)}
+    named = {found.robot, *(name for recorded in found.runs for name in recorded.run.robots)}
     if strange := sorted(name for name in named if not valid_name(name)):
         raise LogError(path, None, f"`{strange[0]}` cannot be a robot's name, so dgorl did not write this file")
     return found
@@ -87,7 +87,7 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
     facts = facts_of(database)
     team, robot = facts["team"], facts["robot"]
     bundles: dict[int, Bundle] = {}
-    stories: list[tuple[Run, list[RecordedUpdate]]] = []
+    runs: list[tuple[Run, list[RecordedUpdate]]] = []
     roster = Roster(team, {}, insecure=True)
     dropped, previous = 0, 0
     for number, kind, now, body in database.execute("SELECT number, kind, now, body FROM entries ORDER BY number"):
@@ -99,28 +99,24 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
                     beacons = run.settings.get("beacons")
                     beacons = beacons if isinstance(beacons, dict) else ()
                     roster = Roster(team, dict.fromkeys(run.robots), insecure=True, beacons=beacons)
-                    stories.append((run, []))
+                    runs.append((run, []))
                 case Kind.BUNDLE:
                     bundles[number] = _decode(body, roster)
                 case Kind.TICK:
                     numbers = msgspec.msgpack.decode(body, type=list[int])
-                    stories[-1][1].append(RecordedUpdate(now, tuple(bundles[n] for n in numbers if n in bundles)))
+                    runs[-1][1].append(RecordedUpdate(now, tuple(bundles[n] for n in numbers if n in bundles)))
         except (Rejected, msgspec.MsgspecError, IndexError) as error:
             raise LogError(path, None, f"entry {number} cannot be read: {error}") from error
     by_name = {bundle.name: bundle for bundle in bundles.values()}
-    for record in pending if stories and base == Base(int(facts["epoch"], 16), previous) else ():
+    for record in pending if runs and base == Base(int(facts["epoch"], 16), previous) else ():
         if not isinstance(record, PendingBundle):
-            stories[-1][1].append(
-                RecordedUpdate(record.now, tuple(by_name[n] for n in record.admitted if n in by_name))
-            )
+            runs[-1][1].append(RecordedUpdate(record.now, tuple(by_name[n] for n in record.accepted if n in by_name)))
             continue
         try:
             by_name.setdefault(record.entry.name, _decode(record.entry.data, roster))
         except Rejected as error:
             raise LogError(path, None, f"a pending entry cannot be read: {error}") from error
-    return Contents(
-        path, team, robot, tuple(RecordedRun(run, tuple(ticks)) for run, ticks in stories), by_name, dropped
-    )
+    return Contents(path, team, robot, tuple(RecordedRun(run, tuple(ticks)) for run, ticks in runs), by_name, dropped)
 
 
 def _decode(data: bytes, roster: Roster) -> Bundle:

@@ -57,7 +57,7 @@ CREATE INDEX runs ON entries (number) WHERE kind = 0;
 
 
 class Kind(IntEnum):
-    """The kind of a journal entry."""
+    """The kind of a journal entry: a start of the agent, a signed bundle of measurements, or an update (``TICK``)."""
 
     RUN = 0
     BUNDLE = 1
@@ -86,7 +86,7 @@ class Run:
 
 
 def read_run(body: bytes) -> Run:
-    """Decode a run entry and migrate it to the current version. Raises msgspec.MsgspecError if it is damaged."""
+    """Decode the record of an agent's start into the current format. Raises msgspec.MsgspecError if it is damaged."""
     run = msgspec.json.decode(body, type=Run)
     if run.version == 1:
         return replace(run, settings=without_released_defaults(run.settings), version=VERSION)
@@ -152,7 +152,7 @@ def facts_of(connection: sqlite3.Connection) -> dict[str, str]:
 
 
 def hexadecimal(epoch: int) -> str:
-    """Format an epoch as in journals and in the ``data`` column."""
+    """Format an epoch (the random number of a robot's run) as 16 hexadecimal digits, as in journals and outputs."""
     return f"{epoch:016x}"
 
 
@@ -163,17 +163,17 @@ Held = Mapping[tuple[str, int], Ranges]
 PATTERN = re.compile(r"(?P<robot>\S+):(?P<epoch>[0-9a-f]{16})\.(?P<ranges>\d+-\d+(\+\d+-\d+)*)")
 
 
-def data_column(admitted: Held) -> str:
+def data_column(accepted: Held) -> str:
     """Format bundle names as space-separated ``robot:epoch.FIRST-LAST[+FIRST-LAST]`` items, in sorted order."""
     return " ".join(
         f"{robot}:{hexadecimal(epoch)}." + "+".join(f"{first}-{last}" for first, last in numbers)
-        for (robot, epoch), numbers in sorted(admitted.items(), key=lambda item: item[0])
+        for (robot, epoch), numbers in sorted(accepted.items(), key=lambda item: item[0])
         if numbers
     )
 
 
 def read_data_column(data: str) -> dict[tuple[str, int], Ranges]:
-    """Parse the output of :func:`data_column`. Raises JournalError for any other text."""
+    """Parse ``robot:epoch.FIRST-LAST`` items into sequence numbers by robot and epoch. Raises JournalError."""
     found: dict[tuple[str, int], Ranges] = {}
     for word in data.split():
         match = PATTERN.fullmatch(word)

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from dgorl.live.gossip.epochs import COPY
+from dgorl.live.gossip.epochs import OUTDATED_JOURNAL
 from dgorl.live.gossip.gossip import CLEANUP_INTERVAL_S
 from dgorl.live.gossip.neighbors import CATCH_UP, HOPS, LINGER_S, LINK_TIMEOUT_S, RECENT_S
 from dgorl.live.transport.faults import Faults, topology
@@ -94,7 +94,7 @@ def test_a_moving_robot_keeps_only_nearby_data() -> None:
             assert road.created_since("r1", since) & road.robots[name].known
         kept = sum(numbers.count() for numbers in driver.gossip.holds().values())
         assert kept <= len(road.near("r1")) * 2 * (RECENT_S + RETENTION_MARGIN_S + 1)
-    assert driver.gossip.rejected.keys() <= {"epoch not live"}, "only new neighbors relay data before they are admitted"
+    assert driver.gossip.rejected.keys() <= {"epoch not live"}, "only new neighbors relay data before they are accepted"
 
 
 def test_flapping_links_lose_no_data() -> None:
@@ -151,7 +151,7 @@ def test_a_conflict_seen_two_hops_away_ends_the_epoch() -> None:
     road.start("r3", journal=old)
     road.start("r1", "r2", "r4")
     road.run(15.0)
-    assert road.robots["r3"].endings == [COPY]
+    assert road.robots["r3"].endings == [OUTDATED_JOURNAL]
     since = road.now
     road.run(3.0)
     road.quiet = True

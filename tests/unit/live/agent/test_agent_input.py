@@ -32,7 +32,7 @@ def test_peers_receive_fused_odometry_and_no_gyro_samples(bench: Bench) -> None:
     bench.run(20.0, gyro=("r1",))
     assert {(m.gyro_aided, round(m.omega, 9)) for m in odometry(bench, "r2", "r1")} == {(True, 0.3)}
     assert {(m.gyro_aided, m.omega) for m in odometry(bench, "r1", "r2")} == {(False, 0.1)}
-    assert not first.remarks
+    assert not first.warnings
 
 
 def test_a_peer_that_cannot_read_gyro_aided_odometry_is_named(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -41,7 +41,7 @@ def test_a_peer_that_cannot_read_gyro_aided_odometry_is_named(bench: Bench, monk
     assert bundle_store.unwrap_bundle is unwrap_bundle
     monkeypatch.setattr(bundle_store, "unwrap_bundle", unwrap)  # Earlier releases read only version 1.
     bench.run(21.0, gyro=("r1",))
-    assert [fields for _, fields in first.remarks] == [{"upgrade": "r2"}]
+    assert [fields for _, fields in first.warnings] == [{"upgrade": "r2"}]
 
 
 def test_invalid_values_are_left_out_and_counted_by_reason(bench: Bench) -> None:

@@ -33,7 +33,7 @@ def test_every_repeat_is_counted_in_few_lines(gaps: list[tuple[str, float]]) -> 
             assert within >= SUMMARY_INTERVAL_S
             logged_at.setdefault(again, []).append(now)
             counted[again] += times
-    for again, times, _ in repeats.due(now, all_of_it=True):
+    for again, times, _ in repeats.due(now, flush_all=True):
         counted[again] += times
     assert counted == Counter(kind for kind, _ in gaps)
     for stamps in logged_at.values():
@@ -69,13 +69,13 @@ def test_the_handler_summarizes_repeats(monkeypatch: pytest.MonkeyPatch) -> None
         logger.warning("bad line", extra={"fields": {"line": f"\x1b {k}"}})
         logger.error("not taken", extra={"fields": {"from": "r2"}, "kind": f"r{k % 2}"})
         logger.info("as always")
-        handler.tell()
+        handler.write_summaries()
     lines = [json.loads(line) for line in stream.getvalue().splitlines()]
     assert Counter(line["event"] for line in lines) == {"bad line": 1, "not taken": 2, "as always": 500}
     stream.truncate(0)
     now[0] = 61.0
-    handler.tell()
-    handler.tell()
+    handler.write_summaries()
+    handler.write_summaries()
     counts = [json.loads(line) for line in stream.getvalue().strip("\x00").splitlines()]
     assert [(c["level"], c["event"], c["times"], c.get("of")) for c in counts] == [
         ("warning", "bad line", 499, None),

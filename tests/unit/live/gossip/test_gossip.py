@@ -1,4 +1,4 @@
-"""The gossip state machine: sending, requesting and admitting."""
+"""The gossip state machine: sending, requesting and accepting."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ import pytest
 
 from dgorl.live.gossip.gossip import Gossip, Reaction
 from dgorl.live.gossip.ingress import UNRECORDED_S
-from dgorl.live.gossip.messages import CHANNEL, MOST_INFLATED, Bundles, Digest, Message, Requests, packed, read, write
+from dgorl.live.gossip.messages import CHANNEL, MOST_INFLATED, Bundles, Digest, Message, Requests, compress, read, write
 from dgorl.live.gossip.sending import BYTES_PER_SECOND, MESSAGE_BYTES
-from dgorl.live.gossip.voice import Outgoing
+from dgorl.live.gossip.writer import Outgoing
 from dgorl.measurements import ClockReading
 from dgorl.protocol.bundles.bundle import Bundle, Sealed
 from dgorl.protocol.bundles.envelope import Reason, Rejected
@@ -27,13 +27,13 @@ EPOCH = {name: 100 + k for k, name in enumerate(NAMES, start=1)}
 class Team:
     """Gossip state machines that exchange messages without delay.
 
-    ``hears`` maps each robot to the robots that it receives from.
+    ``in_range`` maps each robot to the robots that it receives from.
     """
 
-    def __init__(self, *names: str, hears: dict[str, str] | None = None) -> None:
+    def __init__(self, *names: str, in_range: dict[str, str] | None = None) -> None:
         self.now = 0.0
         self.machines = {name: Gossip(name, EPOCH[name], ROSTER, UNSIGNED, CONFIGURATION) for name in names}
-        self.hears = {name: set((hears or {}).get(name, " ".join(names)).split()) - {name} for name in names}
+        self.in_range = {name: set((in_range or {}).get(name, " ".join(names)).split()) - {name} for name in names}
         self.sent: list[tuple[str, Message]] = []
         self.clocks: dict[str, dict[str, ClockReading]] = {name: {} for name in names}
         self.numbers = dict.fromkeys(names, 0)
@@ -42,7 +42,7 @@ class Team:
         for channel, payload in messages:
             self.sent.append((sender, read(channel, payload, sender, ROSTER, CONFIGURATION, LIMITS.message).message))
             for name, machine in self.machines.items():
-                if sender in self.hears[name]:
+                if sender in self.in_range[name]:
                     reaction = machine.receive(channel, sender, payload, self.now)
                     self.clocks[name] |= {reading.peer: reading for reading in reaction.clocks}
                     self.deliver(name, reaction.send)
@@ -68,12 +68,12 @@ class Team:
 
 
 def met(*names: str, **options: dict[str, str]) -> Team:
-    """Return a team whose robots have all admitted each other."""
+    """Return a team whose robots have all accepted each other."""
     team = Team(*names, **options)
     team.run(5.0, publish=True)
     team.run(1.0)
     for machine in team.machines.values():
-        assert all(machine._bundle_store.admission.current(name) == EPOCH[name] for name in names)
+        assert all(machine._bundle_store.registry.current(name) == EPOCH[name] for name in names)
         assert not machine.rejected
     team.sent.clear()
     return team
@@ -95,7 +95,7 @@ def test_a_bundle_is_not_relayed_when_all_robots_are_in_range() -> None:
 
 def test_relays_take_turns_and_each_bundle_is_relayed_once() -> None:
     """r1 and r4 are out of each other's range, and r2 and r3 are in range of both."""
-    team = met("r1", "r2", "r3", "r4", hears={"r1": "r2 r3", "r4": "r2 r3"})
+    team = met("r1", "r2", "r3", "r4", in_range={"r1": "r2 r3", "r4": "r2 r3"})
     for _ in range(8):
         team.publish("r1")
         team.run(0.5)
@@ -112,28 +112,28 @@ def test_digests_slow_down_when_idle_and_speed_up_after_a_reconnection() -> None
     team.sent.clear()
     team.run(20.0)
     assert 8 <= len(team.of(Digest, "r1")) <= 14
-    team.hears["r2"].discard("r1")
+    team.in_range["r2"].discard("r1")
     team.publish("r1")
     team.run(2.0)
-    team.hears["r2"].add("r1")
+    team.in_range["r2"].add("r1")
     team.sent.clear()
     team.run(3.0)
     assert bundles_in(team.of(Bundles, "r1")) == [("r1", 10)]
     for name in ("r1", "r2"):
-        team.hears[name].clear()
+        team.in_range[name].clear()
     team.run(10.0)
     team.sent.clear()
-    team.hears |= {"r1": {"r2"}, "r2": {"r1"}}
+    team.in_range |= {"r1": {"r2"}, "r2": {"r1"}}
     team.run(3.0)
     assert len(team.of(Digest, "r1")) >= 3, "a returning neighbor triggers a digest"
 
 
 def test_only_one_holder_is_asked_and_only_it_answers() -> None:
     team = met("r1", "r2", "r3", "r4")
-    team.hears["r4"].discard("r1")
+    team.in_range["r4"].discard("r1")
     sealed = team.publish("r1")
     team.run(0.2)
-    team.hears["r4"].add("r1")
+    team.in_range["r4"].add("r1")
     team.sent.clear()
     team.run(4.0)
     requests = team.of(Requests, "r4")
@@ -146,12 +146,12 @@ def test_only_one_holder_is_asked_and_only_it_answers() -> None:
 
 def test_another_holder_is_asked_when_one_is_silent() -> None:
     team = met("r1", "r2", "r3", "r4")
-    team.hears["r4"].discard("r1")
+    team.in_range["r4"].discard("r1")
     team.publish("r1")
     team.run(0.2)
-    team.hears["r4"].add("r1")
+    team.in_range["r4"].add("r1")
     for name in ("r1", "r2", "r3"):
-        team.hears[name].discard("r4")
+        team.in_range[name].discard("r4")
     team.run(4.0)
     asked = {robot for request in team.of(Requests, "r4") for robot, _ in request.wants}
     assert asked == {"r1", "r2", "r3"}
@@ -160,11 +160,11 @@ def test_another_holder_is_asked_when_one_is_silent() -> None:
 def test_a_late_joiner_receives_past_bundles_within_the_rate_limit() -> None:
     team = met("r1", "r2")
     team.machines["r3"] = Gossip("r3", EPOCH["r3"], ROSTER, UNSIGNED, CONFIGURATION)
-    team.hears |= {"r1": {"r2", "r3"}, "r2": {"r1", "r3"}, "r3": set()}
+    team.in_range |= {"r1": {"r2", "r3"}, "r2": {"r1", "r3"}, "r3": set()}
     team.clocks["r3"], team.numbers["r3"] = {}, 0
     for _ in range(170):
         team.run(0.5, publish=True)
-    team.hears["r3"] = {"r1", "r2"}
+    team.in_range["r3"] = {"r1", "r2"}
     team.sent.clear()
     team.run(10.0, publish=True)
     held = team.machines["r3"].holds()
@@ -196,11 +196,11 @@ def test_answers_are_bounded_in_rate() -> None:
 def test_compressed_bundles_round_trip_and_are_bounded() -> None:
     sealed = [seal(Bundle("t", "r1", EPOCH["r1"], k, 0, float(k)), UNSIGNED).data for k in range(20)]
     head = ("t", "r1", EPOCH["r1"], 1.0, 0, CONFIGURATION)
-    deflated = packed(sealed)
+    deflated = compress(sealed)
     assert isinstance(deflated, bytes)
     assert len(deflated) < sum(map(len, sealed)) / 2
     assert Bundles(*head, deflated).bundles() == sealed
-    assert packed([b"short"]) == [b"short"], "compression would not shorten the message"
+    assert compress([b"short"]) == [b"short"], "compression would not shorten the message"
     encode = msgspec.msgpack.encode
     for bad in (
         b"",
@@ -234,7 +234,7 @@ def test_a_superseded_epoch_is_rejected() -> None:
     sealed = seal(Bundle("t", "r2", later, 0, 0, team.now, clocks=(back,)), UNSIGNED)
     message = Bundles("t", "r2", later, team.now, 0, CONFIGURATION, [sealed.data])
     reaction = _receive(machine, message, team.now)
-    assert reaction.admitted == (("r2", later),)
+    assert reaction.accepted == (("r2", later),)
     assert reaction.new == (sealed,)
     old = Digest("t", "r2", EPOCH["r2"], team.now + 1, 0, CONFIGURATION, [], [])
     (shown,) = _receive(machine, old, team.now).send

@@ -87,7 +87,7 @@ def test_the_epoch_store_drops_old_bundles_and_remembers_their_numbers() -> None
     epoch_store = EpochStore(retention=10.0)
     assert all(epoch_store.add(sealed(k, 0.5 * k), now=0.5 * k) for k in range(100))
     assert list(epoch_store.kept) == [(79, 99)]
-    assert list(epoch_store.had) == [(0, 99)]
+    assert list(epoch_store.received) == [(0, 99)]
     assert not epoch_store.add(sealed(3, 1.5), now=50.0)
     assert epoch_store.data(78) is None
     assert epoch_store.data(79) is not None
@@ -121,7 +121,7 @@ def test_requests_go_to_one_holder_and_then_others_newest_first() -> None:
     wants, key = Missing(), ("r9", 7)
     missing = {key: Ranges([(0, 2 * AT_ONCE)])}
     wants.refresh([missing], now=0.0)
-    assert not wants.pressing(TRANSIT_S / 2)
+    assert not wants.has_overdue(TRANSIT_S / 2)
     assert wants.requests(lambda name: ["a", "b"], 1, TRANSIT_S / 2) == {}
     first = wants.requests(lambda name: ["a", "b"], 1, TRANSIT_S)
     asked = [n for of in first.values() for n in numbers(of[key])]
@@ -156,7 +156,7 @@ def test_push_mode_requests_name_one_holder_each_time() -> None:
     wants, key = Missing(), ("r9", 7)
     wants.refresh([{key: Ranges([(0, 40)])}], now=0.0)
     for k in range(20):
-        asked = wants.standing(lambda name: ["a", "b", "c"], TRANSIT_S + 0.25 * k)
+        asked = wants.push_mode_requests(lambda name: ["a", "b", "c"], TRANSIT_S + 0.25 * k)
         assert sum(of[key].count() for of in asked.values()) == 41
     assert set(asked) == {"a", "b", "c"}
 
@@ -178,14 +178,14 @@ def test_repeated_timestamps_are_detected() -> None:
 
 def test_the_bundles_that_a_neighbor_holds_are_recorded_in_bounded_memory() -> None:
     neighbor = Neighbor(("r2", 5))
-    neighbor.note_shown(Name("r1", 7, 3))
-    neighbor.note_shown(Name("r2", 5, 110))
-    neighbor.note_shown(Name("r2", 5, 114))
+    neighbor.note_sent_bundle(Name("r1", 7, 3))
+    neighbor.note_sent_bundle(Name("r2", 5, 110))
+    neighbor.note_sent_bundle(Name("r2", 5, 114))
     assert list(neighbor.holds["r1", 7]) == [(3, 3)]
     assert list(neighbor.holds["r2", 5]) == [(110, 114)], "a neighbor holds its own bundles without gaps"
     young = Neighbor(("r4", 2))
-    young.note_shown(Name("r4", 2, 3))
+    young.note_sent_bundle(Name("r4", 2, 3))
     assert list(young.holds["r4", 2]) == [(0, 3)], "a robot that has just started holds all its bundles"
     for k in range(20_000):
-        neighbor.note_shown(Name("r3", 1, 2 * k))
+        neighbor.note_sent_bundle(Name("r3", 1, 2 * k))
     assert len(neighbor.holds["r3", 1]) <= 4096

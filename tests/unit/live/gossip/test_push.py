@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dgorl.live.gossip.bundle_store import BundleStore
-from dgorl.live.gossip.epochs import EpochAdmission
+from dgorl.live.gossip.epochs import EpochRegistry
 from dgorl.live.gossip.messages import Requests
 from dgorl.live.gossip.neighbors import Links
 from dgorl.live.gossip.push import NOBODY, Demand, Pushes
@@ -39,7 +39,7 @@ def test_new_missing_bundles_are_pushed_first() -> None:
     assert list(pushes.next({names[20]: one}, bundle_store, None, now)) == [names[20]], (
         "higher loss causes more repeats"
     )
-    assert not pushes.next({names[20]: NOBODY.and_one(0.9).and_one(0.1)}, bundle_store, None, now)
+    assert not pushes.next({names[20]: NOBODY.with_robot(0.9).with_robot(0.1)}, bundle_store, None, now)
 
 
 def test_requested_bundles_get_a_share_of_the_pushes() -> None:
@@ -65,12 +65,12 @@ def test_requests_for_a_forgotten_epoch_are_ignored() -> None:
         Links(),
         ("r2", 7),
     )
-    bundle_store._admit_epoch(key)
+    bundle_store._accept_epoch(key)
     bundle_store.keep(seal(Bundle("t", *key, 0, 0, 1.0), UNSIGNED), 1.0)
     request = Requests("t", "r3", EPOCH["r3"], 1.0, 0, CONFIGURATION, [("r1", [(*key, [0, 0])])])
-    links.hear(request, 1.0)
+    links.note_message(request, 1.0)
     pushes.note_request(request, bundle_store, 1.0)
     assert set(pushes.lacking(bundle_store, links, 1.0)) == {Name(*key, 0)}
-    for epoch in range(100, 100 + EpochAdmission.KEPT):
-        bundle_store._admit_epoch(("r2", epoch))
+    for epoch in range(100, 100 + EpochRegistry.KEPT):
+        bundle_store._accept_epoch(("r2", epoch))
     assert pushes.lacking(bundle_store, links, 1.0) == {}

@@ -22,7 +22,7 @@ from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import IMU, TRANSFORMS, read_live_map
 from dgorl.live.ros2.middleware import NodeSettings, open_node
 from dgorl.live.ros2.settings import BridgeSettings
-from dgorl.live.telemetry.report import Carried, Move, Peer, Prediction, Report
+from dgorl.live.telemetry.report import Move, Peer, Prediction, Report, TrafficTotals
 from tests.support.bags.recorder import message, store
 from tests.support.ros2.inbox import Inbox
 
@@ -72,7 +72,7 @@ def live_map(folder: Path, robots: Mapping[str, Any]) -> Any:
 
 
 def report(peers: dict[str, Peer]) -> Report:
-    return Report("r1", 12.0, peers, "", tuple(peers), {}, Carried(0, 0, 0, 0, 0, None, 0), {}, 0.0)
+    return Report("r1", 12.0, peers, "", tuple(peers), {}, TrafficTotals(0, 0, 0, 0, 0, None, 0), {}, 0.0)
 
 
 def test_a_robot_that_joins_the_team_is_measured_and_published(tmp_path: Path, monkeypatch: Any) -> None:

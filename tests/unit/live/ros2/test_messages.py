@@ -13,7 +13,7 @@ from dgorl.errors import ConfigurationError
 from dgorl.estimate import Status
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.settings import check_ros_names, ros_name
-from dgorl.live.telemetry.report import Carried, Peer, Report, Upper
+from dgorl.live.telemetry.report import Peer, Report, TrafficTotals, Upper
 
 SPREAD: Upper = (0.04, 0.01, 0.002, 0.09, -0.003, 0.01)
 HEADER = messages.header(12.000000001, "r1/base_link")
@@ -21,7 +21,7 @@ HEADER = messages.header(12.000000001, "r1/base_link")
 
 def report(status: Status, reason: str = "") -> Report:
     peer = Peer((3.0, -1.0, pi / 2), SPREAD, status, 1.0, 0.1, reason, "")
-    return Report("r1", 12.000000001, {"r2": peer}, "", (), {}, Carried(0, 0, 0, 0, 0, None, 0), {}, 0.0)
+    return Report("r1", 12.000000001, {"r2": peer}, "", (), {}, TrafficTotals(0, 0, 0, 0, 0, None, 0), {}, 0.0)
 
 
 def test_the_covariance_is_symmetric_and_uses_the_ros_layout() -> None:

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from dgorl.estimate import LearnedParameter, Status
-from dgorl.live.telemetry.report import Carried, Clock, Peer, Place, Report, Sensors
+from dgorl.live.telemetry.report import Clock, Hypothesis, Peer, Report, Sensors, TrafficTotals
 from dgorl.live.telemetry.telemetry import (
     LARGEST_TELEMETRY,
     MOST_HYPOTHESES,
@@ -40,7 +40,7 @@ def peer(**changes: object) -> Peer:
 
 
 def report(peers: dict[str, Peer], sent: int = 0, **changes: object) -> Report:
-    carried = Carried(3, sent, 5, 2 * sent, 0, None, 1)
+    carried = TrafficTotals(3, sent, 5, 2 * sent, 0, None, 1)
     fields = {
         "robot": "r1",
         "stamp": 10.0,
@@ -58,7 +58,7 @@ def telemetry_writer(robot: str = "r1", team: str = "lab") -> TelemetryWriter:
 
 
 def test_telemetry_matches_the_report_to_a_millimeter() -> None:
-    hypotheses = tuple(Place(0.9 / 2**k, (k, 0.5, 0.1), COVARIANCE) for k in range(6))
+    hypotheses = tuple(Hypothesis(0.9 / 2**k, (k, 0.5, 0.1), COVARIANCE) for k in range(6))
     uncertain = peer(status=Status.AMBIGUOUS, age=None, reason="why", resolve_by="what", hypotheses=hypotheses)
     peers = {"r2": peer(), "r3": uncertain, "r4": peer(pose=None, covariance=None)}
     payload = telemetry_writer().due(report(peers), {"r2": 0.25}, 10.02)
@@ -119,7 +119,7 @@ def test_non_finite_numbers_are_clipped() -> None:
 
 
 def test_the_largest_team_fits() -> None:
-    words, hypothesis = "x" * 500, Place(0.5, (1e9, 1e9, 1e9), (1e20, 1.0, 1.0, 1e20, 1.0, 1e20))
+    words, hypothesis = "x" * 500, Hypothesis(0.5, (1e9, 1e9, 1e9), (1e20, 1.0, 1.0, 1e20, 1.0, 1e20))
     uncertain = peer(status=Status.UNOBSERVABLE, reason=words, resolve_by=words, hypotheses=(hypothesis,) * 9)
     peers = {f"{k:064d}": uncertain for k in range(64)}
     payload = telemetry_writer().due(report(peers, present=tuple("y" * 99 for _ in range(9999))), {}, 1.0)

@@ -18,31 +18,31 @@ def there(*result: tuple[str, str]) -> Addresses:
 
 def test_addresses_may_appear_late_and_disappear() -> None:
     seen = Interfaces(Network())
-    assert seen.look(there(LO)) is Advice.WAIT
-    assert seen.look(there(LO, WIFI)) is Advice.JOIN
-    assert seen.look(there(LO, WIFI)) is None
-    assert seen.look(there(LO)) is Advice.WAIT
-    assert seen.look(there(LO, WIFI)) is None, "its sockets use the same address"
-    assert seen.look(there(LO, WIFI, WIRE)) is Advice.BEGIN_ANEW
-    assert seen.look(there(LO, WIRE)) is Advice.BEGIN_ANEW
+    assert seen.check(there(LO)) is Advice.WAIT
+    assert seen.check(there(LO, WIFI)) is Advice.JOIN
+    assert seen.check(there(LO, WIFI)) is None
+    assert seen.check(there(LO)) is Advice.WAIT
+    assert seen.check(there(LO, WIFI)) is None, "its sockets use the same address"
+    assert seen.check(there(LO, WIFI, WIRE)) is Advice.BEGIN_ANEW
+    assert seen.check(there(LO, WIRE)) is Advice.BEGIN_ANEW
 
 
 @pytest.mark.parametrize("named", ["wlan0", "192.168.7.4"])
 def test_only_the_discovery_interface_matters(named: str) -> None:
     seen = Interfaces(Network(interface=named))
-    assert seen.look(there(LO, WIRE)) is Advice.WAIT
-    assert seen.look(there(LO, WIFI)) is Advice.JOIN
-    assert seen.look(there(LO, WIFI, WIRE)) is None
+    assert seen.check(there(LO, WIRE)) is Advice.WAIT
+    assert seen.check(there(LO, WIFI)) is Advice.JOIN
+    assert seen.check(there(LO, WIFI, WIRE)) is None
 
 
 def test_a_loopback_interface_may_be_named() -> None:
-    assert Interfaces(Network(interface="lo")).look(there(LO)) is Advice.JOIN
+    assert Interfaces(Network(interface="lo")).check(there(LO)) is Advice.JOIN
 
 
 def test_addresses_are_ignored_without_multicast() -> None:
     seen = Interfaces(Network(multicast=False))
-    assert seen.look(there()) is Advice.JOIN
-    assert seen.look(there(WIFI)) is None
+    assert seen.check(there()) is Advice.JOIN
+    assert seen.check(there(WIFI)) is None
 
 
 def test_the_machines_addresses_are_listed(monkeypatch: pytest.MonkeyPatch) -> None:

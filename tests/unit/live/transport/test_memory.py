@@ -11,7 +11,7 @@ def test_only_robots_in_range_receive() -> None:
     def receivers(robot: str) -> list[str]:
         return [f"r{k}" for k in (positions[robot] // 10 - 1, positions[robot] // 10 + 1)]
 
-    air = Air(hearers=receivers)
+    air = Air(receivers=receivers)
     robots = {name: air.transport(name) for name in positions}
     robots["r5"].send("digest", b"here")
     assert {name for name, robot in robots.items() if robot.poll()} == {"r4", "r6"}
@@ -24,7 +24,7 @@ def test_only_robots_in_range_receive() -> None:
 
 
 def test_two_machines_with_the_same_name_receive_each_others_messages() -> None:
-    air = Air(hearers=lambda robot: ())
+    air = Air(receivers=lambda robot: ())
     one, other = air.transport("r1"), air.transport("r1")
     one.send("digest", b"it is me")
     assert not one.poll()

@@ -24,7 +24,7 @@ from dgorl.measurements import (
     Rssi,
     known_at,
 )
-from dgorl.protocol.bundles.bundle import track_epoch
+from dgorl.protocol.bundles.bundle import segment_epoch
 from dgorl.protocol.bundles.bundler import CLOCK_SAMPLE_INTERVAL_S, MOST_CLOCK_SAMPLES, Bundler, merge_rows
 from dgorl.protocol.bundles.wire import LIMITS, open_sealed, seal
 from tests.unit.protocol.bundles.test_bundles import COVARIANCE, KEYS, ROSTER
@@ -48,14 +48,14 @@ def test_future_measurements_wait_for_a_later_bundle() -> None:
     assert (second.sequence, second.cut, len(second.odometry), len(second.readings)) == (1, 1.0, 1, 1)
     assert cutter.cut(1.5) == ()
     assert cutter.sequence == 2, "a sequence number is used only when a bundle is created"
-    assert first.odometry[0].epoch == track_epoch(9, 0)
+    assert first.odometry[0].epoch == segment_epoch(9, 0)
 
 
 def test_a_restarted_bundler_continues_its_numbering() -> None:
     cutter = bundler(sequence=17, track=2)
     cutter.add(step(0.0, 0.5))
     (bundle,) = cutter.cut(0.5)
-    assert (bundle.sequence, bundle.track, bundle.odometry[0].epoch) == (17, 2, track_epoch(9, 2))
+    assert (bundle.sequence, bundle.track, bundle.odometry[0].epoch) == (17, 2, segment_epoch(9, 2))
 
 
 def test_a_kidnapping_starts_a_new_trajectory_segment() -> None:
@@ -64,7 +64,7 @@ def test_a_kidnapping_starts_a_new_trajectory_segment() -> None:
         cutter.add(step(0.1 * k, 0.1 * (k + 1)))
     cutter.add(Rssi("r2", "r1", 0.2, -50.0))
     cutter.add(Rssi("r2", "r1", 0.9, -50.0))
-    cutter.moved(0.55)
+    cutter.note_kidnapping(0.55)
     before, after = cutter.cut(1.0)
     assert (before.track, after.track) == (0, 1)
     assert len(before.odometry) == 5
@@ -76,7 +76,7 @@ def test_a_kidnapping_starts_a_new_trajectory_segment() -> None:
     cutter.add(step(1.0, 1.1))
     (late,) = cutter.cut(1.5)
     assert (late.track, len(late.odometry)) == (1, 1), "late odometry of the previous segment is dropped"
-    cutter.moved(9.0)
+    cutter.note_kidnapping(9.0)
     cutter.add(step(1.5, 2.0))
     assert cutter.cut(2.0)[0].track == 1, "a move in the future does not end the segment yet"
 
@@ -99,14 +99,14 @@ def test_large_batches_are_split_without_loss() -> None:
     rows += [Range("r1", "r2", 0.02 * (k + 1), 1.0 + k / 7, 0.1) for k in range(2000)]
     for row in rows:
         cutter.add(row)
-    cutter.heard([ClockReading("r1", 9, "r2", 5, 1.0, 1.1)])
+    cutter.add_clock_samples([ClockReading("r1", 9, "r2", 5, 1.0, 1.1)])
     parts = cutter.cut(50.0)
     assert len(parts) > 10
     assert [b.sequence for b in parts] == list(range(len(parts)))
     assert all(len(seal(b, KEYS["r1"]).data) <= LIMITS.bundle for b in parts)
     back = [m for b in parts for m in open_sealed(seal(b, KEYS["r1"]).data, ROSTER).bundle.measurements]
     assert sorted(map(known_at, back)) == sorted(map(known_at, rows))
-    assert set(back) == {replace(m, epoch=track_epoch(9, 0)) if isinstance(m, Odometry) else m for m in rows}
+    assert set(back) == {replace(m, epoch=segment_epoch(9, 0)) if isinstance(m, Odometry) else m for m in rows}
     assert sum(len(b.clocks) for b in parts) == 1
     assert not cutter.dropped
 
@@ -115,7 +115,7 @@ def test_the_fastest_clock_sample_is_published_at_a_limited_rate() -> None:
     cutter, samples = bundler(), []
     for k in range(1, 41):
         now = 0.5 * k
-        cutter.heard(ClockReading("r1", 9, "r2", 5, now - delay, now) for delay in (0.3, 0.1, 0.2))
+        cutter.add_clock_samples(ClockReading("r1", 9, "r2", 5, now - delay, now) for delay in (0.3, 0.1, 0.2))
         samples += [c for b in cutter.cut(now) for c in b.clocks]
     assert all(c.received - c.sent == pytest.approx(0.1) for c in samples)
     assert len(samples) == pytest.approx(20 / CLOCK_SAMPLE_INTERVAL_S, abs=1)
@@ -126,7 +126,7 @@ def test_clock_samples_of_many_peers_take_turns() -> None:
     peers = [f"r{k}" for k in range(2, 202)]
     for k in range(8):
         now = 0.5 * k
-        cutter.heard(ClockReading("r1", 9, peer, 5, now, now + 0.001) for peer in peers)
+        cutter.add_clock_samples(ClockReading("r1", 9, peer, 5, now, now + 0.001) for peer in peers)
         (bundle,) = cutter.cut(now)
         assert len(bundle.clocks) == MOST_CLOCK_SAMPLES
         samples += [c.peer for c in bundle.clocks]

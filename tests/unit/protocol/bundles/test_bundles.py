@@ -20,7 +20,7 @@ from dgorl.measurements import (
     Range,
     Rssi,
 )
-from dgorl.protocol.bundles.bundle import Bundle, Name, track_epoch
+from dgorl.protocol.bundles.bundle import Bundle, Name, segment_epoch
 from dgorl.protocol.bundles.envelope import Reason, Rejected
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster, generate
 from dgorl.protocol.bundles.wire import LIMITS, NUMBERS, SizeLimits, encode, open_sealed, seal, size
@@ -38,7 +38,7 @@ whole = st.integers(0, 2**64 - 1)
 @st.composite
 def bundles(draw: st.DrawFn) -> Bundle:
     epoch, track, cut = draw(whole), draw(st.integers(0, 5)), 2e9
-    at = track_epoch(epoch, track)
+    at = segment_epoch(epoch, track)
     twist = st.builds(
         lambda start, length, v, omega: Odometry("r1", start, start + length, v, omega, at),
         stamp, st.floats(0.001, 1), number, number,
@@ -89,7 +89,7 @@ def test_a_bundle_round_trips_exactly(bundle: Bundle) -> None:
 
 
 def a_bundle(**changes: object) -> Bundle:
-    at = track_epoch(9, 0)
+    at = segment_epoch(9, 0)
     steps = tuple(Odometry("r1", 0.1 * k, 0.1 * (k + 1), 0.3 + k / 7, 0.1, at) for k in range(5))
     return replace(Bundle("t", "r1", 9, 3, 0, 0.5, steps, readings=(Rssi("r2", "r1", 0.5, -60.0),)), **changes)
 
@@ -166,7 +166,7 @@ def test_a_typical_bundle_is_small() -> None:
     """The bundle holds five twists of 0.1 s, and an RSSI value and a clock sample of each of four peers."""
     peers = [f"r{k}" for k in range(2, 6)]
     start = 1.7e9 + 0.123
-    at = track_epoch(2**63 + 5, 0)
+    at = segment_epoch(2**63 + 5, 0)
     bundle = Bundle(
         "team", "r1", 2**63 + 5, 400, 0, start + 0.5,
         tuple(Odometry("r1", start + k / 10, start + (k + 1) / 10, 0.3 + k / 7, 0.1 + k / 7, at) for k in range(5)),
@@ -178,7 +178,7 @@ def test_a_typical_bundle_is_small() -> None:
 
 
 def test_segment_epochs_are_distinct_and_fit_53_bits() -> None:
-    epochs = {track_epoch(e, k) for e in (0, 1, 2**64 - 1) for k in range(100)}
+    epochs = {segment_epoch(e, k) for e in (0, 1, 2**64 - 1) for k in range(100)}
     assert len(epochs) == 300
     assert max(epochs) < 2**53
 

@@ -42,7 +42,7 @@ def test_a_database_that_lost_its_last_entries_does_not_reuse_sequence_numbers(p
     shutil.copyfile(path.with_name(path.name + "-mark"), older.with_name(older.name + "-mark"))
     again = open_journal(older)
     assert (again.epoch, again.next_sequence) == (journal.epoch, 9)
-    assert "has lost its end; own bundles up to 8 were sent, up to 3 are here" in again.notices[0]
+    assert "is truncated: bundles up to 8 were sent, but it ends at 3" in again.notices[0]
     again.close()
 
 
@@ -181,7 +181,7 @@ def kill_repeatedly(path: Path, times: int, seed: int) -> None:
         own = {(n.epoch, n.sequence): data for n, data in zip(names, journal.known, strict=True) if n.robot == "r1"}
         assert {name: own[name] for name in sent} == sent
         journal.close()
-    recorded = [tick.now for run_record in contents(path).stories for tick in run_record.ticks]
+    recorded = [tick.now for run_record in contents(path).runs for tick in run_record.ticks]
     assert set(ticks) <= set(recorded)
     assert recorded == sorted(recorded)
 

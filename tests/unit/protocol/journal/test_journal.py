@@ -46,7 +46,7 @@ def test_a_new_journal_begins_an_epoch_of_its_own(tmp_path):
     epochs = set()
     for k in range(3):
         journal = open_journal(tmp_path / f"{k}.journal")
-        assert (journal.next_sequence, journal.known, journal.admitted, journal.last) == (0, (), frozenset(), None)
+        assert (journal.next_sequence, journal.known, journal.accepted, journal.last) == (0, (), frozenset(), None)
         assert f"a new epoch begins, {journal.epoch:016x}" in journal.notices[0]
         epochs.add(journal.epoch)
         journal.close()
@@ -58,12 +58,12 @@ def test_a_reopened_journal_resumes_its_epoch(path):
     journal = open_journal(path)
     arrived = record_updates(journal, 10)
     epoch = journal.epoch
-    journal.receive(make_bundle("r2", 5, 0, 4.5))  # This bundle is received but not admitted.
+    journal.receive(make_bundle("r2", 5, 0, 4.5))  # This bundle is received but not accepted.
     journal.close()
     journal = open_journal(path)
     assert (journal.epoch, journal.next_sequence, journal.notices, journal.last) == (epoch, 10, (), 4.5)
     assert journal.known == (*arrived, make_bundle("r2", 5, 0, 4.5).data)
-    assert journal.admitted == {("r1", epoch), ("r2", 2**64 - 1), ("r3", 2**64 - 1)}
+    assert journal.accepted == {("r1", epoch), ("r2", 2**64 - 1), ("r3", 2**64 - 1)}
     assert [open_sealed(data, ROSTER).bundle.sequence for data in journal.known[:3]] == [0, 0, 0]
     journal.close()
 
@@ -181,7 +181,7 @@ def test_a_missing_or_damaged_mark_file_starts_a_new_epoch_and_keeps_the_bundles
     assert again.epoch != journal.epoch
     assert again.next_sequence == 0
     assert again.known == tuple(arrived)
-    assert "its mark" in again.notices[0]
+    assert "its -mark file" in again.notices[0]
     again.close()
 
 
@@ -198,7 +198,7 @@ def test_rotation_limits_the_size_and_keeps_the_needed_entries(path):
     assert path.stat().st_size <= limit + 8 * 4096
     result = contents(path)
     assert result.dropped >= 1000
-    (run_record,) = result.stories
+    (run_record,) = result.runs
     assert run_record.run.starts == (START,)
     assert run_record.ticks[-1].now == 299.5
     assert run_record.ticks[0].now < 299.5 - 20.0

@@ -40,8 +40,8 @@ def crash_copy(path: Path) -> Path:
     return shutil.copytree(path.parent, path.parent / "copy", ignore=shutil.ignore_patterns("copy")) / path.name
 
 
-def admitted(path: Path) -> list[int]:
-    return [b.sequence for run in contents(path).stories for update in run.ticks for b in update.bundles]
+def accepted(path: Path) -> list[int]:
+    return [b.sequence for run in contents(path).runs for update in run.ticks for b in update.bundles]
 
 
 @pytest.mark.parametrize("updates", [3, 200])
@@ -49,11 +49,11 @@ def test_buffered_entries_are_readable_and_survive_a_crash(path: Path, updates: 
     with closing(open_journal(path)) as journal:
         journal.set_buffering(True)
         write(journal, updates)
-        assert admitted(path) == list(range(updates))
+        assert accepted(path) == list(range(updates))
         copy = crash_copy(path)
     with closing(open_journal(copy)) as resumed:
         assert (resumed.epoch, resumed.next_sequence, resumed.notices) == (journal.epoch, updates, ())
-    assert admitted(copy) == admitted(path) == list(range(updates))
+    assert accepted(copy) == accepted(path) == list(range(updates))
     assert not list(path.parent.rglob("*-pending"))
 
 
@@ -78,10 +78,10 @@ def test_a_truncated_or_outdated_pending_file_adds_no_wrong_entries(path: Path) 
         write(journal, 3)
         saved = pending.read_bytes()
         pending.write_bytes(saved[:-3])
-        assert admitted(path) == [0, 1]
+        assert accepted(path) == [0, 1]
     pending.write_bytes(saved)
     open_journal(path).close()
-    assert admitted(path) == [0, 1, 2]
+    assert accepted(path) == [0, 1, 2]
 
 
 @pytest.mark.parametrize("ends_buffered", [True, False])
@@ -104,4 +104,4 @@ def test_a_reader_in_another_process_does_not_detach_the_write_ahead_log(path: P
         write(journal, 2)
         subprocess.run([sys.executable, "-I", "-S", "-c", program, path], check=True)
         write(journal, 2)
-        assert admitted(crash_copy(path)) == [0, 1, 2, 3]
+        assert accepted(crash_copy(path)) == [0, 1, 2, 3]

@@ -8,7 +8,6 @@ from hypothesis import strategies as st
 
 from dgorl import Localizer, Odometry, Range
 from dgorl.configuration import Configuration
-from dgorl.live.agent import feed
 from dgorl.live.agent.feed import FUTURE_BYTES, Feed
 from dgorl.protocol.bundles.bundle import Bundle, Name, Sealed
 from dgorl.protocol.bundles.keys import UNSIGNED
@@ -53,90 +52,90 @@ def sealed(sequence: int, begin: float, end: float, reading: float | None = None
     return Sealed(b"", Bundle("lab", "r2", 1, sequence, 0, max(end, reading or end), rows, readings=ranges))
 
 
-def test_bundles_are_admitted_once_and_in_sequence_order():
-    admission = Feed(Configuration())
+def test_bundles_are_accepted_once_and_in_sequence_order():
+    feed = Feed(Configuration())
     first, second = sealed(1, 0.5, 1.0), sealed(0, 0.0, 0.5)
     for bundle in (first, second, first):
-        admission.offer(bundle)
-    assert admission.due(1.0, takes_late=True) == (second, first)
-    admission.offer(second)
-    assert admission.due(1.5, takes_late=True) == ()
-    assert admission.data == "r2:0000000000000001.0-1"
+        feed.offer(bundle)
+    assert feed.due(1.0, takes_late=True) == (second, first)
+    feed.offer(second)
+    assert feed.due(1.5, takes_late=True) == ()
+    assert feed.data == "r2:0000000000000001.0-1"
 
 
 def test_future_bundles_wait():
-    admission = Feed(Configuration())
-    admission.offer(sealed(0, 0.0, 2.0))
-    assert admission.due(1.9, takes_late=True) == ()
-    assert admission.data == ""
-    assert len(admission.due(2.0, takes_late=True)) == 1
+    feed = Feed(Configuration())
+    feed.offer(sealed(0, 0.0, 2.0))
+    assert feed.due(1.9, takes_late=True) == ()
+    assert feed.data == ""
+    assert len(feed.due(2.0, takes_late=True)) == 1
 
 
 @pytest.mark.parametrize(("missing", "waits"), [(1, False), (2, False), (3, True), (9, True)])
 def test_a_bundle_waits_for_its_missing_predecessor(missing, waits):
     """Each bundle covers 0.5 s. Up to two missing bundles leave a gap of at most 1 s, which causes no wait."""
-    admission, last = Feed(Configuration()), 5 + missing
+    feed, last = Feed(Configuration()), 5 + missing
     bundles = [sealed(k, 0.5 * k, 0.5 * (k + 1)) for k in range(last + 2)]
     now = bundles[-1].bundle.cut
     for k in (*range(5), last, last + 1):
-        admission.offer(bundles[k])
-    assert len(admission.due(now, takes_late=True)) == (5 if waits else 7)
+        feed.offer(bundles[k])
+    assert len(feed.due(now, takes_late=True)) == (5 if waits else 7)
     for k in range(5, last):
-        admission.offer(bundles[k])
-    result = admission.due(now + 0.5, takes_late=True)
+        feed.offer(bundles[k])
+    result = feed.due(now + 0.5, takes_late=True)
     assert result == tuple(bundles[5:] if waits else bundles[5:last])
 
 
 def test_waiting_for_a_predecessor_times_out():
-    admission = Feed(Configuration())
+    feed = Feed(Configuration())
     for k in (0, 1, 7, 8):
-        admission.offer(sealed(k, 0.5 * k, 0.5 * (k + 1)))
-    assert len(admission.due(4.5, takes_late=True)) == 2
-    assert len(admission.due(11.5, takes_late=True)) == 0
-    assert len(admission.due(12.0, takes_late=True)) == 0
-    assert len(admission.due(12.5, takes_late=True)) == 2
+        feed.offer(sealed(k, 0.5 * k, 0.5 * (k + 1)))
+    assert len(feed.due(4.5, takes_late=True)) == 2
+    assert len(feed.due(11.5, takes_late=True)) == 0
+    assert len(feed.due(12.0, takes_late=True)) == 0
+    assert len(feed.due(12.5, takes_late=True)) == 2
 
 
 def test_the_final_update_waits_for_nothing():
-    admission = Feed(Configuration())
+    feed = Feed(Configuration())
     for k in (0, 7):
-        admission.offer(sealed(k, 0.5 * k, 0.5 * (k + 1)))
-    assert len(admission.due(4.5, takes_late=True, final=True)) == 2
+        feed.offer(sealed(k, 0.5 * k, 0.5 * (k + 1)))
+    assert len(feed.due(4.5, takes_late=True, final=True)) == 2
 
 
 def test_late_bundles_wait_for_an_update_that_accepts_them():
-    admission = Feed(Configuration())
+    feed = Feed(Configuration())
     late = sealed(0, 20.0, 21.0, reading=21.6)  # At 31.5 s its odometry is late, but its range is not.
-    admission.offer(late)
-    assert [admission.due(now, takes_late=False) for now in (31.5, 35.5)] == [(), ()]
-    assert admission.due(36.0, takes_late=True) == (late,)
+    feed.offer(late)
+    assert [feed.due(now, takes_late=False) for now in (31.5, 35.5)] == [(), ()]
+    assert feed.due(36.0, takes_late=True) == (late,)
 
 
 def test_late_bundles_are_passed_on_together():
-    admission = Feed(Configuration())
-    admission.due(29.5, takes_late=True)
+    feed = Feed(Configuration())
+    feed.due(29.5, takes_late=True)
     late = [sealed(k, 10.0 + k, 11.0 + k) for k in range(9)]
     taken = []
     for k in range(9):  # Late bundles are collected for 2 s, and more keep arriving.
-        admission.offer(late[k])
-        taken.append(len(admission.due(30.0 + 0.5 * k, takes_late=True)))
+        feed.offer(late[k])
+        taken.append(len(feed.due(30.0 + 0.5 * k, takes_late=True)))
     assert taken == [0, 0, 0, 0, 5, 0, 0, 0, 0]
-    assert admission.due(34.5, takes_late=False) == ()
-    assert admission.due(35.0, takes_late=True) == tuple(late[5:])
-    admission.offer(sealed(9, 34.0, 34.5))
-    assert len(admission.due(35.5, takes_late=True)) == 1  # This bundle is not late.
+    assert feed.due(34.5, takes_late=False) == ()
+    assert feed.due(35.0, takes_late=True) == tuple(late[5:])
+    feed.offer(sealed(9, 34.0, 34.5))
+    assert len(feed.due(35.5, takes_late=True)) == 1  # This bundle is not late.
 
 
 def test_bundles_older_than_the_history_are_refused():
-    admission = Feed(Configuration(history=60.0))
-    admission.offer(sealed(0, 39.5, 40.5))
-    assert admission.due(100.0, takes_late=True) == ()
-    assert admission.rejected == {"too late": 1}
-    admission.offer(sealed(1, 40.0, 41.0))
-    assert len(admission.due(100.5, takes_late=True)) == 0
-    assert len(admission.due(101.0, takes_late=True)) == 0
-    assert admission.rejected == {"too late": 2}
-    assert admission.data == ""
+    feed = Feed(Configuration(history=60.0))
+    feed.offer(sealed(0, 39.5, 40.5))
+    assert feed.due(100.0, takes_late=True) == ()
+    assert feed.rejected == {"too late": 1}
+    feed.offer(sealed(1, 40.0, 41.0))
+    assert len(feed.due(100.5, takes_late=True)) == 0
+    assert len(feed.due(101.0, takes_late=True)) == 0
+    assert feed.rejected == {"too late": 2}
+    assert feed.data == ""
 
 
 @settings(max_examples=30, deadline=None)
@@ -144,15 +143,15 @@ def test_bundles_older_than_the_history_are_refused():
 def test_the_localizer_accepts_all_that_the_feed_passes_on_immediately(bundles):
     """For any arrival times, the pending queue is empty after each update and nothing is rejected."""
     configuration = Configuration(history=45.0)
-    admission, localizer = Feed(configuration), Localizer("r1", configuration)
+    feed, localizer = Feed(configuration), Localizer("r1", configuration)
     arrivals = sorted((begin + delay, k, begin) for k, (begin, delay) in enumerate(bundles))
     given_, taken = 0, 0
     for now in (0.5 * k for k in range(320)):
         while given_ < len(arrivals) and arrivals[given_][0] <= now:
             _, k, begin = arrivals[given_]
-            admission.offer(sealed(k, begin, begin + 0.5, reading=begin + 0.25))
+            feed.offer(sealed(k, begin, begin + 0.5, reading=begin + 0.25))
             given_ += 1
-        due = admission.due(now, takes_late=localizer.team.takes_late(now))
+        due = feed.due(now, takes_late=localizer.team.takes_late(now))
         taken += len(due)
         for bundle in due:
             for measurement in bundle.bundle.measurements:
@@ -160,25 +159,25 @@ def test_the_localizer_accepts_all_that_the_feed_passes_on_immediately(bundles):
         localizer.update(now)
         assert not localizer.team.history._pending
         assert not localizer.team.history.rejected
-    assert taken + admission.rejected["too late"] == len(bundles)
+    assert taken + feed.rejected["too late"] == len(bundles)
 
 
 def test_future_bundles_take_bounded_memory(monkeypatch):
-    """Bundles with timestamps far in the future are stored separately, and are admitted normally when due."""
+    """Bundles with timestamps far in the future are stored separately, and are accepted normally when due."""
 
     def bundle_at(number: int, stamp: float) -> Sealed:
         rows = tuple(Range("r2", "r1", stamp, 3.0 + k) for k in range(200))
         return seal(Bundle("t", "r2", 7, number, 0, stamp, (), rows), UNSIGNED)
 
-    monkeypatch.setattr(feed, "FUTURE_BYTES", FUTURE_BYTES // 10)
-    admission = Feed(Configuration())
+    monkeypatch.setattr("dgorl.live.agent.feed.FUTURE_BYTES", FUTURE_BYTES // 10)
+    feed = Feed(Configuration())
     fit = FUTURE_BYTES // 10 // len(bundle_at(300, 10_300.0).data)
     for number in range(300, 300 + fit + 50):
-        admission.offer(bundle_at(number, 10_000.0 + number))
-        assert admission.due(1.0, takes_late=True) == ()
-        assert not admission._waiting
-    lost = admission.rejected["ahead of the clock"]
+        feed.offer(bundle_at(number, 10_000.0 + number))
+        assert feed.due(1.0, takes_late=True) == ()
+        assert not feed._waiting
+    lost = feed.rejected["ahead of the clock"]
     assert 40 <= lost <= 60, "the pending queue holds as much as its limit allows"
-    assert admission.due(10_300.0 + lost - 0.5, takes_late=True) == ()
-    (first,) = admission.due(10_300.0 + lost, takes_late=True)
+    assert feed.due(10_300.0 + lost - 0.5, takes_late=True) == ()
+    (first,) = feed.due(10_300.0 + lost, takes_late=True)
     assert first == bundle_at(300 + lost, 10_300.0 + lost), "the newest were kept"

@@ -31,12 +31,15 @@ class MessageWriter:
         self._proved: dict[str, float] = {}
 
     def head(self, now: float) -> tuple[str, str, int, float, int, bytes]:
-        """Return the header fields of the next message. Timestamps increase by at least 1 µs."""
+        """Return the next message's header: team, robot, epoch, send time, counter and hash of the team file.
+
+        Send times increase by at least 1 µs, because receivers reject a repeated one as a replay.
+        """
         self._stamp = max(now, self._stamp + 1e-6)
         self._number = (self._number + 1) % Losses.MODULUS
         return self.roster.team, *self._key, short(self._stamp), self._number, self.configuration
 
-    def say(self, message: Message) -> Outgoing:
+    def sign(self, message: Message) -> Outgoing:
         """Encode and sign a message."""
         return Outgoing(CHANNEL[type(message)], write(message, self._signer))
 
@@ -49,7 +52,7 @@ class MessageWriter:
         if not proof or now < self._proved.get(robot, -float("inf")) + PROOF_INTERVAL_S:
             return ()
         self._proved[robot] = now
-        return (self.say(Bundles(*self.head(now), proof)),)
+        return (self.sign(Bundles(*self.head(now), proof)),)
 
 
 SHORTEST_INTERVAL_S, LONGEST_INTERVAL_S = 0.5, 2.0
@@ -63,9 +66,10 @@ PUSH_MODE_INTERVAL_S = 0.15
 
 
 class Digests:
-    """Schedules digests. They are frequent while data is missing or a robot is new, and back off otherwise.
+    """Schedules the messages (digests) in which a robot lists the bundles that it holds.
 
-    ``seed`` initializes the random jitter that keeps robots from sending at the same time.
+    They are frequent while data is missing or a robot is new, and back off otherwise. ``seed`` initializes the random
+    jitter that keeps robots from sending at the same time.
     """
 
     def __init__(self, seed: str) -> None:
@@ -73,22 +77,22 @@ class Digests:
         self._after, self._next = SHORTEST_INTERVAL_S, -inf
 
     def due(self, now: float) -> bool:
-        """Return whether a digest is due at ``now`` seconds."""
+        """Return whether it is time to send the list of held bundles, at ``now`` seconds."""
         return now >= self._next
 
-    def hasten(self, now: float) -> None:
-        """Schedule a digest soon, and return to the shortest interval."""
+    def send_soon(self, now: float) -> None:
+        """Send the next list of held bundles within half a second, and return to the shortest interval."""
         self._after = SHORTEST_INTERVAL_S
         self._next = min(self._next, now + SHORTEST_INTERVAL_S * self._random.random())
 
-    def note_sent(self, now: float, *, pressing: bool, pushing: bool, unmet: bool) -> None:
-        """Record that a digest was sent, and schedule the next one.
+    def note_sent(self, now: float, *, has_overdue: bool, pushing: bool, is_discovering: bool) -> None:
+        """Record that the list of held bundles was sent, and schedule the next one.
 
-        The interval is shorter while bundles are overdue (``pressing``), in push mode (``pushing``), and during startup
-        until every peer has sent a message (``unmet``).
+        The interval is shorter while bundles are overdue (``has_overdue``), on very lossy links (``pushing``), and
+        during startup until every peer has sent a message (``is_discovering``).
         """
-        if pressing:
+        if has_overdue:
             self._after = SHORTEST_INTERVAL_S
-        after = PUSH_MODE_INTERVAL_S if pushing else STARTUP_INTERVAL_S if unmet else self._after
+        after = PUSH_MODE_INTERVAL_S if pushing else STARTUP_INTERVAL_S if is_discovering else self._after
         self._next = now + after * (0.75 + 0.5 * self._random.random())
         self._after = min(LONGEST_INTERVAL_S, 2 * self._after)
