@@ -106,7 +106,7 @@ def drift_variances(parameters: Sequence[Parameter], configuration: Configuratio
     models = [PARAMETERS[parameter.name] for parameter in parameters]
     own = np.array([max(each.own, 0.1 * (each.common + each.robot + each.own)) for each in models])
     own *= [prior_factor(parameter, configuration) for parameter in parameters]
-    return share * CHECKPOINT_INTERVAL / CALIBRATION.drift_time_s * own**2
+    return np.asarray(share * CHECKPOINT_INTERVAL / CALIBRATION.drift_time_s * own**2)
 
 
 def apply_drift(information: Array, gradient: Array, variances: Array) -> tuple[Array, Array]:

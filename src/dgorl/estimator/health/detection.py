@@ -8,6 +8,7 @@ from math import ceil
 
 import numpy as np
 
+from dgorl.estimator.health.bursts import compute_burst_statistic
 from dgorl.estimator.health.change_point import CHANGE_POINT_COUNT, measurement_change_points
 from dgorl.estimator.health.odometry_steps import STEP_COUNT, odometry_change_points
 from dgorl.estimator.health.residuals import Residuals, chi2_limit
@@ -72,9 +73,17 @@ def find_suspects(residuals: Residuals, g: float, before: Mapping[SegmentKey, Su
         suspect = Suspect(key, from_keyframe, 0.0, is_jump)
         is_repeated = suspect.after(before.get(key)).checkpoints > 1
         excess = statistic / chi2_limit(dof, tail_if_repeated if is_repeated else shared)
-        if excess > 1.0 and (key not in worst or (is_repeated, excess) > (worst[key][0], worst[key][1].excess)):
+        if excess <= 1.0 or (is_jump and _is_explained_by_nlos(residuals, suspect, statistic)):
+            continue
+        if key not in worst or (is_repeated, excess) > (worst[key][0], worst[key][1].excess):
             worst[key] = is_repeated, replace(suspect, excess=excess)
     return sorted((suspect for _, suspect in worst.values()), key=lambda suspect: (-suspect.excess, suspect.key))
+
+
+def _is_explained_by_nlos(residuals: Residuals, suspect: Suspect, statistic: float) -> bool:
+    """Return whether an NLOS burst on one link is more likely than the odometry jump that has this test statistic."""
+    burst = compute_burst_statistic(residuals, suspect.key, suspect.from_keyframe) / residuals.outlier_inflation
+    return burst > 0.0 and statistic < burst + HEALTH.burst_margin
 
 
 def find_suspect_since(residuals: Residuals, checkpoint: float, now: float) -> frozenset[SegmentKey]:

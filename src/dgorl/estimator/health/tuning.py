@@ -40,6 +40,13 @@ class HealthTuning:
     """Odometry is tested over this long, because the ranges may reveal a wrong step only much later."""
     same_step_keyframes: int = 2
     """Two checkpoints suspect the same odometry step if their keyframes differ by at most this number."""
+    max_burst_s: float = 8.0
+    """The longest NLOS burst that can explain a contradicted odometry step, as in the link model of the core."""
+    burst_margin: float = 7.0
+    """An odometry step is blamed only if it explains the cost better than an NLOS burst by this χ² value.
+
+    It is 2 ln 33, because the link model expects 33 bursts for every jump of a distance.
+    """
     reoptimize_fraction: float = 0.25
     """An odometry step is tested by optimizing without it only if its linearized χ² statistic is this close to failing.
 
