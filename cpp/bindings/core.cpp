@@ -10,6 +10,7 @@
 #include "dgorl/solver/evidence.hpp"
 #include "dgorl/solver/marginalize.hpp"
 #include "dgorl/solver/optimize.hpp"
+#include "dgorl/solver/sides.hpp"
 
 using namespace nb::literals;
 
@@ -149,6 +150,21 @@ nb::tuple response_to(const Graph& graph, nb::handle poses, nb::handle coupling,
     out = Optimizer(graph).response(x, std::move(columns), selected);
   }
   return nb::make_tuple(to_numpy(out.lost_information), to_numpy(out.sensitivity));
+}
+
+nb::object side_log_odds_of(const Graph& graph, nb::handle poses, nb::handle owner, nb::handle first,
+                            nb::handle second) {
+  const RowArgument<3> at("poses", poses, graph.layout().poses());
+  const Argument<std::int64_t> robots("owner", owner, {at.rows()});
+  const std::vector<int> one = checked_selection(graph.layout(), IndexArgument("first", first), "first");
+  const std::vector<int> two = checked_selection(graph.layout(), IndexArgument("second", second), "second");
+  if (one.size() != two.size()) throw std::invalid_argument("second: must have one entry per entry of first");
+  Vector out;
+  {
+    const nb::gil_scoped_release unlocked;
+    out = side_log_odds(graph, graph.poses(at, "poses"), {robots.data(), robots.rows()}, one, two);
+  }
+  return to_numpy(out);
 }
 
 nb::object gauss_newton_step(const Graph& graph, nb::handle poses) {
@@ -293,6 +309,7 @@ void bind(nb::module_& m) {
       .def("pair_covariances", &pair_covariances, "poses"_a, "first"_a, "second"_a)
       .def("marginalize", &marginalize_slots, "poses"_a, "slot"_a, "coupling"_a = nb::none())
       .def("response", &response_to, "poses"_a, "coupling"_a, "select"_a)
+      .def("side_log_odds", &side_log_odds_of, "poses"_a, "owner"_a, "first"_a, "second"_a)
       .def("gauss_newton_step", &gauss_newton_step, "poses"_a)
       .def("hessian", &hessian, "poses"_a, "exact"_a = false);
   bind_candidates(m);

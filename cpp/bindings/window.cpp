@@ -3,6 +3,7 @@
 #include <nanobind/stl/array.h>
 #include <nanobind/stl/shared_ptr.h>
 #include <nanobind/stl/string.h>
+#include <nanobind/stl/unique_ptr.h>
 #include <nanobind/stl/vector.h>
 
 #include "arguments.hpp"
@@ -174,9 +175,10 @@ nb::tuple update(const Builder& builder, double low, double now, nb::handle cons
   Result result;
   Matrix newest;
   int outliers;
+  std::unique_ptr<Graph> graph;
   {
     const nb::gil_scoped_release unlocked;
-    const std::unique_ptr<Graph> graph = window.graph();
+    graph = window.graph();
     Optimizer optimizer(*graph);
     poses = graph->poses(rows<3>(window.initial), "poses");
     result = optimizer.run(poses, options);
@@ -192,7 +194,7 @@ nb::tuple update(const Builder& builder, double low, double now, nb::handle cons
   return nb::make_tuple(
       to_numpy(team.poses), to_numpy(team.covariance), std::move(window),
       nb::make_tuple(to_numpy(poses), result.cost, result.iterations, name(result.reason), to_numpy(newest)),
-      outliers);
+      outliers, std::move(graph));
 }
 
 nb::list close_passes_of(const std::vector<std::array<std::int64_t, 3>>& layout, nb::handle poses,

@@ -260,6 +260,14 @@ class Graph:
         unknown. The second is the sensitivity −H⁻¹S (3m, p) of the poses ``select`` (m,). Raises Undetermined if the
         graph does not constrain every pose.
         """
+    def side_log_odds(self, poses: ArrayLike, owner: ArrayLike, first: ArrayLike, second: ArrayLike) -> _Array:
+        """Return for each of K close passes the log odds (K,) that its robots passed on the side that ``poses`` shows.
+
+        ``poses`` (N, 3) must be near an optimum, and ``owner`` (N,) numbers the robot of each pose. ``first`` and
+        ``second`` (K,) index the two poses at each closest approach. Ranges and RSSI between these pairs of robots fit
+        both sides, so the odds come from a linearization of all other factors. Raises Undetermined if those do not
+        constrain every pose.
+        """
     def gauss_newton_step(self, poses: ArrayLike) -> _Array:
         """Return the undamped Gauss–Newton step (N, 3) as right perturbations, with zeros for fixed poses.
 
@@ -576,12 +584,13 @@ class Component:
         iterations: int,
         since: float,
         sigmas: float,
-    ) -> tuple[_Array, _Array, Window, tuple[_Array, float, int, str, _Array], int]:
+    ) -> tuple[_Array, _Array, Window, tuple[_Array, float, int, str, _Array], int, Graph]:
         """Extend the sliding window from ``low`` to ``now`` (seconds), optimize it, and propagate the poses to ``now``.
 
-        Returns the poses and the covariance of ``Window.propagate``, the window, its solution, and the number of
-        measurements after ``since`` (seconds) whose residuals exceed ``sigmas`` standard deviations. The solution holds
-        the first five fields of ``problem.Solution``. Raises Undetermined if the graph does not constrain every pose.
+        Returns the poses and the covariance of ``Window.propagate``, the window, its solution, the number of
+        measurements after ``since`` (seconds) whose residuals exceed ``sigmas`` standard deviations, and the window's
+        factor graph. The solution holds the first five fields of ``problem.Solution``. Raises Undetermined if the graph
+        does not constrain every pose.
         """
 
 def find_close_passes(

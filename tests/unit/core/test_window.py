@@ -77,7 +77,7 @@ def update(component: _core.Component, considered=None):
 
 
 def test_an_update_extends_the_component_and_uses_its_measurements() -> None:
-    poses, _, window, _, outliers = update(side_by_side())
+    poses, _, window, _, outliers, _ = update(side_by_side())
     np.testing.assert_allclose(poses, [[1.0, 0.0, 0.0], [1.0, 4.0, 0.0]], atol=0.02)
     assert (window.spans, outliers) == ([(0, 0, 5), (5, 0, 5)], 0)
 

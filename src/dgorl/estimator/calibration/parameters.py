@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from enum import Enum
-from itertools import compress, groupby
+from itertools import compress, groupby, product
 from math import inf
 from typing import NamedTuple
 
@@ -212,8 +212,10 @@ def mixture_moments(information: Array, pull: Array, groups: Sequence[Group], ca
     """
     prior = np.ones(len(pull))  # the information of the replacement priors
     votes = np.zeros((len(groups), len(cases)))  # log of each group's evidence for each case
-    covariance, wider = np.linalg.inv(information + np.diag(prior)), {}
-    for k, (rows, spreads, odds) in CALIBRATION.mixture_passes * list(enumerate(groups)):
+    covariance, wider = np.linalg.inv(information + np.diag(prior)), []
+    for passes_left, (k, (rows, spreads, odds)) in product(
+        reversed(range(CALIBRATION.mixture_passes)), enumerate(groups)
+    ):
         # 1. In the eigenbasis of the information without the prior, all three covariances are diagonal.
         own, axes = np.linalg.eigh(covariance[rows, rows])
         gain = covariance[:, rows] @ axes / own
@@ -228,9 +230,10 @@ def mixture_moments(information: Array, pull: Array, groups: Sequence[Group], ca
         prior[rows] = 1.0 / np.interp(weight @ variances @ pulled, 1.0 / (known + 1.0 / tried[:, None]) @ pulled, tried)
         new = 1.0 / (known + prior[rows])
         covariance += gain * (new - own) @ gain.T
-        apart = np.sqrt(weight) * ((variances - new) * drawn).T
-        wider[k] = np.hstack([gain * np.sqrt(np.maximum(weight @ variances - new, 0.0)), gain @ apart])
-    covariance, root = np.linalg.inv(information + np.diag(prior)), np.hstack(list(wider.values()))
+        if not passes_left:
+            apart = np.sqrt(weight) * ((variances - new) * drawn).T
+            wider += [gain * np.sqrt(np.maximum(weight @ variances - new, 0.0)), gain @ apart]
+    covariance, root = np.linalg.inv(information + np.diag(prior)), np.hstack(wider)
     return covariance @ pull, covariance + root @ root.T
 
 

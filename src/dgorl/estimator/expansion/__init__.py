@@ -8,7 +8,7 @@ Within a hypothesis set, each component is called a body, because the search mov
 - ``agreement`` finds the relative poses that the hypotheses share.
 - ``merge`` merges the components whose relative poses are accepted.
 - ``propagation`` propagates hypotheses to the next checkpoint and to the current time.
-- ``flips`` tests merged components for flip ambiguities, and ``sides`` rules most of them out cheaply.
+- ``flips`` tests merged components for flip ambiguities.
 - ``straight`` detects motion that leaves the poses ambiguous, and ``idle`` skips the search while no robot moves.
 - ``parts`` splits large teams into parts.
 """

@@ -9,7 +9,6 @@ with an unknown heading, and then starts moving.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence, Set
-from contextlib import suppress
 from dataclasses import replace
 from itertools import combinations, compress
 from math import degrees, floor
@@ -24,7 +23,6 @@ from dgorl.estimator.expansion.beam import build_hypothesis_set
 from dgorl.estimator.expansion.guesses.reflections import ClosePass, close_passes_in, find_close_passes, flipped_guesses
 from dgorl.estimator.expansion.hypotheses import HypothesisSet, distinct, probabilities
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
-from dgorl.estimator.expansion.sides import side_log_odds
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component, Step, nearest_segments
 from dgorl.estimator.graph.marginalization import excerpt, heading_information, split_poses
@@ -50,10 +48,9 @@ def resolve_flips(
     base = min(component.sequences[key].first for key in component.segments)
     graph = hypothesis_graph_of(step.store, component, groups, step.g)
     known = graph.start(component)
-    close_passes, unknown_headings = (
-        _find_open_passes(graph.window, known, since),
-        dict(_find_ambiguous_headings(graph.window, since)),
-    )
+    # Robots with a known world pose have no flip ambiguity.
+    close_passes = [] if component.has_world else find_open_passes(graph.window, graph.graph, known, since)
+    unknown_headings = dict(_find_ambiguous_headings(graph.window, since))
     turned = [start for rows in unknown_headings.values() for start in _other_headings(known, rows)]
     if not (close_passes or turned):
         return component, None
@@ -124,15 +121,21 @@ def _choose_pass_to_report(
     return next((close_pass.pair for close_pass in close_passes if close_pass.pair in ambiguous), close_passes[0].pair)
 
 
-def _find_open_passes(window: Window, poses: Array, since: float) -> list[ClosePass]:
+def find_open_passes(window: Window, graph: _core.Graph, poses: Array, since: float) -> list[ClosePass]:
     """Return the close passes since ``since`` seconds in which two robots may have passed on the other side.
 
-    ``poses`` (N, 3) is the current estimate. Robots with a known world pose have no flip ambiguity.
+    ``graph`` is the window's factor graph, and ``poses`` (N, 3) is the current estimate. A linear test rules out most
+    flipped solutions at a fraction of the cost of optimizing them.
     """
-    found = close_passes_in(window, poses, floor(since * KEYFRAMES_PER_SECOND)) if window.world is None else []
-    with suppress(Undetermined):
-        return list(compress(found, side_log_odds(window, poses, found) < SEARCH.certain_side_log_odds))
-    return found
+    found = close_passes_in(window, poses, floor(since * KEYFRAMES_PER_SECOND))
+    if not found:
+        return []
+    first, second = np.array([[window.index(key, each.keyframe) for key in each.pair] for each in found]).T
+    try:
+        log_odds = graph.side_log_odds(poses, window.robots[1], first, second)
+    except Undetermined:  # Only the distances between the passing robots hold the team together.
+        return found
+    return list(compress(found, log_odds < SEARCH.certain_side_log_odds))
 
 
 def _without(component: Component, gone: Set[SegmentKey]) -> Component:
@@ -214,4 +217,4 @@ def may_have_flips(state: TeamState, since: float) -> bool:
         core.spans, poses, floor(since * KEYFRAMES_PER_SECOND), SEARCH.close_pass_distance_m
     ):
         return False
-    return bool(_find_open_passes(state.window, poses, since))
+    return bool(find_open_passes(state.window, state.graph, poses, since))

@@ -11,6 +11,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from dgorl import _core
 from dgorl.estimator.formation.connectivity import component_labels
 from dgorl.estimator.formation.stationary import motion_threshold
 from dgorl.estimator.formation.tuning import OBSERVABILITY
@@ -83,7 +84,7 @@ def formation_labels(window: Window, poses: Array) -> Indices | None:
         return None
     moves = np.zeros((block.max() + 1, count, BLOCK), complex)
     moves[block, owner[i], step] = (poses[j, :2] - poses[i, :2]) @ np.array([1.0, 1.0j])
-    noise, variance = np.linalg.inv(information), np.zeros(moves.shape[:2])
+    noise, variance = _core.invert_3x3(information), np.zeros(moves.shape[:2])
     lever = np.hypot(delta[:, 0], delta[:, 1]) * (BLOCK - step)  # A heading error displaces the rest of the block.
     np.add.at(variance, (block, owner[i]), (noise[:, 0, 0] + noise[:, 1, 1] + noise[:, 2, 2] * lever**2) / 2)
     paths = moves.cumsum(axis=2)

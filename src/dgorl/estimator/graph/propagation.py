@@ -22,6 +22,7 @@ from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.marginalization import optimize_window
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble, load_into_core, window_of
+from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Solution
 from dgorl.estimator.optimization.tuning import OPTIMIZATION
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
@@ -85,11 +86,18 @@ class TeamState:
     solution: Solution
     make_window: Callable[[], Window]
     outliers: int | None = None
+    built_graph: _core.Graph | None = None
+    """The factor graph of the window, if the optimization has left one that can be reused."""
 
     @cached_property
     def window(self) -> Window:
         """The window as arrays. It is built on demand, because most updates do not need it."""
         return self.make_window()
+
+    @property
+    def graph(self) -> _core.Graph:
+        """The factor graph of the sliding window in the C++ core."""
+        return self.built_graph or native.graph(self.window.problem)
 
     def relative(self, ego: SegmentKey) -> Mapping[SegmentKey, Relative]:
         """Return the pose and covariances of every other trajectory segment, and of a known world, in the ego frame."""
@@ -120,11 +128,11 @@ class LoadedComponent:
         The result also counts the measurements after ``since`` seconds whose residual exceeds ``sigmas`` standard
         deviations.
         """
-        poses, covariance, core, best, outliers = self._core.update(
+        poses, covariance, core, best, outliers, graph = self._core.update(
             low, now, self._considered, GRAPH.update_tolerance, OPTIMIZATION.max_iterations, since, sigmas
         )
         window = partial(window_of, self._store, self.component, core)
-        return TeamState(now, self._members, poses, covariance, core, Solution(*best), window, outliers)
+        return TeamState(now, self._members, poses, covariance, core, Solution(*best), window, outliers, graph)
 
 
 def team_state(store: MeasurementStore, component: Component, low: float, now: float) -> TeamState:

@@ -175,7 +175,7 @@ class Updates:
         since = self.checkpoint.stamp - OUTPUT.close_pass_margin_s
         # A large component always contains close passes, so only its checkpoints examine them.
         large = len(state.members) - component.has_world > GRAPH.max_joint_segments
-        if large or not may_have_flips(state, since):
+        if large or state.stamp == self.checkpoint.stamp or not may_have_flips(state, since):
             return state
         step = Step(store, self._segments, state.stamp, self.checkpoint.health.valid_from)
         optimum = replace(component, sequences=split_poses(state.window, state.solution.poses, None))

@@ -7,11 +7,11 @@ from math import atan2, hypot, pi
 import numpy as np
 
 from dgorl import Bearing, Configuration, Odometry, Range
-from dgorl.estimator.expansion.guesses.reflections import close_passes_in
-from dgorl.estimator.expansion.sides import side_log_odds
+from dgorl.estimator.expansion.flips import find_open_passes
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component, PoseSequence, Prior
 from dgorl.estimator.graph.window import assemble
+from dgorl.estimator.optimization import native
 from dgorl.estimator.store.store import MeasurementStore
 
 TIMES = np.arange(0.0, 8.5, 0.5)
@@ -36,7 +36,9 @@ def log_odds(prior_sigma_m: float, *, estimated_y: float = 1.0, has_bearings: bo
         (Prior(0, a, (b,), relative, information, np.zeros(3)),),
     )
     window = assemble(store, component, 0.0, 8.0, None)
-    (found,) = side_log_odds(window, window.problem.initial, close_passes_in(window, window.problem.initial, 0))
+    graph, at = native.graph(window.problem), window.problem.initial
+    (found,) = graph.side_log_odds(at, window.owner, [window.index(a, 8)], [window.index(b, 8)])
+    assert len(find_open_passes(window, graph, at, 0.0)) == (found < SEARCH.certain_side_log_odds)
     return float(found)
 
 
