@@ -11,6 +11,7 @@ from dgorl import (
     Configuration,
     Localizer,
     Odometry,
+    Range,
     ReasonCode,
     Rssi,
     Scenario,
@@ -41,6 +42,27 @@ def test_a_convoy_stays_located_through_nlos_bursts():
     records = pairs(replace(CONVOY, declare_odometry=True, nlos=0.1, nlos_burst=2.5, nlos_excess=0.9))
     assert np.mean([record.located for record in records]) > 0.9
     assert rmse(records) < 1.0
+
+
+def test_an_nlos_burst_that_the_link_model_misses_is_not_blamed_on_odometry():
+    log = formation(0, WEDGE[:3], noise=0.25, until=0.0, seconds=50.0)
+    measurements = [
+        replace(m, range=m.range + 0.5) if isinstance(m, Range) and m.peer == "r2" and 31.0 < m.stamp < 34.0 else m
+        for m in log.measurements
+    ]
+    settings = {"period": 2.0, "odometry": {"default": "differential"}, "ranging": {"link_model": False}}
+    updates = localize(replace(log, measurements=measurements), settings, initial="known", egos=["r1"])
+    for record in collect(updates, log.truth).between_robots():
+        assert record.located[record.t > 0].all()
+
+
+def test_calibration_costs_no_accuracy_if_the_log_declares_its_sensors():
+    log = simulate(Scenario(steps=300, seed=2))
+    without, calibrated = (
+        rmse(collect(localize(log, settings, initial="known", egos=["r1"]), log.truth).between_robots())
+        for settings in ({"period": 5.0, "calibration": each} for each in (False, True))
+    )
+    assert calibrated == pytest.approx(without, rel=0.05)
 
 
 def test_a_gyro_makes_undeclared_skid_steer_robots_accurate():

@@ -23,14 +23,19 @@ STEP, SPEED = 0.1, 0.5
 
 
 def formation(
-    seed: int, positions: Sequence[tuple[float, float]], noise: float = 0.35, sway: float = 0.0, until: float = np.inf
+    seed: int,
+    positions: Sequence[tuple[float, float]],
+    noise: float = 0.35,
+    sway: float = 0.0,
+    until: float = np.inf,
+    seconds: float = 120.0,
 ) -> Log:
-    """Return a two-minute log of a formation.
+    """Return the log of a formation.
 
     ``noise`` is the odometry noise as a share of the default, ``sway`` is the amplitude of the common turn rate
     [rad/s], and ``until`` is the time [s] at which the robots scatter.
     """
-    rng, stamps = np.random.default_rng(seed), np.arange(1201) * STEP
+    rng, stamps = np.random.default_rng(seed), np.arange(round(seconds / STEP) + 1) * STEP
     measurements: list[Odometry | Range] = []
     truth = {}
     for k, position in enumerate(positions):
@@ -55,3 +60,11 @@ def test_a_formation_is_never_overconfident_and_is_located_once_it_scatters(posi
         assert record.located[(record.t > 0) & (record.t < 8.0)].all()
         assert record.located[record.t > 100.0].any()
         assert (position_nees(record)[record.located] < 25.0).all()
+
+
+def test_a_long_straight_run_does_not_turn_the_formation_to_fit_noise() -> None:
+    """After 150 m, the formation's rotation is too uncertain to locate the peers, and the covariance says so."""
+    log = formation(0, ((0, 0), (-2, 3), (-2, -3)), noise=0.25, seconds=300.0)
+    for record in collect(replay(log, Configuration(period=5.0), egos=("r1",)), log.truth).between_robots():
+        assert (position_nees(record)[record.t > 0] < 6.0).all()
+        assert not record.located[record.t > 250.0].any()
