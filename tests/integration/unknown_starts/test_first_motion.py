@@ -62,7 +62,7 @@ def test_heading_search_starts_with_the_first_step() -> None:
         team.add(measurement)
     for now, searched in ((MOVES_AT_S, False), (MOVES_AT_S + PERIOD, True)):
         result = team.update(now)
-        assert (bool(result.hypothesis_sets) or may_have_flips(result.joined[0], now)) == searched
+        assert (bool(result.hypothesis_sets) or may_have_flips(result.merged[0], now)) == searched
 
 
 @pytest.mark.parametrize("index", [0, 2])

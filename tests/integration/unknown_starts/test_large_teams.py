@@ -94,7 +94,7 @@ def test_searches_stay_bounded_and_all_robots_are_initialized(log, run):
         max(graphs.expanded for graphs in expanded)
         <= SEARCH.max_expansions + SEARCH.fallback_beam_width * GRAPH.max_part_segments
     )
-    (merged,) = state.joined
+    (merged,) = state.merged
     assert len(merged.members) == ROBOTS
     names = sorted(merged.members)
     true_poses = {key: truth_at(log.truth, key.robot, np.array([END]))[0] for key in names}
@@ -110,8 +110,8 @@ def test_searches_stay_bounded_and_all_robots_are_initialized(log, run):
 def test_a_large_team_estimate_does_not_depend_on_measurement_order(log, run):
     order = np.random.default_rng(1).permutation(len(log.measurements))
     one, other = run.state, final_state(log, Team(settings(log)), order)
-    assert len(one.joined) == len(other.joined)
-    for a, b in zip(one.joined, other.joined, strict=True):
+    assert len(one.merged) == len(other.merged)
+    for a, b in zip(one.merged, other.merged, strict=True):
         assert a.members == b.members
         first = min(a.members)
         for key, relative_pose in a.relative(first).items():

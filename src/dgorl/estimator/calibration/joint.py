@@ -207,7 +207,7 @@ def _odometry(store: MeasurementStore, window: Window, poses: Array, index: dict
     assert window.core is not None
     i, j, delta, information = window.problem.robot_odometry
     names = MOTION_PARAMETERS if _uses_gyro(store, window) else MOTION_PARAMETERS[: -len(GYRO_PARAMETERS)]
-    known = store.sensors.wheels_of(tuple(key.robot for key in window.layout))[:-1]
+    known = store.sensors.odometry_parameters_of(tuple(key.robot for key in window.layout))[:-1]
     error, root = se2.between(delta, se2.between(poses[i], poses[j])), np.linalg.cholesky(information).swapaxes(1, 2)
     derivative = window.core.odometry_derivatives(error, known, len(names), CALIBRATION.derivative_step)
     which = _numbers(window, names, index)[window.owner[i]]
@@ -316,10 +316,10 @@ def _add_volume(
     # The differences are one-sided. Their sign alternates between checkpoints, so that their bias does not accumulate.
     sign = (-1) ** int((window.base + problem.slots.max()) // (CHECKPOINT_INTERVAL * KEYFRAMES_PER_SECOND))
     here = native.graph(problem).log_dets(poses, slot)
-    for groups, size, of_radio, of_wheels in shares:
+    for groups, size, of_radio, of_odometry in shares:
         by = sign * size
         radio = at_1m + by * of_radio[0], exponent + by * of_radio[1]
-        odometry = i, j, delta * np.exp([by * of_wheels, by * of_wheels, 0.0]), information
+        odometry = i, j, delta * np.exp([by * of_odometry, by * of_odometry, 0.0]), information
         graph = native.build(replace(problem, radio=radio, odometry=odometry))
         best = graph.optimize(poses[None], CALIBRATION.volume_iterations, CALIBRATION.volume_tolerance, 0.0).poses[0]
         for part, there, before in zip(sums, graph.log_dets(best, slot), here, strict=True):

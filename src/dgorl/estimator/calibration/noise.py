@@ -91,10 +91,10 @@ def estimate_noise(
         if configuration.window == "all"
         else min(CALIBRATION.odometry_evaluation_delay_s, configuration.window / 2)
     )
-    of_wheels, of_readings = int((g - later) // CHECKPOINT_INTERVAL), int(g // CHECKPOINT_INTERVAL)
+    of_odometry, of_readings = int((g - later) // CHECKPOINT_INTERVAL), int(g // CHECKPOINT_INTERVAL)
 
     def due(number: int, source: Source) -> bool:
-        ended = of_wheels if source[0] in ODOMETRY else of_readings
+        ended = of_odometry if source[0] in ODOMETRY else of_readings
         return before.get(source, NO_EVIDENCE).last_block < number < ended
 
     parts = list(_blocks(configuration, window, poses))

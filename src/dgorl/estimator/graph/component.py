@@ -201,11 +201,11 @@ def pose_at(component: Component, key: SegmentKey, stamp: float, segments: Mappi
 def locate(segment: Segment, stamp: float) -> tuple[int, Array]:
     """Return the keyframe that precedes ``stamp``, and the pose (3,) at ``stamp`` relative to that keyframe."""
     keyframe, offset = segment.core.locate(stamp)
-    if segment.wheels is not None:  # Relative poses refer to the body frame, so the lever arm does not apply.
-        since, wheels = stamp - keyframe / KEYFRAMES_PER_SECOND, np.append(segment.wheels[:-2], (0.0, 0.0))
+    if segment.calibration is not None:  # Relative poses refer to the body frame, so the lever arm does not apply.
+        since, calibration = stamp - keyframe / KEYFRAMES_PER_SECOND, np.append(segment.calibration[:-2], (0.0, 0.0))
         if segment.core.uses_gyro(stamp):
-            wheels = with_gyro_turn(wheels)
-        offset = _core.apply_calibration([offset], [since], [segment.core.twist(stamp)], [0], [wheels])[0]
+            calibration = with_gyro_turn(calibration)
+        offset = _core.apply_calibration([offset], [since], [segment.core.twist(stamp)], [0], [calibration])[0]
     return keyframe, offset
 
 

@@ -113,8 +113,8 @@ def load_into_core(store: MeasurementStore, component: Component) -> _core.Compo
         robot = key.robot
         segment = next(each.core for each in store.trajectories[robot].segments if each.key == key)
         antennas = list(store.mounted(robot).values()) if configuration.antennas else []
-        wheels, noise = sensors.wheels.get(robot), sensors.odometry_noise(robot)
-        core.add_member(segment, *component.sequences[key], key.beacon, wheels, noise, antennas)
+        calibration, noise = sensors.odometry_parameters.get(robot), sensors.odometry_noise(robot)
+        core.add_member(segment, *component.sequences[key], key.beacon, calibration, noise, antennas)
     robots = tuple(key.robot for key in keys)
     for kind in KINDS:
         name, sensor, model = kind.name, kind.sensor(configuration), MODELS[kind.name]

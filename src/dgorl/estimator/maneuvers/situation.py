@@ -156,7 +156,7 @@ class Situation:
 
     @cached_property
     def _merged(self) -> list[_AllPairs]:
-        return [_AllPairs(state, self.configuration.status) for state in self._team.joined]
+        return [_AllPairs(state, self.configuration.status) for state in self._team.merged]
 
     @cached_property
     def _unmerged(self) -> list[tuple[_Hypotheses, frozenset[Pair]]]:

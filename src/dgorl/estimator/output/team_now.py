@@ -57,14 +57,14 @@ class HypothesisSetNow:
 class TeamNow:
     """The estimate of the whole team at one time, before it is expressed in the frame of any robot."""
 
-    joined: tuple[TeamState, ...]
+    merged: tuple[TeamState, ...]
     hypothesis_sets: tuple[HypothesisSetNow, ...]
     suspects: frozenset[SegmentKey] = frozenset()
-    doubted: tuple[TeamState, ...] = ()
+    without_suspects: tuple[TeamState, ...] = ()
     """For each component with a suspected robot, the state of the remaining robots, estimated without the suspect."""
     clocks: Mapping[str, ClockState] = field(default_factory=lambda: MappingProxyType({}))
     """The state of each synchronized robot clock, if clocks are estimated."""
-    unplaced: frozenset[str] = frozenset()
+    unsynchronized: frozenset[str] = frozenset()
     """The robots from which data has arrived but whose clocks are not yet synchronized."""
     formation: TeamFormation | None = None
     """The measurement connectivity of the team at the underlying checkpoint."""
@@ -83,7 +83,7 @@ class TeamNow:
     @property
     def exchanges(self) -> tuple[Exchange, ...]:
         """The statistics of each component that was optimized by a distributed method."""
-        return tuple(state.solution.exchange for state in self.joined if state.solution.exchange is not None)
+        return tuple(state.solution.exchange for state in self.merged if state.solution.exchange is not None)
 
 
 def hypothesis_set_now(

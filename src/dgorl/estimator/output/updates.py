@@ -69,14 +69,14 @@ class Updates:
             suspects = self._find_suspects(best)
             found.append(best if suspects else resolved)
             faulty_robots |= suspects
-        joined = tuple(state for state in found if isinstance(state, TeamState))
+        merged = tuple(state for state in found if isinstance(state, TeamState))
         hypothesis_sets = [
             self._hypothesis_set_at(store, c, now, faulty_robots)
             for c in (*checkpoint.hypothesis_sets, *found)
             if isinstance(c, HypothesisSet)
         ]
         return TeamNow(
-            joined,
+            merged,
             tuple(hypothesis_set for hypothesis_set in hypothesis_sets if hypothesis_set.hypotheses),
             faulty_robots,
             tuple(state for _, state in self._grow_and_optimize(store, checkpoint.health.without_suspect.values(), now))

@@ -56,9 +56,9 @@ class View:
         own = self._own.key if self._own is not None else None
         self._own_noise = own_prediction_noise(store, self._own, now) if self._own is not None else None
         self._twist = calibrated_twist(self._own, team.parameters, now) if self._own is not None else _AT_REST
-        self._state = next((state for state in team.joined if own in state.members), None)
+        self._state = next((state for state in team.merged if own in state.members), None)
         relative: dict[SegmentKey, Relative] = {}
-        for state in (self._state, *team.doubted):
+        for state in (self._state, *team.without_suspects):
             if state is not None and own is not None and own in state.members:
                 relative |= state.relative(own)
         self._relative: Peers = {key: limit_to_uniform_heading(seen) for key, seen in relative.items()}
@@ -74,7 +74,7 @@ class View:
         store, team = self._store, self._team
         peers = {
             name: _isolated(because(ReasonCode.CLOCK_UNKNOWN, robot=name), 0.0)
-            for name in sorted(team.unplaced - {self._robot})
+            for name in sorted(team.unsynchronized - {self._robot})
         }
         for name in sorted(store.trajectories):
             segment = _current(store, name, self._now)
@@ -133,7 +133,7 @@ class View:
         store, own, name = self._store, self._own, segment.key.robot
         age = max(self._now - (segment.end - store.configuration.motion.lag), 0.0)
         if own is None:
-            if self._robot in self._team.unplaced:
+            if self._robot in self._team.unsynchronized:
                 return _isolated(because(ReasonCode.CLOCK_UNKNOWN, robot=self._robot), age)
             missing = because(ReasonCode.NO_OWN_ODOMETRY, robot=self._robot)
             return _isolated(rejected_odometry(store, self._robot) or missing, age)

@@ -55,9 +55,9 @@ robots. A kind alone applies to all pairs.
 """
 
 
-def with_gyro_turn(wheels: Array) -> Array:
+def with_gyro_turn(parameters: Array) -> Array:
     """Return the odometry parameters (12,) that apply while a gyro measures the turn."""
-    own = dict(zip(ODOMETRY_PARAMETERS, wheels.tolist(), strict=True))
+    own = dict(zip(ODOMETRY_PARAMETERS, parameters.tolist(), strict=True))
     own |= dict.fromkeys(("turn_scale", "spot_turn_scale"), own["gyro_scale"])
     own |= {"yaw_rate_bias": own["gyro_bias"], "turn_asymmetry": 0.0, "curvature": 0.0, "creep": 0.0}
     return np.array(list(own.values()))
@@ -214,7 +214,7 @@ class Sensors:
         return self._applied[1]
 
     @cached_property
-    def wheels(self) -> Mapping[str, Array]:
+    def odometry_parameters(self) -> Mapping[str, Array]:
         """The odometry parameters (12,) of every robot for which any is estimated."""
         known = self.calibration
         robots = {robot for name, ends in known.parameters if name in ODOMETRY_PARAMETERS for robot in ends}
@@ -256,10 +256,10 @@ class Sensors:
                         table[1, b, a] = sqrt(variance)
         return table
 
-    def wheels_of(self, robots: tuple[str, ...]) -> Array:
+    def odometry_parameters_of(self, robots: tuple[str, ...]) -> Array:
         """Return the odometry parameters (n + 1, 12) of these robots, followed by a row of zeros."""
         if ("", robots) not in self._tables:
             self._tables["", robots] = np.array(
-                [*(self.wheels.get(robot, NOMINAL_ODOMETRY) for robot in robots), NOMINAL_ODOMETRY]
+                [*(self.odometry_parameters.get(robot, NOMINAL_ODOMETRY) for robot in robots), NOMINAL_ODOMETRY]
             )
         return self._tables["", robots]

@@ -61,12 +61,12 @@ class SegmentKey(_Key):
 class Segment(NamedTuple):
     """One continuous part of a robot's trajectory: its key, and its keyframes and odometry in the C++ core.
 
-    ``wheels`` (12,) holds the robot's estimated odometry calibration parameters, or None if there are none.
+    ``calibration`` (12,) holds the robot's estimated odometry calibration parameters, or None if there are none.
     """
 
     key: SegmentKey
     core: _core.Segment
-    wheels: Array | None = None
+    calibration: Array | None = None
 
     @property
     def end(self) -> float:
@@ -85,9 +85,9 @@ def odometry(segments: Sequence[Segment], first: Sequence[int], last: Sequence[i
 
 def odometry_calibration_of(segments: Sequence[Segment]) -> Array | None:
     """Return the odometry calibration (n, 12) of n segments, or None if none of them has one."""
-    if all(segment.wheels is None for segment in segments):
+    if all(segment.calibration is None for segment in segments):
         return None
-    return np.array([NOMINAL_ODOMETRY if segment.wheels is None else segment.wheels for segment in segments])
+    return np.array([NOMINAL_ODOMETRY if segment.calibration is None else segment.calibration for segment in segments])
 
 
 class Trajectory:

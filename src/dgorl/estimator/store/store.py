@@ -179,8 +179,8 @@ class MeasurementStore:
     def segments(self) -> list[Segment]:
         """All trajectory segments in canonical order."""
         found = sorted(segment for trajectory in self.trajectories.values() for segment in trajectory.segments)
-        wheels = self.sensors.wheels
-        return [Segment(key, core, wheels.get(key.robot)) for key, core, _ in found] if wheels else found
+        calibrations = self.sensors.odometry_parameters
+        return [Segment(key, core, calibrations.get(key.robot)) for key, core, _ in found] if calibrations else found
 
     @property
     def is_path_loss_known(self) -> bool:
@@ -201,12 +201,15 @@ class MeasurementStore:
         offset, factor = self.sensors.corrections(kind, robots)[:, rows.segment_a, rows.segment_b]
         scale = exp(self.sensors.calibration.value(f"{kind}_scale"))
         rows = rows._replace(value=scale * (rows.value - offset), sigma=rows.sigma * factor)
-        if not (ends and self.sensors.wheels):
+        if not (ends and self.sensors.odometry_parameters):
             return rows
-        wheels, since = self.sensors.wheels_of(robots), rows.stamp - rows.keyframe_a / KEYFRAMES_PER_SECOND
+        calibrations, since = (
+            self.sensors.odometry_parameters_of(robots),
+            rows.stamp - rows.keyframe_a / KEYFRAMES_PER_SECOND,
+        )
         return rows._replace(
-            offset_a=_core.apply_calibration(rows.offset_a, since, rows.twist_a, rows.segment_a, wheels),
-            offset_b=_core.apply_calibration(rows.offset_b, since, rows.twist_b, rows.segment_b, wheels),
+            offset_a=_core.apply_calibration(rows.offset_a, since, rows.twist_a, rows.segment_a, calibrations),
+            offset_b=_core.apply_calibration(rows.offset_b, since, rows.twist_b, rows.segment_b, calibrations),
         )
 
     def next_odometry(self, after: float) -> float:

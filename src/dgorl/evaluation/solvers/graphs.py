@@ -88,7 +88,7 @@ def solver_graphs(seed: int, sensor: Sensor, shape: Shape = PAPER) -> tuple[Solv
         together = len({group[name] for name in robots_of(measurement) if name in group}) == 1
         if known_at(measurement) <= now and together:
             team.add(measurement)
-    window = team.update(now).joined[0].window
+    window = team.update(now).merged[0].window
     newest = np.array([offset + count - 1 for offset, _, count in window.layout.values()], dtype=np.int64)
     reckoned = np.array(window.problem.initial)
     known = window.problem.relative_poses

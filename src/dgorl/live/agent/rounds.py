@@ -156,7 +156,7 @@ class AgentInRounds(Agent):
 
         Nothing is started if that graph has no other robot.
         """
-        own = {key.begin: state for state in team.joined for key in state.members if key.robot == self.robot}
+        own = {key.begin: state for state in team.merged for key in state.members if key.robot == self.robot}
         if own and len((state := own[max(own)]).window.robots[0]) > 1:
             self._optimization = Optimization(state, self.robot, self.team.configuration.distribution, self.team.team)
 
@@ -183,7 +183,7 @@ class AgentInRounds(Agent):
             state, rounds = found
 
             def together(team: TeamNow) -> TeamNow:
-                return replace(team, joined=tuple(state if each is ended.state else each for each in team.joined))
+                return replace(team, merged=tuple(state if each is ended.state else each for each in team.merged))
 
             report = msgspec.structs.replace(self._report(stamp, override=together), rounds=rounds)
         else:

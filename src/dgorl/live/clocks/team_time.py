@@ -107,7 +107,7 @@ class ClockedTeam:
     def update(self, now: float) -> TeamNow:
         """Return the team's state at team time ``now`` in seconds. Raises ValueError if ``now`` is not a valid time."""
         now = self._updated = self._bring_up_to(now)
-        return replace(self._team.update(now), clocks=self._states(now), unplaced=self._unsynchronized())
+        return replace(self._team.update(now), clocks=self._states(now), unsynchronized=self._unsynchronized())
 
     def view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         """Return the estimate in the frame of one robot."""

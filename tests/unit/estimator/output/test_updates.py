@@ -34,7 +34,7 @@ def estimates(team: str, known: bool) -> Iterator[tuple[Estimate, bool]]:
     for now in (0.7 * k for k in range(1, 57)):
         while waiting and arrival(waiting[-1]) <= now:
             localizer.add(waiting.pop())
-        yield localizer.update(now), any(state.outliers is not None for state in localizer.team.update(now).joined)
+        yield localizer.update(now), any(state.outliers is not None for state in localizer.team.update(now).merged)
 
 
 @pytest.mark.parametrize("known", [True, False])

@@ -34,7 +34,7 @@ def ranges(errors=0.0, noise=0.1, speed=0.5):
 
 def unused(team):
     """Return the timestamps of the ranges between 6 s and 20 s that are not in the graph."""
-    (state,) = team.update(20.0).joined
+    (state,) = team.update(20.0).merged
     return [t for t in STAMPS.tolist() if t > 6 and t not in state.window.stamps[0]]
 
 
@@ -77,5 +77,5 @@ def test_repeated_values_are_stale_only_if_the_distance_should_change():
 def test_rssi_counts_once_per_correlation_distance(speed, correlated):
     """At 5 Hz, 2 × 5 m hold this many values; the surroundings add 5 m per minute. The prior is 9 + 25 dB²."""
     rssi = [Rssi("r2", "r1", t, -40.0 - 30 * float(np.log10(distance(t, speed)))) for t in STAMPS.tolist()]
-    (state,) = team_with(rssi, speed).update(20.0).joined
+    (state,) = team_with(rssi, speed).update(20.0).merged
     assert state.window.problem.scalars[0].sigma[-1] ** 2 == pytest.approx(9 + 25 * correlated, rel=0.02)
