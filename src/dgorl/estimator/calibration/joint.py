@@ -65,7 +65,7 @@ class Sums(NamedTuple):
 
     @classmethod
     def zero(cls, poses: int, parameters: int) -> Sums:
-        """Return the sums of an empty set of factors."""
+        """Return all-zero Hessian blocks and gradient for these numbers of poses and parameters."""
         return cls(np.zeros((poses, 3, parameters)), np.zeros((parameters, parameters)), np.zeros(parameters))
 
 
@@ -84,7 +84,7 @@ class ParameterLinearization(NamedTuple):
 
     @classmethod
     def none(cls, size: int) -> ParameterLinearization:
-        """Return the result for a window of ``size`` poses without parameters."""
+        """Return the linearization of a window of ``size`` poses that has no calibration parameters."""
         return cls((), np.zeros(0), Sums.zero(size, 0), Sums.zero(size, 0), np.zeros(0))
 
 
@@ -122,7 +122,7 @@ def with_evidence(
     component: Component,
     window: Window,
     poses: Array,
-    unknowns: ParameterLinearization | None,
+    linearized: ParameterLinearization | None,
     *,
     is_optimum: bool = True,
 ) -> Component:
@@ -130,37 +130,41 @@ def with_evidence(
 
     The component is unchanged if there are no parameters, or if only a weak prior determines one of its poses.
     """
-    if unknowns is None:
+    if linearized is None:
         return component
     try:
         if not is_optimum:  # the gradient by the parameters must be taken where the poses are optimal
             step = np.asarray(native.graph(window.problem).gauss_newton_step(poses)).reshape(-1, 3)
-            gradient = unknowns.whole.gradient + np.einsum("nap,na->p", unknowns.whole.coupling, step)
-            unknowns = unknowns._replace(whole=unknowns.whole._replace(gradient=gradient))
-        evidence, moved = _extract_evidence(window, poses, unknowns)
+            gradient = linearized.whole.gradient + np.einsum("nap,na->p", linearized.whole.coupling, step)
+            linearized = linearized._replace(whole=linearized.whole._replace(gradient=gradient))
+        evidence, moved = _extract_evidence(window, poses, linearized)
     except Undetermined:
         return component
     return replace(component, evidence=evidence, moved=moved)
 
 
 def _extract_evidence(
-    window: Window, poses: Array, unknowns: ParameterLinearization
+    window: Window, poses: Array, linearized: ParameterLinearization
 ) -> tuple[ParameterEvidence, Mapping[SegmentKey, tuple[int, Array]]]:
-    """Return the evidence, and for each segment its newest keyframe and −H⁻¹S (3, p). Raises Undetermined."""
+    """Marginalize a window's poses to get its evidence on the p calibration parameters.
+
+    For each segment, also return its newest keyframe and that pose's derivative −H⁻¹S (3, p) by the parameters. Raises
+    Undetermined if the graph leaves a pose undetermined.
+    """
     newest = window.newest
-    taken, moved = native.response(window.problem, poses, unknowns.whole.coupling, newest)
-    if RANGE_SCALE in unknowns.parameters and not _has_surveyed_beacons(window):
+    absorbed, moved = native.response(window.problem, poses, linearized.whole.coupling, newest)
+    if RANGE_SCALE in linearized.parameters and not _has_surveyed_beacons(window):
         # Only the ranges set the scale. An error in their scale stretches the team, and no residual shows it.
         towards = se2.between(poses[newest], poses[newest[0]])
-        moved[:, unknowns.parameters.index(RANGE_SCALE)] = -(towards * [1.0, 1.0, 0.0]).ravel()
+        moved[:, linearized.parameters.index(RANGE_SCALE)] = -(towards * [1.0, 1.0, 0.0]).ravel()
     if window.world is None:
         # A stationary robot is a poor gauge, because its uncertain heading swings all others. Use one that drives.
         driver = next((k for k, key in enumerate(window.layout) if window.has_moved(key)), 0)
         rigid = se2.adjoint(se2.between(poses[newest], poses[newest[driver]])).reshape(-1, 3)
         moved = moved - rigid @ moved[3 * driver : 3 * driver + 3]
-    information = unknowns.whole.information - taken
+    information = linearized.whole.information - absorbed
     evidence = ParameterEvidence(
-        unknowns.parameters, unknowns.at, (information + information.T) / 2, unknowns.whole.gradient
+        linearized.parameters, linearized.at, (information + information.T) / 2, linearized.whole.gradient
     )
     if not _has_absolute_scale(window):
         evidence = remove_scale_evidence(evidence, window.problem.radio[1])
@@ -296,7 +300,7 @@ def _add_volume(
 
     The likelihood of the parameters is an integral over the poses, not its value at the best poses. RSSI leaves more
     volume at longer distances. Without this term, a team shrinks from window to window, and its path-loss model and
-    wheel scales follow. ``sums`` are those of all poses and of the poses before ``slot``.
+    speed scales follow. ``sums`` are those of all poses and of the poses before ``slot``.
     """
     problem = window.problem
     i, j, delta, information = problem.odometry

@@ -91,10 +91,10 @@ def estimate_noise(
         if configuration.window == "all"
         else min(CALIBRATION.odometry_evaluation_delay_s, configuration.window / 2)
     )
-    of_odometry, of_readings = int((g - later) // CHECKPOINT_INTERVAL), int(g // CHECKPOINT_INTERVAL)
+    of_odometry, measurement_end = int((g - later) // CHECKPOINT_INTERVAL), int(g // CHECKPOINT_INTERVAL)
 
     def due(number: int, source: Source) -> bool:
-        ended = of_odometry if source[0] in ODOMETRY else of_readings
+        ended = of_odometry if source[0] in ODOMETRY else measurement_end
         return before.get(source, NO_EVIDENCE).last_block < number < ended
 
     parts = list(_blocks(configuration, window, poses))
@@ -102,8 +102,8 @@ def estimate_noise(
     chosen = sorted(waiting)[: CALIBRATION.max_noise_blocks]
     fade = float(np.exp(-CHECKPOINT_INTERVAL / CALIBRATION.noise_memory_s))
     sums = {source: [fade * known.squares, fade * known.freedom, known.last_block] for source, known in before.items()}
-    judged = _evaluate_blocks(window, poses, parts, [(p, b) for _, _, p, b in chosen]) if chosen else []
-    for (number, source, _, _), (square, freedom) in zip(chosen, judged, strict=True):
+    evaluated = _evaluate_blocks(window, poses, parts, [(p, b) for _, _, p, b in chosen]) if chosen else []
+    for (number, source, _, _), (square, freedom) in zip(chosen, evaluated, strict=True):
         own = sums.setdefault(source, [0.0, 0.0, number])
         own[0] += (
             min(square, CALIBRATION.max_block_square) * before.get(source, NO_EVIDENCE).variance
@@ -118,7 +118,7 @@ def estimate_noise(
 
 
 def _scatter(window: Window, poses: Array, number: int, before: Mapping[Source, NoiseLevel]) -> float:
-    """Return a lower bound on κ from the differences between successive residuals of each pair.
+    """Return a lower bound on the ratio of true to assumed variance, from successive residuals of each robot pair.
 
     If the stated noise is too small, the fit absorbs most of each sum and the kernel rejects the rest. Neither affects
     these differences much. Outliers are clipped until the remainder is Gaussian.
@@ -245,7 +245,11 @@ def shared_level(variances: Iterable[float]) -> float:
 
 
 def _common_level(kind: str, squares: float, freedom: float) -> float:
-    """Return the common κ of all sources of a kind. For odometry it is the posterior mean over ``FINER``."""
+    """Return the ratio κ of true to assumed variance that all sources of a kind have in common.
+
+    ``squares`` and ``freedom`` are their summed squared residuals and degrees of freedom. For odometry, the result is
+    the posterior mean under a mixture prior with the scales ``ODOMETRY_VARIANCE_RATIOS``.
+    """
     scales, odds = (
         (ODOMETRY_VARIANCE_RATIOS, ODOMETRY_RATIO_PROBABILITIES)
         if kind in ODOMETRY
@@ -258,7 +262,11 @@ def _common_level(kind: str, squares: float, freedom: float) -> float:
 
 
 def _variance(own: list[float], usual: float, team: float) -> float:
-    """Return κ of one source, given the common level of its kind and the degrees of freedom of that level."""
+    """Return the ratio κ of true to assumed variance of one noise source.
+
+    ``own`` begins with its squared residuals and degrees of freedom. ``usual`` is the common κ of its kind, and
+    ``team`` the degrees of freedom of that value.
+    """
     variance = (CALIBRATION.noise_prior_dof * usual + own[0]) / (CALIBRATION.noise_prior_dof + own[1])
     if variance >= 1.0:
         return variance
@@ -278,7 +286,7 @@ def degrees_of_freedom(own: float, team: float) -> float:
 
 
 def minimum_level(configuration: Configuration, kind: str) -> float:
-    """Return the lower limit of κ for a kind of noise: 1 if its setting was supplied, and 0 otherwise."""
+    """Return the smallest allowed ratio of estimated to assumed variance: 1 if the user supplied the noise, else 0."""
     supplied = supplied_names(configuration)
     if kind in ODOMETRY:
         return float(any(name.startswith("motion.") and "_per_" in name for name in supplied))

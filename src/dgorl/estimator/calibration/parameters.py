@@ -43,7 +43,10 @@ from dgorl.times import CHECKPOINT_INTERVAL
 
 
 class Provenance(Enum):
-    """How much a log says about its sensors. The value is the prior probability of each row of ``ODDS``."""
+    """How much a log says about its sensors.
+
+    The value holds the prior probabilities that they are exactly declared, calibrated or uncalibrated.
+    """
 
     UNKNOWN = (0.0, 0.01, 0.99)
     """Some measurements have no stated noise, which suggests uncalibrated sensors: calibration also gives the noise."""

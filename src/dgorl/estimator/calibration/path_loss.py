@@ -49,16 +49,16 @@ def _blocks(store: MeasurementStore, now: float) -> Iterator[tuple[int, Array, A
     surveyed = {name: position for name, position in store.configuration.beacons.items() if position is not None}
     if len(surveyed) < CALIBRATION.min_path_loss_beacons:
         return
-    heard: dict[tuple[int, str], dict[str, list[float]]] = {}
+    received: dict[tuple[int, str], dict[str, list[float]]] = {}
     for stamp, a, b, rssi, *_ in store.tables["rssi"].core.tuples(
         max(now - CALIBRATION.path_loss_lookback_s, store.horizon(now)), now
     ):
         robot, beacon = (b, a) if a in surveyed else (a, b)
         if beacon in surveyed and robot not in store.configuration.beacons:
-            heard.setdefault((int(stamp // CALIBRATION.path_loss_block_s), robot), {}).setdefault(beacon, []).append(
+            received.setdefault((int(stamp // CALIBRATION.path_loss_block_s), robot), {}).setdefault(beacon, []).append(
                 rssi
             )
-    for (block, _), values in sorted(heard.items()):
+    for (block, _), values in sorted(received.items()):
         if len(values) >= CALIBRATION.min_path_loss_beacons:
             yield block, np.array([surveyed[name] for name in values]), np.array(list(map(np.mean, values.values())))
 

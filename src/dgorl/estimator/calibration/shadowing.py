@@ -52,14 +52,15 @@ def rssi_noise(configuration: Configuration, known: Shadowing | None) -> RssiNoi
         typical *= configuration.radio.sigma_db**2 / typical.sum()
     if known is None:
         return RssiNoise(*typical.tolist())
-    fresh, lasting = (
+    fading, shadowing = (
         np.exp(-((np.log(grid / middle) / (2 * CALIBRATION.rssi_noise_log_sigma)) ** 2) / 2)
         for grid, middle in zip((FADING, SHADOWING[1:]), typical, strict=True)
     )
     prior = np.outer(
-        fresh,
+        fading,
         np.append(
-            CALIBRATION.no_shadowing_probability, (1 - CALIBRATION.no_shadowing_probability) * lasting / lasting.sum()
+            CALIBRATION.no_shadowing_probability,
+            (1 - CALIBRATION.no_shadowing_probability) * shadowing / shadowing.sum(),
         ),
     )
     posterior = prior * np.exp(known.likelihood - known.likelihood.max()) + 1e-300
@@ -103,23 +104,23 @@ def _pair_likelihoods(window: Window, poses: Array, g: float) -> Iterator[Shadow
             )
             if len(counts) < 3:
                 continue
-            error, expected, way = (np.bincount(block, column) / counts for column in columns[:, rows])
+            error, expected, traveled = (np.bincount(block, column) / counts for column in columns[:, rows])
             new = float(np.mean(stamps[rows] > g - CHECKPOINT_INTERVAL))
             freedom = new * (len(counts) - 2)
-            yield Shadowing(new * _likelihood(error, expected, way, counts), freedom)
+            yield Shadowing(new * _likelihood(error, expected, traveled, counts), freedom)
 
 
-def _likelihood(error: Array, expected: Array, way: Array, counts: Indices) -> Array:
+def _likelihood(error: Array, expected: Array, traveled: Array, counts: Indices) -> Array:
     """Return the log likelihood on the grid, given a pair's mean residuals (B,) of ``counts`` measurements each.
 
-    ``expected`` is the expected RSSI and ``way`` is the distance that both robots have traveled. The part that another
+    ``expected`` is the expected RSSI and ``traveled`` is the path length of both robots. The part that another
     path-loss model would explain is projected out.
     """
     root = np.sqrt(counts)
     basis = np.linalg.qr(np.column_stack([root, root * expected]), mode="complete")[0][:, 2:] * root[:, None]
     # In this basis both parts are independent, and fading has the same variance on every axis.
     spread, axes = np.linalg.eigh(
-        basis.T @ np.exp(-np.abs(way[:, None] - way) / CALIBRATION.shadowing_distance_m) @ basis
+        basis.T @ np.exp(-np.abs(traveled[:, None] - traveled) / CALIBRATION.shadowing_distance_m) @ basis
     )
     variance = FADING[:, None, None] + SHADOWING[:, None] * np.maximum(spread, 0.0)
     return np.asarray(-((error @ basis @ axes) ** 2 / variance + np.log(variance)).sum(axis=-1) / 2)

@@ -253,7 +253,7 @@ def _shorten_hypothesis(step: Step, graph: HypothesisGraph, component: Component
     window, poses = graph.window, graph.start(component)
     unknowns = linearize_parameters(step.store, window, component.priors, poses, pin) if likely else None
     if pin > window.base:
-        priors = marginalize(window, component.priors, poses, pin, unknowns=unknowns)
+        priors = marginalize(window, component.priors, poses, pin, parameters=unknowns)
         component = Component(split_poses(window, poses, pin), priors)
     return with_evidence(component, window, poses, unknowns)
 

@@ -169,7 +169,7 @@ def _split_into_parts(
     horizon = step.store.horizon(step.g)
     # The components with the most measurements between them share a part.
     counts = {
-        (a, b): contact.readings
+        (a, b): contact.measurements
         for (a, b), contact in contacts(step.store, horizon, step.g, reach).items()
         if a in component_of and b in component_of and component_of[a] != component_of[b]
     }

@@ -41,7 +41,7 @@ def propagate_hypotheses(
             inside = with_links(step, inside)
             window = assemble(step.store, inside, inside.start, step.g, base)
             unknowns = linearize_parameters(step.store, window, inside.priors, window.problem.initial, base)
-            priors += marginalize(window, inside.priors, window.problem.initial, base, unknowns=unknowns)
+            priors += marginalize(window, inside.priors, window.problem.initial, base, parameters=unknowns)
     return [Component(_from_keyframe(component, base), tuple(priors)) for component in components]
 
 

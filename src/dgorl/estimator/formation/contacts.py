@@ -27,7 +27,7 @@ class Contact(NamedTuple):
     None if no measurement gives a distance.
     """
 
-    readings: int
+    measurements: int
     first: float
     last: float
     median_range: float | None
@@ -123,10 +123,12 @@ def linked_sets(
     for (a, b), contact in found.items():
         pair = min(members[a], members[b]), max(members[a], members[b])
         if not free_to_rotate & set(pair):
-            readings, first = between.get(pair, (0, inf))
-            between[pair] = readings + contact.readings, min(first, contact.first)
+            measurements, first = between.get(pair, (0, inf))
+            between[pair] = measurements + contact.measurements, min(first, contact.first)
     begins = {
-        pair: first for pair, (readings, first) in between.items() if readings >= OBSERVABILITY.min_link_measurements
+        pair: first
+        for pair, (measurements, first) in between.items()
+        if measurements >= OBSERVABILITY.min_link_measurements
     }
     return [
         (sorted(linked), min(first for pair, first in begins.items() if pair[0] in linked))

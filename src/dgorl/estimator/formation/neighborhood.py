@@ -61,7 +61,7 @@ def links_between(found: Mapping[tuple[SegmentKey, SegmentKey], Contact]) -> dic
     for (a, b), contact in found.items():
         for one, other in ((a.robot, b.robot), (b.robot, a.robot)):
             known = links.setdefault(one, {})
-            known[other] = known.get(other, 0) + contact.readings
+            known[other] = known.get(other, 0) + contact.measurements
     return links
 
 

@@ -22,7 +22,7 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.se2 import Array
 
 
-class Place(NamedTuple):
+class BeaconPosition(NamedTuple):
     """A beacon's position (2,) in the frame of a component, its tolerance in meters, and its number of sightings."""
 
     at: Array
@@ -58,7 +58,7 @@ def align_by_beacons(
 
 def _build_maps(
     store: MeasurementStore, parts: Sequence[Component], low: float, limit: float
-) -> list[dict[SegmentKey, Place]]:
+) -> list[dict[SegmentKey, BeaconPosition]]:
     """Return for each component the beacon positions that it knows, in its own frame.
 
     They include the beacons that belong to the component and those that its robots sighted.
@@ -87,7 +87,7 @@ def _build_maps(
             seen.setdefault((k, beacon), []).append((place, agreement_distance(distance)))
     maps = [
         {
-            key: Place(unit.sequences[key].poses[-1, :2], GRAPH.agreement_distance_m, np.inf)
+            key: BeaconPosition(unit.sequences[key].poses[-1, :2], GRAPH.agreement_distance_m, np.inf)
             for key in unit.segments
             if key.beacon and len(unit.sequences) > 1
         }
@@ -100,17 +100,19 @@ def _build_maps(
     return maps
 
 
-def _find_agreed_position(seen: Sequence[tuple[Array, float]]) -> Place | None:
+def _find_agreed_position(seen: Sequence[tuple[Array, float]]) -> BeaconPosition | None:
     """Return the position on which most of the newest sightings of a beacon agree, or None."""
     newest = seen[-GRAPH.max_compared_sightings :]
     middle = np.median([place for place, _ in newest], axis=0)
     agreeing = [(place, near) for place, near in newest if np.hypot(*(place - middle)) <= near]
     if 2 * len(agreeing) <= len(newest):
         return None
-    return Place(np.mean([place for place, _ in agreeing], axis=0), max(near for _, near in agreeing), len(agreeing))
+    return BeaconPosition(
+        np.mean([place for place, _ in agreeing], axis=0), max(near for _, near in agreeing), len(agreeing)
+    )
 
 
-def _align_maps(a: Mapping[SegmentKey, Place], b: Mapping[SegmentKey, Place]) -> Array | None:
+def _align_maps(a: Mapping[SegmentKey, BeaconPosition], b: Mapping[SegmentKey, BeaconPosition]) -> Array | None:
     """Return the transform T_a_b (3,) that aligns most of the beacons in both maps, and at least two, or None.
 
     Beacons are weighted by their sightings. At least ``GRAPH.min_map_sightings`` must fit, so that a single

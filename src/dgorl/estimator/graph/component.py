@@ -221,7 +221,7 @@ def restrict(component: Component, keys: Iterable[SegmentKey]) -> Component:
 
 
 def links_within(component: Component, found: Iterable[Link]) -> tuple[Link, ...]:
-    """Return the links for which a component has the poses of both ends."""
+    """Return those known or measured relative poses for which the component contains both robots at that time."""
     return tuple(
         link
         for link in found
@@ -239,7 +239,7 @@ def with_links(step: Step, component: Component) -> Component:
 
 
 def nearest_segments(component: Component, keys: Sequence[SegmentKey]) -> Sequence[SegmentKey]:
-    """Return ``keys`` followed by the component's segments nearest to ``keys[0]``, as many as fit into a part."""
+    """Return ``keys`` and then the segments nearest to ``keys[0]``, at most ``GRAPH.max_part_segments`` in all."""
     x, y, _ = component.sequences[keys[0]].poses[-1]
     distance = {key: float(np.hypot(*(s.poses[-1, :2] - (x, y)))) for key, s in component.sequences.items()}
     return sorted(component.segments, key=lambda key: (key not in keys, distance[key], key))[: GRAPH.max_part_segments]

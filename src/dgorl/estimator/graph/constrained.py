@@ -1,8 +1,8 @@
 """Observability-constrained linearization of a sliding window.
 
 Ranges cannot observe the rotation of a rigid formation. At the optimum, however, odometry noise looks like relative
-motion, so the Jacobians contain information about that rotation. The optimizer turns the formation to fit the noise, and
-marginalization and calibration would accumulate the false information. The estimate of a formation therefore uses
+motion, so the Jacobians contain information about that rotation. The optimizer turns the formation to fit the noise,
+and marginalization and calibration would accumulate the false information. The estimate of a formation therefore uses
 Jacobians at trajectories without the insignificant relative motion, together with the true residuals (Huang, Mourikis
 and Roumeliotis, "Observability-based rules for designing consistent EKF SLAM estimators", IJRR 2010).
 """
@@ -40,9 +40,9 @@ def constrain(optimum: Linearization, boundary: int | None) -> tuple[Array, Line
     """Return the estimated poses (N, 3) of a window, and the linearization to marginalize them with.
 
     Without a formation, both are those of the optimum. With one, the estimate comes from Gauss–Newton steps with the
-    constrained Jacobians. They do not minimize the cost, so they have no line search, and
-    the optimal poses are kept if they do not converge. At the keyframe ``boundary``, the linearization point equals
-    the estimate. Raises Undetermined if the graph leaves a pose undetermined.
+    constrained Jacobians. These steps do not minimize the cost, so they have no line search, and the optimal poses are
+    kept if the steps do not converge. At the keyframe ``boundary``, the linearization point equals the estimate.
+    Raises Undetermined if the graph leaves a pose undetermined.
     """
     # Formations are detected in the previous estimate, because a rotation fitted to noise looks like relative motion.
     poses = optimum.window.problem.initial

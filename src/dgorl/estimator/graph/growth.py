@@ -57,7 +57,7 @@ def grow(
     known, measured = _select_known_poses(found, grown), [link for link in found if not link.pose.prior]
     for link in known:
         a, b = (next(each for each in grown if key in each.sequences) for key in (link.reference, link.robot))
-        if a is b or (T_a_b := _frames_by(link, a, b, segments)) is None:
+        if a is b or (T_a_b := _transform_from_link(link, a, b, segments)) is None:
             continue
         if not any(_can_rotate_about(store, *end, known, limit) for end in ((a, link.reference), (b, link.robot))):
             grown = merge_components(grown, [align(a, b, T_a_b)], is_known=True)
@@ -91,8 +91,13 @@ def _select_known_poses(found: Iterable[Link], components: Iterable[Component]) 
     return [link for link in known if not (only_one_beacon and link.reference == WORLD_KEY)]
 
 
-def _frames_by(link: Link, a: Component, b: Component, segments: Mapping[SegmentKey, Segment]) -> Array | None:
-    """Return the transform T_a_b (3,) between two components that a link implies, or None if it is older than they."""
+def _transform_from_link(
+    link: Link, a: Component, b: Component, segments: Mapping[SegmentKey, Segment]
+) -> Array | None:
+    """Return the transform T_a_b (3,) between the frames of two components that a known or measured pose implies.
+
+    The result is None if that pose is older than the components' sliding windows.
+    """
     ends = (a, link.reference, link.stamp_reference), (b, link.robot, link.stamp_robot)
     if not all(reaches_back_to(*end) for end in ends):
         return None
@@ -113,7 +118,7 @@ def _align_by_measured_poses(
             a is None
             or b is None
             or a == b
-            or (T_a_b := _frames_by(link, components[a], components[b], segments)) is None
+            or (T_a_b := _transform_from_link(link, components[a], components[b], segments)) is None
         ):
             continue
         tolerance = agreement_distance(float(np.hypot(link.pose.x, link.pose.y)))

@@ -61,12 +61,12 @@ def optimize_and_marginalize(
     solution = optimize_window(store.configuration, window, np.zeros(0, np.int64), GRAPH.checkpoint_tolerance)
     priors = component.priors
     poses, linear = constrain(Linearization(window, priors, solution.poses), pin)
-    unknowns = linearize_parameters(store, *linear, pin)
+    parameters = linearize_parameters(store, *linear, pin)
     if pin is not None and pin > window.base:
-        priors = marginalize(linear.window, priors, linear.poses, pin, unknowns=unknowns)
-    settled = Component(split_poses(window, poses, pin), priors)
-    settled = with_evidence(settled, linear.window, linear.poses, unknowns, is_optimum=linear.window is window)
-    return OptimizedComponent(settled, window, solution.poses, solution.cost)
+        priors = marginalize(linear.window, priors, linear.poses, pin, parameters=parameters)
+    result = Component(split_poses(window, poses, pin), priors)
+    result = with_evidence(result, linear.window, linear.poses, parameters, is_optimum=linear.window is window)
+    return OptimizedComponent(result, window, solution.poses, solution.cost)
 
 
 def shorten_for_updates(store: MeasurementStore, component: Component, low: float, g: float) -> Component:
@@ -112,8 +112,8 @@ def remove_robot(
     )  # fmt: skip
     window = assemble(store, Component(cut, priors, inside), low, limit, keyframe)
     solution = optimize_window(store.configuration, window, np.zeros(0, np.int64), GRAPH.checkpoint_tolerance)
-    unknowns = linearize_parameters(store, window, priors, solution.poses, keyframe)
-    priors = marginalize(window, priors, solution.poses, keyframe, robot, unknowns)
+    parameters = linearize_parameters(store, window, priors, solution.poses, keyframe)
+    priors = marginalize(window, priors, solution.poses, keyframe, robot, parameters)
     found = {key: s for key, s in split_poses(window, solution.poses, keyframe).items() if key != robot}
     return Component(found, priors)
 
@@ -136,7 +136,7 @@ def marginalize(
     poses: Array,
     boundary: int,
     leave_out: SegmentKey | None = None,
-    unknowns: ParameterLinearization | None = None,
+    parameters: ParameterLinearization | None = None,
 ) -> tuple[Prior, ...]:
     """Marginalize the poses before the keyframe ``boundary``, and return the component's new priors.
 
@@ -160,14 +160,14 @@ def marginalize(
     # A prior on relative poses does not depend on the component's frame. The world is the reference if it is known,
     # because a small rotation of a robot would move a distant origin by a large amount.
     reference, key = min(at_boundary.items()) if window.world is None else (window.world, WORLD_KEY)
-    shared = unknowns or ParameterLinearization.none(len(poses))
-    found = native.marginalize(window.problem, poses, boundary - window.base, reference, shared.old.coupling)
+    linearized = parameters or ParameterLinearization.none(len(poses))
+    found = native.marginalize(window.problem, poses, boundary - window.base, reference, linearized.old.coupling)
     members, relative, information, gradient = found
-    size = len(shared.parameters)
+    size = len(linearized.parameters)
     if size:
-        information[-size:, -size:] += shared.old.information
-        gradient[-size:] += shared.old.gradient
-        information, gradient = apply_drift(information, gradient, shared.drift)
+        information[-size:, -size:] += linearized.old.information
+        gradient[-size:] += linearized.old.gradient
+        information, gradient = apply_drift(information, gradient, linearized.drift)
     names = {
         window.index(member, boundary): member
         for member, (_, first, n) in window.layout.items()
@@ -176,7 +176,7 @@ def marginalize(
     # A beacon has one pose for all keyframes, so it appears in the prior even if its segment has ended.
     ended = {offset: member for member, (offset, _, _) in window.layout.items() if member.beacon}
     keys = tuple(names.get(int(member)) or ended[int(member)] for member in members)
-    prior = Prior(boundary, key, keys, relative, information, gradient, shared.parameters, shared.at)
+    prior = Prior(boundary, key, keys, relative, information, gradient, linearized.parameters, linearized.at)
     removed = {member for member in keys if member == leave_out or member not in names.values()}
     prior = _leave_out(prior, removed) if removed else prior
     return (_use_moving_reference(prior, window, priors), *staying) if prior.members else staying

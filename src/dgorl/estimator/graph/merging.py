@@ -70,9 +70,10 @@ def unite(a: Component, b: Component, T_a_b: Array) -> Component:
 
 
 def _with_weak_priors(whole: Component, parts: Sequence[Component]) -> Component:
-    """Tie every part to the one that has moved the most, whose heading is the best reference.
+    """Add weak priors between the just merged components ``parts``, so that their union ``whole`` stays determined.
 
-    Each prior is at the newest common keyframe. Its σ is the distance for the position, and π for the heading.
+    Each is tied to the one that has moved the most, whose heading is the best reference. The prior is at their
+    newest common keyframe. Its σ is the distance for the position, and π for the heading.
     """
     extent = {key: float(np.ptp(whole.sequences[key].poses[:, :2], axis=0).max()) for key in whole.segments}
     ordered = sorted(whole.segments, key=lambda key: -extent[key])

@@ -120,10 +120,10 @@ def _during_dropout(odometry: Movement, state: GyroState) -> Movement:
     if min(state.measured, state.reported) < GYRO.least_turning**2:
         return odometry
     turn, duration = _turn(odometry) * state.measured / state.reported, odometry.end - odometry.start
-    wheels, distance = Motion(), abs(_chord(odometry))
-    position = wheels.position_per_second**2 * duration + wheels.forward_per_metre**2 * distance
-    heading = wheels.heading_per_second**2 * duration + wheels.heading_per_metre**2 * distance
-    heading += wheels.heading_per_radian**2 * abs(turn)
+    default, distance = Motion(), abs(_chord(odometry))
+    position = default.position_per_second**2 * duration + default.forward_per_metre**2 * distance
+    heading = default.heading_per_second**2 * duration + default.heading_per_metre**2 * distance
+    heading += default.heading_per_radian**2 * abs(turn)
     position, heading = (max(variance, SMALLEST_SIGMA**2) for variance in (position, heading))
     return _turned(odometry, turn, (position, 0.0, 0.0, position, 0.0, heading))
 

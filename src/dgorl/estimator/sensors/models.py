@@ -160,12 +160,12 @@ class Calibration:
         return {parameter: k for k, parameter in enumerate(self.parameters)}
 
     def value(self, name: str, *robots: str) -> float:
-        """Return the value of one parameter."""
+        """Return the estimate of one parameter of these robots, as a deviation from its configured value."""
         k = self._index.get((name, robots))
         return 0.0 if k is None else float(self.values[k])
 
     def values_of(self, parameters: Sequence[Parameter]) -> Array:
-        """Return the values (k,) of some parameters."""
+        """Return the estimates (k,) of some parameters. They are 0 for those that are not estimated."""
         return np.append(self.values, 0.0)[[self._index.get(parameter, -1) for parameter in parameters]]
 
     def covariance_of(self, parameters: Sequence[Parameter]) -> Array:
