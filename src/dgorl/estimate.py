@@ -167,6 +167,8 @@ class OptimizedGraph:
     readings: tuple[Edge, ...] = ()
     links: Mapping[tuple[str, str], LinkState] = field(default_factory=dict)
     """The state of every ranging link that was measured in the last 5 s, by the sorted names of its two robots."""
+    left_out: tuple[tuple[float, str, str, LinkState], ...] = ()
+    """The ranges of the last 5 s that were not used, each as its timestamp, both robots, and ``nlos`` or ``stale``."""
     __eq__ = same
 
 
