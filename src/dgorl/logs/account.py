@@ -28,7 +28,7 @@ MOST_LISTED = 8
 
 
 class ReadReport:
-    """Collects what a reader skips, assumes or does not read, for ``skipped``, ``notes`` and ``unread`` of a Log."""
+    """Collects what a log reader leaves out, assumes or does not read, so that the user can be told."""
 
     def __init__(self) -> None:
         self.unread: dict[str, str] = {}
@@ -58,7 +58,7 @@ class ReadReport:
 
     @property
     def skipped(self) -> Counter[str]:
-        """The number of rows left out for each reason. A reason ends with the location of its first row."""
+        """The number of rows left out for each reason. Each reason's text ends with where the first such row is."""
         skipped = Counter[str]()
         for (reason, path), (line, count) in self._left_out.items():
             skipped[with_location(reason, path, line, count)] += count

@@ -77,7 +77,8 @@ class NumberFormat:
     def parse(self, cell: str, units: Units, column_unit: float = 1.0) -> float:
         """Return a cell's number, or NaN for a missing value. Raises CellError.
 
-        A cell may name one of the ``units``, as in ``3.2 m``. It is then converted to a unit of size ``column_unit``.
+        A cell with its own unit, such as ``3.2 m``, is converted to the unit of its column. ``units`` gives the size of
+        each accepted unit, and ``column_unit`` that of the column's.
         """
         if is_missing(cell):
             return nan

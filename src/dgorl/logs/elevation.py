@@ -79,5 +79,5 @@ class Terrain:
 
     @cached_property
     def middle(self) -> tuple[float, float]:
-        """The mean and the standard deviation of the map's heights in meters, which serve as a prior outside it."""
+        """The mean and standard deviation of the map's heights in meters, used as the prior for points off the map."""
         return float(self.height.mean()), float(self.height.std())

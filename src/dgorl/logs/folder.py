@@ -102,10 +102,10 @@ class _FolderReader:
         return odometry, row_counts
 
     def _with_epochs(self, robot: str, parts: list[tuple[Path, list[Movement]]]) -> Iterator[Movement]:
-        """Yield a robot's odometry steps from all its files, each with its epoch (period of continuous odometry).
+        """Yield a robot's odometry steps from all its files, each with its epoch number.
 
-        A new epoch begins whenever team.yaml says that the robot was kidnapped. A step that spans such a time is left
-        out.
+        An epoch is one run of a robot's odometry, between restarts. A new one begins whenever team.yaml says that the
+        robot was kidnapped. A step that spans such a time is left out.
         """
         parts.sort(key=lambda part: part[1][0].start)
         for (earlier, before), (later, after) in pairwise(parts):
@@ -179,9 +179,9 @@ class _FolderReader:
             return sensor_tables.long_form(wide, kind)
 
     def _check_not_versions(self, files: Sequence[TableFile]) -> None:
-        """Raise LogError if several files for one table could be versions of the same data.
+        """Raise LogError if several files could hold the same data, such as ``ranges.csv`` and ``ranges_old.csv``.
 
-        Several files are accepted only if each name contains a robot or a part number.
+        Several files for one table are accepted only if each name contains a robot's name or a number.
         """
         unclear = [f for f in files if not self._robot_in(f.qualifier) and not re.search(r"\d", f.qualifier)]
         if len(files) > 1 and unclear:

@@ -16,7 +16,7 @@ from dgorl.protocol.releases import Settings, difference
 
 @dataclass(frozen=True)
 class RunStart(LiveStep):
-    """The first update after the agent started, with the settings that were supplied for this run."""
+    """The first update after a live robot's agent was started or restarted, with the settings that it was given."""
 
     settings: Settings = field(default_factory=dict, kw_only=True)
 
@@ -46,10 +46,10 @@ def read_journal(path: Path) -> Log:
 
 
 def run_configuration(log: Log, step: LiveStep, configuration: Configuration) -> Configuration:
-    """Return the configuration with which to replay a journal from ``step`` on, where the agent was (re)started.
+    """Return the settings for replaying a live robot's recording from ``step`` on, where its agent was (re)started.
 
-    ``configuration`` is the one chosen for the whole replay. Where it differs from the log's own settings, the user has
-    overridden them, and the override applies to every run. Raises ConfigurationError for invalid stored settings.
+    These are the settings that the agent had then, plus the user's overrides. The overrides are the values in which
+    ``configuration`` differs from the log's own settings. Raises ConfigurationError for invalid stored settings.
     """
     if not isinstance(step, RunStart) or step.settings == log.configuration:
         return configuration
@@ -58,7 +58,10 @@ def run_configuration(log: Log, step: LiveStep, configuration: Configuration) ->
 
 
 def _steps(robot: str, story: RecordedRun) -> list[LiveStep]:
-    """Return the updates between one start of an agent and its end. The first also carries the known initial poses."""
+    """Return the updates that an agent recorded from one start until it stopped.
+
+    The first update also carries the agent's settings and the known initial poses.
+    """
     run = story.run
     has_own_clocks = run.settings.get("clock") == "estimated"
     first, *rest = (LiveStep(t.now, tuple(_part(bundle, has_own_clocks) for bundle in t.bundles)) for t in story.ticks)

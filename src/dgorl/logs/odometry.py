@@ -121,7 +121,11 @@ def _from_held_twists(robot: str, table: Table) -> Iterator[Odometry]:
 
 
 def _with_intervals(table: Table) -> Table:
-    """Return a table of odometry increments with ``start`` and ``end`` columns. Each starts at the previous row."""
+    """Add ``start`` and ``end`` times to a table of odometry increments that has one timestamp per row.
+
+    An increment ends at its own timestamp and starts at that of the previous row. After a gap, it gets the usual
+    duration.
+    """
     ends = table.numbers["t"]
     usual = min(float(np.median(np.diff(ends))), LONGEST) if len(ends) > 1 else 0.1
     previous = np.append(-np.inf, ends[:-1])
@@ -189,7 +193,7 @@ def _row_of(step: Movement, table: Table) -> int:
 
 
 def _with_lateral_speed(steps: Iterator[Movement], table: Table) -> Iterator[Movement]:
-    """Turn twists into displacements, because only these can describe sideways motion."""
+    """Combine forward speed and turn rate with the table's sideways speed ``vy``, and yield displacements."""
     lateral = np.nan_to_num(table.numbers["vy"])
     for step in steps:
         assert isinstance(step, Odometry)

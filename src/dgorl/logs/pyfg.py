@@ -162,7 +162,7 @@ def _landmarks(rows: Sequence[Row]) -> dict[str, tuple[float, float]]:
 
 
 def _beacon_names(path: Path, chains: Mapping[str, _Chain], landmarks: Mapping[str, object]) -> dict[str, str]:
-    """Return each landmark's name as a beacon: its letters, or its whole symbol if other landmarks share them."""
+    """Map each landmark's symbol to a beacon name: ``L0`` becomes ``L``, unless other landmarks also start with L."""
     letters = {symbol: symbol.rstrip("0123456789") for symbol in landmarks}
     counts = Counter(letters.values())
     names = {symbol: short if counts[short] == 1 else symbol for symbol, short in letters.items()}
@@ -212,8 +212,8 @@ def _odometry(robot: str, chain: _Chain, report: ReadReport) -> Iterator[Displac
 def _vertex_times(chain: _Chain) -> dict[str, float]:
     """Return the time of each vertex in seconds.
 
-    This is the timestamp of the odometry edge that ends at the vertex. If the edges turn out to carry their start
-    times, the vertices' own timestamps are used.
+    This is the timestamp of the odometry edge that ends at the vertex. If the file timestamps its edges at their start
+    rather than their end, the vertices' own timestamps are used.
     """
     times = {symbol: vertex.stamp for symbol, vertex in chain.vertices.items()}
     previous = {b: a for a, b in pairwise(times)}
@@ -239,7 +239,10 @@ def _at_start(dtheta: float, upper: Sequence[float]) -> Covariance:
 def _relative_poses(
     edges: Sequence[Row], chains: Mapping[str, _Chain], members: Mapping[str, str], report: ReadReport
 ) -> Iterator[RelativePose]:
-    """Yield the edges between two robots at one instant. The estimator has no factor for other loop closures."""
+    """Yield a relative pose for each edge that joins the poses of two robots at the same time.
+
+    Other loop closures are counted as left out, because the estimator has no factor for them.
+    """
     for row in edges:
         a, b = row.fields[2:4]
         observer, target = members[a], members[b]

@@ -71,7 +71,7 @@ class LogStamps:
             self._files[table.path, content] = _File(table.path, content, column, holds_twists, stamps, lines)
 
     def check(self) -> None:
-        """Raise LogError for rows that are too sparse to be in seconds, or for the first row on another clock."""
+        """Raise LogError if the timestamps are too far apart to be in seconds, or if some lie days from the rest."""
         files = list(self._files.values())
         if not files:
             return
@@ -100,14 +100,17 @@ class LogStamps:
 
 
 def check_within(path: Path, line: int | None, name: str, stamp: float, span: Span) -> None:
-    """Raise LogError if a single timestamp, called ``name`` in the message, is far from the odometry's ``span``."""
+    """Raise LogError if a timestamp is more than a day outside ``span``, the period that the odometry covers.
+
+    ``name`` is what the error message calls the timestamp.
+    """
     if not span[0] - OTHER_CLOCK_S <= stamp <= span[1] + OTHER_CLOCK_S:
         what = f"{_distance_text(name, stamp, span)} from the odometry ({_span_text(span)})"
         raise LogError(path, line, f"{what}: {_ADVICE}{_unit_hint(stamp, span)}")
 
 
 def check_overlap(path: Path, lines: Iterable[int], stamps: Array, span: Span, robot: str = "") -> None:
-    """Raise LogError unless ground truth overlaps the odometry's ``span`` and has no row far from it.
+    """Raise LogError unless ground truth overlaps ``span``, the period of the odometry, and has no row far from it.
 
     ``stamps`` are the sorted timestamps of the ground truth in seconds, and ``lines`` are their line numbers.
     """
@@ -128,7 +131,7 @@ def odometry_span(measurements: Iterable[Measurement]) -> Span:
 
 
 def active_spans(stamps: Array) -> list[Span]:
-    """Return the start and end of each period between a log's pauses, given its timestamps in any order."""
+    """Split timestamps (in any order) at pauses of over 60 s, and return the start and end of each part."""
     ordered = np.sort(stamps)
     parts = np.split(ordered, np.flatnonzero(np.diff(ordered) > PAUSE) + 1)
     return [(float(part[0]), float(part[-1])) for part in parts if len(part)]
@@ -161,7 +164,7 @@ def _unit_hint(stamp: float, span: Span) -> str:
 
 
 def _groups(stamps: Array) -> NDArray[np.int_]:
-    """Return a group number for each timestamp. Different groups are more than ``OTHER_CLOCK_S`` from each other."""
+    """Return a group number for each timestamp. Groups are more than a day apart, which suggests different clocks."""
     order = np.argsort(stamps, kind="stable")
     group = np.empty(len(stamps), dtype=int)
     group[order] = np.cumsum(np.append(0, np.diff(stamps[order]) > OTHER_CLOCK_S))

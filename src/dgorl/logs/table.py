@@ -154,7 +154,7 @@ def read_table(
 
 @dataclass(frozen=True)
 class _Header:
-    """A header and the columns that it names. ``line`` is 0 for a default header."""
+    """The header line of a CSV file, and the columns found in it. ``line`` is 0 if the file has no header."""
 
     line: int
     separator: str
@@ -278,7 +278,7 @@ class _Reader:
         return self._table()
 
     def _prepared(self, lines: Iterator[str]) -> Iterator[str]:
-        """Yield the lines for the CSV parser, and notice a last line without a line break."""
+        """Yield the lines, cleaned up for the CSV parser, and record whether the last one lacks its line break."""
         for line in lines:
             self._last_line, self._is_at_end = line, not line.endswith("\n")
             if '"' in line and _COMMENT.match(line):

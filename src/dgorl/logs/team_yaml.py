@@ -44,9 +44,9 @@ class TeamYaml:
     lines: Mapping[str, int] = field(default_factory=dict, compare=False)
 
     def epoch(self, robot: str, start: float) -> int:
-        """Return the epoch (period of continuous odometry) of the robot's step that begins at ``start``.
+        """Return how many times the robot was kidnapped (moved without odometry) up to the time ``start``.
 
-        This is the number of times that the robot was kidnapped up to then.
+        This number is the epoch (one run of a robot's odometry, between restarts) of a step that begins then.
         """
         return bisect_right(self.epochs.get(robot, ()), start)
 

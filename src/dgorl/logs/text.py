@@ -141,7 +141,10 @@ class Row(NamedTuple):
             raise self.error(f"`{self.columns[index]}` must be a whole number, got {got}") from None
 
     def make(self, kind: Callable[..., T], *values: object, advice: str = "") -> T:
-        """Return ``kind(*values)``. A MeasurementError becomes a LogError for this row that ends with ``advice``."""
+        """Construct a measurement of the class ``kind`` from ``values``, which were read from this row.
+
+        If they are invalid, raise LogError with the row's file and line, and append ``advice`` to the message.
+        """
         try:
             return kind(*values)
         except MeasurementError as error:
@@ -154,7 +157,7 @@ def rounding(stamp: float) -> float:
 
 
 class TimeOrderCheck:
-    """Checks that time does not run backwards, in a whole file or in each of several series."""
+    """Checks that timestamps never decrease, in a whole file or separately per series, such as per robot."""
 
     def __init__(self) -> None:
         self._last: dict[str, float] = {}
@@ -227,8 +230,8 @@ def twists_to_odometry(
 ) -> Iterator[Odometry]:
     """Turn a robot's twists, sorted by time, into odometry intervals. The last twist only ends the one before it.
 
-    If the next twist comes later than ``MAX_TWIST_HOLD_S``, a twist lasts only as long as the robot's twists usually
-    do, and the rest of the time is a gap. ``epoch`` returns the odometry epoch at a given time.
+    If the next twist comes more than 1.1 s later, a twist lasts only as long as the robot's twists usually do, and the
+    rest of the time is a gap. ``epoch`` maps a time to its epoch (one run of a robot's odometry, between restarts).
     """
     if len(twists) < 2:
         return

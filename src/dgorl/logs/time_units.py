@@ -158,7 +158,10 @@ def _odometry_unit(table: Table) -> int:
 
 
 def _may_be_slow(robot: Table, spacing: float) -> bool:
-    """Return whether one robot's odometry is plausible if its rows really are ``spacing`` seconds apart."""
+    """Return whether one robot's odometry rows could really be ``spacing`` seconds apart.
+
+    If not, their timestamps are probably in a smaller unit than seconds.
+    """
     if "v" in robot:  # A short script of constant twists is plausible, but a recording of them is not.
         return "end" in robot and len(robot) <= 5 * TOO_FEW_TIMESTAMPS
     if "dx" in robot:

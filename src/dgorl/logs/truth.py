@@ -78,7 +78,7 @@ def stationary_truth(place: tuple[float, float], first: float, last: float) -> A
 
 
 def fixed_truth(positions: Mapping[str, tuple[float, float]], stamps: Array) -> dict[str, Array]:
-    """Return ground truth for fixed positions that covers a log with these timestamps, except for its pauses."""
+    """Return ground truth for beacons at fixed (x, y) positions, over the periods in which a log has ``stamps``."""
     spans = active_spans(stamps) if positions else []
     return {name: np.concatenate([stationary_truth(at, *span) for span in spans]) for name, at in positions.items()}
 

@@ -67,7 +67,7 @@ def _team(log: Log, path: Path) -> TeamYaml:
 
 
 def _epochs(log: Log) -> Mapping[str, tuple[float, ...]]:
-    """Return, for each robot, the times in seconds at which its odometry was reset and its ``epoch`` increased."""
+    """Return, for each robot whose odometry restarted, the times of the restarts in seconds."""
     begins: dict[str, dict[int, float]] = {}
     for m in log.measurements:
         if isinstance(m, Movement):

@@ -86,7 +86,7 @@ class Projection:
         return cls(forward.tolist(), first.tolist(), np.cross(vertical, first).tolist())
 
     def planar(self, pose: Sequence[float] | None) -> tuple[float, float, float] | None:
-        """Convert one position and quaternion (7,) to x, y and yaw. None stays None."""
+        """Convert a 3D pose (x, y, z, qx, qy, qz, qw) to x, y and yaw in the ground plane. None stays None."""
         if pose is None:
             return None
         heading = [_dot(row, self.forward) for row in rotation_rows(*pose[3:])]
@@ -146,7 +146,10 @@ def projection_for(body: Body, rotations: Array) -> Projection:
 
 
 def _leaves_xy_plane(positions: Array, rotations: Array) -> bool:
-    """Return whether z is clearly not the vertical. A drone that climbs and tilts does not count."""
+    """Return whether the poses clearly show that z is not the vertical axis of their fixed frame.
+
+    A drone that merely climbs and tilts gives False.
+    """
     turn, travel = np.ptp(_accumulated_rotation(rotations), axis=0), np.ptp(positions, axis=0)
     k = int(np.argmax(turn[:2]))
     if turn[k] > max(LEAST_TURN_RAD, 2 * turn[2]) and travel[2] > max(LEAST_TRAVEL_M, 2 * travel[k]):

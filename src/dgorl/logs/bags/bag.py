@@ -150,7 +150,7 @@ class Bag:
     def _load_types(self, files: Sequence[StorageFile], msgs: Path | None) -> Definitions:
         """Load the message types of each file separately, because robots may run different ROS releases.
 
-        Returns the definitions that are valid for all files.
+        Returns one definition per type. If the files differ, this is the shortest, whose fields all of them have.
         """
         stores: dict[frozenset[tuple[str, str]], Typestore] = {}
         definitions: dict[str, Any] = {}

@@ -65,10 +65,11 @@ class _Delay:
 
 @dataclass
 class Clocks:
-    """Converts the times of a message to a timestamp on the common clock.
+    """Converts a message's header timestamp or recording time to the one clock that the whole log uses.
 
-    ``shifts`` holds the nanoseconds to add to the header timestamps of each stream. Other streams use recording times,
-    which ``timeline`` converts to the common clock. ``strays`` counts the header timestamps that were replaced.
+    ``shifts`` holds the nanoseconds to add to the header timestamps of each sensor. Sensors without a shift use
+    recording times, which ``timeline`` converts. ``strays`` counts the header timestamps that were missing or far off,
+    and were therefore replaced by recording times.
     """
 
     shifts: dict[str, int] = field(default_factory=dict)
@@ -136,9 +137,9 @@ def align_clocks(streams: Mapping[str, StreamTimes], all_pairs: Callable[[str], 
 
 
 def _is_stuck(stream: StreamTimes) -> bool:
-    """Return whether a stream's header timestamps are constant or too coarse to use.
+    """Return whether a sensor's header timestamps are constant or too coarse to use.
 
-    Streams other than odometry may repeat timestamps more often, because several ranges may share one.
+    The test is less strict for sensors other than odometry, because several ranges may share one timestamp.
     """
     distinct = len({header for header, _ in stream.pairs})
     return len(stream.pairs) > 20 and distinct < (0.4 if stream.is_odometry else 0.03) * len(stream.pairs)
@@ -167,7 +168,10 @@ def _floor(delays: Array) -> float:
 
 
 def _reference(delays: Mapping[str, _Delay], odometry: Sequence[str]) -> _Delay:
-    """Return the delay of the clock that most streams share. Ties go to the clock that is nearest to the recorder's."""
+    """Choose the clock that most sensors share, and return the header-to-recording delay of a sensor on it.
+
+    A clock that all robots' odometry shares is preferred. Ties go to the clock that is nearest to the recorder's.
+    """
     steady = [delay for delay in delays.values() if delay.is_steady]
 
     def support(candidate: _Delay) -> tuple[bool, int, float]:
@@ -178,7 +182,10 @@ def _reference(delays: Mapping[str, _Delay], odometry: Sequence[str]) -> _Delay:
 
 
 def _agrees(delay: _Delay, base: _Delay) -> bool:
-    """Return whether two streams can be on the same clock, because latency explains the difference in their delays."""
+    """Return whether two sensors can be on the same clock.
+
+    They can if network latency explains the difference between their delays from header timestamp to recording time.
+    """
     if not delay.is_steady:  # A queue that builds up delays messages, but leaves their timestamps correct.
         return not delay.has_steps and _agrees(replace(delay, is_steady=True), base)
     earlier, later = sorted((delay, base), key=lambda one: one.lowest)

@@ -60,7 +60,10 @@ def types_of(stored: Iterable[tuple[str, str]], msgs: Path | None) -> Typestore:
 
 
 def define(types: Typestore, msgs: Path, wanted: Collection[str]) -> None:
-    """Register the ``.msg`` files of a folder for the packages of the wanted types. Raises LogError for a bad file."""
+    """Load the ``.msg`` files in the folder ``msgs`` into ``types``, to define the ``wanted`` types that are missing.
+
+    Raises LogError for a file that cannot be parsed.
+    """
     packages = {name.partition("/")[0] for name in set(wanted) - types.fielddefs.keys()}
     for file in sorted(msgs.rglob("*.msg")):
         _register(types, file, packages)
@@ -89,7 +92,11 @@ def _parse(name: str, text: str) -> dict[str, Any]:
 
 
 def _register(types: Typestore, file: Path, packages: Collection[str]) -> None:
-    """Register a file for the package named by its folder, or for all ``packages`` if the folder names none."""
+    """Add the message type that a ``.msg`` file defines to ``types``.
+
+    The file's folder gives its ROS package. If the folder is not named after one of ``packages``, the type is added to
+    all of them.
+    """
     from rosbags.typesys import get_types_from_msg
 
     folder = file.parent.parent if file.parent.name == "msg" else file.parent

@@ -46,7 +46,7 @@ _LIMITS = _Limits()
 def mark_gaps(
     stamps: NDArray[np.int64], poses: Array, variances: Array, resets: Array, skipped: Counter[str]
 ) -> tuple[NDArray[np.int64], Array]:
-    """Remove invalid poses, and insert a NaN pose before each step that is not motion.
+    """Remove invalid odometry poses, and insert a NaN pose wherever the odometry jumped, froze or was reset.
 
     Returns the new timestamps and poses. ``stamps`` (N,) are increasing, in nanoseconds. ``poses`` (N, 3) are planar,
     with NaN where the message had no valid pose. ``resets`` (N,) changes where the source reports a discontinuity.
@@ -102,7 +102,10 @@ def _step_sizes(poses: Array) -> Array:
 
 
 def _jumps(times: Array, poses: Array, sizes: Array) -> NDArray[np.bool_]:
-    """Return a mask of the steps that are far too large for this robot, or that lead to the origin after a pause."""
+    """Return a mask of the odometry steps that are jumps rather than motion.
+
+    A jump is far larger than the robot's usual speed allows, or leads back to the origin after a pause in the messages.
+    """
     durations = np.diff(times)
     period = float(np.median(durations))
     durations = np.maximum(durations, period)[:, None]  # Messages that were held up are recorded in a burst.
@@ -114,7 +117,10 @@ def _jumps(times: Array, poses: Array, sizes: Array) -> NDArray[np.bool_]:
 
 
 def _frozen_before_jump(times: Array, sizes: Array, is_jump: NDArray[np.bool_]) -> NDArray[np.bool_]:
-    """Return a mask of the steps in which the pose is frozen: it stops changing at speed, and later jumps."""
+    """Return a mask of the odometry steps during which tracking was lost.
+
+    In these steps, the pose of a robot that was moving stays exactly constant, and its next change is a jump.
+    """
     is_frozen = np.zeros(len(sizes), dtype=bool)
     changing = np.flatnonzero(sizes.any(axis=1))
     for before, jump in zip(changing[:-1].tolist(), changing[1:].tolist(), strict=True):

@@ -81,7 +81,10 @@ def measurement_callbacks(bag: Source, bag_map: BagMap, harvest: ExtractedData) 
 
 
 def require_topic(bag: Source, bag_map: BagMap, key: str, topic: str) -> None:
-    """Raise LogError for the topic map's ``key`` unless the topic exists and its type is defined."""
+    """Raise LogError unless a topic exists and its message type is defined.
+
+    The error points to ``key``, the entry of the topic map file that names the topic.
+    """
     if topic not in bag.topics:
         hint = nearest(topic, bag.topics) or "; `dgorl inspect` lists its topics"
         raise bag_map.error(key, f"the bag has no topic {topic}{hint}")

@@ -82,7 +82,7 @@ class GyroReader:
 
 
 def averaged(samples: Sequence[YawRate]) -> list[YawRate]:
-    """Sort one robot's samples, and average them over ``AVERAGED_S`` if they are at least twice as frequent."""
+    """Sort one robot's gyro samples by time, and average them down to 50 Hz if their rate exceeds about 110 Hz."""
     stamps, rates = np.array(sorted((m.stamp, m.yaw_rate) for m in samples)).reshape(-1, 2).T
     if len(stamps) > 1 and np.median(np.diff(stamps)) < 0.45 * AVERAGED_S:
         _, starts, counts = np.unique((stamps - stamps[0]) // AVERAGED_S, return_index=True, return_counts=True)

@@ -195,7 +195,11 @@ def _namespaces(recording: Recording) -> set[str]:
 
 
 def _lacks_namespace(recording: Recording, distinct: set[str], duplicated: set[str]) -> bool:
-    """Return whether a recording belongs to one robot whose odometry topic does not name it."""
+    """Return whether a recording comes from a single robot whose topics lack its name, as with a plain ``/odom``.
+
+    ``distinct`` and ``duplicated`` are the topics that another recording also has, with different and with the same
+    messages.
+    """
     if topics := _odometry_topics(recording):
         return bool(topics & distinct) or (_namespaces(recording) == {"robot"} and not topics & duplicated)
     return any(c.topic in distinct and (c.type in TF or c.type in POSES) for c in recording.channels)

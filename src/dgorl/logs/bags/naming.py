@@ -57,7 +57,10 @@ def robot_of_frame(frame: str) -> str:
 
 
 def robot_in_topic(topic: str, robots: Collection[str]) -> str | None:
-    """Return the first robot that is a namespace of the topic. A lone unnamed robot owns every topic."""
+    """Return the first of ``robots`` whose name is a namespace of the topic, or None.
+
+    If the bag has only one robot and does not name it, every topic belongs to that robot.
+    """
     if list(robots) == [UNNAMED]:
         return UNNAMED
     return next((part for part in topic.split("/") if part in robots), None)

@@ -53,8 +53,8 @@ def seconds(stamp: int) -> float:
 def displacements(robot: str, poses: Poses, skipped: Counter[str], *, even: bool) -> Iterator[Displacement]:
     """Yield the odometry steps between a robot's poses.
 
-    If ``even`` is set or the rate exceeds ``FAST``, the poses are first downsampled to be at least ``SHORTEST`` apart.
-    The steps have no covariance, because the covariance in an odometry message accumulates from the start.
+    If ``even`` is set or the rate exceeds 150 Hz, the poses are first downsampled to at most 20 Hz. The steps have no
+    covariance, because the covariance in an odometry message accumulates from the start.
     """
     yield from steps_between(robot, *poses.in_time_order(), skipped, even=even)
 
@@ -73,16 +73,16 @@ def steps_between(
 
 
 def is_fast(stamps: NDArray[np.int64]) -> bool:
-    """Return whether timestamps in nanoseconds (at least two) are so frequent that the odometry must be downsampled."""
+    """Return whether odometry with these timestamps (at least two, in ns) exceeds 150 Hz and must be downsampled."""
     return 1e9 / float(np.median(np.diff(stamps))) > FAST
 
 
 def steps(
     robot: str, stamps: NDArray[np.int64], values: Array, skipped: Counter[str], *, summed: bool
 ) -> Iterator[Displacement]:
-    """Yield the step from each pose to the next, except across gaps.
+    """Yield the odometry step from each pose (N, 3) to the next, except across NaN poses and long pauses.
 
-    ``summed`` says that the poses were downsampled, in which case the steps are rounded to ``DIGITS`` decimals.
+    ``summed`` says that the poses were downsampled, in which case the steps are rounded to six decimals.
     """
     moved = se2.between(values[:-1], values[1:])
     if summed:
@@ -96,7 +96,7 @@ def steps(
 
 
 def downsampled_indices(stamps: NDArray[np.int64]) -> Sequence[int]:
-    """Return the indices of a subset of the timestamps (in nanoseconds) that are at least ``SHORTEST`` apart."""
+    """Return the indices that downsample increasing timestamps (in nanoseconds) to at most 20 Hz."""
     kept, last = [0], int(stamps[0])
     for k, stamp in enumerate(stamps.tolist()):
         if stamp - last >= SHORTEST:

@@ -125,7 +125,10 @@ def id_sources(
 
 
 def with_role(ids: Field | str, role: Field | str) -> Field:
-    """Return a field whose value is ``anchor_ID`` for an anchor, and the plain ID for any other radio."""
+    """Return an accessor that reads radio IDs from a message and prefixes those of UWB anchors, as in ``anchor_1``.
+
+    ``ids`` and ``role`` are each a message field or a constant. ``role`` says whether a radio is an anchor.
+    """
     pairs = rows([ids, role])
     is_listed = any(isinstance(column, Field) and column.listed for column in (ids, role))
 
@@ -139,9 +142,10 @@ def with_role(ids: Field | str, role: Field | str) -> Field:
 
 
 def rows(columns: Sequence[Field | Any]) -> Rows:
-    """Return a function that yields tuples of these columns' values from a message.
+    """Return a function that reads several values from a ROS message and yields them as tuples.
 
-    A column is a message field or a constant. There is one tuple per item if a field is a list, and otherwise just one.
+    Each of ``columns`` is a message field or a constant. There is one tuple per item if a field is a list, and
+    otherwise just one.
     """
     getters = [column.get if isinstance(column, Field) else None for column in columns]
     listed = [isinstance(column, Field) and column.listed for column in columns]
@@ -207,7 +211,7 @@ def _unknown_id(tag: object, topic: str) -> str:
 
 
 def _invalid(checks: Sequence[Any], loose: Sequence[bool]) -> str:
-    """Return a reason if a field is outside its bounds, and otherwise an empty string.
+    """Return why a message must be skipped if one of its fields is out of bounds, and otherwise an empty string.
 
     ``checks`` holds a value, a lower bound and an upper bound for each field. ``loose`` marks the bounds that are read
     from the message. Those are ignored if they are equal, because the driver then left them unset.

@@ -48,7 +48,7 @@ class Stream(NamedTuple):
 
 @dataclass
 class Account:
-    """Collects what the bag reader skipped, did not read and assumed, for the fields of the same names in ``Log``."""
+    """Collects what the bag reader leaves out, assumes or does not read, so that the user can be told."""
 
     skipped: Counter[str] = field(default_factory=Counter)
     unread: dict[str, str] = field(default_factory=dict)
@@ -56,7 +56,10 @@ class Account:
 
 
 def whole_messages(bag: Bag, topic: str, publisher: str | None = None) -> Callable[[Any, str], list[tuple[int, Any]]]:
-    """Return a function for ``Stream.select`` that selects every message of a topic, or those of one publisher."""
+    """Return a filter that accepts every message of a topic, or only those of ``publisher``.
+
+    The filter takes a message and its publisher. It returns [(header timestamp in ns, message)], or an empty list.
+    """
     stamp = header_stamp(bag, topic) or (lambda _: 0)
     return lambda message, sender: [(stamp(message), message)] if not sender or publisher in (None, sender) else []
 

@@ -110,7 +110,11 @@ class Trajectory:
         return None, np.zeros(2)
 
     def _project(self, rows: Array) -> tuple[Array, float, Array]:
-        """Return planar poses (N, 3) with NaN for invalid rows, the yaw of the identity pose, and the lever arm."""
+        """Project the stored 3D poses onto the ground plane.
+
+        Returns the planar poses (N, 3) with NaN for invalid ones, the yaw that an identity quaternion projects to, and
+        the sensor's position (2,) on the robot in meters.
+        """
         planar, is_valid = np.full((len(rows), 3), np.nan), ~np.isnan(rows[:, 0])
         if not is_valid.any():
             return planar, 0.0, np.zeros(2)

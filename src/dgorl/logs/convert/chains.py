@@ -35,7 +35,10 @@ class Chain:
 
     @cached_property
     def joined(self) -> NDArray[np.intp]:
-        """The indices of the poses that a step connects to their predecessor."""
+        """The indices of the poses that odometry connects to the previous pose.
+
+        The first pose after a gap is absent.
+        """
         return np.flatnonzero(np.isfinite(self.steps[:, 0]))
 
     def dead_reckon(self, start: Sequence[float]) -> Array:
@@ -101,7 +104,10 @@ def at_start(covariance: Array, dtheta: float) -> tuple[float, float, float, flo
 
 
 def _noise(moved: Array, duration: Array, is_aided: NDArray[np.bool_], m: Motion) -> Array:
-    """Return the motion model's covariances (N, 3, 3) for steps (N, 3) with the given durations."""
+    """Return the covariances (N, 3, 3) that the odometry noise model gives to steps (N, 3) of these durations.
+
+    ``is_aided`` (N,) marks the steps whose turn comes from a gyro.
+    """
     distance, turn = np.hypot(moved[:, 0], moved[:, 1]), np.abs(moved[:, 2])
     drift = m.position_per_second**2 * duration
     heading = m.heading_per_second**2 * duration + m.heading_per_radian**2 * turn + m.heading_per_metre**2 * distance

@@ -42,8 +42,8 @@ Watch = Callable[[Iterable[TimedMessage]], Iterable[TimedMessage]]
 class About(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The JSON message on the topic ``/dgorl/log``, which holds everything in a log that is not a measurement.
 
-    ``live`` is the robot whose journal was converted. ``run_settings`` holds the settings of each of its runs, by the
-    number of the run's first update.
+    If the log was recorded by a live robot, ``live`` names that robot, and ``run_settings`` maps the number of the
+    first update after each start of its agent to the settings that it was started with.
     """
 
     robots: tuple[str, ...]
@@ -106,7 +106,10 @@ def _messages(log: Log, make: MessageFactory, estimates: Iterable[PeerSeries]) -
 
 
 def _measurements(log: Log, make: MessageFactory) -> Iterator[TimedMessage]:
-    """Yield a log's measurements as ROS messages in arrival order. For a journal, also yield a message per update."""
+    """Yield a log's measurements as ROS messages in arrival order.
+
+    If a live robot recorded the log, also yield one message for each update of its estimator.
+    """
     encode = _Encoder(make, log.path)
     if log.live is None:
         for measurement in log.measurements:

@@ -1,6 +1,6 @@
 """Names the kinds of data in a log, so that a format can list what it holds and ``--drop`` can remove the rest.
 
-Each kind of measurement is such a part, and so are ground truth, initial poses, settings and others.
+Examples are each kind of measurement, the ground truth, the initial poses and the settings.
 """
 
 from __future__ import annotations
@@ -150,13 +150,16 @@ def _exchanges(log: Log) -> int:
 
 
 def _discontinuities(log: Log) -> int:
-    """Count the odometry discontinuities. Each one begins a new epoch, which is a period of continuous odometry."""
+    """Count how often the robots' odometry restarts, so that its later poses are unrelated to the earlier ones."""
     epochs = {(m.robot, m.epoch) for m in log.measurements if isinstance(m, Odometry | Displacement)}
     return len(epochs) - len({robot for robot, _ in epochs})
 
 
 def _without_live(log: Log) -> Log:
-    """Return a journal's measurements as a plain log. Raises LogError if the robots used their own clocks."""
+    """Turn a live robot's recording into a plain log, which does not say when each measurement arrived.
+
+    Raises LogError if the robots' timestamps are on different clocks.
+    """
     if log.live is None:
         return log
     if any(part.clock for step in log.live.steps for part in step.admitted):
@@ -170,7 +173,7 @@ def _without_live(log: Log) -> Log:
 
 
 def _renumbered(log: Log) -> Log:
-    """Renumber each robot's epochs (periods of continuous odometry) from 0 in time order, as log folders do.
+    """Renumber each robot's epochs (runs of its odometry, between restarts) from 0 in time order, as log folders do.
 
     Live robots choose their epoch numbers at random.
     """
@@ -188,7 +191,7 @@ def _renumbered(log: Log) -> Log:
 
 
 def _starts(log: Log) -> int:
-    """Count the initial poses that do not follow from the ground truth."""
+    """Count the initial poses that would be lost if a format stored only the ground truth."""
     derived = starts_from(log.truth, first_odometry(log.measurements)) if log.truth else {}
     return sum(start != derived.get(robot) for robot, start in log.starts.items())
 

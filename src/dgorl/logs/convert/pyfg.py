@@ -123,7 +123,10 @@ class _Vertices:
 
 
 def _sampled(stamps: Array, truth: Array) -> tuple[Array, Array]:
-    """Return timestamps (N,) and true poses (N, 3) for ``stamps``: the nearest ground truth rows, or interpolated."""
+    """Return the timestamps (N,) and true poses (N, 3) to write for the odometry poses at ``stamps``.
+
+    Ground truth that was sampled together with the odometry is used as it is. Other ground truth is interpolated.
+    """
     after = np.clip(np.searchsorted(truth[:, 0], stamps), min(1, len(truth) - 1), len(truth) - 1)
     before = np.clip(after - 1, 0, None)
     nearest = np.where(stamps - truth[before, 0] <= truth[after, 0] - stamps, before, after)
@@ -135,7 +138,7 @@ def _sampled(stamps: Array, truth: Array) -> tuple[Array, Array]:
 
 
 def _prior(symbol: str, start: Start) -> str:
-    """Return the ``VERTEX_SE2:PRIOR`` line for an initial pose that does not follow from the ground truth."""
+    """Return the PyFG line ``VERTEX_SE2:PRIOR`` that gives the vertex ``symbol`` a known initial pose."""
     xx, yy, tt = (sigma**2 for sigma in START_SIGMA)
     return _line("VERTEX_SE2:PRIOR", start.stamp, symbol, *start.pose, xx, 0.0, 0.0, yy, 0.0, tt)
 

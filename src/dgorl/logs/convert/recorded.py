@@ -28,7 +28,7 @@ _FIELDS_ADDED_IN = {"gyro_aided": 2}
 
 
 class _Versioned(msgspec.Struct):
-    """The version field of the log description in an MCAP file, which can be read whatever the version is."""
+    """Only the format version of an exported MCAP file, so that it can be checked before the rest is parsed."""
 
     version: int = 1
 
@@ -132,9 +132,10 @@ def _poses(rows: list[list[float]]) -> Callable[[Any], None]:
 def _steps(
     bag: Bag, robot: str, run_settings: Mapping[int, Any], ticks: list[Any], parts: Mapping[int, list[Any]]
 ) -> tuple[LiveStep, ...]:
-    """Restore which measurements the live ``robot`` accepted at each update.
+    """Rebuild a live robot's sequence of updates from an exported MCAP file, each with the measurements it accepted.
 
-    Raises LogError if they are inconsistent.
+    ``ticks`` holds one message per update, and ``parts`` holds the numbered batches of measurements. Raises LogError
+    for an inconsistent update message.
     """
     steps, first = list[LiveStep](), 0
     for tick in sorted(ticks, key=lambda tick: int(tick.number)):

@@ -22,8 +22,8 @@ class Target(NamedTuple):
     """An output format of ``dgorl convert``.
 
     ``suffix`` is empty for a folder, and ``holds`` names the kinds of data that the format stores. ``lacks`` returns
-    further reasons why a particular log cannot be written, each under the name to pass to ``--drop``. ``prepare`` makes
-    the changes that need no ``--drop``, and adds notes on them to the log.
+    what else prevents writing a given log, as {name to pass to ``--drop``: reason}. ``prepare`` adapts a log to the
+    format where that needs no ``--drop``, and describes the changes in the log's notes.
     """
 
     suffix: str

@@ -26,7 +26,10 @@ GYRO_AIDED = "# gyro_aided\n"
 
 
 def gaps(log: Log) -> dict[str, str]:
-    """Return a reason under the ``--drop`` name ``silences`` if the odometry has gaps, which TUM files cannot mark."""
+    """Check a log for odometry gaps, which TUM files cannot mark.
+
+    Returns {"silences": reason} if there are any, and otherwise an empty dict. ``--drop silences`` accepts the gaps.
+    """
     count = sum(len(chain.stamps) - len(chain.joined) - 1 for chain in chains(log).values())
     return {"silences": f"{count} odometry gaps, during which the robots would appear stationary"} if count else {}
 

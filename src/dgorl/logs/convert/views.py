@@ -103,7 +103,10 @@ def _truth(make: MessageFactory, robot: str, rows: Array) -> Iterator[TimedMessa
 
 
 def _estimates(make: MessageFactory, one: PeerSeries) -> Iterator[TimedMessage]:
-    """Yield the pose of a located peer, as a message with covariance and as a TF frame."""
+    """Yield one robot's estimates of another's pose, as messages with covariance and as TF transforms.
+
+    Updates at which the other robot's position is unknown are skipped.
+    """
     frame = f"{one.ego}/base_link"
     for k, stamp in enumerate(one.t.tolist()):
         if LEVELS.get(one.status[k]) != 0 or not np.isfinite(one.pose[k]).all():

@@ -107,7 +107,7 @@ def guess_robots(
 
 
 def _is_further_robot(bag: Bag, name: str, source: PoseSource, known: _Sources) -> bool:
-    """Return whether a pose source belongs to a new robot, rather than to a known robot under another name."""
+    """Return whether a pose topic belongs to a new robot, rather than to a known robot under another name."""
     if name in known or UNNAMED in (name, *known) or robot_in_topic(source.topic, known):
         return False
     streams = [stream for sources in known.values() for stream in _streams(bag, sources[0].topic)]

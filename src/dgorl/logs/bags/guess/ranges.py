@@ -100,7 +100,7 @@ def _id_spans(topic: str, robots: Collection[str]) -> list[tuple[int, int]]:
 
 
 def _with_ends(rule: MeasurementRule, messages: Sequence[Any], robots: Collection[str]) -> MeasurementRule:
-    """Return the rule with the sources of the `from` and `to` IDs of a ``sensor_msgs/Range`` topic filled in.
+    """Fill in which radio measures and which is measured, in the rule for reading a ``sensor_msgs/Range`` topic.
 
     The IDs come from the topic's name, or from its namespace and the frames of its messages.
     """
@@ -128,9 +128,9 @@ def _without_sensor_arrays(rules: Mapping[str, MeasurementRule], robots: Collect
 
 
 def _with_anchor_roles(bag: Bag, rules: Mapping[str, MeasurementRule]) -> dict[str, MeasurementRule]:
-    """Mark which radio of each rule is an anchor, if anchors and tags are numbered separately.
+    """Mark which radio is a UWB anchor in each rule for reading ranges, if anchors and mobile radios share ID numbers.
 
-    A range from an ID to the same ID reveals such numbering.
+    A range from an ID to the same ID shows that they do.
     """
 
     def is_numbered_separately(topic: str, rule: MeasurementRule) -> bool:
