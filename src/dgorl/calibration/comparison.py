@@ -32,10 +32,11 @@ SIGNIFICANT_SPREAD = 2.0
 class Comparison:
     """N measurements of one kind, in time order, each with the true distance and direction.
 
-    ``pair`` numbers the unordered robot pair. ``link`` numbers the group that is thinned together. ``source`` numbers
-    the owner of an offset, which is the pair or, for bearings, the observer. ``measured`` is in meters, radians or dBm.
-    ``distance`` is the true distance between the antennas, and ``bearing`` is the true direction of the second robot in
-    the body frame of the first.
+    Three arrays of indices group the measurements. ``pair`` identifies the two robots, in either order. ``link`` is the
+    same, but separates directions and antennas for sensors that measure each direction separately. ``source`` groups
+    the measurements that share a constant bias: those of one pair or, for bearings, of one observer. ``measured`` is in
+    meters, radians or dBm. ``distance`` is the true distance between the antennas, and ``bearing`` is the true
+    direction of the second robot in the body frame of the first.
     """
 
     stamp: Array
@@ -48,7 +49,7 @@ class Comparison:
 
 
 def compare(log: Log, kind: Kind) -> Comparison:
-    """Return all measurements of one kind for which both robots have ground truth."""
+    """Pair each measurement of one kind with the true distance and direction, where both robots have ground truth."""
     rows = defaultdict(list)
     for m in log.measurements:
         if isinstance(m, kind.measurement):
@@ -80,11 +81,11 @@ def compare(log: Log, kind: Kind) -> Comparison:
 
 
 def remove_source_offsets(c: Comparison, design: Array) -> tuple[Comparison, Array]:
-    """Return the measurements without the constant offset of each pair or observer, and those offsets.
+    """Subtract the constant bias of each robot pair (for bearings, each observer) from the measurements.
 
-    ``design`` (N, P) is the design matrix of the team's sensor model. Without this step, a distant pair with a large
-    offset would look like a scale error. If the offsets do not differ significantly, the measurements are returned
-    unchanged.
+    Returns the corrected measurements and the biases. ``design`` (N, P) is the design matrix of the sensor model that
+    all robots share. Without this step, a distant pair with a large bias would look like a scale error. If the biases
+    do not differ significantly, the measurements are returned unchanged.
     """
     source_rows = [
         rows for rows in (c.source == k for k in np.unique(c.source)) if rows.sum() >= MIN_SOURCE_MEASUREMENTS

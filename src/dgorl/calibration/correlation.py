@@ -22,7 +22,10 @@ MAX_INDEPENDENT_FACTOR = 1.12
 
 
 def are_errors_correlated(c: Comparison, error: Array) -> bool:
-    """Return whether consecutive errors (N,) of a link are correlated within the thinning interval."""
+    """Return whether measurements between the same two robots in quick succession have correlated errors (N,).
+
+    Only measurements that are closer in time than two consecutive keyframes are compared.
+    """
     order = np.lexsort([c.stamp, c.link])
     size = 3.0 * 1.4826 * np.median(np.abs(error))
     e = np.clip(error[order], -size, size)
@@ -31,7 +34,7 @@ def are_errors_correlated(c: Comparison, error: Array) -> bool:
 
 
 def is_independence_shown(c: Comparison, error: Array) -> bool:
-    """Return whether the errors (N,) show that the two directions of a link, and successive values, are independent.
+    """Return whether the errors (N,) of a robot pair are independent over time and between A to B and B to A.
 
     Only periods in which a pair measured both directions while its distance changed are evidence. Without motion,
     shadowing stays constant and cannot be told from the pair's offset.
@@ -51,9 +54,9 @@ def is_independence_shown(c: Comparison, error: Array) -> bool:
 
 
 def blocks_of(c: Comparison, thinning: float) -> NDArray[np.int64]:
-    """Return the index (N,) of each measurement's block, which is 5 s of one pair of robots.
+    """Group the measurements by robot pair and 5 s period, and return each measurement's group index (N,).
 
-    The index is -1 for a measurement that is discarded when only one per ``thinning`` seconds is kept.
+    If ``thinning`` is not 0, each link keeps only one measurement per ``thinning`` seconds, and the others get -1.
     """
     block = np.unique(_slot_numbers(c.pair, c.stamp / BLOCK_S), return_inverse=True)[1]
     if thinning:
@@ -63,7 +66,7 @@ def blocks_of(c: Comparison, thinning: float) -> NDArray[np.int64]:
 
 
 def _slot_numbers(link: NDArray[np.int64], time: Array) -> NDArray[np.int64]:
-    """Return an integer that identifies each measurement's link and its ``time``, rounded up to a whole number."""
+    """Return one integer per measurement, which is equal for those with the same ``link`` and ``ceil(time)``."""
     slot = (np.ceil(time) - np.ceil(time.min())).astype(np.int64)
     return np.asarray(link * (slot.max() + 1) + slot)
 
@@ -71,8 +74,8 @@ def _slot_numbers(link: NDArray[np.int64], time: Array) -> NDArray[np.int64]:
 def correlation_factor(error: Array, block: NDArray[np.int64]) -> float:
     """Return the factor, at least 1, by which σ must grow so that correlated errors can count as independent.
 
-    ``error`` (N,) is in units of σ, and ``block`` (N,) comes from :func:`blocks_of`. The factor compares the sum of the
-    errors in each block with the sum that independent errors would have.
+    ``error`` (N,) is in units of σ, and ``block`` (N,) groups the errors that may be correlated, with -1 for those to
+    ignore. The factor compares the sum of the errors in each group with the sum that independent errors would have.
     """
     e = np.clip(error[block >= 0], -3.0, 3.0)
     sums = np.bincount(block[block >= 0], e)

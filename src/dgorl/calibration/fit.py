@@ -29,7 +29,7 @@ class Panel:
 
 @dataclass(frozen=True)
 class Fit:
-    """The fitted settings of one configuration section.
+    """The calibration result for one section of the configuration, such as ``motion`` or ``radio``.
 
     ``rows`` is the number of measurements or odometry intervals used. ``values`` have confidence intervals, and
     ``others`` are settings that follow from them. ``of`` names the robot, pair or data set that the fit describes. It

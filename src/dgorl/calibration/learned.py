@@ -28,14 +28,18 @@ Z_95 = 1.96
 
 
 def checkpoint_estimates(log: Log, initial: str = "unknown") -> Iterator[Estimate]:
-    """Yield every robot's estimate at each checkpoint. ``initial`` is "known" or "unknown", as in ``dgorl run``."""
+    """Run the estimator on a log, and yield every robot's estimate at each checkpoint.
+
+    A checkpoint is the full optimization every 5 s. ``initial`` says whether the initial poses are "known" or
+    "unknown".
+    """
     configuration = merge(Configuration(), log.configuration, str(log.path))
     for tick in replay(log, merge(configuration, {"period": CHECKPOINT_INTERVAL}, "calibration"), initial=initial):
         yield from tick.estimates.values()
 
 
 def last_calibration(estimates: Iterable[Estimate]) -> TeamCalibration | None:
-    """Return the last online calibration in the estimates, or None if there is none."""
+    """Return the latest sensor calibration that the estimator reported in these estimates, or None."""
     calibration = None
     for estimate in estimates:
         if estimate.calibration is not None and estimate.calibration.parameters:
@@ -63,7 +67,7 @@ def fit_estimated(log: Log) -> tuple[Fit, ...]:
 
 
 def _team_fits(calibration: TeamCalibration, log: Log, rows: Mapping[tuple[str, tuple[str, ...]], int]) -> list[Fit]:
-    """Return the team's settings for every section that has measurements in the log."""
+    """Convert the estimator's online calibration into team-wide settings, with one fit per sensor type in the log."""
     configuration = merge(Configuration(), log.configuration, str(log.path))
     values = {"motion": _odometry_settings(calibration, configuration)}
     values |= {BY_NAME[kind].section: _sensor_settings(calibration, kind, log, configuration) for kind in SENSOR_FITS}
@@ -83,7 +87,7 @@ def _section_and_robots(m: Any) -> tuple[str, tuple[str, ...]]:
 
 
 def _odometry_settings(calibration: TeamCalibration, configuration: Configuration) -> dict[str, Value]:
-    """Return the odometry scales and lag of the team.
+    """Convert the online calibration into team-wide odometry settings: speed scale, turn scale and time lag.
 
     The turn scale is the weighted mean of the scales for turning while driving and for turning on the spot.
     """
@@ -151,7 +155,7 @@ def _weighted_mean(calibration: TeamCalibration, names: Sequence[str], times: fl
 
 
 def _individual_fits(calibration: TeamCalibration, rows: Mapping[tuple[str, tuple[str, ...]], int]) -> Iterator[Fit]:
-    """Yield a fit for each robot and each pair, with the parameters that the data determines."""
+    """Yield the calibration of each single robot and robot pair, limited to the parameters that the data determines."""
     found: dict[tuple[str, tuple[str, ...]], dict[str, Value]] = {}
     for learned in (*calibration.parameters, *calibration.noise):
         if learned.robots and learned.released:
@@ -169,7 +173,10 @@ def _individual_fits(calibration: TeamCalibration, rows: Mapping[tuple[str, tupl
 
 
 def _section(learned: LearnedParameter) -> str:
-    """Return the title of the printed table for a calibration parameter. Odometry has four, so each fits a terminal."""
+    """Return the title of the table in which a calibration parameter is printed.
+
+    The odometry parameters are split over four tables, so that each fits the width of a terminal.
+    """
     kind = BY_NAME.get(learned.name.partition("_")[0])
     if learned.name in MOUNTING_PARAMETERS:
         return "sensor position and lag"

@@ -86,7 +86,10 @@ def _undetermined_notes(values: Mapping[str, Value]) -> list[str]:
 
 
 def _fit_scales_and_lag(rows: Rows, truth: Mapping[str, Array]) -> tuple[dict[str, Value], Motion]:
-    """Fit the observable scales and lag with the Gauss-Newton method and numerical derivatives."""
+    """Fit the odometry's speed scale, turn scale and time lag to the ground truth, with the Gauss-Newton method.
+
+    Returns the values that the data determines, with confidence intervals, and odometry settings that apply them.
+    """
 
     def evaluate(parameters: Array) -> Spans:
         return spans(rows, truth, _motion_settings(parameters), SHORT_INTERVAL_S)
@@ -124,7 +127,10 @@ def _motion_settings(parameters: Array) -> Motion:
 
 
 def _panels(error: Array, sigma: Array) -> tuple[Panel, ...]:
-    """Return plots of the errors (S, 3) against their expected standard deviation."""
+    """Return plots of the odometry's heading and forward errors against the σ that the noise model predicts.
+
+    ``error`` and ``sigma`` (S, 3) hold x, y and heading for each of S time intervals.
+    """
     title, none = f"odometry after {LONG_INTERVAL_S:.0f} s", np.zeros(len(error))
     turn, turn_sigma = np.degrees(error[:, 2]), np.degrees(sigma[:, 2])
     return (

@@ -24,9 +24,10 @@ MIN_RATES: Mapping[str, float] = {"heading_per_second": 0.003, "position_per_sec
 
 
 def growth(steps: Array) -> Array:
-    """Return the variance (S, 3, 6) of the final pose that each noise rate in ``RATES`` causes when it equals one.
+    """Return how much each of the six odometry noise parameters adds to the variance of a dead-reckoned pose.
 
-    ``steps`` (S, L, 3) are the L motions between keyframes in each of S time intervals.
+    ``steps`` (S, L, 3) are the L motions between keyframes in each of S time intervals. The result (S, 3, 6) is the
+    variance of x, y and heading at the end of each interval, for each parameter in ``RATES`` set to one.
     """
     total = np.zeros((len(steps), 3, len(RATES)))
     # The remaining motion propagates the noise of a step to the final pose.
@@ -43,10 +44,11 @@ def growth(steps: Array) -> Array:
 
 
 def fit_noise(error: Array, steps: Array, stamps: Array) -> tuple[dict[str, Value], Array]:
-    """Fit the odometry's noise rates. Also return the standard deviations (S, 3) that they predict for the errors.
+    """Fit the odometry's noise parameters to its dead-reckoning errors (S, 3) over S time intervals.
 
-    The squared errors are regressed on the squared rates with iteratively reweighted nonnegative least squares. Errors
-    above 4σ are ignored.
+    Returns the parameters by name, and the standard deviations (S, 3) that they predict for the errors. The squared
+    errors are regressed on the squared parameters with iteratively reweighted nonnegative least squares. Errors above
+    4σ are ignored.
     """
     design, square = growth(steps).reshape(-1, len(RATES)), (error**2).reshape(-1)
     least = np.tile(0.05 * np.median(error**2, axis=0) + 1e-12, len(error))

@@ -20,9 +20,10 @@ from dgorl.se2 import Array
 
 
 def fit_table(table: Table) -> tuple[Fit, ...]:
-    """Fit one model to all rows except those of outlier radios, and one model to each value of the ``set`` column.
+    """Fit path-loss models to a table of distances and RSSI: one overall, and one per label in its ``set`` column.
 
-    Raises LogError if the distances do not vary, or if RSSI does not fall with distance.
+    The overall model leaves out radios that disagree with the others. Raises LogError if the distances do not vary, or
+    if RSSI does not fall with distance.
     """
     outliers = find_outlier_radios(table)
     is_inlier = ~np.isin(table.radios, list(outliers))
@@ -43,7 +44,7 @@ def fit_table(table: Table) -> tuple[Fit, ...]:
 
 
 def least_squares(distance: Array, rssi: Array) -> Mapping[str, Value] | None:
-    """Fit the RSSI at 1 m, the exponent and σ with their intervals. Return None if there is too little data."""
+    """Fit the RSSI at 1 m, the path-loss exponent and σ, with confidence intervals. Return None for too little data."""
     dof = len(rssi) - 2
     if dof < FEWEST - 2 or np.ptp(np.log(distance)) < 1e-6:
         return None
@@ -60,7 +61,7 @@ def least_squares(distance: Array, rssi: Array) -> Mapping[str, Value] | None:
 
 
 def _panels(table: Table, model: Mapping[str, Value], outliers: Set[str]) -> tuple[Panel, ...]:
-    """Return plots of the measurements and residuals, grouped by radio or else by set."""
+    """Return plots of RSSI and its residuals, grouped by radio or else by the table's ``set`` column."""
     x, y, x_label = table.distance, table.rssi, "distance [m]"
     expected = path_loss_design(x) @ [model[name].value for name in ("rssi_at_1m_dbm", "path_loss_exponent")]
     sigma = np.full(len(x), model["sigma_db"].value)

@@ -1,4 +1,4 @@
-"""Finds outlier radios in a survey, which the team's path-loss model would not describe."""
+"""Finds the radios in a table of distances and RSSI that do not follow the same path-loss model as the others."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ MAX_OFFSET_DB = 10.0
 
 
 def find_outlier_radios(table: Table) -> dict[str, str]:
-    """Return each outlier radio with the reason.
+    """Return the name of each radio whose RSSI disagrees with the other radios or with distance, and the reason.
 
-    The model has one RSSI offset per set (the rows from one location), which accounts for walls, and one per radio,
-    which accounts for antennas. Identifying a radio that disagrees with the others needs at least three radios.
+    The model has one RSSI offset per location, which accounts for walls, and one per radio, which accounts for
+    antennas. Identifying a radio that disagrees with the others needs at least three radios.
     """
     radios = [str(radio) for radio in np.unique(table.radios)] if (table.radios != "").all() else []
     outliers = {radio: reason for radio in radios if (reason := _flat_response(table, table.radios == radio))}
@@ -37,7 +37,7 @@ def find_outlier_radios(table: Table) -> dict[str, str]:
 
 
 def _design(table: Table, radios: list[str]) -> Array:
-    """Return the design matrix of an RSSI survey, with columns for the exponent, each location and each other radio.
+    """Return the design matrix for regressing RSSI on log distance, with one offset per location and one per radio.
 
     The first of ``radios`` is the reference, and has no column.
     """

@@ -38,7 +38,7 @@ OUTLIER_FRACTION = 0.01
 
 @dataclass(frozen=True)
 class Calibrated:
-    """Fitted settings (P,), with the expected value (N,) and the residual (N,) of every measurement."""
+    """A fitted sensor model: its P parameters, and the expected value and the residual of each of N measurements."""
 
     settings: Array
     expected: Array
@@ -114,7 +114,7 @@ def _fit(
     notes: tuple[str, ...],
     offsets: Array,
 ) -> Fit:
-    """Fit the settings and σ with their intervals.
+    """Fit a sensor's calibration parameters and its noise σ, with confidence intervals.
 
     For ranges and bearings, σ is inflated if the errors are correlated in time. For RSSI, ``reciprocity`` is set to 0
     only if the data shows independent errors, because that setting turns off the estimator's shadowing model.
@@ -156,13 +156,13 @@ def _fit(
 
 
 def _grows_with_distance(c: Comparison, error: Array) -> bool:
-    """Return whether σ grows significantly with distance."""
+    """Return whether the standard deviation of the measurement errors (N,) grows significantly with distance."""
     value, half = jackknife(lambda keep: spread(error[keep], c.distance[keep], True), c.stamp)
     return bool(value[1] > 2.0 * half[1])
 
 
 def _offset_note(section: str, offsets: Array) -> str:
-    """Return a note on how much the offsets of the pairs or observers differ."""
+    """Return a sentence for the user on how much the bias differs between robot pairs (for bearings, observers)."""
     is_angle = section == "bearings"
     difference = float(np.degrees(np.ptp(offsets)) if is_angle else np.ptp(offsets))
     sources, unit = "observers" if is_angle else "pairs", LABELS[section][2]

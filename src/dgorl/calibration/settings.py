@@ -16,7 +16,7 @@ COMMENT_COLUMN = 36
 
 
 def settings(fits: Iterable[Fit]) -> dict[str, dict[str, Any]]:
-    """Return the team's settings by section, rounded according to their intervals.
+    """Return the fitted team-wide settings by configuration section, rounded to suit their confidence intervals.
 
     Raises ConfigurationError if the fitted values are not a valid configuration.
     """

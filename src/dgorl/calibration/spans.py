@@ -48,8 +48,8 @@ def odometry_of(log: Log) -> Rows:
 def spans(rows: Rows, truth: Mapping[str, Array], motion: Motion, seconds: float) -> Spans:
     """Return the odometry errors against the ground truth over consecutive intervals of ``seconds``.
 
-    ``motion`` holds the corrections that are applied to the odometry. The intervals begin at multiples of ``seconds``,
-    whatever its lag is.
+    ``motion`` holds the scale factors and time lag that correct the odometry. The intervals begin at multiples of
+    ``seconds`` regardless of that lag.
     """
     length = int(seconds * KEYFRAMES_PER_SECOND)
     stamps, errors, steps = [np.empty(0)], [np.empty((0, 3))], [np.empty((0, length, 3))]
@@ -72,10 +72,10 @@ def spans(rows: Rows, truth: Mapping[str, Array], motion: Motion, seconds: float
 
 
 def _motions(odometry: Array, motion: Motion, length: int) -> Iterator[tuple[int, Array]]:
-    """Yield the motions between keyframes for each trajectory segment, which is a stretch of continuous odometry.
+    """Cut each stretch of continuous odometry into intervals of ``length`` keyframes.
 
-    Each item holds the index of the segment's first full interval, and the motions (S, length, 3) in its S full
-    intervals.
+    For each stretch, yield the index of its first complete interval, and the motions (S, length, 3) between keyframes
+    in its S complete intervals.
     """
     trajectory = _core.Trajectory(motion_values(motion))
     trajectory.add(odometry.tolist())

@@ -94,10 +94,10 @@ def robust(design: Array, target: Array) -> Array:
 def observable_coefficients(
     design: Array, target: Array, stamps: Array, defaults: Array, max_half_widths: Array
 ) -> Mask:
-    """Return a mask (P,) of the coefficients whose interval half-widths are within ``max_half_widths``.
+    """Return a mask (P,) of the regression coefficients that the data determines well enough.
 
-    The other coefficients are fixed at their ``defaults`` one at a time, worst first, because fixing one narrows the
-    intervals of the rest.
+    A coefficient qualifies if half its confidence interval is within ``max_half_widths``. The others are fixed at their
+    ``defaults`` one at a time, worst first, because fixing one narrows the intervals of the rest.
     """
     free = np.asarray(design.any(axis=0))
     while free.any():
@@ -110,7 +110,7 @@ def observable_coefficients(
 
 
 def fit_free_coefficients(design: Array, target: Array, defaults: Array, free: Mask) -> Array:
-    """Run :func:`robust` on the ``free`` coefficients, and keep the ``defaults`` of the others."""
+    """Fit the coefficients that ``free`` marks by robust linear regression, with the others fixed at ``defaults``."""
     coefficients = defaults.astype(float)
     coefficients[free] = robust(design[:, free], target - design[:, ~free] @ defaults[~free])
     return coefficients
@@ -137,7 +137,7 @@ MEAN_ABSOLUTE_ERROR = 0.7912
 
 
 def nonnegative(design: Array, target: Array) -> Array:
-    """Solve least squares with nonnegative coefficients by trying every active set. P must be small."""
+    """Solve nonnegative least squares by trying every subset of the coefficients, of which there must be few."""
     best, least = np.zeros(design.shape[1]), float(target @ target)
     for chosen in product((False, True), repeat=design.shape[1]):
         use = np.array(chosen)
