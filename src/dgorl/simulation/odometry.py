@@ -1,4 +1,4 @@
-"""Odometry measurements: the paper's noise model, and error models of five common odometry types."""
+"""Simulates odometry, with the noise model of the DGORL paper or the errors of five common odometry types."""
 
 from __future__ import annotations
 
@@ -70,7 +70,10 @@ def odometry(scenario: Scenario, name: str, twists: Array, stamps: Array) -> Ite
 
 
 def step_sigma(scenario: Scenario, start: float) -> tuple[float, float, float]:
-    """Return the standard deviations (m, m, rad) of the paper's odometry for the step that begins at ``start``."""
+    """Return the noise σ (m, m, rad) of the odometry step that begins at the time ``start``, in the paper's model.
+
+    The noise is different while the robots are still parked.
+    """
     return STATIONARY_SIGMA if start < scenario.parked else scenario.odometry_sigma
 
 
@@ -97,7 +100,10 @@ class OdometrySensor:
                 yield Odometry(self._name, start, end, v, omega)
 
     def _add_errors(self, motion: Array) -> Array:
-        """Return the reported motion (steps, 3) of each step in the tangent space. A stationary robot reports zero."""
+        """Add scale errors, drift and noise to the true motion (steps, 3), given as twist times step duration.
+
+        A stationary robot still reports zero.
+        """
         errors, (speed_scale, turn_scale, veer, drift) = self._errors, self._constant_errors
         distance, turn = np.hypot(motion[:, 0], motion[:, 1]), np.abs(motion[:, 2])
         is_moving = distance + turn > 0

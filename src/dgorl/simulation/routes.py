@@ -56,7 +56,7 @@ def route_poses(scenario: Scenario, times: Array) -> Array:
 
 
 def _slots(scenario: Scenario) -> tuple[Array, Array]:
-    """Return each robot's distance behind the first robot and to its left, in meters."""
+    """Return each robot's place in the formation: its distances behind the first robot and to its left, in meters."""
     index = np.arange(scenario.robots, dtype=float)
     if scenario.route == "convoy":
         return index * scenario.spacing, np.zeros_like(index)
@@ -82,7 +82,10 @@ def _follow(start: ArrayLike, segments: Iterator[Segment], times: Array) -> Arra
 def _road(
     scenario: Scenario, random: np.random.Generator, legs: tuple[float, float], radius: float
 ) -> Iterator[Segment]:
-    """Yield straight legs that alternate with bends to a random side."""
+    """Yield the segments of an endless road, in which straight stretches alternate with random left or right bends.
+
+    ``legs`` is the shortest and longest straight stretch, and ``radius`` is that of the bends, in meters.
+    """
     speed = scenario.speed
     while True:
         yield random.uniform(*legs) / speed, speed, 0.0, 0.0
@@ -111,7 +114,10 @@ def _warehouse_poses(scenario: Scenario, name: str, times: Array) -> Array:
 def _errands(
     scenario: Scenario, random: np.random.Generator, cell: np.typing.NDArray[np.int64], facing: int, aisles: int
 ) -> Iterator[Segment]:
-    """Yield the turns, legs and stops of a warehouse robot. Directions count quarter turns from the x axis."""
+    """Yield the turns, straight drives and stops of a robot that moves at random through a grid of warehouse aisles.
+
+    It starts at the intersection ``cell``, with a heading of ``facing`` quarter turns from the x axis.
+    """
     axes = np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])
 
     def in_whole_steps(duration: float, x: float, y: float, turn: float) -> Segment:

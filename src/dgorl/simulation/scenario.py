@@ -274,11 +274,14 @@ class Scenario:
 
     @property
     def margin(self) -> float:
-        """The distance from the border at which a random walk turns back, in meters: two steps plus 5σ of noise."""
+        """How far from the area's border a randomly driving robot turns back, in meters: two steps plus 5σ of noise."""
         return self.speed * (2 * self.period + self.wheel_lag) + 5 * self.odometry_noise * MOVING_SIGMA[0]
 
     def carried(self) -> Teleport | None:
-        """Return the kidnapping that the ``teleport`` parameter describes, or None. Raises ConfigurationError."""
+        """Parse the ``teleport`` option, which says which robot is kidnapped, when and how far.
+
+        Returns None if the option is not set. Raises ConfigurationError if it is invalid.
+        """
         if self.teleport is None:
             return None
         match = re.fullmatch(r"([^@]+)@([^:]+):(.+)", self.teleport)

@@ -38,7 +38,7 @@ class Landscape:
         )
 
     def map(self) -> Terrain:
-        """Return an elevation map of the area, with a border of one correlation length."""
+        """Return an elevation map of the simulated area, extended on all sides by the terrain's correlation length."""
         length = self._scenario.terrain_length
         size = self._scenario.area + 2.0 * length
         line = np.linspace(

@@ -109,7 +109,10 @@ def _noise(scenario: Scenario) -> Array:
 
 
 def _start(scenario: Scenario) -> Array:
-    """Return random initial poses (N, 3) inside the margin. A formation starts in the middle half of the area."""
+    """Return random initial poses (N, 3), away from the area's border.
+
+    Robots that drive in formation start nearer to the center, and all have the same heading.
+    """
     draws = np.array([scenario.generator(f"start {name}").uniform(size=3) for name in scenario.names])
     edge = scenario.area / 4 if scenario.motion == "formation" else min(scenario.margin, scenario.area / 4)
     poses = np.empty_like(draws)
@@ -122,7 +125,8 @@ def _start(scenario: Scenario) -> Array:
 def _command(scenario: Scenario, poses: Array, pending: list[Array], part: float, random: np.random.Generator) -> Array:
     """Return the speed and turn rate (N, 2) to command for each robot in this step of the paper's motion model.
 
-    If the motion lags, they take effect after the ``pending`` commands and the fraction ``part`` of another step.
+    Robots may execute commands late, so a turn away from the border is planned from the pose after the ``pending``
+    commands. Only the fraction ``part`` of the oldest of these remains to be driven.
     """
     twists = np.zeros((scenario.robots, 2))
     if scenario.motion == "static":
@@ -157,7 +161,10 @@ def _turn(scenario: Scenario, positions: Array, headings: Array) -> Array:
 
 
 def _advance(scenario: Scenario, poses: Array, twists: Array, part: float) -> Array:
-    """Return the poses after driving with the reported ``twists`` for the fraction ``part`` of a step."""
+    """Return the true poses (N, 3) after the robots drive for the fraction ``part`` of one simulation step.
+
+    ``twists`` (N, 2) are the speeds and turn rates that their odometry reports.
+    """
     distance, turn = (twists * (scenario.wheel_scale * scenario.period * part)).T
     if scenario.odometry_model is not None:
         # Real robots drive arcs, whereas the paper moves straight and then turns.
@@ -173,9 +180,9 @@ def _step_of(scenario: Scenario, stamp: float) -> int:
 
 
 def _kidnap(scenario: Scenario, pose: Array, distance: float) -> Array:
-    """Return a pose at ``distance`` meters in a random direction, with a random heading.
+    """Return the pose to which a kidnapped robot is moved: ``distance`` meters away, with a random heading.
 
-    With the paper's motion models the new pose lies inside the area.
+    The direction is random too. Unless the robots follow a route, the new pose lies inside the simulated area.
     """
     random = scenario.generator("teleport")
     for _ in range(1000):
