@@ -1,4 +1,4 @@
-"""Draw error_EGO.png: each peer's error, estimated 95 % bound and status over time."""
+"""Draw error_EGO.png: the error, 95 % bound and status over time of one robot's estimate of each other robot."""
 
 from __future__ import annotations
 
@@ -104,13 +104,13 @@ def _draw_statuses(axes: Axes, record: PairRecord) -> None:
 
 
 def _first_fix_caption(record: PairRecord) -> str:
-    """Return a caption that says when the peer was first located."""
+    """Return a caption that says when the other robot's position first became known."""
     seconds = time_to_track(record)
     return "never located" if seconds is None else f"located after {seconds:.1f} s"
 
 
 def _candidate_errors(record: PairRecord) -> tuple[Array, Array, Array]:
-    """Return the timestamps (N,), pose errors (N, 3) and probabilities (N,) of all candidate poses."""
+    """Return the timestamps (N,), errors (N, 3) and probabilities (N,) of the possible poses of an ambiguous peer."""
     rows = [(k, h) for k, hypotheses in record.hypotheses.items() for h in hypotheses]
     at = np.array([k for k, _ in rows], dtype=np.int64)
     error = np.array([h.pose for _, h in rows]).reshape(-1, 3) - record.truth[at]
@@ -156,9 +156,10 @@ def _draw_heading(axes: Axes, record: PairRecord) -> None:
 
 
 def _top(preferred: NDArray[np.bool_], error: Array, bound: Array, candidates: Array) -> float:
-    """Return the upper axis limit that fits the updates selected by ``preferred``.
+    """Return the upper limit of an error plot's vertical axis.
 
-    If none of them has a value, fit all unambiguous updates, and failing that, the errors of the candidate poses.
+    The limit fits ``error`` and ``bound`` where the mask ``preferred`` is set. If they have no values there, it fits
+    all their values, and failing that ``candidates``, the errors of an ambiguous peer's possible poses.
     """
     for values in ([error[preferred], bound[preferred]], [error, bound], [candidates]):
         finite = np.concatenate(values)
@@ -169,7 +170,7 @@ def _top(preferred: NDArray[np.bool_], error: Array, bound: Array, candidates: A
 
 
 def _periods(record: PairRecord) -> Iterator[tuple[float, float, Status]]:
-    """Yield the start, end and status of each period with a constant status."""
+    """Yield the start time, end time and status of each period in which a peer's localization status is constant."""
     changes = [0, *(k for k in range(1, len(record.status)) if record.status[k] != record.status[k - 1])]
     ends = [*(record.t[k] for k in changes[1:]), record.t[-1]]
     for k, end in zip(changes, ends, strict=True):
@@ -177,7 +178,7 @@ def _periods(record: PairRecord) -> Iterator[tuple[float, float, Status]]:
 
 
 def _shade(axes: Axes, record: PairRecord) -> None:
-    """Tint the background in the periods in which the peer is not tracked."""
+    """Tint the plot's background in the periods in which the peer's full pose, with heading, is not known."""
     periods = [period for period in _periods(record) if period[2] is not Status.TRACKED]
     _draw_periods(axes, periods, 0.0, 1.0, alpha=0.18, zorder=0)
 

@@ -12,7 +12,7 @@ from dgorl.plotting.trajectories import plot_trajectories
 
 
 def write_figures(records: Records, directory: Path) -> list[Path]:
-    """Write trajectories.png, calibration.png and one error_EGO.png per ego into ``directory``.
+    """Write trajectories.png, calibration.png and one error_EGO.png per observing robot into ``directory``.
 
     Figures without data are skipped. Returns the paths written. Raises MissingExtraError without matplotlib.
     """

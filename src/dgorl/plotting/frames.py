@@ -49,7 +49,7 @@ class TeamView:
 
 
 def team_view(records: Records, ego: str, longest: float | None = None) -> TeamView:
-    """Return the ego's estimates for the last ``longest`` seconds of a run (default: ``MAX_DURATION_S``).
+    """Return the team as the robot ``ego`` estimated it in the last ``longest`` seconds of a run (default: 120).
 
     The frame is the world frame if the ego has estimated it. Otherwise it is the ground-truth frame, with the ego at
     its true pose. Without ground truth, it is the ego's body frame.

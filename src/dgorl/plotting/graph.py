@@ -73,7 +73,7 @@ def draw_graph(figure: Figure, axes: Axes, estimate: Estimate, view: TeamView, c
 
 
 def _describe_formation(formation: TeamFormation) -> str:
-    """Describe in one line how many links of the measurement graph have a moving robot, and the observability rank."""
+    """Return a caption: how many robot pairs with measurements include a moving robot, and the observability rank."""
     kept = sum(edge.kept for edge in formation.edges)
     links = f"{kept} of {len(formation.edges)} links have a moving robot"
     return f"{links}; observability rank {formation.rank} of {formation.needed_rank}"

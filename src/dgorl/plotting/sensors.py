@@ -99,7 +99,10 @@ def panel_labels(name: str) -> tuple[str, str, float | None]:
 
 
 def _draw(axes: Axes, name: str, stamps: Array, lines: Mapping[tuple[str, ...], Array]) -> None:
-    """Draw the panel of one parameter. ``lines`` is that parameter's entry in the result of ``parameter_series``."""
+    """Plot one calibration parameter over time, with a line for each robot, pair or team that has its own value.
+
+    Each of ``lines`` is an (N, 3) array of the value, its standard deviation, and 1 where the data determines it.
+    """
     title, unit, nominal = panel_labels(name)
     axes.set_title(title)
     axes.set_ylabel(unit, fontsize=8)

@@ -72,7 +72,7 @@ def colors_of(robots: Sequence[str]) -> dict[str, str]:
 def has_heading(covariance: Array | None, status: Status | None = None) -> bool:
     """Return whether a pose's heading is known well enough to be drawn.
 
-    The status decides for a located peer. For other peers and for candidate poses, the (3, 3) covariance decides.
+    The status ``tracked`` gives True, and ``position`` gives False. In all other cases, the (3, 3) covariance decides.
     """
     if status in (Status.POSITION, Status.TRACKED):
         return status == Status.TRACKED

@@ -39,7 +39,7 @@ def plot_trajectories(records: Records, path: Path) -> None:
 
 
 def draw_paths(axes: Axes, view: TeamView, colors: dict[str, str]) -> None:
-    """Draw the estimated trajectories over the ground truth. Segments that are not located are faint.
+    """Draw the estimated trajectories over the ground truth. They are faint where the position is uncertain.
 
     Each trajectory ends in an arrow, or in a dot if the heading is unknown. The marker is hollow if the robot has no
     estimate at the end.
@@ -84,7 +84,10 @@ def draw_paths(axes: Axes, view: TeamView, colors: dict[str, str]) -> None:
 
 
 def _draw_candidates(axes: Axes, view: TeamView, colors: dict[str, str]) -> None:
-    """Draw the best candidate pose of each update as a dot. The dots enlarge the map only if it is otherwise empty."""
+    """Draw a dot at the most probable position of each ambiguous peer at each update.
+
+    The axis limits grow to include the dots only if the map shows nothing else.
+    """
     limits = axes.dataLim.frozen()
     drawn = [*view.truth.values(), *(poses for robot, poses in view.estimates.items() if robot != view.ego)]
     for robot, poses in view.candidates.items():
@@ -94,7 +97,7 @@ def _draw_candidates(axes: Axes, view: TeamView, colors: dict[str, str]) -> None
 
 
 def _finite_rows(*alternatives: Array | None) -> Array:
-    """Return the finite rows of the first pose array that has any."""
+    """Return the valid poses (N, 3) of the first argument that has any. Rows with NaN or infinity are dropped."""
     for poses in alternatives:
         if poses is not None and np.isfinite(poses).all(axis=1).any():
             return np.asarray(poses[np.isfinite(poses).all(axis=1)])

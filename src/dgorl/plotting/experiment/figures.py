@@ -32,8 +32,9 @@ def write_figures(
 ) -> list[Path]:
     """Write every figure as PNG and PDF, and return the paths of the PNG files.
 
-    ``trial`` comes from :func:`one_trial`. ``curves`` are the convergence curves of distributed optimization. Raises
-    MissingExtraError without matplotlib.
+    ``trial`` is one simulated run, ``paper`` holds the results of the paper's experiment, and ``sweeps`` those of the
+    parameter sweeps. ``curves`` are the convergence curves of distributed optimization. Raises MissingExtraError
+    without matplotlib.
     """
     drawn = [folder / "trajectories.png"]
     plot_trial(trial, drawn[0])
@@ -64,7 +65,10 @@ def plot_trial(records: Records, path: Path) -> None:
 
 
 def trial_summary(trial: Records, configuration: Configuration, claims: Sequence[Claim], words: str) -> dict[str, Any]:
-    """Return the summary for the experiment's report: the table of claims and the metrics of one trial."""
+    """Return the data for the report of ``dgorl paper``: the metrics of one simulated run, and a table of claims.
+
+    The table compares each claim of the paper with the measured result. ``words`` describes the experiment's setup.
+    """
     rows = [[cell.replace("*", "").replace("`", "") for cell in row[:-1]] for row in (HEAD, *map(cells, claims))]
     return {
         "title": "The paper's experiment",

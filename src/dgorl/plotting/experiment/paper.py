@@ -87,7 +87,10 @@ def plot_rmse(errors: Columns, path: Path) -> None:
 
 
 def _scale_error_axis(axes: Axes, initial: str) -> None:
-    """Scale an error axis. Unknown initial poses need a logarithmic axis, because errors shrink about fiftyfold."""
+    """Set up an RMSE axis: linear if ``initial`` is "known", and logarithmic if the initial poses are unknown.
+
+    With unknown initial poses, errors shrink about fiftyfold during a run.
+    """
     if initial == "known":
         axes.set_ylim(0)
         return
@@ -156,7 +159,10 @@ def _over_time(axes: Axes, shown: dict[str, TrialRows], initial: str) -> None:
 
 
 def _pooled(axes: Axes, shown: dict[str, TrialRows], initial: str) -> None:
-    """Draw each estimator's RMSE as a bar with a bootstrap interval, over the updates that all of them cover."""
+    """Draw each estimator's overall RMSE as a bar with a bootstrap confidence interval.
+
+    For a fair comparison, only the updates at which every estimator has a pose for every robot are used.
+    """
     common = np.logical_and.reduce([rows["posed"] == rows["robots"] - 1 for rows in shown.values()])
     names = list(shown)
     for k, name in enumerate(names):
@@ -198,7 +204,10 @@ def plot_cpu(timings: Columns, path: Path) -> None:
 
 
 def _stages(axes: Axes, timings: Columns) -> None:
-    """Draw the mean CPU time per stage as stacked bars, separately for updates with and without a checkpoint."""
+    """Draw the mean CPU time of each estimator stage as stacked bars.
+
+    Updates that include a checkpoint (the full optimization every 5 s) get their own bar.
+    """
     bars = []
     for initial, caption in INITIAL_POSES.items():
         rows = TrialRows(timings, initial)
@@ -229,9 +238,10 @@ def _times(rows: TrialRows) -> Array:
 
 
 def _trial_rmse(rows: TrialRows, robot: str | None) -> Array:
-    """Return the RMSE over the peers that have a pose, or NaN where no peer has one.
+    """Return, per trial and update, the position RMSE of a robot's estimates of the other robots.
 
-    The shape is (trials, T) for one robot, and (trials · robots, T) if ``robot`` is None.
+    Robots without an estimated pose are left out, and the result is NaN if none has one. The shape is (trials, T) for
+    one ``robot``, and (trials · robots, T) if ``robot`` is None.
     """
     selected = np.ones(len(rows), dtype=bool) if robot is None else rows["robot"] == robot
     located = rows["posed"]

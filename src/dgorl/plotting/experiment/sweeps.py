@@ -58,9 +58,10 @@ def _line(
 
 
 def _sweep_point(errors: Columns, name: str, initial: str, tracked: bool) -> tuple[float, float, float]:
-    """Return the plotted value for one parameter value of a sweep, and the two ends of its bootstrap interval.
+    """Return one point of a parameter sweep plot, and the two ends of its bootstrap confidence interval.
 
-    With unknown initial poses, the RMSE covers only located peers.
+    The value is the RMSE divided by the Cramér–Rao bound or, with ``tracked``, the percentage of peers whose full pose
+    is known. With unknown initial poses, the RMSE covers only peers whose position is known.
     """
     chosen = (errors["scenario"] == name) & (errors["initial"] == initial)
     seeds, trial = np.unique(errors["seed"][chosen], return_inverse=True)

@@ -151,7 +151,10 @@ def _columns(table: Array) -> list[list[float | None]]:
 
 
 def _encode_view(records: Records, ego: str, rows: Rows) -> dict[str, Any]:
-    """Encode the map frame of one ego, and the ego's pose in that frame over time."""
+    """Return, for the report, the frame in which the map of the robot ``ego`` is drawn, and its pose there over time.
+
+    ``rows`` selects the update to show at each time of the report.
+    """
     view = team_view(records, ego, inf)
     return {"note": view.note, "is_body_frame": view.is_body_frame, "pose": _columns(_take(view.ego_pose, rows))}
 
@@ -193,7 +196,10 @@ def _encode_checkpoint(
     robots: Sequence[str],
     start: float,
 ) -> dict[str, Any]:
-    """Encode the measurement graph at one checkpoint. A link is [robot index, robot index, state]."""
+    """Return, for the report, which robots measure each other at one checkpoint (the full optimization every 5 s).
+
+    Each such pair becomes [robot index, robot index, line style].
+    """
     by_pair: dict[tuple[str, str], list[Edge]] = {}
     for edge in edges:
         by_pair.setdefault(_sorted_pair(edge.a, edge.b), []).append(edge)
@@ -214,9 +220,10 @@ def _sorted_pair(a: str, b: str) -> tuple[str, str]:
 
 
 def _link_style(state: LinkState | None, edges: Sequence[Edge]) -> str:
-    """Return the key of LINK_STYLES in map.js for a link.
+    """Return the line style (a key of LINK_STYLES in map.js) for the link between two robots on the map.
 
-    The estimator gives a state only to ranging links. Other links are classified by their latest residuals.
+    A link with range measurements has a ``state`` from the estimator, which is used. Other links are classified by the
+    latest residuals of their measurements, ``edges``.
     """
     if state is not None:
         return str(state)
