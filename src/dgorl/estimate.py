@@ -62,7 +62,10 @@ class ReasonCode(StrEnum):
 
 
 class LinkState(StrEnum):
-    """Whether a pair's ranges are in line of sight, obstructed (NLOS) or stale repeats. Only the first are used."""
+    """Whether the ranges between two robots are line-of-sight, obstructed (NLOS) or stale repeats of an old value.
+
+    The estimator uses only line-of-sight ranges.
+    """
 
     LINE_OF_SIGHT = "line_of_sight"
     NLOS = "nlos"
@@ -70,7 +73,7 @@ class LinkState(StrEnum):
 
 
 def same(one: Any, other: object) -> bool:
-    """Compare two dataclasses that contain arrays or mappings of arrays. NaN equals NaN."""
+    """Return whether two dataclass instances have equal fields, which may hold arrays. NaN equals NaN."""
     names = [f.name for f in fields(one) if f.compare]
     return type(one) is type(other) and all(_equal(getattr(one, name), getattr(other, name)) for name in names)
 
@@ -103,9 +106,10 @@ class PeerEstimate:
     first-order covariance of ξ in pose · Exp(ξ), for use in other estimators.
 
     ``probability`` is that of the best hypothesis, and ``hypotheses`` lists all hypotheses of an ambiguous peer, the
-    most probable first. ``age`` is the time since the peer's last odometry, in seconds. ``reason`` says why it is not
-    tracked, and ``resolve_by`` says what would help. ``z`` is its height above the ego and ``z_sigma`` is its standard
-    deviation, in meters. Both are None if neither robot reports a height.
+    most probable first. ``age`` is the time since the peer's last odometry, in seconds. If the peer's status is not
+    ``tracked``, ``reason`` explains why in words, and ``resolve_by`` is advice to the user on how to change that. ``z``
+    is the peer's height above the ego and ``z_sigma`` is the standard deviation of that height, in meters. Both are
+    None if neither robot reports a height.
     """
 
     pose: Array | None
@@ -190,8 +194,8 @@ class FormationEdge:
 class TeamFormation:
     """The measurement graph of the team and its observability at the time ``stamp`` (the paper's graph formation).
 
-    ``components`` is the number of connected components that the edges with ``kept`` set form. The team is observable
-    if ``rank``, the rank of the spectral matrix of the paper's Algorithm 2, equals ``needed_rank``.
+    ``components`` counts the connected components of the graph without the edges between two stationary robots. The
+    team is observable if ``rank``, the rank of the spectral matrix of the paper's Algorithm 2, equals ``needed_rank``.
     """
 
     stamp: float
@@ -248,8 +252,8 @@ class TeamCalibration:
 class ClockState:
     """The estimated offset of a robot's clock: team time = robot time + ``offset``, in seconds.
 
-    ``drift`` is the offset's rate of change, and ``sigma`` is the offset's standard deviation. ``epoch`` identifies the
-    clock, because a robot that restarts without its state has a new one.
+    ``drift`` is the offset's rate of change, and ``sigma`` is the offset's standard deviation. ``epoch`` numbers the
+    run of the robot that this applies to, because a restart without saved state begins a new clock.
     """
 
     epoch: int
@@ -275,7 +279,7 @@ class Estimate(Mapping[str, PeerEstimate]):
 
     The robot's own name is not listed, but looking it up gives the origin. ``rejected`` counts the rejected
     measurements by reason. ``clocks`` is filled if clocks are estimated. ``formation`` and ``calibration`` are those of
-    the last checkpoint, or None if there are none.
+    the last checkpoint (the full optimization every 5 s), or None if there are none.
     """
 
     robot: str
@@ -325,7 +329,7 @@ class Estimate(Mapping[str, PeerEstimate]):
 
     @property
     def graph(self) -> OptimizedGraph:
-        """The optimized graph behind this estimate."""
+        """The optimized poses and the measurement residuals from which this estimate was computed."""
         return self._graph()
 
     def of_team(self, robots: Iterable[str]) -> Estimate:
@@ -343,7 +347,7 @@ class Estimate(Mapping[str, PeerEstimate]):
 
 
 def remaining_maneuvers(maneuvers: Mapping[str, Maneuver], elapsed: float) -> dict[str, Maneuver]:
-    """Return the maneuvers with their durations shortened by ``elapsed`` seconds, without the expired ones."""
+    """Return the robots' suggested motions as they are ``elapsed`` seconds later: shortened, or left out if expired."""
     return {name: Maneuver(v, omega, left - elapsed) for name, (v, omega, left) in maneuvers.items() if left > elapsed}
 
 

@@ -101,8 +101,9 @@ def check_covariance(values: Covariance) -> None:
 class Odometry:
     """The forward speed ``v`` in m/s and turn rate ``omega`` in rad/s of ``robot`` from ``start`` to ``end``.
 
-    The values are uncorrected; the configuration applies scale and lag. Increase ``epoch`` when the robot was moved or
-    lost its state, so that its earlier pose is discarded. ``gyro_aided`` says that the turn rate comes from a gyro.
+    The values are uncorrected; the configuration applies scale and lag. ``epoch`` numbers the runs of the robot's
+    odometry. Increase it when the robot was moved or restarted, so that its earlier pose is discarded. ``gyro_aided``
+    says that the turn rate comes from a gyro.
     """
 
     robot: str
@@ -275,8 +276,8 @@ ClockKey = tuple[str, int]
 class ClockReading:
     """The timing of a message from ``peer`` to ``robot``, which is used to estimate the offset between their clocks.
 
-    ``sent`` is in seconds on the peer's clock, and ``received`` on the robot's. ``peer_epoch`` and ``epoch`` identify
-    the two clocks, because a robot that restarts without its state has a new one.
+    ``sent`` is in seconds on the peer's clock, and ``received`` on the robot's. ``peer_epoch`` and ``epoch`` number the
+    runs of the two robots, because a restart without saved state begins a new clock.
     """
 
     robot: str

@@ -51,8 +51,10 @@ class Stopwatch:
         _RUNNING.reset(self._token)
 
     def laps(self, ticks: Iterable[T], into: list[list[float]]) -> Iterator[T]:
-        """Yield the items of ``ticks``, and record in ``into`` the CPU seconds that each stage has used up to each
-        item.
+        """Yield the items of ``ticks`` unchanged, and record the CPU time at each.
+
+        For each item, one row is appended to ``into``. It holds the CPU seconds that each estimator stage has used so
+        far.
         """
         for tick in ticks:
             into.append([self.seconds[name] for name in STAGES])

@@ -148,7 +148,10 @@ class _Variation:
 
     @property
     def repeat_probability(self) -> float:
-        """An upper estimate of the chance of a repeat: the share of changes by a single step of the resolution."""
+        """An upper estimate of the chance that a working sensor reports the same value twice in a row.
+
+        It is the fraction of the changes that were only one step of the sensor's resolution.
+        """
         if self._changes < _THRESHOLDS.least_changes or self._reversals < _THRESHOLDS.noisy_reversals * self._changes:
             return 1.0
         return max(self._smallest_changes / self._changes, _THRESHOLDS.least_repeat_probability)
@@ -343,7 +346,7 @@ def _stale(kind: str, links: dict[_Link, list[_Sample]], odometers: _Odometers) 
 
 
 class PoseVerdict(Enum):
-    """How to use one pose of a robot's odometry."""
+    """Whether a pose from a robot's odometry continues its trajectory, begins a new one, or is invalid."""
 
     CONTINUES = "continues"
     """The step from the previous valid pose to this one is motion."""

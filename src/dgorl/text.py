@@ -28,7 +28,7 @@ MARKS = "✓✗"
 
 
 def printable(text: str) -> str:
-    r"""Return the text with invisible characters and ``MARKS`` escaped, as in ``\u001b``.
+    r"""Return the text with invisible characters and those listed in ``MARKS`` escaped, as in ``\u001b``.
 
     Valid JSON stays valid and keeps its meaning. Text that needs no escaping is returned unchanged.
     """

@@ -1,7 +1,8 @@
 """The timing rules: keyframes, checkpoints, late data and retention. All times are seconds of team time.
 
-Late data can force old checkpoints to be computed again, and each of them needs the measurements before it. Data is
-therefore dropped in this order: checkpoints, measurements, bundles and journal entries.
+A checkpoint is the full optimization every 5 s. Late data can force old checkpoints to be computed again, and each of
+them needs the measurements before it. Data is therefore dropped in this order: checkpoints, measurements, the batches
+of measurements that robots exchange (bundles), and their copies on disk (the journal).
 """
 
 from __future__ import annotations
@@ -39,35 +40,38 @@ UNLIMITED_WINDOW_JOURNAL_S = 30.0
 
 
 def checkpoint_due(now: float) -> float:
-    """Return the time of the checkpoint (a stored optimization result) on which an update at ``now`` is based."""
+    """Return the time of the checkpoint (the full optimization every 5 s) on which an update at ``now`` is based."""
     return floor((now - DELAY) / CHECKPOINT_INTERVAL) * CHECKPOINT_INTERVAL
 
 
 def window_start(g: float, window: float | Literal["all"]) -> float:
-    """Return the start of the sliding window of the checkpoint at the time ``g``."""
+    """Return the time at which the sliding window starts for the optimization at ``g`` seconds."""
     return -inf if window == "all" else g - float(window)
 
 
 def checkpoint_settled(now: float, history: float) -> float:
-    """Return the time of the last checkpoint that no measurement accepted from ``now`` on can change."""
+    """Return the time of the last checkpoint (the full optimization every 5 s) that late data can no longer change.
+
+    Data may arrive up to ``history`` seconds late, and ``now`` is the current time.
+    """
     return (ceil((now - history) / CHECKPOINT_INTERVAL) - 1) * CHECKPOINT_INTERVAL
 
 
 def checkpoints_from(now: float, history: float) -> float:
-    """Return the time before which no checkpoint is needed any more."""
+    """Return the time before which stored optimizations can be dropped, if data is at most ``history`` s late."""
     return now - history - RETENTION_MARGIN_S - CHECKPOINT_INTERVAL
 
 
 def measurements_from(now: float, history: float, looked_back: float) -> float:
     """Return the time before which measurements can be dropped.
 
-    ``history`` is how late data may arrive, and ``looked_back`` is how far before its own time a checkpoint uses
+    ``history`` is how late data may arrive, and ``looked_back`` is how far into the past an optimization reads
     measurements. Both are in seconds.
     """
     return now - history - looked_back - RETENTION_MARGIN_S - 2 * CHECKPOINT_INTERVAL
 
 
 def journal_length(configuration: Configuration) -> float:
-    """Return how many seconds a journal keeps its entries, which is enough to restore the estimate after a restart."""
+    """Return how many seconds a robot keeps measurements on disk, enough to restore its estimate after a restart."""
     window = UNLIMITED_WINDOW_JOURNAL_S if configuration.window == "all" else float(configuration.window)
     return configuration.history + window + RETENTION_MARGIN_S

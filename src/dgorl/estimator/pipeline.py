@@ -1,8 +1,8 @@
-"""Algorithm 3 of the paper: from one checkpoint to the next, 5 s later.
+"""Algorithm 3 of the paper, which computes each checkpoint (the full optimization every 5 s) from the previous one.
 
 A checkpoint depends only on the previous one and on the measurements up to its own time. It can therefore be dropped
-and computed again with the same result. Optimization comes before expansion, because the poses of the other robots
-are searched relative to those that are already merged.
+and computed again with the same result. Optimization comes before expansion, because expansion searches for the poses
+of new robots relative to those that are already localized.
 """
 
 from __future__ import annotations
@@ -23,7 +23,10 @@ from dgorl.times import CHECKPOINT_INTERVAL, window_start
 
 
 def advance(previous: Checkpoint, store: MeasurementStore, ego: str | None = None) -> Checkpoint:
-    """Run one iteration of Algorithm 3. In a large team, only the neighborhood of ``ego`` is estimated."""
+    """Compute the next checkpoint (the full optimization every 5 s) from the previous one, by the paper's Algorithm 3.
+
+    In a large team, only the robots near the robot ``ego`` are estimated.
+    """
     g, configuration = previous.stamp + CHECKPOINT_INTERVAL, store.configuration
     low = window_start(previous.stamp, configuration.window)
     if ego is not None and store.exceeds_neighborhood:

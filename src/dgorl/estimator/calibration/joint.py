@@ -72,8 +72,8 @@ class Sums(NamedTuple):
 class ParameterLinearization(NamedTuple):
     """A window's calibration parameters, their linearization point (p,), and their blocks of the normal equations.
 
-    ``old`` contains only the factors that touch a pose before the marginalization boundary. ``drift`` (p,) holds the
-    variances by which the parameters drift until the next checkpoint.
+    ``whole`` covers all factors, and ``old`` only those that involve a pose that is about to be marginalized. ``drift``
+    (p,) holds the variances by which the parameters drift in the 5 s until the next full optimization.
     """
 
     parameters: tuple[Parameter, ...]
@@ -91,10 +91,11 @@ class ParameterLinearization(NamedTuple):
 def linearize_parameters(
     store: MeasurementStore, window: Window, priors: Sequence[Prior], poses: Array, boundary: int | None
 ) -> ParameterLinearization | None:
-    """Linearize a window's factors by the calibration parameters at the poses (N, 3), or return None if none are used.
+    """Linearize a window's factors with respect to the calibration parameters, or return None if there are none.
 
-    ``priors`` are those of the window's component. Poses before the keyframe ``boundary`` will be marginalized. Large
-    components have no parameters, because their number grows with the square of the robots.
+    ``poses`` (N, 3) is the linearization point, and ``priors`` are the window's marginalization priors. Poses before
+    the keyframe ``boundary`` will be marginalized. Large groups of robots have no parameters, because the number of
+    parameters grows with the square of the robots.
     """
     if not store.configuration.calibration or len(window.layout) > GRAPH.max_joint_segments:
         return None
@@ -126,9 +127,9 @@ def with_evidence(
     *,
     is_optimum: bool = True,
 ) -> Component:
-    """Return the component with its evidence on the parameters, and their effect on its newest poses.
+    """Attach to a group of robots the likelihood of the calibration parameters, and their effect on its newest poses.
 
-    The component is unchanged if there are no parameters, or if only a weak prior determines one of its poses.
+    The group is unchanged if there are no parameters, or if only a weak prior determines one of its poses.
     """
     if linearized is None:
         return component
@@ -146,10 +147,10 @@ def with_evidence(
 def _extract_evidence(
     window: Window, poses: Array, linearized: ParameterLinearization
 ) -> tuple[ParameterEvidence, Mapping[SegmentKey, tuple[int, Array]]]:
-    """Marginalize a window's poses to get its evidence on the p calibration parameters.
+    """Marginalize a window's poses to get the likelihood of the p calibration parameters.
 
-    For each segment, also return its newest keyframe and that pose's derivative −H⁻¹S (3, p) by the parameters. Raises
-    Undetermined if the graph leaves a pose undetermined.
+    For each trajectory segment, also return its newest keyframe and that pose's derivative −H⁻¹S (3, p) by the
+    parameters. Raises Undetermined if the graph leaves a pose undetermined.
     """
     newest = window.newest
     absorbed, moved = native.response(window.problem, poses, linearized.whole.coupling, newest)
@@ -186,7 +187,7 @@ def _has_absolute_scale(window: Window) -> bool:
 
 
 def _factors(store: MeasurementStore, window: Window, poses: Array, index: dict[Parameter, int]) -> Iterator[Factors]:
-    """Yield all factors that depend on parameters, and number those parameters in ``index``."""
+    """Yield a window's factors that depend on calibration parameters, and add new parameters to ``index``."""
     if len(window.problem.robot_odometry[0]):
         yield _odometry(store, window, poses, index)
     for number, scalars in enumerate(window.problem.scalars):
@@ -239,7 +240,7 @@ def _uses_gyro(store: MeasurementStore, window: Window) -> bool:
 
 
 def _add_mounting_derivatives(f: Factors, window: Window, number: int, index: dict[Parameter, int]) -> Factors:
-    """Add the derivatives by the odometry lags and sensor lever arms of both robots to measurement factors."""
+    """Add to measurement factors their derivatives with respect to both robots' odometry lags and sensor positions."""
     assert window.core is not None
     source, owners = list(BY_NAME).index(window.problem.scalars[number].kind), window.owner[f.poses]
     derivative = window.core.mounting_derivatives(source, f.jacobian[:, 0])[:, None]
@@ -280,7 +281,7 @@ def _measurement_factors(window: Window, number: int, poses: Array, index: dict[
 
 
 def _add_prior(sums: Sequence[Sums], prior: Prior, dense: DensePrior, poses: Array, which: Indices, at: Array) -> None:
-    """Add the terms of a marginalization prior that involve parameters."""
+    """Add a marginalization prior's Hessian blocks and gradient for the calibration parameters to each of ``sums``."""
     delta, jacobian = displacement(dense, poses)
     size, since = len(delta), at[which] - prior.at
     ends = np.array([*dense.members, dense.reference])
@@ -296,11 +297,12 @@ def _add_prior(sums: Sequence[Sums], prior: Prior, dense: DensePrior, poses: Arr
 def _add_volume(
     window: Window, poses: Array, index: Mapping[Parameter, int], slot: int, sums: tuple[Sums, Sums]
 ) -> None:
-    """Add the derivative of ½ log det H to the gradients of the parameters that change the volume of the posterior.
+    """Correct the calibration gradients for the uncertainty of the poses, by adding the derivative of ½ log det H.
 
-    The likelihood of the parameters is an integral over the poses, not its value at the best poses. RSSI leaves more
-    volume at longer distances. Without this term, a team shrinks from window to window, and its path-loss model and
-    speed scales follow. ``sums`` are those of all poses and of the poses before ``slot``.
+    H is the Hessian of the poses. The likelihood of the parameters is an integral over the poses, not its value at the
+    best poses. RSSI constrains the poses less at longer distances. Without this term, the estimated team shrinks from
+    window to window, and its path-loss model and speed scales follow. ``sums`` holds the gradients for all poses, and
+    for those before keyframe ``slot``.
     """
     problem = window.problem
     i, j, delta, information = problem.odometry

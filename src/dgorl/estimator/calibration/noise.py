@@ -5,7 +5,8 @@ that the fit leaves. Correlated errors do not show in single residuals, but they
 to n times the variance of one, and n equal ones to n² times. The estimate averages over seconds, so it needs the noise
 of such sums.
 
-A source is one robot's position or heading odometry, or one pair's measurements of one kind. At each checkpoint:
+A source is one robot's position or heading odometry, or one pair's measurements of one kind. At each checkpoint (the
+full optimization every 5 s):
 
 1. The residuals of each source are summed in blocks of 5 s. Each block counts once, in statistics that fade with time.
 2. The level κ of each source follows from its blocks, and is drawn toward the level of all sources of its kind.
@@ -47,9 +48,9 @@ Encoders and gyros differ far more between teams than between the robots of one 
 class NoiseLevel(NamedTuple):
     """The statistics of one noise source, such as a robot's heading odometry or a pair's ranges.
 
-    The fields are Σu² and Σf of its blocks, the number of the last block that was evaluated, and κ, the ratio of the
-    true to the assumed variance. ``least`` is the lower bound on κ from the scatter of successive measurements. It
-    fades as the sums do.
+    Residuals are summed in blocks of 5 s. ``squares`` totals the squares of these sums, ``freedom`` their degrees of
+    freedom, and ``last_block`` numbers the newest one. ``variance`` is the estimated ratio of true to assumed variance,
+    and ``least`` is its lower bound from the scatter of successive measurements. Old data is gradually forgotten.
     """
 
     squares: float
@@ -65,8 +66,9 @@ NO_EVIDENCE = NoiseLevel(0.0, 0.0, -(2**62), 1.0)
 class Blocks(NamedTuple):
     """Whitened residuals (M,) between poses i and j, with their Jacobians (M, 6) and weights (M,).
 
-    ``block`` (M,) indexes ``names``, each of which is a block number and a source. ``loss`` is the robust kernel behind
-    the weights, or None for odometry.
+    The residuals are grouped into blocks, each of which covers one noise source for 5 s. ``names`` lists each block's
+    interval number and source, and ``block`` (M,) gives each residual's index in that list. ``loss`` is the robust
+    kernel behind the weights, or None for odometry.
     """
 
     names: list[tuple[int, Source]]
@@ -82,9 +84,10 @@ class Blocks(NamedTuple):
 def estimate_noise(
     configuration: Configuration, window: Window, poses: Array, g: float, before: Mapping[Source, NoiseLevel]
 ) -> Mapping[Source, NoiseLevel]:
-    """Update the noise levels ``before`` with the residuals of a window's optimum, poses (N, 3), at the time ``g``.
+    """Return updated estimates of the sensors' noise, from the residuals of a sliding window that ends at ``g`` s.
 
-    Raises Undetermined if a pose is undetermined.
+    ``poses`` (N, 3) is the window's optimum, and ``before`` holds the previous estimates. Raises Undetermined if a pose
+    is undetermined.
     """
     later = (
         CALIBRATION.odometry_evaluation_delay_s
@@ -120,8 +123,9 @@ def estimate_noise(
 def _scatter(window: Window, poses: Array, number: int, before: Mapping[Source, NoiseLevel]) -> float:
     """Return a lower bound on the ratio of true to assumed variance, from successive residuals of each robot pair.
 
-    If the stated noise is too small, the fit absorbs most of each sum and the kernel rejects the rest. Neither affects
-    these differences much. Outliers are clipped until the remainder is Gaussian.
+    If the stated noise is too small, the optimizer absorbs part of the error and the robust kernel rejects the rest.
+    Neither has much effect on the differences between successive residuals, which are used here. Outliers are clipped
+    until the remainder is Gaussian.
     """
     s, names = window.problem.scalars[number], [key.robot for key in window.layout]
     a, b = window.owner[s.i], window.owner[s.j]
@@ -150,9 +154,9 @@ def _scatter(window: Window, poses: Array, number: int, before: Mapping[Source, 
 def _evaluate_blocks(
     window: Window, poses: Array, parts: Sequence[Blocks], chosen: Sequence[tuple[int, int]]
 ) -> list[tuple[float, float]]:
-    """Return the squared residual sum and the redundancy of each chosen block.
+    """Return the squared sum of residuals and its degrees of freedom, for each chosen 5 s block of one noise source.
 
-    ``chosen`` gives each block as an index into ``parts`` and the block's index within that part.
+    ``chosen`` gives each block as an index into ``parts`` and the block's index within that element.
     """
     count = len(chosen)
     columns = np.zeros((len(poses), 3, count))
@@ -178,7 +182,7 @@ def _evaluate_blocks(
 
 
 def _blocks(configuration: Configuration, window: Window, poses: Array) -> Iterator[Blocks]:
-    """Yield the window's residuals, grouped by source and by time."""
+    """Yield a window's residuals, grouped by noise source (such as one robot's heading odometry) and 5 s interval."""
     names, robots = [key.robot for key in window.layout], window.owner
     i, j, step, information = window.problem.robot_odometry
     sources: list[tuple[int, Source]]
@@ -213,13 +217,19 @@ def kernel_variance_factor(loss: Loss) -> float:
 
 
 def _groups(number: Indices, source: Indices, sources: int) -> tuple[Indices, list[tuple[int, int]]]:
-    """Return the index (M,) of each row among the distinct pairs of number and source, and those pairs."""
+    """Group M residuals by their pair (``number``, ``source``) of integers, where ``source`` is below ``sources``.
+
+    Returns each residual's group index (M,), and the pair of each group.
+    """
     codes, block = np.unique(number * sources + source, return_inverse=True)
     return block, [divmod(code, sources) for code in codes.tolist()]
 
 
 def _levels(configuration: Configuration, sums: Mapping[Source, list[float]]) -> Mapping[Source, NoiseLevel]:
-    """Return the noise level of each source. It is never below a noise that the user supplied."""
+    """Estimate each noise source's ratio of true to assumed variance, from its accumulated squared residuals.
+
+    The estimated noise is never below a noise that the user supplied.
+    """
     team: dict[str, list[float]] = {}
     for source, (squares, freedom, _) in sums.items():
         total = team.setdefault(source[0], [0.0, 0.0])
@@ -228,8 +238,8 @@ def _levels(configuration: Configuration, sums: Mapping[Source, list[float]]) ->
     usual = {kind: _common_level(kind, *total) for kind, total in team.items()}
     least = {kind: minimum_level(configuration, kind) for kind in team}
     found = {
-        source: max(_variance(own, usual[source[0]], team[source[0]][1]), least[source[0]])
-        for source, own in sums.items()
+        source: max(_variance_ratio(squares, freedom, usual[source[0]], team[source[0]][1]), least[source[0]])
+        for source, (squares, freedom, _) in sums.items()
     }
     for kind in team.keys() - set(ODOMETRY):
         # Errors that most pairs share are noise. Errors of only a few pairs are evidence of a fault.
@@ -245,10 +255,10 @@ def shared_level(variances: Iterable[float]) -> float:
 
 
 def _common_level(kind: str, squares: float, freedom: float) -> float:
-    """Return the ratio κ of true to assumed variance that all sources of a kind have in common.
+    """Return the ratio κ of true to assumed variance for one kind of sensor, pooled over the whole team.
 
-    ``squares`` and ``freedom`` are their summed squared residuals and degrees of freedom. For odometry, the result is
-    the posterior mean under a mixture prior with the scales ``ODOMETRY_VARIANCE_RATIOS``.
+    ``squares`` and ``freedom`` are the team's summed squared residuals and degrees of freedom. For odometry, the result
+    is the posterior mean under a mixture prior with the scales ``ODOMETRY_VARIANCE_RATIOS``.
     """
     scales, odds = (
         (ODOMETRY_VARIANCE_RATIOS, ODOMETRY_RATIO_PROBABILITIES)
@@ -261,16 +271,17 @@ def _common_level(kind: str, squares: float, freedom: float) -> float:
     return float(weight @ total / weight.sum()) / count
 
 
-def _variance(own: list[float], usual: float, team: float) -> float:
-    """Return the ratio κ of true to assumed variance of one noise source.
+def _variance_ratio(squares: float, freedom: float, team_ratio: float, team_freedom: float) -> float:
+    """Estimate the ratio of true to assumed variance of one noise source, such as one robot's heading odometry.
 
-    ``own`` begins with its squared residuals and degrees of freedom. ``usual`` is the common κ of its kind, and
-    ``team`` the degrees of freedom of that value.
+    ``squares`` and ``freedom`` are its summed squared residuals and degrees of freedom. The estimate is drawn toward
+    ``team_ratio``, the ratio for all sensors of this kind. A result below 1 is raised by its own uncertainty.
     """
-    variance = (CALIBRATION.noise_prior_dof * usual + own[0]) / (CALIBRATION.noise_prior_dof + own[1])
+    variance = (CALIBRATION.noise_prior_dof * team_ratio + squares) / (CALIBRATION.noise_prior_dof + freedom)
     if variance >= 1.0:
         return variance
-    return min(variance * (1 + CALIBRATION.noise_confidence_sigmas * sqrt(2 / degrees_of_freedom(own[1], team))), 1.0)
+    relative_sigma = sqrt(2 / degrees_of_freedom(freedom, team_freedom))
+    return min(variance * (1 + CALIBRATION.noise_confidence_sigmas * relative_sigma), 1.0)
 
 
 def degrees_of_freedom(own: float, team: float) -> float:

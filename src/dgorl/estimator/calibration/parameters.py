@@ -1,4 +1,4 @@
-"""The posterior of the calibration parameters, given the evidence of all components.
+"""The posterior of the calibration parameters, given the measurements of all robots.
 
 Sensors are usually as configured and sometimes far off, so the prior is a mixture. Each group of parameters is
 accurate, slightly off or far off, and the groups are linked by whether somebody has calibrated the team at all. The
@@ -43,9 +43,9 @@ from dgorl.times import CHECKPOINT_INTERVAL
 
 
 class Provenance(Enum):
-    """How much a log says about its sensors.
+    """How well the sensors appear to be calibrated, judging by which noise and calibration values the user supplied.
 
-    The value holds the prior probabilities that they are exactly declared, calibrated or uncalibrated.
+    Each value holds three prior probabilities: that the sensors are exactly as configured, calibrated or uncalibrated.
     """
 
     UNKNOWN = (0.0, 0.01, 0.99)
@@ -57,7 +57,10 @@ class Provenance(Enum):
 
     @property
     def shares(self) -> Array:
-        """The standard deviations (3,) of accurate, slightly off and far off parameters, as shares of their prior."""
+        """The standard deviations (3,) of an accurate, a slightly wrong and a very wrong calibration parameter.
+
+        They are fractions of the parameter's nominal prior standard deviation.
+        """
         return np.array([DECLARED_SHARE, *SHARES[1:]]) if self is Provenance.DECLARED else SHARES
 
     @property
@@ -88,7 +91,7 @@ TRIED_SHARES = np.linspace(0.0, 1.0, 33)
 
 
 class Group(NamedTuple):
-    """Parameters that are accurate, slightly off or far off together.
+    """Calibration parameters that share one mixture prior: all are accurate, all slightly wrong or all very wrong.
 
     ``spreads`` (L,) are their possible standard deviations in increasing order, in units of their prior. ``odds`` (C,
     L) is the probability of each in each of C cases, which say how well the team was calibrated. The case is unknown
@@ -101,7 +104,7 @@ class Group(NamedTuple):
 
 
 def drift_variances(parameters: Sequence[Parameter], configuration: Configuration, share: float) -> Array:
-    """Return the variances (p,) by which parameters drift in one checkpoint interval.
+    """Return the variances (p,) by which calibration parameters drift in the 5 s between two full optimizations.
 
     Drift also loosens the marginalization prior on the poses. It must therefore be as small as the parameters are
     expected to be, which ``share`` gives as a factor on the variance (see ``Provenance.variance_share``).
@@ -129,9 +132,10 @@ def estimate_parameters(
     robots: Collection[str] = (),
     provenance: Provenance = Provenance.NOISE_STATED,
 ) -> Calibration:
-    """Combine the evidence of the components with the prior. No measurement may contribute to two components.
+    """Estimate the calibration parameters from their prior and the likelihoods ``evidence`` of separate robot groups.
 
-    The odometry of ``robots`` is assumed to resemble that of the others, even where there is no evidence on it.
+    No measurement may contribute to two likelihoods. All ``robots`` get odometry parameters, which are assumed to
+    resemble those of the other robots even where nothing was measured about them.
     """
     evidence = [each for each in evidence if np.isfinite(each.information).all() and np.isfinite(each.gradient).all()]
     named = {parameter for each in evidence for parameter in each.parameters}
@@ -175,7 +179,11 @@ def estimate_parameters(
 
 
 def _sum_evidence(evidence: Sequence[ParameterEvidence], parameters: Sequence[Parameter]) -> tuple[Array, Array, Array]:
-    """Return the total information (p, p), the information vector (p,) and the linearization point (p,) or NaN."""
+    """Add up Gaussian likelihoods of p calibration parameters.
+
+    Returns the information matrix (p, p), the information vector (p,), and the linearization point (p,), which is NaN
+    for a parameter that no likelihood covers.
+    """
     index = {parameter: k for k, parameter in enumerate(parameters)}
     information = np.zeros((len(parameters), len(parameters)))
     pull, at = np.zeros(len(parameters)), np.full(len(parameters), np.nan)
@@ -193,7 +201,7 @@ def _group_of(parameter: Parameter) -> str:
 
 
 def _groups(parameters: Sequence[Parameter], configuration: Configuration, provenance: Provenance) -> Iterator[Group]:
-    """Yield the groups of the parameters, which must be sorted by group."""
+    """Yield each group of calibration parameters that share a mixture prior. ``parameters`` must be sorted by group."""
     measured, begin = supplied_groups(configuration), 0
     for name, members in groupby(parameters, _group_of):
         first, *more = members
@@ -210,8 +218,9 @@ def _groups(parameters: Sequence[Parameter], configuration: Configuration, prove
 def mixture_moments(information: Array, pull: Array, groups: Sequence[Group], cases: Array) -> tuple[Array, Array]:
     """Return the mean (p,) and covariance (p, p) of parameters s with the likelihood exp(hᵀs − ½ sᵀΛs).
 
-    ``information`` is the positive semi-definite Λ (p, p) and ``pull`` is h (p,). Every parameter is in one group.
-    ``cases`` (C,) are the prior probabilities of the cases.
+    ``information`` is the positive semi-definite Λ (p, p) and ``pull`` is h (p,). Every parameter is in one of
+    ``groups``, each of which has a Gaussian mixture prior. The mixture weights depend on how well the team was
+    calibrated, and ``cases`` (C,) are the prior probabilities of these C possibilities.
     """
     prior = np.ones(len(pull))  # the information of the replacement priors
     votes = np.zeros((len(groups), len(cases)))  # log of each group's evidence for each case

@@ -24,10 +24,10 @@ REFERENCE_POWERS_DBM, EXPONENTS = np.arange(-85.0, -14.0, 2.0), np.arange(LEAST_
 def initial_path_loss(
     store: MeasurementStore, configured: tuple[float, float], now: float, sigma_db: float
 ) -> ParameterEvidence | None:
-    """Return the evidence on the path-loss model in the RSSI between robots and surveyed beacons, if there is any.
+    """Estimate the path-loss model from the RSSI between robots and beacons at known positions, or return None.
 
-    ``configured`` is the reference power and exponent of the configuration. ``sigma_db`` is the standard deviation of
-    a block's mean RSSI.
+    The result is a Gaussian likelihood of the deviation from ``configured``, the configured RSSI at 1 m and exponent.
+    RSSI is averaged over short intervals, and ``sigma_db`` is the standard deviation of such an average.
     """
     blocks = sorted(_blocks(store, now), key=lambda block: -block[0])[: CALIBRATION.max_path_loss_blocks]
     if not blocks:
@@ -42,9 +42,9 @@ def initial_path_loss(
 
 
 def _blocks(store: MeasurementStore, now: float) -> Iterator[tuple[int, Array, Array]]:
-    """Yield the RSSI that each robot measured to surveyed beacons in each block of time.
+    """Yield the RSSI that each robot measured to surveyed beacons in each short time interval.
 
-    Each item holds the block's number, the positions (B, 2) of the beacons, and the mean RSSI (B,) of each.
+    Each item holds the interval's number, the positions (B, 2) of the beacons, and the mean RSSI (B,) of each.
     """
     surveyed = {name: position for name, position in store.configuration.beacons.items() if position is not None}
     if len(surveyed) < CALIBRATION.min_path_loss_beacons:
@@ -64,7 +64,10 @@ def _blocks(store: MeasurementStore, now: float) -> Iterator[tuple[int, Array, A
 
 
 def _log_likelihood(beacons: Array, rssi: Array, sigma_db: float) -> Array:
-    """Return the log likelihood on the parameter grid of one block, integrated over the robot's position."""
+    """Return the log likelihood of one robot's mean RSSI to beacons, for a grid of path-loss parameters.
+
+    The robot's unknown position is integrated out.
+    """
     margin = CALIBRATION.beacon_area_margin * max(float(np.ptp(beacons, axis=0).max()), 1.0)
     xs, ys = np.linspace(beacons.min(axis=0) - margin, beacons.max(axis=0) + margin, CALIBRATION.position_grid_cells).T
     squared = (xs[:, None, None] - beacons[:, 0]) ** 2 + (ys[:, None] - beacons[:, 1]) ** 2

@@ -1,7 +1,7 @@
-"""A cheap test of whether new evidence could change the calibration, so that most checkpoints need not solve for it.
+"""A cheap test of whether new measurements could change the calibration, which avoids solving for it every 5 s.
 
-The evidence of a component is cumulative, because its marginalization prior includes the parameters. Skipping a
-checkpoint therefore loses nothing, and only delays an insignificant change.
+The information on the parameters accumulates, because the marginalization priors include them. Skipping a solve
+therefore loses nothing, and only delays an insignificant change.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from dgorl.se2 import Array
 
 
 class SolvedEvidence(NamedTuple):
-    """A summary of the evidence from which the calibration was solved at ``stamp`` seconds.
+    """A summary of the calibration problem at ``stamp`` seconds, kept to decide later whether to solve it again.
 
-    For each parameter of each component, ``information`` holds the diagonal of the Hessian with the widest prior, and
-    ``gradient`` holds the gradient of the measurements' cost at the solution.
+    For each parameter of each jointly optimized group of robots, ``information`` holds the diagonal of the Hessian with
+    the widest prior, and ``gradient`` holds the gradient of the measurements' cost at the solution.
     """
 
     stamp: float
@@ -30,7 +30,7 @@ class SolvedEvidence(NamedTuple):
 
 
 def summarize_evidence(evidence: Sequence[ParameterEvidence], solution: Calibration, stamp: float) -> SolvedEvidence:
-    """Summarize the evidence of all components at the parameter values of ``solution``."""
+    """Return the information and gradient of each calibration parameter, evaluated at the values of ``solution``."""
     parameters = tuple(parameter for each in evidence for parameter in each.parameters)
     models = [PARAMETERS[parameter.name] for parameter in parameters]
     prior = np.array([model.common**2 + model.robot**2 + model.own**2 for model in models]) ** -1.0
@@ -40,7 +40,10 @@ def summarize_evidence(evidence: Sequence[ParameterEvidence], solution: Calibrat
 
 
 def is_significant(new: SolvedEvidence, solved: SolvedEvidence | None) -> bool:
-    """Return whether the calibration must be solved for again. Both summaries must be taken at the same values."""
+    """Return whether the information on the calibration has changed enough since it was last solved to solve it again.
+
+    ``new`` and ``solved`` summarize it now and then, and must be evaluated at the same parameter values.
+    """
     if solved is None or new.parameters != solved.parameters or new.stamp >= solved.stamp + CALIBRATION.max_skipped_s:
         return True
     moves = np.abs(new.gradient - solved.gradient) > CALIBRATION.significant_change_sigmas * np.sqrt(new.information)

@@ -29,7 +29,10 @@ SHADOWING = np.array([0.0, *2.0 ** np.arange(-2.0, 7.5, 0.5)])
 
 
 class Shadowing(NamedTuple):
-    """The log likelihood on the grid ``FADING`` × ``SHADOWING`` and its degrees of freedom. Both fade with time."""
+    """The log likelihood of RSSI residuals over a grid of fading and shadowing variances, and its degrees of freedom.
+
+    Old data is gradually forgotten.
+    """
 
     likelihood: Array
     freedom: float
@@ -72,9 +75,10 @@ def _quantile(grid: Array, weights: Array) -> float:
 
 
 def estimate_shadowing(windows: Iterable[Window], g: float, before: Shadowing | None) -> Shadowing | None:
-    """Return the likelihood ``before``, updated with the RSSI residuals of the windows at checkpoint time ``g``.
+    """Update the likelihood ``before`` of the RSSI fading and shadowing variances with new RSSI residuals.
 
-    Each window's initial poses must already be its optimum.
+    The residuals come from the sliding ``windows`` that end at ``g`` seconds. Each window's initial poses must already
+    be its optimum.
     """
     found = [each for window in windows for each in _pair_likelihoods(window, window.problem.initial, g)]
     if not found:
@@ -87,7 +91,7 @@ def estimate_shadowing(windows: Iterable[Window], g: float, before: Shadowing | 
 
 
 def _pair_likelihoods(window: Window, poses: Array, g: float) -> Iterator[Shadowing]:
-    """Yield each robot pair's likelihood, weighted by the share of its RSSI that is new since the last checkpoint."""
+    """Yield each robot pair's log likelihood of the RSSI noise variances, weighted by its fraction of new data."""
     problem, owner = window.problem, window.owner
     _, ends, steps, _ = problem.odometry
     driven = np.bincount(ends, np.hypot(steps[:, 0], steps[:, 1]), len(owner)).cumsum()
@@ -111,10 +115,11 @@ def _pair_likelihoods(window: Window, poses: Array, g: float) -> Iterator[Shadow
 
 
 def _likelihood(error: Array, expected: Array, traveled: Array, counts: Indices) -> Array:
-    """Return the log likelihood on the grid, given a pair's mean residuals (B,) of ``counts`` measurements each.
+    """Return the log likelihood of one robot pair's RSSI residuals over a grid of fading and shadowing variances.
 
-    ``expected`` is the expected RSSI and ``traveled`` is the path length of both robots. The part that another
-    path-loss model would explain is projected out.
+    ``error`` (B,) holds mean residuals, each of ``counts`` measurements. ``expected`` is the expected RSSI and
+    ``traveled`` is the path length of both robots. The part that another path-loss model would explain is projected
+    out.
     """
     root = np.sqrt(counts)
     basis = np.linalg.qr(np.column_stack([root, root * expected]), mode="complete")[0][:, 2:] * root[:, None]

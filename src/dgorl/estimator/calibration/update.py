@@ -1,4 +1,4 @@
-"""The calibration step of a checkpoint: it gathers the evidence of all components and hypotheses on the sensors."""
+"""The calibration step of a checkpoint (the full optimization every 5 s), which updates sensor parameters and noise."""
 
 from __future__ import annotations
 
@@ -33,10 +33,11 @@ from dgorl.kinds import DEFAULT_BEARING_SIGMA, DEFAULT_RANGE_SIGMA
 
 
 def calibrate(checkpoint: Checkpoint, expanded: ExpansionResult, store: MeasurementStore, tested: Health) -> Checkpoint:
-    """Return the checkpoint with the sensor parameters and noise levels that its solution supports.
+    """Return a checkpoint (the full optimization every 5 s) with updated sensor parameters and noise levels.
 
-    ``tested`` is the health after the consistency tests. A suspected robot may have distorted the solution, so nothing
-    is estimated while there is one. Noise levels that were estimated beside a newly excluded robot are discarded.
+    ``tested`` is the result of fault detection. A robot that is suspected of a fault may have distorted the solution,
+    so nothing is estimated while there is one. Noise levels that a newly excluded robot may have affected are
+    discarded.
     """
     configuration, health = store.given, expanded.health
     affected = {key.robot for f in tested.fault_hypotheses if f.faulty in health.excluded for key in f.segments}
@@ -71,7 +72,7 @@ def calibrate(checkpoint: Checkpoint, expanded: ExpansionResult, store: Measurem
 
 
 def _provenance(store: MeasurementStore, g: float) -> tuple[Provenance, bool]:
-    """Return how much the log says about its sensors, and whether it has RSSI with unknown shadowing."""
+    """Return how well calibrated the sensors appear from the supplied values, and whether to estimate shadowing."""
     sigmas = {kind: table.between(store.horizon(g), g, ends=False).sigma for kind, table in store.tables.items()}
     has_rssi = len(sigmas["rssi"]) > 0
     has_shadowing = has_rssi and store.given.radio.reciprocity is None
@@ -88,9 +89,9 @@ def _provenance(store: MeasurementStore, g: float) -> tuple[Provenance, bool]:
 def _initial_path_loss(
     checkpoint: Checkpoint, expanded: ExpansionResult, store: MeasurementStore
 ) -> ParameterEvidence | None:
-    """Return the evidence of surveyed beacons on the path-loss model.
+    """Return a first estimate of the path-loss model, from the RSSI to beacons at known positions.
 
-    The result is None if the model was supplied, if a robot is already merged, or if there is no such evidence.
+    The result is None if the user supplied the model, if a robot is already localized, or if there is no such RSSI.
     """
     merged = any(len(c.sequences) > 1 and not all(key.beacon for key in c.segments) for c in expanded.components)
     if merged or "path_loss" in supplied_groups(store.given) or not len(store.tables["rssi"]):
@@ -101,11 +102,12 @@ def _initial_path_loss(
 
 
 def _evidence(expanded: ExpansionResult, with_hypotheses: bool) -> list[ParameterEvidence]:
-    """Return the evidence of the merged components and, if asked, of likely hypotheses.
+    """Collect the likelihoods of the calibration parameters from all groups of robots that are localized together.
 
-    Teams with RSSI need the hypotheses, because they cannot be merged before their path-loss model is known. Two lone
-    robots may be on the wrong side of each other, and odometry fitted to that side would decide their next close pass
-    too. They therefore give no evidence on odometry. Faulty and relocalizing robots give no evidence at all.
+    ``with_hypotheses`` adds the likely pose hypotheses of robots that are not localized yet. Teams with RSSI need them,
+    because they cannot be localized before their path-loss model is known. A group of only two robots may have
+    converged to the mirror image of the truth, so it is not used to calibrate odometry. Faulty and relocalizing robots
+    are not used at all.
     """
     unreliable = expanded.health.in_state(HealthState.EXCLUDED, HealthState.RELOCALIZING)
     sets = expanded.hypothesis_sets if with_hypotheses else ()
@@ -131,10 +133,10 @@ def _evidence(expanded: ExpansionResult, with_hypotheses: bool) -> list[Paramete
 
 
 def _noise_of_misfits(checkpoint: Checkpoint, store: MeasurementStore) -> Mapping[Source, NoiseLevel]:
-    """Return the noise levels, updated from hypothesis sets in which no robot is merged yet and some robot fits badly.
+    """Return the noise levels, updated from groups of robots that are not localized because their residuals are large.
 
-    If all sensors are noisier than stated, no robot ever fits. Only the level that most robots and pairs share is used,
-    so that a faulty robot is not mistaken for a noisy one.
+    If all sensors are noisier than stated, no robot would otherwise ever be localized. Only the level that most robots
+    and pairs share is used, so that a faulty robot is not mistaken for a noisy one.
     """
     noise = dict(checkpoint.noise)
     merged = {key for component in checkpoint.components for key in component.segments if not key.beacon}
@@ -157,9 +159,9 @@ def _noise_of_misfits(checkpoint: Checkpoint, store: MeasurementStore) -> Mappin
 
 
 def _with_shadowing(checkpoint: Checkpoint, store: MeasurementStore) -> Checkpoint:
-    """Return the checkpoint with its shadowing estimate updated, and its RSSI noise level set from that estimate.
+    """Return a checkpoint (the full optimization every 5 s) with updated estimates of RSSI shadowing and noise.
 
-    The residuals come from the best hypothesis of each set, and from the components that no set covers.
+    The residuals come from the optimized poses, or from the best hypothesis for robots that are not localized yet.
     """
     sets = checkpoint.hypothesis_sets
     components = [each.hypotheses[0].component for each in sets]
@@ -174,6 +176,6 @@ def _with_shadowing(checkpoint: Checkpoint, store: MeasurementStore) -> Checkpoi
 
 
 def _window(store: MeasurementStore, component: Component, g: float) -> Window:
-    """Return the window of all poses of a component up to the time ``g``. They are the problem's initial poses."""
+    """Return the factor graph of a group of robots up to ``g`` seconds, with their poses as the initial guess."""
     step = Step(store, {segment.key: segment for segment in store.segments}, g)
     return assemble(store, with_links(step, component), component.start, g, None)

@@ -1,4 +1,4 @@
-"""Statistics of the measurements between pairs of trajectory segments, and the components that they link."""
+"""Counts the measurements between pairs of trajectory segments, and finds the groups of robots that they connect."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from dgorl.se2 import Array
 
 
 class Contact(NamedTuple):
-    """A summary of the measurements between two segments.
+    """A summary of the measurements between two robots' trajectory segments.
 
     It holds their number, their first and last timestamps in seconds, and their median range in meters. The median is
     None if no measurement gives a distance.
@@ -36,11 +36,11 @@ class Contact(NamedTuple):
 def contacts(
     store: MeasurementStore, low: float, high: float, valid_from: Mapping[SegmentKey, float] | None = None
 ) -> dict[tuple[SegmentKey, SegmentKey], Contact]:
-    """Summarize the measurements from ``low`` to ``high`` seconds, inclusive, for each pair of segments.
+    """Summarize the measurements from ``low`` to ``high`` seconds, inclusive, for each pair of trajectory segments.
 
-    Both directions count together, and each pair is in canonical order. Measurements without a segment and poses
-    relative to the world are ignored. RSSI is converted to its most likely range, which does not bias a median.
-    ``valid_from`` gives, for some segments, the time before which their measurements are ignored.
+    Both directions count together, and each pair is sorted. Measurements that no odometry covers and poses relative to
+    the world are ignored. RSSI is converted to its most likely range, which does not bias a median. ``valid_from``
+    gives, for some segments, the time before which their measurements are ignored.
     """
     keys = sorted(store.numbers)
     rank = np.full(len(keys) + 1, -1)  # The last entry is for measurements that belong to no trajectory segment.
@@ -68,9 +68,9 @@ def contacts(
 def _poses(
     store: MeasurementStore, keys: list[SegmentKey], low: float, high: float
 ) -> tuple[list[NDArray[np.int64]], list[Array], list[Array]]:
-    """Return the pair codes, timestamps and distances of measured relative poses and known initial poses.
+    """Return the robot pairs, timestamps and distances of the relative poses from ``low`` to ``high`` seconds.
 
-    The code of two segments with the indices a < b in ``keys`` is a · len(keys) + b.
+    A pair of trajectory segments with the indices a < b in ``keys`` is encoded as the integer a · len(keys) + b.
     """
     rows = []
     for pose in store.poses:
@@ -108,10 +108,11 @@ def _by_pair(pair: NDArray[np.int64], stamp: Array, distance: Array) -> list[tup
 def linked_sets(
     step: Step, members: Mapping[SegmentKey, int], valid_from: Mapping[SegmentKey, float], low: float
 ) -> list[tuple[list[int], float]]:
-    """Return the sets of two or more components that are linked by measurements since ``low`` seconds.
+    """Find which separately localized groups of robots are connected by measurements since ``low`` seconds.
 
-    Each set comes with the timestamp of its first linking measurement. ``members`` maps each segment to the index of
-    its component. ``valid_from`` gives, for some segments, the time before which their measurements are ignored.
+    Each result lists two or more groups, with the timestamp of their first connecting measurement. ``members`` maps
+    each trajectory segment to the index of its group. ``valid_from`` gives, for some segments, the time before which
+    their measurements are ignored.
     """
     found = {
         pair: contact
@@ -137,9 +138,9 @@ def linked_sets(
 
 
 def _find_free_rotations(members: Mapping[SegmentKey, int], measured: set[SegmentKey]) -> set[int]:
-    """Return the components that consist of several beacons and no robot, and of which only one beacon is measured.
+    """Return the groups that consist of several beacons and no robot, and of which only one beacon is measured.
 
-    The rotation of such a component is unobservable, so it would leave the position of every robot that measures this
+    The rotation of such a group is unobservable, so it would leave the position of every robot that measures this
     beacon undetermined.
     """
     robots = {k for key, k in members.items() if not key.beacon}

@@ -1,4 +1,4 @@
-"""Stage 1 at a checkpoint: the measurement graphs of Algorithm 1 and the observability test of Algorithm 2.
+"""Stage 1 of the paper: the measurement graphs of Algorithm 1 and the observability test of Algorithm 2.
 
 This stage determines which robots have measured each other, and whether these measurements could make all relative
 poses observable. It turns the measurements of one sliding window into a ``TeamFormation`` in four steps:
@@ -119,7 +119,10 @@ class Rpmg(Generic[Vertex]):
 
 
 def rpmg(found: Mapping[tuple[Vertex, Vertex], Contact], names: Iterable[Vertex] = ()) -> Rpmg[Vertex]:
-    """Build the RPMG of these contacts, weighted by median range. ``names`` adds vertices that have no contact."""
+    """Build the relative position measurement graph from a summary of each robot pair's measurements.
+
+    Each edge is weighted by the pair's median range. ``names`` adds vertices that have no measurements.
+    """
     vertices: set[Vertex] = set(names)
     for pair in found:
         vertices.update(pair)
@@ -130,7 +133,7 @@ def rpmg(found: Mapping[tuple[Vertex, Vertex], Contact], names: Iterable[Vertex]
 
 @dataclass(frozen=True, eq=False)
 class Erpmg(Generic[Vertex]):
-    """The paper's G_E, which has all vertices of the RPMG but only the edges that satisfy the motion constraint.
+    """The paper's G_E: the measurement graph with only the edges along which the robots' motion makes poses observable.
 
     ``ranks`` (m,) gives the number of relative degrees of freedom, from 1 to 3, that each edge determines by itself.
     """
@@ -140,11 +143,12 @@ class Erpmg(Generic[Vertex]):
 
 
 def erpmg(graph: Rpmg[Vertex], ranks: Mapping[tuple[Vertex, Vertex], int]) -> Erpmg[Vertex]:
-    """Run Algorithm 1, which keeps the edges with a rank of at least 1.
+    """Run the paper's Algorithm 1: drop the edges of the measurement graph that determine no degree of freedom.
 
-    The keys of ``ranks`` are sorted pairs, and an edge without an entry is dropped. An edge with only ranges has the
-    rank of its information matrix. An edge with measured relative positions has rank 3 if the observed robot satisfies
-    the motion constraint. Otherwise it has rank 0, because the paper drops it even though the position is known.
+    ``ranks`` gives the number of degrees of freedom that each edge determines. Its keys are sorted pairs, and an edge
+    without an entry is dropped. An edge with only ranges has the rank of its information matrix. An edge with measured
+    relative positions has rank 3 if the observed robot moves. Otherwise it has rank 0, because the paper drops it even
+    though the position is known.
     """
     kept = [k for k, edge in enumerate(graph.edges) if ranks.get(edge, 0) >= 1]
     edges = tuple(graph.edges[k] for k in kept)
@@ -157,7 +161,10 @@ DEGREES_OF_FREEDOM = 3
 
 
 def form_graph(store: MeasurementStore, low: float, g: float) -> TeamFormation:
-    """Run Algorithms 1 and 2 on the measurements from ``low`` to the checkpoint time ``g``, both in seconds."""
+    """Build the graph of which robots measured each other from ``low`` to ``g`` seconds, and test its observability.
+
+    These are Algorithms 1 and 2 of the paper.
+    """
     segments = {t.key: t for t in store.segments if t.core.covered_until(g) >= max(low, t.key.begin)}
     newest: dict[tuple[str, str], Contact] = {}
     for (a, b), contact in contacts(store, low, g).items():

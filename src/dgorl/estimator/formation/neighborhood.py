@@ -2,7 +2,8 @@
 
 The cost of an estimate grows with the cube of the number of robots, and distant robots add little information about
 nearby ones. The ego robot therefore estimates at most ``Configuration.neighbourhood`` robots, including itself. They
-are chosen at every checkpoint from the measurements of the last few seconds, in this order:
+are chosen at every checkpoint (the full optimization every 5 s) from the measurements of the last few seconds, in this
+order:
 
 1. Robots that measure the ego or are measured by it, starting with the one that has the most measurements.
 2. Robots that have the most measurements with those just chosen, because they constrain their poses. This step repeats
@@ -39,7 +40,7 @@ def choose_neighborhood(
     """Return the robots and beacons that ``ego`` estimates at ``g`` seconds, including itself.
 
     Returns None, meaning the whole team, if at most ``limit`` robots have odometry since ``low``. Beacons do not count
-    as robots, but at most ``limit`` beacons are added. ``before`` is the neighborhood at the previous checkpoint.
+    as robots, but at most ``limit`` beacons are added. ``before`` is the previous selection.
     """
     known = find_present(store, low, g)
     robots = {name for name, beacon in known.items() if not beacon}
@@ -68,7 +69,7 @@ def links_between(found: Mapping[tuple[SegmentKey, SegmentKey], Contact]) -> dic
 def members(
     links: Mapping[str, Mapping[str, int]], ego: str, limit: int, robots: Collection[str], before: Collection[str]
 ) -> frozenset[str]:
-    """Choose the ego and at most ``limit`` − 1 other ``robots`` hop by hop, as the module docstring describes.
+    """Choose ``ego`` and at most ``limit`` − 1 other ``robots``, hop by hop and those with the most measurements first.
 
     ``links[a][b]`` is the number of measurements between a and b, and ``before`` holds the previous members.
     """

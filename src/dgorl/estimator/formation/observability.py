@@ -46,12 +46,13 @@ def spectral_matrix(edges: Indices, positions: Array, velocities: Array) -> Arra
 
 
 def spectrally_observable(edges: Indices, positions: Array, velocities: Array, components: int = 1) -> bool:
-    """Run Algorithm 2: return whether C(G_E) has the rank d (n − components), with d = p + 1.
+    """Test observability by the paper's Algorithm 2: return whether :func:`spectral_matrix` has the highest rank.
 
-    This is the highest possible rank, because a rigid motion of a whole component is never observable. The test passes
-    if every edge satisfies the motion constraint. Both diagonal blocks then have the rank of the incidence matrix, and
-    the off-diagonal block can only add to it. That condition is not necessary: two stationary robots that see each
-    other are observable through the off-diagonal block alone.
+    For n robots with d degrees of freedom each, the required rank is d (n − components). This is the highest possible
+    rank, because a rigid motion of a whole component is never observable. The test passes if the observed robot of
+    every edge moves. Both diagonal blocks then have the rank of the incidence matrix, and the off-diagonal block can
+    only add to it. That condition is not necessary: two stationary robots that see each other are observable through
+    the off-diagonal block alone.
     """
     n, p = positions.shape
     if not len(edges):

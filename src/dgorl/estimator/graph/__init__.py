@@ -1,4 +1,4 @@
-"""The factor graph of one component over its sliding window: construction, optimization and marginalization.
+"""The sliding-window factor graph of one component, a group of robots whose relative poses are initialized.
 
 Start with ``component``, which defines a set of trajectory segments whose relative poses are accepted.
 

@@ -1,4 +1,4 @@
-"""Alignment of components by beacons whose positions they have measured, which needs no search.
+"""Aligns the frames of separately localized groups of robots (components) by the beacons that they have measured.
 
 A sighting is a range and a bearing to a beacon with the same timestamp. A beacon has no observable heading, so a
 component that has sighted it can absorb it. Two components that know the positions of the same two beacons can be
@@ -23,7 +23,10 @@ from dgorl.se2 import Array
 
 
 class BeaconPosition(NamedTuple):
-    """A beacon's position (2,) in the frame of a component, its tolerance in meters, and its number of sightings."""
+    """A beacon's estimated position (2,) in the frame of a group of robots, and how often they have measured it.
+
+    Another position counts as the same if it lies within the tolerance, which is in meters.
+    """
 
     at: Array
     near: float
@@ -38,9 +41,11 @@ def agreement_distance(range_m: float) -> float:
 def align_by_beacons(
     store: MeasurementStore, components: Sequence[Component], low: float, limit: float
 ) -> Iterator[Alignment]:
-    """Yield the alignments that follow from the sightings between ``low`` and ``limit`` seconds.
+    """Yield the transforms between separately localized groups of robots that follow from their views of beacons.
 
-    Each lone beacon goes to the component with the most sightings of it. Components whose maps align follow.
+    A view is a range and a bearing to a beacon, taken between ``low`` and ``limit`` seconds. A beacon that is in no
+    group yet is aligned with the group that has seen it most often. Then groups that have seen the same beacons are
+    aligned.
     """
     if len(components) < 2 or not any(key.beacon for component in components for key in component.segments):
         return
@@ -59,9 +64,9 @@ def align_by_beacons(
 def _build_maps(
     store: MeasurementStore, parts: Sequence[Component], low: float, limit: float
 ) -> list[dict[SegmentKey, BeaconPosition]]:
-    """Return for each component the beacon positions that it knows, in its own frame.
+    """Return the beacon positions that each group of robots in ``parts`` knows, in that group's own frame.
 
-    They include the beacons that belong to the component and those that its robots sighted.
+    They include the beacons that belong to the group, and those to which its robots measured a range and a bearing.
     """
     component_of = {store.numbers[key]: (key, k) for k, unit in enumerate(parts) for key in unit.segments}
     distances: dict[tuple[float, int, int], float] = {}
@@ -101,7 +106,7 @@ def _build_maps(
 
 
 def _find_agreed_position(seen: Sequence[tuple[Array, float]]) -> BeaconPosition | None:
-    """Return the position on which most of the newest sightings of a beacon agree, or None."""
+    """Return the position on which most of the newest position measurements of one beacon agree, or None."""
     newest = seen[-GRAPH.max_compared_sightings :]
     middle = np.median([place for place, _ in newest], axis=0)
     agreeing = [(place, near) for place, near in newest if np.hypot(*(place - middle)) <= near]
@@ -115,8 +120,8 @@ def _find_agreed_position(seen: Sequence[tuple[Array, float]]) -> BeaconPosition
 def _align_maps(a: Mapping[SegmentKey, BeaconPosition], b: Mapping[SegmentKey, BeaconPosition]) -> Array | None:
     """Return the transform T_a_b (3,) that aligns most of the beacons in both maps, and at least two, or None.
 
-    Beacons are weighted by their sightings. At least ``GRAPH.min_map_sightings`` must fit, so that a single
-    misidentified beacon cannot produce an alignment.
+    Beacons are weighted by how often they were measured. At least ``GRAPH.min_map_sightings`` measurements must fit, so
+    that a single misidentified beacon cannot produce an alignment.
     """
     common = sorted(a.keys() & b.keys())
     in_a, in_b = (np.array([known[key].at for key in common]).reshape(-1, 2) for known in (a, b))

@@ -26,9 +26,9 @@ from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, window_start
 
 @dataclass(frozen=True)
 class Step:
-    """The inputs for computing the checkpoint at ``g`` seconds: the store and the trajectory segments to use.
+    """The inputs of one checkpoint (the full optimization every 5 s): measurements, trajectories and the time ``g``.
 
-    For each segment that was removed from its component, ``valid_from`` gives the time from which its data is used.
+    For each trajectory segment that must be relocalized, ``valid_from`` gives the time from which its data is used.
     """
 
     store: MeasurementStore
@@ -38,27 +38,30 @@ class Step:
 
     @property
     def low(self) -> float:
-        """The start of this checkpoint's sliding window, in seconds."""
+        """The start of the sliding window that is being optimized, in seconds."""
         return window_start(self.g - CHECKPOINT_INTERVAL, self.store.configuration.window)
 
     @property
     def boundary(self) -> float:
-        """The start of the next checkpoint's window, in seconds. Earlier poses are marginalized."""
+        """The start of the next sliding window, in seconds. Earlier poses are marginalized."""
         return window_start(self.g, self.store.configuration.window)
 
     @property
     def index(self) -> int:
-        """The index of the checkpoint."""
+        """The sequence number of this checkpoint (the full optimization every 5 s)."""
         return int(self.g // CHECKPOINT_INTERVAL)
 
     @property
     def seed(self) -> tuple[int, int]:
-        """The random seed for this checkpoint."""
+        """The random seed for this run of the optimization."""
         return self.store.configuration.seed, self.index % 2**31
 
 
 class PoseSequence(NamedTuple):
-    """The poses (K, 3) of a segment's consecutive keyframes from ``first`` on, in the frame of its component."""
+    """The poses (K, 3) of one robot's consecutive keyframes, starting with keyframe number ``first``.
+
+    They are in the frame that the robot shares with the robots that it is optimized with.
+    """
 
     first: int
     poses: Array
@@ -75,7 +78,7 @@ class PoseSequence(NamedTuple):
 
 @dataclass(frozen=True)
 class Prior:
-    """A marginalization prior on the poses of m members at ``keyframe``, relative to ``reference``.
+    """A marginalization prior on the poses of m robots at ``keyframe``, relative to the robot ``reference``.
 
     ``relative`` (m, 3) holds the relative poses at which the prior was linearized. ``information`` (3m + p, 3m + p) and
     ``gradient`` (3m + p,) define its quadratic cost. They refer to right perturbations of the poses, in meters and
@@ -94,15 +97,15 @@ class Prior:
 
 @dataclass(frozen=True)
 class Component:
-    """A set of trajectory segments whose relative poses are accepted, optionally including the world frame.
+    """A group of trajectory segments whose relative poses are initialized and are optimized in one factor graph.
 
-    The members are in canonical order, with the world last. ``sequences`` holds their poses, all in the component's own
-    frame. ``priors`` summarize the marginalized past, and ``links`` are the relative poses measured within the sliding
-    window.
+    The members are these segments in sorted order, followed by the world frame if it is known. ``sequences`` holds
+    their poses, all in the component's own frame. ``priors`` summarize the marginalized past, and ``links`` are the
+    relative poses measured within the sliding window.
 
-    ``evidence`` is the information about the calibration parameters from the checkpoint that produced the component.
-    For each segment, ``moved`` holds its newest keyframe at that checkpoint and the derivative −H⁻¹S (3, p) of that
-    pose with respect to the parameters.
+    ``evidence`` is the information about the calibration parameters from the last full optimization. For each segment,
+    ``moved`` holds its newest keyframe at that optimization and the derivative −H⁻¹S (3, p) of that pose with respect
+    to the parameters.
     """
 
     sequences: Mapping[SegmentKey, PoseSequence]
@@ -113,7 +116,7 @@ class Component:
 
     @cached_property
     def segments(self) -> tuple[SegmentKey, ...]:
-        """The keys of the component's trajectory segments in canonical order, without the world."""
+        """The keys of the component's trajectory segments in sorted order, without the world frame."""
         return tuple(sorted(key for key in self.sequences if key != WORLD_KEY))
 
     @property
@@ -128,7 +131,7 @@ class Component:
 
 
 class Link(NamedTuple):
-    """A relative pose within the sliding window, with the segment and the timestamp in seconds of both ends."""
+    """A known or measured relative pose of two robots, with the trajectory segment and the timestamp of each."""
 
     pose: RelativePose
     reference: SegmentKey
@@ -141,7 +144,7 @@ WORLD_POSES = PoseSequence(0, np.zeros((1, 3)))
 
 
 def extend(component: Component, segments: Mapping[SegmentKey, Segment], limit: float) -> Component:
-    """Propagate a component to ``limit`` seconds by odometry, and drop its segments that are not in ``segments``."""
+    """Extend a group of robots' trajectories by odometry to ``limit`` seconds, and drop those not in ``segments``."""
     sequences = {key: sequence for key, sequence in component.sequences.items() if key == WORLD_KEY or key in segments}
     grown = {}
     for key, sequence in sequences.items():
@@ -157,7 +160,10 @@ def extend(component: Component, segments: Mapping[SegmentKey, Segment], limit: 
 
 
 def single_component(segment: Segment, low: float, limit: float) -> Component:
-    """Return a component of one segment from ``low`` to ``limit`` seconds, with its first pose as the origin."""
+    """Return a group that holds only one robot's trajectory, dead-reckoned from ``low`` to ``limit`` seconds.
+
+    Its first pose is the origin.
+    """
     core = segment.core
     first, last = core.first, core.newest(limit)
     if low > -np.inf:
@@ -167,7 +173,7 @@ def single_component(segment: Segment, low: float, limit: float) -> Component:
 
 
 def find_links(store: MeasurementStore, segments: Mapping[SegmentKey, Segment], low: float, limit: float) -> list[Link]:
-    """Return the relative poses from ``low`` to ``limit`` seconds for which both segments have odometry."""
+    """Return the known and measured relative poses from ``low`` to ``limit`` seconds that odometry covers."""
     found = []
     for pose in (*sample(store.poses, pose_order, 1), *store.places):
         placed = store.place(pose) if pose.stamp + STORE.start_delay_s >= low else None
@@ -185,12 +191,12 @@ def find_links(store: MeasurementStore, segments: Mapping[SegmentKey, Segment], 
 
 
 def reaches_back_to(component: Component, key: SegmentKey, stamp: float) -> bool:
-    """Return whether a component's poses of a segment reach back to ``stamp`` seconds."""
+    """Return whether the estimated poses of the trajectory segment ``key`` reach back to ``stamp`` seconds."""
     return key == WORLD_KEY or component.sequences[key].first <= int(np.floor(stamp * KEYFRAMES_PER_SECOND))
 
 
 def pose_at(component: Component, key: SegmentKey, stamp: float, segments: Mapping[SegmentKey, Segment]) -> Array:
-    """Return the pose (3,) of a segment at ``stamp`` seconds, in the frame of its component."""
+    """Return the estimated pose (3,) on the trajectory segment ``key`` at ``stamp`` seconds, in its group's frame."""
     sequence = component.sequences[key]
     if key == WORLD_KEY:
         return np.zeros(3)
@@ -214,7 +220,10 @@ Group = tuple[SegmentKey, ...]
 
 
 def restrict(component: Component, keys: Iterable[SegmentKey]) -> Component:
-    """Restrict a component to some segments. Priors that involve other segments are dropped, not marginalized."""
+    """Restrict a group of trajectories to those in ``keys``.
+
+    Priors that involve others are dropped, not marginalized.
+    """
     keys = set(keys)
     priors = tuple(p for p in component.priors if {p.reference, *p.members} <= keys)
     return Component({key: s for key, s in component.sequences.items() if key in keys}, priors)
@@ -232,14 +241,17 @@ def links_within(component: Component, found: Iterable[Link]) -> tuple[Link, ...
 
 
 def with_links(step: Step, component: Component) -> Component:
-    """Return the component with all known or measured relative poses between its poses."""
+    """Return a group of jointly optimized robots with all known or measured relative poses between them attached."""
     return replace(
         component, links=links_within(component, find_links(step.store, step.segments, component.start, step.g))
     )
 
 
 def nearest_segments(component: Component, keys: Sequence[SegmentKey]) -> Sequence[SegmentKey]:
-    """Return ``keys`` and then the segments nearest to ``keys[0]``, at most ``GRAPH.max_part_segments`` in all."""
+    """Select the trajectory segments ``keys`` and those of the robots nearest to ``keys[0]``.
+
+    The result begins with ``keys`` and has at most ``GRAPH.max_part_segments`` entries.
+    """
     x, y, _ = component.sequences[keys[0]].poses[-1]
     distance = {key: float(np.hypot(*(s.poses[-1, :2] - (x, y)))) for key, s in component.sequences.items()}
     return sorted(component.segments, key=lambda key: (key not in keys, distance[key], key))[: GRAPH.max_part_segments]

@@ -29,7 +29,7 @@ from dgorl.se2 import Array
 
 
 class Linearization(NamedTuple):
-    """A window, the priors of its component, and the poses (N, 3) at which their Jacobians are evaluated."""
+    """A sliding window, its marginalization priors, and the poses (N, 3) at which their Jacobians are evaluated."""
 
     window: Window
     priors: Sequence[Prior]
@@ -39,10 +39,11 @@ class Linearization(NamedTuple):
 def constrain(optimum: Linearization, boundary: int | None) -> tuple[Array, Linearization]:
     """Return the estimated poses (N, 3) of a window, and the linearization to marginalize them with.
 
-    Without a formation, both are those of the optimum. With one, the estimate comes from Gauss–Newton steps with the
-    constrained Jacobians. These steps do not minimize the cost, so they have no line search, and the optimal poses are
-    kept if the steps do not converge. At the keyframe ``boundary``, the linearization point equals the estimate.
-    Raises Undetermined if the graph leaves a pose undetermined.
+    Usually both are those of the optimum. If robots drive in a rigid formation, ranges cannot observe its rotation, and
+    the estimate comes from Gauss–Newton steps with Jacobians that keep this rotation unobservable. These steps do not
+    minimize the cost, so they have no line search, and the optimal poses are kept if the steps do not converge. At the
+    keyframe ``boundary``, the linearization point equals the estimate. Raises Undetermined if the graph leaves a pose
+    undetermined.
     """
     # Formations are detected in the previous estimate, because a rotation fitted to noise looks like relative motion.
     poses = optimum.window.problem.initial
@@ -59,7 +60,10 @@ def constrain(optimum: Linearization, boundary: int | None) -> tuple[Array, Line
 
 
 def _linearize(estimate: Linearization, labels: Indices, boundary: int | None) -> Linearization:
-    """Return a linearization with the same residuals, in which the rotation of each formation is unobservable."""
+    """Linearize a sliding window so that ranges give no false information on the rotation of a rigid formation.
+
+    The residuals stay the same. Poses of robots that drive in one formation have the same value in ``labels``.
+    """
     window, priors, poses = estimate
     problem, rigid = window.problem, _without_relative_motion(window, poses, labels, boundary)
     moved = [_transport(*pair, poses, rigid, labels) for pair in zip(priors, problem.priors, strict=True)]
@@ -76,7 +80,10 @@ def _linearize(estimate: Linearization, labels: Indices, boundary: int | None) -
 
 
 def _without_relative_motion(window: Window, poses: Array, labels: Indices, boundary: int | None) -> Array:
-    """Return the poses with each robot's displacement in every step replaced by the mean of its formation."""
+    """Return the poses (N, 3) as they would be if robots that drive in formation had no relative motion at all.
+
+    In every step, each robot's displacement is replaced by the mean over its formation, which ``labels`` identifies.
+    """
     i, j = window.problem.odometry[:2]
     _, group, size = np.unique(labels[i], return_inverse=True, return_counts=True)
     steps = poses[j, :2] - poses[i, :2]
@@ -92,7 +99,10 @@ def _without_relative_motion(window: Window, poses: Array, labels: Indices, boun
 
 
 def _with_same_error(measured: Array, before: Array, after: Array) -> Array:
-    """Return the relative poses (M, 3) that differ from ``after`` as ``measured`` differs from ``before``."""
+    """Adjust ``measured`` relative poses (M, 3) for a new linearization point, so that their residuals stay the same.
+
+    ``before`` and ``after`` are the predicted relative poses at the old and the new point.
+    """
     return se2.compose(after, se2.between(before, measured))
 
 
@@ -105,7 +115,10 @@ def _relative_poses(factors: RelativePoses, poses: Array, rigid: Array) -> Relat
 
 
 def _scalars(window: Window, scalars: Scalars, poses: Array, rigid: Array, labels: Indices) -> Scalars:
-    """Shift the measurements so that their residuals at the rigid poses equal those at the estimated ``poses``."""
+    """Shift measured values so that their residuals stay the same when linearized at ``rigid`` instead of ``poses``.
+
+    ``rigid`` (N, 3) holds the estimated ``poses`` with the relative motion within each formation removed.
+    """
     assert window.core is not None
     problem: Problem = window.problem
     # Within a formation, odometry noise since the keyframe would also look like relative motion, so remove it.
@@ -147,7 +160,7 @@ def _transport(
 
 
 def _rotation_direction(relative: Array, inside: NDArray[np.bool_], about_reference: bool) -> Array:
-    """Return the motion (3m,) of the members when a formation rotates and all headings stay as they are."""
+    """Return the perturbation (3m,) of a prior's m poses when a formation's positions rotate but not its headings."""
     center = 0.0 if about_reference else relative[inside, :2].mean(axis=0)
     direction = np.zeros_like(relative)
     direction[inside, :2] = se2.quarter_turn(relative[inside, :2] - center)

@@ -1,4 +1,4 @@
-"""Extension of all components to a new time, and their merging by known or measured relative poses."""
+"""Extends the trajectories by odometry, and merges groups of robots that a known or measured relative pose connects."""
 
 from __future__ import annotations
 
@@ -35,11 +35,11 @@ def grow(
     limit: float,
     valid_from: Mapping[SegmentKey, float] | None = None,
 ) -> list[Component]:
-    """Extend components by odometry up to ``limit``, and merge those whose relative pose needs no search.
+    """Extend each group of jointly optimized robots (component) by odometry, and merge those with known relative poses.
 
-    The sliding window runs from ``low`` to ``limit`` seconds. Every segment with odometry in the window ends up in
-    exactly one returned component, which is its own if nothing links it. For each segment that was removed from its
-    component, ``valid_from`` gives the time from which its data is used.
+    The sliding window runs from ``low`` to ``limit`` seconds. Every trajectory segment with odometry in the window ends
+    up in exactly one returned component, which is its own if nothing links it. For each segment that must be
+    relocalized, ``valid_from`` gives the time from which its data is used.
     """
     segments = {t.key: t for t in store.segments if t.core.covered_until(limit) >= max(low, t.key.begin)}
     grown = [extend(component, segments, limit) for component in components]
@@ -72,16 +72,16 @@ def grow(
 def _can_rotate_about(
     store: MeasurementStore, component: Component, key: SegmentKey, known: Sequence[Link], limit: float
 ) -> bool:
-    """Return whether the rest of a component can rotate freely about this robot, given the data up to ``limit``."""
+    """Return whether the rest of a group can rotate freely about robot ``key``, given the data up to ``limit``."""
     if component.has_world or len(component.sequences) < 2 or key.beacon:
         return False
     return has_unknown_heading(store, replace(component, links=links_within(component, known)), key, limit)
 
 
 def _select_known_poses(found: Iterable[Link], components: Iterable[Component]) -> list[Link]:
-    """Return the links that are known poses, such as initial poses, and not measurements.
+    """Return those relative poses in ``found`` that are known, such as initial poses, rather than measured.
 
-    If a single beacon is the only member with a known world position, its link is left out. One point does not fix the
+    If a single beacon is the only member with a known world position, its pose is left out. One point does not fix the
     orientation, so the beacon is located by the robots that measure it instead.
     """
     known = [link for link in found if link.pose.prior]
@@ -94,9 +94,9 @@ def _select_known_poses(found: Iterable[Link], components: Iterable[Component]) 
 def _transform_from_link(
     link: Link, a: Component, b: Component, segments: Mapping[SegmentKey, Segment]
 ) -> Array | None:
-    """Return the transform T_a_b (3,) between the frames of two components that a known or measured pose implies.
+    """Return the transform T_a_b (3,) between the frames of two groups of robots, given one relative pose.
 
-    The result is None if that pose is older than the components' sliding windows.
+    The result is None if that pose is older than the groups' sliding windows.
     """
     ends = (a, link.reference, link.stamp_reference), (b, link.robot, link.stamp_robot)
     if not all(reaches_back_to(*end) for end in ends):
@@ -109,7 +109,7 @@ def _transform_from_link(
 def _align_by_measured_poses(
     components: Sequence[Component], measured: Sequence[Link], segments: Mapping[SegmentKey, Segment]
 ) -> Iterator[Alignment]:
-    """Yield the alignment of two components if most of their newest relative poses agree on it."""
+    """Yield the transform between two groups of robots if most of their newest relative poses agree on it."""
     index = {key: k for k, component in enumerate(components) for key in component.segments}
     between: dict[tuple[int, int], list[tuple[Array, float]]] = {}
     for link in sorted(measured, key=lambda each: each.stamp_robot):

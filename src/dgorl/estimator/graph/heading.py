@@ -1,8 +1,8 @@
-"""A test of whether a component observes the heading of one of its robots.
+"""A test of whether a robot's heading is observable relative to the robots that it is optimized with.
 
-If it does not, a known pose of that robot cannot tie the component to the world, because all other robots can rotate
-together about a stationary one. Priors relative to the world would hold only tangents of that circle. Tangents at
-different points would add up to heading information that was never measured.
+If it is not, a known pose of that robot cannot tie the group to the world, because all other robots can rotate together
+about a stationary one. Priors relative to the world would hold only tangents of that circle. Tangents at different
+points would add up to heading information that was never measured.
 """
 
 from __future__ import annotations

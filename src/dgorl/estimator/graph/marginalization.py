@@ -41,7 +41,7 @@ def optimize_window(configuration: Configuration, window: Window, select: Indice
 
 @dataclass(frozen=True)
 class OptimizedComponent:
-    """A component after its optimization at a checkpoint, with the window, its optimal poses (N, 3) and its cost."""
+    """A group of robots after its full optimization, with the sliding window, the optimal poses (N, 3) and the cost."""
 
     component: Component
     window: Window
@@ -52,7 +52,7 @@ class OptimizedComponent:
 def optimize_and_marginalize(
     store: MeasurementStore, component: Component, low: float, g: float, boundary: float
 ) -> OptimizedComponent:
-    """Optimize a component from ``low`` to ``g``, and marginalize everything before ``boundary`` into a prior.
+    """Optimize a group of robots' poses from ``low`` to ``g``, and marginalize those before ``boundary`` into a prior.
 
     All times are in seconds. Raises Undetermined if the graph leaves a pose undetermined.
     """
@@ -70,7 +70,7 @@ def optimize_and_marginalize(
 
 
 def shorten_for_updates(store: MeasurementStore, component: Component, low: float, g: float) -> Component:
-    """Shorten a checkpoint's component for the following updates, by marginalizing all but its last seconds.
+    """Marginalize all but the last seconds of a sliding window, so that updates between full optimizations are fast.
 
     Poses more than ``GRAPH.update_window_s`` seconds before ``g`` become a prior, but a robot that has been silent for
     longer keeps its newest pose. Nothing is marginalized if the setting ``window`` is ``all``. Raises Undetermined if a
@@ -92,7 +92,7 @@ def shorten_for_updates(store: MeasurementStore, component: Component, low: floa
 def remove_robot(
     store: MeasurementStore, component: Component, robot: SegmentKey, low: float, keyframe: int
 ) -> Component:
-    """Return the component at ``keyframe`` without ``robot``, with all earlier information as a prior.
+    """Remove ``robot`` from a jointly optimized group at ``keyframe``, and keep all earlier information as a prior.
 
     The prior includes what ``robot`` contributed until then. ``component`` is the component before the removal, and it
     must contain the keyframe. Raises Undetermined if a pose is undetermined.
@@ -214,7 +214,7 @@ def _use_moving_reference(prior: Prior, window: Window, before: Sequence[Prior])
 
 
 def excerpt(component: Component, keys: Collection[SegmentKey]) -> Component:
-    """Restrict a component to some segments and the world, marginalizing the others out of its priors."""
+    """Restrict a group of trajectories to those in ``keys`` and the world frame, and marginalize out the others."""
     if {*keys, WORLD_KEY} >= component.sequences.keys():
         return component
     kept = {key: s for key, s in component.sequences.items() if key in keys or key == WORLD_KEY}

@@ -1,7 +1,7 @@
-"""Merging of components. Every source of relative poses ends here as an alignment of two trajectory segments.
+"""Merges separately localized groups of robots (components) once the relative pose of two of their robots is known.
 
-The sources are known initial poses and measured relative poses (``growth``), beacons that two components have both seen
-(``beacon_maps``), and accepted hypotheses (``expansion.merge``). The merged poses are only an initial guess for the
+That pose comes from known initial poses and measured relative poses (``growth``), beacons that two components have both
+seen (``beacon_maps``), or accepted hypotheses (``expansion.merge``). The merged poses are only an initial guess for the
 optimization, which uses all measurements.
 """
 
@@ -22,7 +22,7 @@ from dgorl.se2 import Array
 
 
 class Alignment(NamedTuple):
-    """The first pose of segment ``b`` relative to that of segment ``a``. It holds in any frame."""
+    """The first pose of trajectory segment ``b`` relative to that of ``a``, by which their groups are merged."""
 
     a: SegmentKey
     b: SegmentKey
@@ -30,7 +30,10 @@ class Alignment(NamedTuple):
 
 
 def align(a: Component, b: Component, T_a_b: Array) -> Alignment:
-    """Return the alignment of two components, where ``T_a_b`` (3,) maps the frame of ``b`` into that of ``a``."""
+    """Express the transform between two groups of robots as the relative pose of one trajectory segment of each.
+
+    ``T_a_b`` (3,) maps the frame of group ``b`` into that of group ``a``.
+    """
     (key_a, on_a), (key_b, on_b) = (next(iter(component.sequences.items())) for component in (a, b))
     return Alignment(key_a, key_b, se2.between(on_a.poses[0], se2.compose(T_a_b, on_b.poses[0])))
 
@@ -38,10 +41,10 @@ def align(a: Component, b: Component, T_a_b: Array) -> Alignment:
 def merge_components(
     components: Sequence[Component], alignments: Iterable[Alignment], *, is_known: bool = False
 ) -> list[Component]:
-    """Merge components by the alignments, in their order. An alignment within one component has no effect.
+    """Merge separately localized groups of robots, using the relative poses ``alignments`` in their order.
 
-    The measurements behind an alignment may leave a direction unobserved, so each merged part gets a weak prior. Set
-    ``is_known`` if the alignments are known poses, which need none.
+    A relative pose within one group has no effect. The measurements behind a relative pose may leave a direction
+    unobserved, so each merged group gets a weak prior. Set ``is_known`` for known poses, which need none.
     """
     merged = [(component, [component]) for component in components]
     for key_a, key_b, T_a_b in alignments:
@@ -58,7 +61,10 @@ def merge_components(
 
 
 def unite(a: Component, b: Component, T_a_b: Array) -> Component:
-    """Put two components into one frame: that of the one with the world, or else that of the first by name."""
+    """Merge two groups of robots into one, where ``T_a_b`` maps the frame of ``b`` into that of ``a``.
+
+    The result uses the frame of the group that is tied to the world, or else that of the first group by robot name.
+    """
     keep, move, T_keep_move = a, b, T_a_b
     if not a.has_world and (b.has_world or b.segments[0] < a.segments[0]):
         keep, move, T_keep_move = b, a, se2.inverse(T_a_b)
@@ -70,10 +76,11 @@ def unite(a: Component, b: Component, T_a_b: Array) -> Component:
 
 
 def _with_weak_priors(whole: Component, parts: Sequence[Component]) -> Component:
-    """Add weak priors between the just merged components ``parts``, so that their union ``whole`` stays determined.
+    """Add weak priors between groups of robots that were just merged, so that the merged problem has a unique solution.
 
-    Each is tied to the one that has moved the most, whose heading is the best reference. The prior is at their
-    newest common keyframe. Its σ is the distance for the position, and π for the heading.
+    ``parts`` are the groups and ``whole`` is their union. Each group is tied to the one that has moved the most, whose
+    heading is the best reference. The prior is at their newest common keyframe. Its standard deviation is their
+    distance for the position, and π for the heading.
     """
     extent = {key: float(np.ptp(whole.sequences[key].poses[:, :2], axis=0).max()) for key in whole.segments}
     ordered = sorted(whole.segments, key=lambda key: -extent[key])
@@ -97,7 +104,10 @@ def _with_weak_priors(whole: Component, parts: Sequence[Component]) -> Component
 def _find_common_keyframe(
     a: Component, keys_a: Sequence[SegmentKey], b: Component, keys_b: Sequence[SegmentKey]
 ) -> tuple[int, SegmentKey, SegmentKey] | None:
-    """Return the newest keyframe at which one of ``keys_a`` and one of ``keys_b`` both have a pose, and these two."""
+    """Return the newest keyframe that a trajectory in ``keys_a`` shares with one in ``keys_b``, and both their keys.
+
+    Returns None if they never overlap in time.
+    """
     found = [
         (newest, key_a, key_b)
         for key_a, key_b in product(keys_a, keys_b)

@@ -71,10 +71,10 @@ def with_second_order(poses: Array, covariance: Array) -> Array:
 
 @dataclass(frozen=True)
 class TeamState:
-    """The poses (n, 3) of one component's members at ``stamp`` seconds, with their joint covariance (3n, 3n).
+    """The poses (n, 3) of jointly optimized robots at ``stamp`` seconds, with their joint covariance (3n, 3n).
 
-    The covariance refers to right perturbations. The world, if known, is the last member and has no uncertainty.
-    ``core`` is the sliding window in the C++ core, and ``solution`` is its optimum. ``outliers`` is the number of new
+    The covariance refers to right perturbations. The world, if known, is the last pose and has no uncertainty. ``core``
+    is the sliding window in the C++ core, and ``solution`` is its optimum. ``outliers`` is the number of new
     measurements with a large residual, or None if they were not counted.
     """
 
@@ -91,7 +91,10 @@ class TeamState:
 
     @cached_property
     def window(self) -> Window:
-        """The window as arrays. It is built on demand, because most updates do not need it."""
+        """The sliding window's factor graph as NumPy arrays.
+
+        It is built on demand, because most updates do not need it.
+        """
         return self.make_window()
 
     @property
@@ -106,7 +109,10 @@ class TeamState:
 
 
 def core_suffices(store: MeasurementStore) -> bool:
-    """Return whether the C++ core alone can replace :func:`team_state` for a component without relative poses."""
+    """Return whether the settings and data allow the fast update that runs entirely in the C++ core.
+
+    If so, it can replace :func:`team_state` for robots between which no relative pose is known or measured.
+    """
     c = store.configuration
     return c.solver == "native" and c.distribution == "gossip" and c.limits == _UNLIMITED and not store.heights
 
@@ -115,7 +121,10 @@ _UNLIMITED = Limits()
 
 
 class LoadedComponent:
-    """A component loaded into the C++ core for repeated updates. It is valid until the store rebuilds its segments."""
+    """A group of robots' trajectories, loaded into the C++ core for repeated updates.
+
+    It is valid until the measurement store rebuilds its trajectory segments.
+    """
 
     def __init__(self, store: MeasurementStore, component: Component) -> None:
         self.component, self._store = component, store
@@ -123,7 +132,7 @@ class LoadedComponent:
         self._members = component.segments + (WORLD_KEY,) * component.has_world
 
     def update(self, low: float, now: float, since: float, sigmas: float) -> TeamState:
-        """Extend the component to ``now`` seconds and compute :func:`team_state`, in a single call of the core.
+        """Optimize the window from ``low`` to ``now`` seconds, and return the poses at ``now``, in a single C++ call.
 
         The result also counts the measurements after ``since`` seconds whose residual exceeds ``sigmas`` standard
         deviations.
@@ -136,7 +145,7 @@ class LoadedComponent:
 
 
 def team_state(store: MeasurementStore, component: Component, low: float, now: float) -> TeamState:
-    """Optimize a component's window from ``low`` to ``now`` seconds, and propagate every robot to ``now``.
+    """Optimize a group of robots' sliding window from ``low`` to ``now`` seconds, and propagate every robot to ``now``.
 
     Raises Undetermined if the graph leaves a pose undetermined.
     """
@@ -166,7 +175,7 @@ class ConsiderCovariance(NamedTuple):
 
 
 def consider_covariance(store: MeasurementStore, component: Component) -> ConsiderCovariance | None:
-    """Return the covariance that calibration uncertainty adds to a component, or None without calibration evidence."""
+    """Return the pose covariance that uncertain calibration adds to a group of robots, or None if not computed."""
     evidence, keys = component.evidence, component.segments
     if evidence is None or not evidence.parameters:
         return None
@@ -183,7 +192,7 @@ def consider_covariance(store: MeasurementStore, component: Component) -> Consid
 def propagate_team(
     window: Window, now: float, solution: Solution, considered: ConsiderCovariance | None = None, *, held: bool = False
 ) -> TeamState:
-    """Propagate every member from its newest keyframe to ``now`` seconds, by odometry and then by prediction.
+    """Propagate every robot from its newest keyframe to ``now`` seconds, by odometry and then by prediction.
 
     ``solution`` is the optimum of the window, with the joint covariance (3n, 3n) of its newest poses. Set ``held`` if
     an additional prior constrains these poses. The noise of the last odometry steps is then not a separate term of that

@@ -1,8 +1,8 @@
-"""The sliding window of one component: a factor graph of its segments and measurements since the boundary.
+"""The sliding window of a group of jointly optimized robots (a component): the factor graph of its recent poses.
 
-``growth.grow`` extends a checkpoint's components by odometry and merges those that relative poses link. ``assemble``
-then lays a component out as the flat arrays of a ``Problem``. The C++ core does this work, from the input that
-``load_into_core`` prepares.
+``growth.grow`` extends the components by odometry and merges those that relative poses link. ``assemble`` then lays a
+component out as the flat arrays of a ``Problem``. The C++ core does this work, from the input that ``load_into_core``
+prepares.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class Window:
-    """An optimization problem, and the location of each segment's poses in it.
+    """The factor graph of a sliding window, and the indices of each trajectory segment's poses in it.
 
     ``layout`` maps a segment key to the index of its first pose, its first keyframe and its number of poses.
     """
@@ -49,12 +49,12 @@ class Window:
 
     @cached_property
     def owner(self) -> Indices:
-        """For every pose except the world, the index of its segment in the layout."""
+        """For every pose except that of the world frame, the index of the trajectory segment that it belongs to."""
         return np.arange(len(self.layout)).repeat([count for _, _, count in self.layout.values()])
 
     @property
     def newest(self) -> Indices:
-        """The index of every segment's newest pose."""
+        """The index of every trajectory segment's newest pose in the factor graph."""
         return np.array([offset + count - 1 for offset, _, count in self.layout.values()])
 
     @property
@@ -80,7 +80,7 @@ class Window:
         return {}
 
     def index(self, key: SegmentKey, keyframe: int) -> int:
-        """Return the index of a segment's pose at a keyframe."""
+        """Return the index in the factor graph of the pose of trajectory segment ``key`` at a keyframe."""
         if key == WORLD_KEY:
             assert self.world is not None
             return self.world
@@ -89,9 +89,9 @@ class Window:
 
 
 def assemble(store: MeasurementStore, component: Component, low: float, limit: float, pin: int | None) -> Window:
-    """Build the optimization problem of a component's window from ``low`` to ``limit`` seconds.
+    """Build the factor graph of a group of robots for the sliding window from ``low`` to ``limit`` seconds.
 
-    If the component does not contain the world, the first segment's pose at the keyframe ``pin`` is held fixed.
+    If the group is not tied to the world frame, the first robot's pose at the keyframe ``pin`` is held fixed.
     """
     window = window_of(store, component, load_into_core(store, component).window(low, limit), pin)
     if not (store.heights or component.links):
@@ -106,7 +106,10 @@ def assemble(store: MeasurementStore, component: Component, low: float, limit: f
 
 
 def load_into_core(store: MeasurementStore, component: Component) -> _core.Component:
-    """Load a component and its calibration into the C++ core. It is valid until the store rebuilds its segments."""
+    """Load a group of robots' poses, priors and calibration into the C++ core.
+
+    The result is valid until the measurement store rebuilds its trajectory segments.
+    """
     configuration, sensors, keys = store.configuration, store.sensors, component.segments
     core = _core.Component(component.has_world, store.motion, _path_loss(store))
     for key in keys:
@@ -261,7 +264,10 @@ def ends_of(store: MeasurementStore, kind: str, rows: Rows, until: float) -> End
 
 
 class MeasurementRows(NamedTuple):
-    """M measurements before the robots' heights are applied. ``segments`` holds the segment numbers of both ends."""
+    """M measurements between robots, before the robots' heights are applied.
+
+    ``segments`` gives, for each of the two robots of a measurement, the index of its trajectory segment.
+    """
 
     stamp: Array
     segments: tuple[Indices, Indices]
@@ -273,9 +279,10 @@ class MeasurementRows(NamedTuple):
 def _apply_heights(
     store: MeasurementStore, kind: str, numbers: Mapping[SegmentKey, int], taken: MeasurementRows, until: float
 ) -> tuple[Array, Array]:
-    """Return the height difference and σ (M,) of measurements, using the heights measured up to ``until`` seconds.
+    """Return each measurement's height difference (M,) between its sensors, and its σ (M,) including height errors.
 
-    ``numbers`` maps segment keys to the numbers used in ``taken``.
+    Only heights measured up to ``until`` seconds are used. ``numbers`` maps each trajectory segment to the index by
+    which the measurements ``taken`` refer to it.
     """
     if not (store.heights and measures_distance(kind)):
         return taken.height, taken.sigma

@@ -142,14 +142,14 @@ def response(problem: Problem, poses: Array, coupling: Array, select: Indices) -
 def marginalize(
     problem: Problem, poses: Array, slot: int, reference: int, coupling: Array
 ) -> tuple[Indices, Array, Array, Array]:
-    """Marginalize the poses before time slot ``slot`` into a prior on the poses in that slot.
+    """Marginalize the poses before keyframe ``slot`` of the sliding window into a prior on the poses at that keyframe.
 
-    The prior is relative to the pose with the index ``reference``, which is in that slot or fixed. Returns the prior's
-    pose indices (m,), their relative poses (m, 3), the information (3m + p, 3m + p) and the gradient (3m + p,).
+    The prior is relative to the pose with the index ``reference``, which is at that keyframe or fixed. Returns the
+    prior's pose indices (m,), their relative poses (m, 3), the information (3m + p, 3m + p) and the gradient (3m + p,).
 
     ``coupling`` (N, 3, p) is the Hessian block of the marginalized factors between the poses and p calibration
     parameters. These parameters come last in the result, and their own block holds only the negative correction from
-    the Schur complement. Raises Undetermined if a pose before the slot is not constrained.
+    the Schur complement. Raises Undetermined if a pose before that keyframe is not constrained.
     """
     kept, information, gradient = graph(problem).marginalize(poses, slot, coupling)
     kept = np.asarray(kept)

@@ -45,9 +45,10 @@ PARAMETERS = {
 
 @dataclass(frozen=True)
 class GyroState:
-    """The estimated bias of one gyro in rad/s and its variance, and how its turns compare with the wheels'.
+    """The estimated bias of one gyro in rad/s and its variance, and how its turns compare with the odometry's.
 
-    ``measured`` and ``reported`` are the sums of gyro turns and wheel turns, weighted by the gyro's turn rate.
+    ``measured`` and ``reported`` are the sums of the heading changes according to the gyro and to the odometry,
+    weighted by the gyro's turn rate.
     """
 
     bias: float = 0.0
@@ -71,7 +72,7 @@ class GyroFusion:
         insort(self._samples, (sample.stamp, sample.yaw_rate))
 
     def fuse(self, odometry: Movement) -> Movement:
-        """Return the odometry with the gyro's turn, and release the samples that it used."""
+        """Return the odometry with its heading change replaced by the gyro's, and discard the used samples."""
         fused, self.state = fuse_odometry(odometry, self._samples, self.state)
         del self._samples[: max(bisect_right(self._samples, (odometry.end,)) - 1, 0)]
         return fused
@@ -104,7 +105,7 @@ def fuse_odometry(
 
 
 def _with_gyro_noise(stated: Covariance | None, duration: float, rate: float) -> Covariance | None:
-    """Keep a stated covariance of the position, and replace that of the heading by the gyro's."""
+    """Return an odometry covariance with its heading variance replaced by the gyro's, or None if ``stated`` is None."""
     if stated is None:
         return None
     heading = (Motion.gyro_per_second**2 + Motion.gyro_per_radian**2 * abs(rate)) * duration
@@ -129,7 +130,10 @@ def _during_dropout(odometry: Movement, state: GyroState) -> Movement:
 
 
 def _turned(odometry: Movement, turn: float, covariance: Covariance | None) -> Displacement:
-    """Return the same motion with another turn. The chord of an arc points along half of the turn."""
+    """Return an odometry measurement with its heading change replaced by ``turn`` radians.
+
+    The displacement keeps its length. As on a circular arc, its direction changes by half as much as the heading does.
+    """
     chord = _chord(odometry) * cmath.exp(0.5j * turn)
     return Displacement(
         odometry.robot, odometry.start, odometry.end, chord.real, chord.imag, turn, covariance, odometry.epoch, True
@@ -143,7 +147,7 @@ def _turn(odometry: Movement) -> float:
 
 
 def _chord(odometry: Movement) -> complex:
-    """Return the displacement in the robot's frame halfway through the turn."""
+    """Return an odometry displacement in meters as x + iy, with x along the mean of the start and end headings."""
     if isinstance(odometry, Odometry):
         return complex(odometry.v * (odometry.end - odometry.start))
     return complex(odometry.dx, odometry.dy) * cmath.exp(-0.5j * _turn(odometry))

@@ -34,7 +34,10 @@ class Heights:
         return bool((self._rows == _height_row(m)).all(axis=1).any())
 
     def add(self, measured: Sequence[Height]) -> float:
-        """Add measurements in any order, and return the earliest time that changed. Excessive rates are subsampled."""
+        """Add measurements in any order, and return the time from which heights may have changed.
+
+        Excessive rates are subsampled.
+        """
         self._rows = np.unique(np.concatenate([self._rows, list(map(_height_row, measured))]), axis=0)
         touched = {second(m.stamp) for m in measured}
         for number in touched:
@@ -91,8 +94,8 @@ def rise(
 ) -> tuple[Array, Array]:
     """Return how much higher the first robot of each measurement is than the second (M,), and the variance (M,).
 
-    ``ends`` holds the segment numbers (M,) of both robots, as ``numbers`` assigns them. Only heights measured up to
-    ``until`` are used.
+    ``ends`` holds the indices (M,) of both robots' trajectory segments, and ``numbers`` maps each segment to its index.
+    Only heights measured up to ``until`` are used.
     """
     difference, variance = np.zeros(len(stamps)), np.zeros(len(stamps))
     for key, number in numbers.items():

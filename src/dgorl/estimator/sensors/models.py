@@ -56,7 +56,7 @@ robots. A kind alone applies to all pairs.
 
 
 def with_gyro_turn(parameters: Array) -> Array:
-    """Return the odometry parameters (12,) that apply while a gyro measures the turn."""
+    """Return a robot's odometry calibration (12,) with the turn errors replaced by the gyro's scale and bias."""
     own = dict(zip(ODOMETRY_PARAMETERS, parameters.tolist(), strict=True))
     own |= dict.fromkeys(("turn_scale", "spot_turn_scale"), own["gyro_scale"])
     own |= {"yaw_rate_bias": own["gyro_bias"], "turn_asymmetry": 0.0, "curvature": 0.0, "creep": 0.0}
@@ -64,10 +64,10 @@ def with_gyro_turn(parameters: Array) -> Array:
 
 
 class ParameterEvidence(NamedTuple):
-    """The evidence of one component (a group of jointly optimized robots) on p calibration parameters.
+    """A Gaussian likelihood of p calibration parameters, from the measurements of one group of robots.
 
-    ``information`` (p, p) and ``gradient`` (p,) are the derivatives of its cost at the parameter values ``at`` (p,).
-    The poses are marginalized: they follow the parameters to the optimum.
+    ``information`` (p, p) and ``gradient`` (p,) are the derivatives of the group's cost at the parameter values ``at``
+    (p,). The poses are marginalized: they follow the parameters to the optimum.
     """
 
     parameters: tuple[Parameter, ...]
@@ -77,7 +77,10 @@ class ParameterEvidence(NamedTuple):
 
 
 def hold_odometry_parameters(evidence: ParameterEvidence) -> ParameterEvidence:
-    """Return the evidence with all odometry parameters except ``creep`` held at their present values."""
+    """Return a likelihood of calibration parameters with the odometry parameters held fixed, so that it omits them.
+
+    Only ``creep``, which describes heading drift at standstill, stays free.
+    """
     held = set(ODOMETRY_PARAMETERS) - {"creep"}
     rows = np.array([k for k, parameter in enumerate(evidence.parameters) if parameter.name not in held], np.int64)
     parameters = tuple(evidence.parameters[k] for k in rows)
@@ -86,11 +89,11 @@ def hold_odometry_parameters(evidence: ParameterEvidence) -> ParameterEvidence:
 
 
 def remove_scale_evidence(evidence: ParameterEvidence, exponent: float) -> ParameterEvidence:
-    """Remove the false evidence on the scale of a team that has no ranges.
+    """Remove from a calibration likelihood the spurious information on the scale of a team that has no ranges.
 
     ``exponent`` is the path-loss exponent. Longer distances with faster wheels and a higher reference power give the
-    same measurements. Approximations leave a small gradient in that direction, which would add up over the checkpoints
-    until it outweighs the prior of the odometry.
+    same measurements. Approximations leave a small gradient in that direction, which would add up over time until it
+    outweighs the prior of the odometry.
     """
     names = np.array([parameter.name for parameter in evidence.parameters], dtype=str)
     speeds, at_1m = names == "speed_scale", names == "rssi_at_1m"
@@ -102,7 +105,7 @@ def remove_scale_evidence(evidence: ParameterEvidence, exponent: float) -> Param
 
 
 def group_of(name: str) -> str:
-    """Return the name of the group in which a parameter is calibrated."""
+    """Return the name of the group of calibration parameters with which this parameter shares its mixture prior."""
     return PARAMETERS[name].group or name
 
 

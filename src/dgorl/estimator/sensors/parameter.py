@@ -38,7 +38,7 @@ class ParameterModel(NamedTuple):
 
 
 class Offset(NamedTuple):
-    """The parameter that is subtracted from a sensor's values, and whether it belongs to a pair or to the observer."""
+    """Names the calibration parameter that is a sensor's bias, and says whether each robot pair or observer has one."""
 
     name: str
     of_pair: bool

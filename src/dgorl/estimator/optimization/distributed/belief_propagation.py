@@ -32,8 +32,8 @@ class _Clique(NamedTuple):
     """The factors that one group of robots shares, with the indices that relate them to each robot's trajectory.
 
     ``rows`` lists the poses that the factors involve within each robot's trajectory. ``weights`` interpolates their
-    displacements from a few knots, as described in ``beliefs``. ``columns`` lists the variables of this robot that the
-    factors involve.
+    displacements from those at a few points in time, which keeps messages short. ``columns`` lists the variables of
+    this robot that the factors involve.
     """
 
     factors: SharedFactors
@@ -156,7 +156,8 @@ class TrajectoryOptimizer:
     def _cost_without(self, clique: _Clique, message: Quadratic) -> Quadratic:
         """Return the cost of this robot's trajectory without one group of shared factors, for sending to that group.
 
-        ``message`` is the cost of these factors. The result is in terms of knot displacements (see ``beliefs``).
+        ``message`` is the cost of these factors. The variables of the result are the trajectory's displacements at a
+        few points in time, between which it is interpolated.
         """
         columns, rest, own = clique.columns, clique.rest, clique.factors.members.index(self.robot)
         spread = interpolation(self.poses[clique.rows[own]], clique.weights[own])
@@ -181,7 +182,7 @@ def _clique(robot: int, shared: SharedFactors, own: Sequence[Indices], slots: In
 
 
 def _block(clique: _Clique) -> Any:
-    """Return the index of the shared factors' block within a matrix over all of this robot's variables."""
+    """Return the NumPy index that selects, from a robot's Hessian, the variables that these shared factors involve."""
     return np.ix_(clique.columns, clique.columns) if len(clique.rest) else ...
 
 

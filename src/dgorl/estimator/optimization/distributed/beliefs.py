@@ -1,9 +1,10 @@
 """The messages of belief propagation and their wire format.
 
-A belief holds a robot's trajectory and a quadratic cost for displacing it. Odometry drift makes trajectory errors
-smooth, so displacements are expressed at knots up to ``DISTRIBUTED.knot_spacing_keyframes`` keyframes apart and
-interpolated between them. This keeps messages short even for long sliding windows. The poses themselves are all sent,
-so the interpolation can slow convergence but does not change the optimum.
+A message, called a belief, holds a robot's trajectory and a quadratic cost for displacing it. Odometry drift makes
+trajectory errors smooth, so displacements are expressed at a few times (knots) up to
+``DISTRIBUTED.knot_spacing_keyframes`` keyframes apart and interpolated between them. This keeps messages short even for
+long sliding windows. The poses themselves are all sent, so the interpolation can slow convergence but does not change
+the optimum.
 """
 
 from __future__ import annotations
@@ -46,9 +47,9 @@ class Belief:
 
 
 def knot_weights(slots: Indices) -> Array:
-    """Return the weights (m, k) that interpolate linearly from k knots to the ascending keyframes ``slots`` (m,).
+    """Return the weights (m, k) that interpolate linearly from k evenly spaced times (knots) to m keyframes.
 
-    The knots are evenly spaced times from the first keyframe to the last.
+    ``slots`` (m,) holds the keyframe numbers in ascending order. The knots span the first keyframe to the last.
     """
     first, last = int(slots[0]), int(slots[-1])
     at = np.linspace(first, last, 1 + -(-(last - first) // DISTRIBUTED.knot_spacing_keyframes))
@@ -56,10 +57,10 @@ def knot_weights(slots: Indices) -> Array:
 
 
 def interpolation(poses: Array, weights: Array) -> Array:
-    """Return the matrix (3m, 3k) that maps the displacements at k knots to right perturbations of ``poses`` (m, 3).
+    """Return the matrix (3m, 3k) that interpolates k displacements along a trajectory to its m ``poses`` (m, 3).
 
     ``weights`` (m, k) comes from :func:`knot_weights`. Each displacement is a rigid motion (m, m, rad) about the
-    centroid of the poses, in their common frame.
+    centroid of the poses, in their common frame. The matrix maps them to right perturbations of the poses.
     """
     arms, turned = poses[:, :2] - poses[:, :2].mean(axis=0), se2.rotation(-poses[:, 2])
     rigid = np.zeros((len(poses), 3, 3))

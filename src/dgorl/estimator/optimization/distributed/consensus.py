@@ -30,7 +30,7 @@ def encode(message: Share | Sums) -> bytes:
 
 
 class _Sums(msgspec.Struct):
-    """The wire format of :class:`Sums`."""
+    """The serialized form of a push-sum consensus message, :class:`Sums`."""
 
     robot: str
     round: int

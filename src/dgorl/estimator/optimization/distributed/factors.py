@@ -116,7 +116,7 @@ def _robots_of(owners: Indices) -> Members:
 
 
 def _members(free: Indices, i: Indices, j: Indices) -> list[Members]:
-    """Return the robots that each factor between poses ``i`` and ``j`` connects."""
+    """Return the robots that each factor between poses ``i`` and ``j`` connects. ``free`` gives each pose's robot."""
     return [_robots_of(np.array(pair)) for pair in zip(free[i], free[j], strict=True)]
 
 

@@ -111,9 +111,10 @@ def local_costs(
 
 
 def preconditioned(costs: tuple[LocalCost, ...], owner: Indices) -> tuple[LocalCost, ...]:
-    """Change variables so that each of the n robots has n times the identity as the Hessian block of its own poses.
+    """Precondition the n robots' quadratic costs, so that one step size suits all of them.
 
-    ``owner`` (k / 3,) gives the robot of each free pose. In a real team, each robot would broadcast its own block.
+    In the new variables, each robot's Hessian block for its own poses is n times the identity. ``owner`` (k / 3,) gives
+    the robot of each free pose. In a real team, each robot would broadcast its own block.
     """
     scale = np.zeros_like(costs[0].scale)
     rows = np.repeat(owner, 3)

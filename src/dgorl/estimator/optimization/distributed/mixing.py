@@ -79,7 +79,7 @@ class Assumptions:
 
     @property
     def broken(self) -> tuple[str, ...]:
-        """One description per violated assumption, with its number in the paper and the size of the violation."""
+        """One message for each of the paper's network assumptions that was violated, with the size of the violation."""
         found = []
         if self.deviation > ROUNDING:
             found.append(f"1: a row or column sum of the consensus weights differs from 1 by {self.deviation:.3g}")

@@ -60,8 +60,8 @@ def solve_distributed(problem: Problem, owner: Indices, select: Indices, configu
 
 
 def positive_cost(problem: Problem, poses: Array) -> float:
-    """Return the value by which a difference of costs is divided to make it relative.
+    """Return the cost of a factor graph at ``poses`` (N, 3), for use as the denominator of a relative cost difference.
 
-    It is the cost at ``poses`` (N, 3) without the priors, whose zero point is arbitrary, and it is at least 1.
+    The priors are left out because their zero point is arbitrary, and the result is at least 1.
     """
     return max(native.graph(replace(problem, priors=())).cost(poses), 1.0)
