@@ -18,7 +18,10 @@ CORRELATION_THRESHOLD = 0.5
 MIN_EVIDENCE_BLOCKS, MIN_BLOCK_TRAVEL_M = 40, 0.25
 """Independence is tested only with this many time blocks in which a pair's distance changes by this many meters."""
 MAX_INDEPENDENT_FACTOR = 1.12
-"""Errors count as independent up to this :func:`correlation_factor`, which corresponds to a reciprocity of 0.25."""
+"""Errors count as independent if correlation would inflate their σ by at most this factor.
+
+This corresponds to a correlation of 0.25 between the two directions of a link.
+"""
 
 
 def are_errors_correlated(c: Comparison, error: Array) -> bool:

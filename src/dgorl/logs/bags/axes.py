@@ -30,7 +30,7 @@ LEAST_TURN_RAD = 0.5
 LEAST_TRAVEL_M = 0.5
 """The distance in meters that a trajectory needs before its direction of travel is used to find the forward axis."""
 SMALLEST_TILT = cos(radians(3.0))
-"""The cosine of the smallest tilt of the fixed frame that is corrected."""
+"""A tilted odometry frame is leveled if the cosine of its tilt is below this."""
 
 
 class AmbiguousAxesError(ValueError):

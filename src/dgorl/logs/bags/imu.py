@@ -16,7 +16,7 @@ from dgorl.measurements import Displacement, Movement, YawRate
 from dgorl.se2 import Array
 
 LARGEST_RATE = 1e4
-"""The largest plausible angular velocity. Larger values are invalid in both rad/s and deg/s."""
+"""A gyro sample above this magnitude is invalid, whether its unit is rad/s or deg/s."""
 GRAVITY_SAMPLES = 200
 """The number of initial IMU messages whose mean acceleration gives the upward direction."""
 AVERAGED_S = 0.02
