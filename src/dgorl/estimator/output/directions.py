@@ -18,8 +18,8 @@ def weak_directions(
     """Describe the directions in which a peer's uncertainty exceeds the limits (meters, radians), worst first.
 
     ``pose`` (3,) and the ``covariance`` (3, 3) of (x, y, theta) are in the ego's frame. An infinite or NaN variance
-    means that the coordinate is unknown. A description reads like "its heading" or "its bearing from r1 with its
-    heading". Each component is named only once.
+    means that the coordinate is unknown. A description reads like "its heading" or "its bearing from r1 together
+    with its heading". Each component is named only once.
     """
     named: list[int] = []
     found = []
@@ -39,4 +39,4 @@ def _parts(along: Iterable[float]) -> list[int]:
 
 def _word(ego: str, parts: Sequence[int]) -> str:
     words = (f"its distance from {ego}", f"its bearing from {ego}", "its heading")
-    return " with ".join(words[k] for k in parts)
+    return " together with ".join(words[k] for k in parts)

@@ -48,7 +48,7 @@ def test_a_rotation_about_the_ego_is_reported_as_bearing_with_heading() -> None:
     pose = np.array([0.0, 5.0, 1.0])
     swing = np.array([-5.0, 0.0, 1.0]) / 2  # across 2.5 m, heading half a radian
     result = weak_directions("r1", pose, 0.01**2 * np.eye(3) + np.outer(swing, swing), 2.5, 0.5 / 1.01)
-    assert result == ("its bearing from r1 with its heading",)
+    assert result == ("its bearing from r1 together with its heading",)
 
 
 @given(st.lists(st.floats(-3, 3), min_size=9, max_size=9), st.floats(-pi, pi))
