@@ -168,13 +168,23 @@ def optimized_graph(
                 recent.append(Edge(a, b, scalars.kind, float(stamp), *map(float, values)))
     newest = {(edge.a, edge.b, edge.kind): edge for edge in recent}
     edges = tuple(newest.values())
-    return OptimizedGraph(dict(sorted(poses.items())), edges, adjacency, tuple(recent), _link_states(state, recent))
+    left_out = _left_out_ranges(state)
+    links = _link_states(recent, left_out)
+    return OptimizedGraph(dict(sorted(poses.items())), edges, adjacency, tuple(recent), links, left_out)
 
 
-def _link_states(state: TeamState, used: Sequence[Edge]) -> dict[tuple[str, str], LinkState]:
+def _left_out_ranges(state: TeamState) -> tuple[tuple[float, str, str, LinkState], ...]:
+    """Return the timestamp, both robots and the link state of each recent range that was left out as NLOS or stale."""
+    rows = state.core.discarded(list(BY_NAME).index("range"), state.stamp - OUTPUT.edge_age_s)
+    return tuple(
+        (stamp, state.members[a].robot, state.members[b].robot, LinkState.STALE if is_stale else LinkState.NLOS)
+        for a, b, stamp, is_stale in rows
+    )
+
+
+def _link_states(
+    used: Sequence[Edge], left_out: Sequence[tuple[float, str, str, LinkState]]
+) -> dict[tuple[str, str], LinkState]:
     """Return for each pair of robots whether its newest range was line-of-sight, NLOS or stale."""
     rows = [(edge.stamp, edge.a, edge.b, LinkState.LINE_OF_SIGHT) for edge in used if edge.kind == "range"]
-    for a, b, stamp, is_stale in state.core.discarded(list(BY_NAME).index("range"), state.stamp - OUTPUT.edge_age_s):
-        kind = LinkState.STALE if is_stale else LinkState.NLOS
-        rows.append((stamp, state.members[a].robot, state.members[b].robot, kind))
-    return dict(sorted({(min(a, b), max(a, b)): kind for _, a, b, kind in sorted(rows)}.items()))
+    return dict(sorted({(min(a, b), max(a, b)): kind for _, a, b, kind in sorted([*rows, *left_out])}.items()))
