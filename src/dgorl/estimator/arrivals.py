@@ -20,11 +20,11 @@ class Arrivals:
         self._new.append(measurement)
 
     def take(self, checkpoint: float = -inf, ego: str | None = None) -> list[Measurement]:
-        """Remove and return the queued measurements, except late ones that would change an already computed checkpoint.
+        """Remove and return the queued measurements, except late ones that would change the last full optimization.
 
-        ``checkpoint`` is the time of that checkpoint in seconds. A robot's newer odometry waits with its late odometry,
-        because a gap would force a relocalization. Nothing waits if the odometry of the robot ``ego`` is late, because
-        all peers are estimated relative to it.
+        ``checkpoint`` is the time of that optimization in seconds. A robot's newer odometry waits with its late
+        odometry, because a gap would force a relocalization. Nothing waits if the odometry of the robot ``ego`` is
+        late, because all peers are estimated relative to it.
         """
         waiting = self._deferred + [self._new.popleft() for _ in range(len(self._new))]
         self._deferred = []

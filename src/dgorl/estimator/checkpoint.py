@@ -1,4 +1,4 @@
-"""The state of the team's estimate at a checkpoint. There is one checkpoint every 5 s."""
+"""The state of the team's estimate at a checkpoint (the full optimization every 5 s)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from dgorl.estimator.sensors.models import Calibration, Sensors, Source
 
 @dataclass(frozen=True)
 class Checkpoint:
-    """The team's estimate at ``stamp`` seconds.
+    """The team's estimate at ``stamp`` seconds, from the full optimization that is made every 5 s.
 
     ``components`` holds the groups of robots that are optimized in one factor graph, and omits those with only one
     member. ``hypothesis_sets`` holds the possible poses of robots that measure each other but are not merged yet.
@@ -51,11 +51,11 @@ class Checkpoint:
 
     @property
     def best_components(self) -> list[Component]:
-        """The merged components, followed by the best hypothesis of each hypothesis set."""
+        """The trajectories of each localized group of robots, followed by the best hypotheses for the other robots."""
         return [*self.components, *(hypothesis_set.hypotheses[0].component for hypothesis_set in self.hypothesis_sets)]
 
     def sensors(self, configuration: Configuration) -> Sensors:
-        """Return the calibration and noise levels that apply to measurements after this checkpoint."""
+        """Return the calibration and noise levels that apply to measurements after the time of this estimate."""
         if not self._sensors:
             noise, share = {source: level.variance for source, level in self.noise.items()}, 0.0
             if configuration.radio.reciprocity is None:

@@ -1,4 +1,4 @@
-"""The cache of checkpoints, which are computed once for every 5 s of team time.
+"""The cache of checkpoints, the results of the full optimization every 5 s.
 
 The checkpoint at time g follows from the one at g − 5 s and from the measurements up to g. The previous estimate is
 propagated by odometry and optimized, and everything before the sliding window is marginalized. A checkpoint is thus a
@@ -18,7 +18,7 @@ from dgorl.times import CHECKPOINT_INTERVAL
 
 
 class CheckpointCache:
-    """Computes checkpoints on demand, and discards them when their measurements change.
+    """Computes each checkpoint (the full optimization every 5 s) on demand, and discards it if its data changes.
 
     In a large team, the checkpoints cover only the neighborhood of ``ego``. If ``ego`` is None, they cover all robots.
     """
@@ -29,9 +29,9 @@ class CheckpointCache:
         self._earliest = inf
 
     def invalidate(self, since: float) -> None:
-        """Discard the checkpoints that depend on a change at or after ``since`` seconds.
+        """Discard the cached optimization results that depend on data that changed at or after ``since`` seconds.
 
-        Checkpoints of a neighborhood are kept if the new measurements concern only robots outside it.
+        In a large team, a result is kept if the new measurements concern only robots that it does not estimate.
         """
         if (
             self._ego is not None
@@ -46,18 +46,18 @@ class CheckpointCache:
         self._checkpoints = {g: checkpoint for g, checkpoint in self._checkpoints.items() if g < since}
 
     def forget(self, before: float) -> None:
-        """Discard the checkpoints before this time in seconds. Measurements accepted later must not need them."""
+        """Discard the optimization results before this time in seconds. Later measurements must not need them."""
         self._checkpoints = {g: checkpoint for g, checkpoint in self._checkpoints.items() if g >= before}
         self._earliest = max(self._earliest, before)
 
     def checkpoint(self, g: float) -> Checkpoint:
-        """Return the checkpoint at ``g`` seconds, computing it from the newest cached one before it if necessary."""
+        """Return the checkpoint (the full optimization every 5 s) at ``g`` seconds, computing it if needed."""
         while (checkpoint := self.towards(g)).stamp < g:
             continue
         return checkpoint
 
     def towards(self, g: float) -> Checkpoint:
-        """Compute at most one missing checkpoint, and return the newest available one at or before ``g`` seconds."""
+        """Run at most one missing full optimization, and return the newest result at or before ``g`` seconds."""
         known = [stamp for stamp in self._checkpoints if stamp <= g]
         if known:
             checkpoint = self._checkpoints[max(known)]
@@ -75,10 +75,10 @@ class CheckpointCache:
         return checkpoint
 
     def _quiet_until(self, checkpoint: Checkpoint, g: float) -> float | None:
-        """Return the last checkpoint time, at most ``g``, up to which ``checkpoint`` cannot change.
+        """Return the last multiple of 5 s, at most ``g``, up to which the estimate ``checkpoint`` cannot change.
 
-        This lets the cache skip the checkpoints within a long pause or a clock jump. Returns None if the next
-        checkpoint must be computed.
+        This lets the cache skip the optimizations within a long pause or a clock jump. Returns None if the next one
+        must be run.
         """
         following = self._store.next_odometry(checkpoint.stamp)
         known = checkpoint.components or checkpoint.hypothesis_sets

@@ -1,4 +1,4 @@
-"""Restriction of the store and the checkpoints to the neighborhood that one robot of a large team estimates.
+"""Restricts the measurements and the estimate to the nearby robots that one robot of a large team estimates.
 
 A robot that leaves the neighborhood is marginalized out of its component, which preserves its information about the
 others. A robot that returns is initialized again like any new robot.
@@ -29,7 +29,7 @@ from dgorl.times import CHECKPOINT_INTERVAL, window_start
 def restrict_to_neighborhood(
     checkpoint: Checkpoint, store: MeasurementStore, ego: str, now: float
 ) -> tuple[Checkpoint, MeasurementStore]:
-    """Restrict a checkpoint and the store to the neighborhood of ``ego`` at ``now`` seconds.
+    """Restrict the estimate ``checkpoint`` and the measurements to the robots near ``ego`` at ``now`` seconds.
 
     The returned checkpoint lists the chosen robots and beacons in ``members``. Nothing is removed if the whole team
     fits into the neighborhood.
@@ -41,7 +41,7 @@ def restrict_to_neighborhood(
 
 
 def find_first_outdated(checkpoints: Sequence[Checkpoint], store: MeasurementStore, ego: str, since: float) -> float:
-    """Return the time of the earliest checkpoint that new measurements invalidate, or infinity.
+    """Return the time of the first checkpoint (the full optimization every 5 s) that new data invalidates, or infinity.
 
     ``checkpoints`` must be in chronological order, and ``since`` is the timestamp of the earliest changed measurement.
     A robot that comes into range also delivers older measurements. A checkpoint that omits this robot stays valid,
@@ -70,7 +70,7 @@ def find_first_outdated(checkpoints: Sequence[Checkpoint], store: MeasurementSto
 def _choose_members(checkpoint: Checkpoint, store: MeasurementStore, ego: str, now: float) -> frozenset[str] | None:
     """Return the names of the robots and beacons that ``ego`` should estimate at ``now`` seconds.
 
-    ``checkpoint`` is the preceding checkpoint, which supplies the previous choice. Returns None if the whole team is
+    ``checkpoint`` is the estimate of 5 s earlier, which supplies the previous choice. Returns None if the whole team is
     estimated.
     """
     limit, window = store.configuration.neighbourhood, store.configuration.window
@@ -85,7 +85,7 @@ def _choose_members(checkpoint: Checkpoint, store: MeasurementStore, ego: str, n
 
 
 def restrict_checkpoint(checkpoint: Checkpoint, members: frozenset[str]) -> Checkpoint:
-    """Return a checkpoint in which all robots and beacons except those named in ``members`` are marginalized."""
+    """Return the team's estimate with all robots and beacons except those named in ``members`` marginalized out."""
     components = (_restrict_component(component, members) for component in checkpoint.components)
     return replace(
         checkpoint,
@@ -105,7 +105,7 @@ def restrict_checkpoint(checkpoint: Checkpoint, members: frozenset[str]) -> Chec
 
 
 def _restrict_component(component: Component, members: Collection[str]) -> Component:
-    """Return a component with all robots outside the neighborhood marginalized."""
+    """Return a group of jointly optimized robots with those that are not named in ``members`` marginalized out."""
     keys = [key for key in component.segments if key.robot in members]
     if len(keys) == len(component.segments):
         return component

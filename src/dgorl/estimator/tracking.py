@@ -1,4 +1,4 @@
-"""Optimization of the merged components, with the flip and fault tests that may split them again."""
+"""Optimizes the robots that are already localized, and tests them for flip ambiguities and faults."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 
 class Tracked(NamedTuple):
-    """The result of optimizing and testing the groups of jointly estimated robots (components) at one checkpoint.
+    """The result of optimizing and testing the groups of jointly estimated robots (components) at one time.
 
     A robot that belongs to no such group is a component of its own.
     """
@@ -40,7 +40,7 @@ class Tracked(NamedTuple):
 
 
 def optimize_merged(previous: Checkpoint, store: MeasurementStore) -> Tracked:
-    """Advance every component, a group of jointly estimated robots, to the next checkpoint.
+    """Advance every group of jointly estimated robots (component) by 5 s from the estimate ``previous``.
 
     Each component is propagated by odometry and optimized, its robots are tested for faults, and its poses before the
     sliding window are marginalized.
@@ -56,7 +56,7 @@ def optimize_merged(previous: Checkpoint, store: MeasurementStore) -> Tracked:
 
 
 class _Tracker:
-    """Optimizes and tests each group of jointly estimated robots for the next checkpoint, and collects the results."""
+    """Optimizes and tests each group of jointly estimated robots, and collects the results."""
 
     def __init__(self, previous: Checkpoint, store: MeasurementStore) -> None:
         segments = {segment.key: segment for segment in store.segments}
@@ -76,7 +76,7 @@ class _Tracker:
                     self._remove([suspect])
 
     def add(self, component: Component) -> None:
-        """Optimize and test one group of jointly estimated robots, whose poses odometry has extended to the checkpoint.
+        """Optimize and test one group of jointly estimated robots, whose poses were already extended by odometry.
 
         If its factor graph leaves a pose undetermined, the group is split into single robots.
         """
@@ -116,8 +116,7 @@ class _Tracker:
     def _optimize_and_test(self, component: Component) -> None:
         """Optimize a group of jointly estimated robots, test it for faults, and estimate its sensor noise.
 
-        A robot that is suspected of a fault stays in the group, and is removed if the next checkpoint suspects it
-        again.
+        A robot that is suspected of a fault stays in the group, and is removed if it is suspected again 5 s later.
         """
         step, store, before = self.step, self.step.store, self.health.suspects
         done = optimize_and_marginalize(store, component, step.low, step.g, step.boundary)

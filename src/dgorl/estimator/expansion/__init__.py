@@ -1,7 +1,8 @@
 """Stage 2, expansion: multi-hypothesis initialization of the relative poses that are not known yet.
 
-Start with ``expansion``, the entry point, and then ``beam``, which advances one hypothesis set by one checkpoint.
-Within a hypothesis set, each component is called a body, because the search moves it as a rigid body.
+Start with ``expansion``, the entry point, and then ``beam``, which updates the hypotheses every 5 s. Robots whose
+relative poses are known are *merged* into one *component*. A *hypothesis set* holds the possible arrangements of
+several components. The search moves each component rigidly, and calls it a *body*.
 
 - ``candidates`` finds candidate poses for single bodies, and ``guesses`` combines them into initial guesses.
 - ``hypothesis_graph`` and ``coarse_graph`` optimize these guesses, and ``hypotheses`` weighs the optima.

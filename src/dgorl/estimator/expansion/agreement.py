@@ -34,9 +34,9 @@ def select_distinct(poses: Array, covariance: Array, order: Indices, limit: int)
 
 
 def pair_relative(poses: Array, covariance: Array, a: int, b: int) -> tuple[Array, Array]:
-    """Return the relative pose T_a_b (3,) of two segments and the covariance (3, 3) of its right perturbation.
+    """Return the relative pose T_a_b (3,) of two robots and the covariance (3, 3) of its right perturbation.
 
-    ``poses`` has the shape (n, 3), and ``covariance`` (3n, 3n) is their joint covariance.
+    ``a`` and ``b`` are indices into ``poses`` (n, 3), and ``covariance`` (3n, 3n) is their joint covariance.
     """
     T_a_b = se2.between(poses[a], poses[b])
     back = se2.adjoint(se2.inverse(T_a_b))
@@ -46,7 +46,7 @@ def pair_relative(poses: Array, covariance: Array, a: int, b: int) -> tuple[Arra
 
 
 def agreement(optima: Optima, probability: Array, a: int, b: int) -> float:
-    """Return the total probability of the optima in which segments a and b have the same relative pose as in the best.
+    """Return the total probability of the optima that agree with the best one on the relative pose of robots a and b.
 
     ``probability`` (B,) holds the probability of each optimum.
     """
@@ -57,7 +57,7 @@ def agreement(optima: Optima, probability: Array, a: int, b: int) -> float:
 
 
 def is_well_determined(optima: Optima, a: int, b: int) -> bool:
-    """Return whether one of two segments locates the other accurately enough for the Laplace approximation.
+    """Return whether one of two robots locates the other accurately enough for the Laplace approximation.
 
     The position σ must be at most ``SEARCH.max_pair_sigma_ratio`` times the distance. A wider posterior curves along
     the circle of equal range, and its single optimum does not rule out other poses. One direction is enough, because
@@ -76,7 +76,7 @@ def is_compact(optima: Optima) -> bool:
 
 
 def _position_sigma_ratio(optima: Optima, x: int, y: int) -> float:
-    """Return the position σ of segment y relative to segment x in the best hypothesis, divided by their distance."""
+    """Return the position σ of robot y relative to robot x in the best hypothesis, divided by their distance."""
     T_x_y, covariance = pair_relative(optima.relative[0], optima.covariance[0], x, y)
     distance = max(float(np.hypot(T_x_y[0], T_x_y[1])), SEARCH.min_ratio_distance_m)
     return float(np.sqrt(np.linalg.eigvalsh(covariance[:2, :2])[-1])) / distance
@@ -91,7 +91,7 @@ def select_rigid_pairs(
     pose, if any. Ranges to a stationary robot do not show from which direction they were taken. Every robot that
     measures it therefore knows where that robot is, but not where the other observers are. The unknown angle spans a
     circle, which a quadratic marginalization prior cannot represent, so the prior would grow more overconfident at
-    every checkpoint.
+    every marginalization.
     """
     groups = {int(k): {int(k)} for k in body}
     segments = {k: [t for t, own in enumerate(body) if own == k] for k in groups}

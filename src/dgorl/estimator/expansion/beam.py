@@ -1,4 +1,4 @@
-"""The beam search that advances a hypothesis set by one checkpoint.
+"""The beam search that updates, every 5 s, the hypotheses about robots whose relative poses are not known yet.
 
 It propagates the previous hypotheses, searches for new ones, and computes the probabilities of all of them.
 """
@@ -61,10 +61,10 @@ def expand(
 ) -> HypothesisSet:
     """Search for the relative poses of several groups of merged robots, and return the plausible arrangements.
 
-    ``before`` is the result at the previous checkpoint, if there was one. ``since`` is the timestamp in seconds of the
-    first measurement between the groups. ``sweeps`` limits the search rounds around the best hypothesis. ``part`` marks
-    a subset of a large team, which gets less computing time. Raises Undetermined if the graph leaves a pose
-    undetermined.
+    ``before`` is the result of the previous search, 5 s earlier, if there was one. ``since`` is the timestamp in
+    seconds of the first measurement between the groups. ``sweeps`` limits the search rounds around the best hypothesis.
+    ``part`` marks a subset of a large team, which gets less computing time. Raises Undetermined if the graph leaves a
+    pose undetermined.
     """
     store, g, base = step.store, step.g, _choose_first_keyframe(step, before, since)
     groups = [tuple(component.sequences) for component in components]
@@ -108,10 +108,11 @@ def expand(
 
 
 def _choose_first_keyframe(step: Step, before: HypothesisSet | None, since: float) -> int:
-    """Return the first keyframe of a hypothesis set whose first linking measurement is at ``since`` seconds.
+    """Return the keyframe from which data is used to search for the relative poses of robots that are not localized.
 
-    If a close pass split a merged component, its robots are also linked by their old prior. The set then keeps its
-    earlier keyframes, as far back as the store reaches.
+    ``since`` is the time in seconds of the first measurement between them. If they were localized together until a flip
+    ambiguity split them, their old prior links them too. Earlier keyframes are then kept, as far back as data is
+    stored.
     """
     if before is None:
         return floor(since * KEYFRAMES_PER_SECOND)
@@ -162,11 +163,11 @@ def build_hypothesis_set(
     *,
     collect_evidence: bool = True,
 ) -> HypothesisSet:
-    """Build the hypothesis set from the optima of ``graph``, which are ordered best first.
+    """Turn the local optima of ``graph``, ordered best first, into pose hypotheses with probabilities.
 
-    The graph begins at the keyframe ``base`` and was built from the component ``union``. ``before`` is the set at the
-    previous checkpoint, if there was one. If ``collect_evidence`` is true, a likely hypothesis contributes to the
-    sensor calibration.
+    The graph begins at the keyframe ``base`` and was built from the trajectories in ``union``. ``before`` is the result
+    of 5 s earlier, if there was one. If ``collect_evidence`` is true, a likely hypothesis contributes to the sensor
+    calibration.
     """
     probability = probabilities(optima.mass)
     # Updates optimize only the last seconds, so everything older is marginalized into a prior.
@@ -203,7 +204,7 @@ def build_hypothesis_set(
 def _find_agreed_pairs(
     step: Step, graph: HypothesisGraph, optima: Optima, groups: Connectivity
 ) -> list[tuple[SegmentKey, SegmentKey]]:
-    """Return the pairs of unmerged segments whose relative pose is accurate and the same in all likely optima."""
+    """Return the pairs of robots whose new relative pose is accurate and equal in all likely optima."""
     probability, keys, body = probabilities(optima.mass), graph.keys, graph.body[graph.newest]
     may_be_flipped = _make_beacon_flip_test(step, graph, optima, probability)
     # Compare each pair in the frame of a robot that moves, because its heading is known.

@@ -1,4 +1,4 @@
-"""The coarse graph of a hypothesis set, with one pose every 5 s instead of one per keyframe.
+"""A coarse factor graph for comparing initial guesses cheaply, with one pose every 5 s instead of one per keyframe.
 
 It has nearly the same optima as the full graph at a tenth of the cost. Between two coarse poses, a trajectory keeps the
 shape given by odometry, and each measurement is attached to the preceding coarse pose. Candidate graphs are compared
@@ -24,7 +24,7 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class CoarseGraph:
-    """A coarse graph, and the mapping between its poses and those of the full graph.
+    """A factor graph with only one pose every 5 s, and the mapping between its poses and those of the full graph.
 
     Pose k of the full graph is the coarse pose ``anchor[k]`` composed with ``offset[k]``. These arrays have the shapes
     (N,) and (N, 3). ``convex`` is ``graph`` with convex kernels, which converge from distant initial guesses. Its
@@ -47,16 +47,16 @@ class CoarseGraph:
         return se2.compose(poses[:, self.anchor], self.offset)
 
     def optimize(self, starts: Array) -> Optima:
-        """Optimize the convex coarse graph from initial guesses (B, N, 3) of the full graph."""
+        """Optimize the coarse graph with convex robust kernels, from initial guesses (B, N, 3) of the full graph."""
         return self.convex.optimize(self.coarse(starts), SEARCH.coarse_tolerance, SEARCH.coarse_iterations)
 
     def improve(self, found: Optima) -> Optima:
-        """Refine coarse optima with the configured kernels."""
+        """Refine optima that were found with convex robust kernels, now using the configured kernels."""
         return self.graph.optimize(found.poses, SEARCH.coarse_tolerance, 2 * SEARCH.coarse_iterations)
 
 
 def coarsen(graph: HypothesisGraph, poses: Array) -> CoarseGraph:
-    """Build the coarse graph, taking the shape of each trajectory from ``poses`` (N, 3)."""
+    """Build a factor graph with only one pose every 5 s, taking each trajectory's shape from ``poses`` (N, 3)."""
     window = graph.window
     size = len(poses)
     anchor, keyframe = np.zeros(size, np.int64), np.zeros(size, np.int64)

@@ -1,10 +1,10 @@
-"""Stage 2: find the linked components, search for their relative poses, and merge those that are certain.
+"""Stage 2: search for the relative poses of separately localized groups of robots (components), and merge them.
 
 Robots that start at unknown poses measure ranges to each other, and several arrangements of the team may explain these
 ranges. This stage keeps the possible arrangements as hypotheses until the measurements leave only one. It takes the
 components and the previous checkpoint's hypothesis sets. It returns the components, some of them merged, and the
 hypothesis sets of those that are still ambiguous. This is the part of Algorithm 3 that generates the possible graphs
-over the horizon. Each checkpoint has four steps:
+over the horizon. Each checkpoint (the full optimization every 5 s) has four steps:
 
 1. Sets (``formation.contacts``). Components that are linked by at least four measurements are expanded together. Sets
    of more than 24 segments are expanded in overlapping parts (``parts``), because the cost of the search grows with the
@@ -76,11 +76,11 @@ def expand_linked(
     g: float,
     held: frozenset[SegmentKey] = frozenset(),
 ) -> tuple[list[Component], list[HypothesisSet]]:
-    """Merge the components whose relative poses are confirmed at ``g``, and keep hypotheses about the others.
+    """Merge the groups of robots whose relative poses are confirmed at time ``g``, and keep hypotheses about the rest.
 
-    ``previous`` holds the hypothesis sets of the previous checkpoint. All times are in seconds.
+    ``previous`` holds the hypotheses of 5 s earlier. All times are in seconds.
 
-    For each segment that was removed from its component, ``valid_from`` gives the time from which its data is used.
+    For each trajectory segment that must be relocalized, ``valid_from`` gives the time from which its data is used.
     Such a segment is located, but it stays unmerged for the duration of the setting ``history``, so that it cannot
     distort the others. The segments in ``held`` stay unmerged too, because one of them may be faulty.
     """
@@ -162,7 +162,7 @@ def _split_into_parts(
     linked: Sequence[int],
     reach: Mapping[SegmentKey, float],
 ) -> Iterator[_Set]:
-    """Split the components ``linked``, which are too many to search at once, and yield the smaller sets."""
+    """Split the groups of robots with the indices ``linked`` into sets small enough to search, and yield these."""
     from dgorl.estimator.expansion.parts import Parts  # Only large teams load this module.
 
     component_of = {key: k for k in linked for key in components[k].segments}
@@ -198,9 +198,9 @@ def _split_into_parts(
 def _find_usable_times(
     valid_from: Mapping[SegmentKey, float], previous: Sequence[HypothesisSet], components: Sequence[Component]
 ) -> Mapping[SegmentKey, float]:
-    """Return the time in seconds from which each segment's measurements can be used.
+    """Return the time in seconds from which each trajectory segment's measurements can be used in the search for poses.
 
-    A merged segment has no poses before its sliding window, unless a hypothesis still holds them.
+    A robot that is already localized has no poses before its sliding window, unless a hypothesis still holds them.
     """
     in_hypotheses = {key: s.first for c in previous for key, s in c.hypotheses[0].component.sequences.items()}
     merged = {
@@ -213,7 +213,7 @@ def _find_usable_times(
 
 
 def _find_predecessor(previous: Sequence[HypothesisSet], components: Sequence[Component]) -> HypothesisSet | None:
-    """Return the previous hypothesis set that shares the most segments with these components.
+    """Return the earlier set of pose hypotheses that shares the most trajectory segments with these groups of robots.
 
     Returns None if no set shares at least two.
     """

@@ -1,9 +1,9 @@
-"""Flip ambiguities in merged components, for example after two robots have passed close to each other.
+"""Flip ambiguities among robots that are already localized, as after two of them have passed close to each other.
 
 The measurements that show on which side they passed may arrive only later. Until then, there are two optima with
-similar probability. A component can hold only one, so it becomes a hypothesis set again while both are plausible. The
-pairs on which these hypotheses agree stay accepted. The same applies to a robot that was merged while it was stationary
-with an unknown heading, and then starts moving.
+similar probability. Normal tracking holds only one, so the robots return to multi-hypothesis tracking while both are
+plausible. The pairs on which these hypotheses agree stay accepted. The same applies to a robot that was merged while it
+was stationary with an unknown heading, and then starts moving.
 """
 
 from __future__ import annotations
@@ -37,12 +37,12 @@ from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 def resolve_flips(
     step: Step, component: Component, since: float, tolerance: float = SEARCH.hypothesis_tolerance
 ) -> tuple[Component, HypothesisSet | None]:
-    """Test whether a group of merged robots fits better with two robots swapped sideways, or with another heading.
+    """Test a group of localized robots for flip ambiguities that arose since ``since`` seconds.
 
-    Close passes and odometry gaps since ``since`` seconds are examined. Returns the best solution, and a hypothesis set
-    if several solutions are plausible or else None. In the former case, the solution omits the robots that may have
-    started moving in more than one direction. ``tolerance`` is the step tolerance in meters and radians. Raises
-    Undetermined if a pose is undetermined.
+    Two robots that passed close to each other may have passed on the left or on the right, and a robot may have another
+    heading after an odometry gap. Returns the best solution, and the hypotheses if several solutions are plausible or
+    else None. In the former case, the solution omits the robots that may have started moving in more than one
+    direction. ``tolerance`` is the step tolerance in meters and radians. Raises Undetermined if a pose is undetermined.
     """
     groups = [(key,) for key in component.segments]
     base = min(component.sequences[key].first for key in component.segments)
@@ -70,9 +70,9 @@ def resolve_flips(
 
 
 def resolve_nearest_flip(step: Step, component: Component, since: float) -> Component:
-    """Resolve the flip ambiguity of the closest pass in a large component, using only the robots nearest to it.
+    """In a large group, decide whether the two robots that came closest passed each other on the left or the right.
 
-    The component stays merged, even if the pass is still ambiguous.
+    Only the robots nearest to them are optimized. If both answers remain plausible, the group is returned unchanged.
     """
     layout, offset = {}, 0
     for key in component.segments:
@@ -95,9 +95,9 @@ def resolve_nearest_flip(step: Step, component: Component, since: float) -> Comp
 def _find_ambiguous_pairs(
     graph: HypothesisGraph, optima: Optima, limits: StatusLimits
 ) -> list[tuple[SegmentKey, SegmentKey]]:
-    """Return the pairs of segments whose relative pose is too ambiguous to stay accepted.
+    """Return the pairs of robots whose relative pose differs between plausible optima, so that it is no longer certain.
 
-    The list is empty if no pair's alternatives differ by more than the accuracy that its status promises.
+    The list is empty if all these differences are within the accuracy ``limits`` of a tracked peer.
     """
     probability = probabilities(optima.mass)
     found, matters = [], False
@@ -117,12 +117,12 @@ def _find_ambiguous_pairs(
 def _choose_pass_to_report(
     close_passes: Sequence[ClosePass], ambiguous: Sequence[tuple[SegmentKey, SegmentKey]]
 ) -> tuple[SegmentKey, SegmentKey]:
-    """Return the pair with the closest pass, preferring a pair whose relative pose is ambiguous."""
+    """Return the two robots that passed closest to each other, preferring a pair whose relative pose is ambiguous."""
     return next((close_pass.pair for close_pass in close_passes if close_pass.pair in ambiguous), close_passes[0].pair)
 
 
 def find_open_passes(window: Window, graph: _core.Graph, poses: Array, since: float) -> list[ClosePass]:
-    """Return the close passes since ``since`` seconds in which two robots may have passed on the other side.
+    """Return the encounters since ``since`` seconds in which two robots may have passed on the left or on the right.
 
     ``graph`` is the window's factor graph, and ``poses`` (N, 3) is the current estimate. A linear test rules out most
     flipped solutions at a fraction of the cost of optimizing them.
@@ -164,10 +164,10 @@ def _find_ambiguous_headings(window: Window, since: float) -> Iterator[tuple[Seg
 
 
 def _summarize_steps(window: _core.Window, since: float) -> list[tuple[bool, bool, int]]:
-    """Summarize the odometry of each segment with three values.
+    """Return three facts about each robot's odometry in a sliding window, which show if its heading may be ambiguous.
 
-    They are whether it is stationary at first and moves later, whether it has one clearly nonzero step, and the index
-    of the pose after an odometry gap, or 0 if there is no gap.
+    They are whether the robot is stationary at first and moves later, whether it has a clearly nonzero step, and the
+    index of the pose after an odometry gap, or 0 if there is no gap.
     """
     return [
         (
@@ -203,10 +203,10 @@ def _other_headings(poses: Array, rows: slice) -> Iterator[Array]:
 
 
 def may_have_flips(state: TeamState, since: float) -> bool:
-    """Return whether a robot may have an ambiguous heading or an unresolved close pass since ``since`` seconds.
+    """Return whether a flip ambiguity may have arisen among localized robots since ``since`` seconds.
 
-    A pass is unresolved if the two robots may have passed each other on either side. Quick tests in the C++ core come
-    first, so that the window's arrays are rarely built.
+    That is so if a robot's heading is ambiguous, or if two robots came so close that they may have passed each other on
+    the left or on the right. Quick tests in the C++ core come first, so that the window's arrays are rarely built.
     """
     core, poses = state.core, state.solution.poses
     if any(starts_moving or after_gap for starts_moving, _, after_gap in _summarize_steps(core, since)) and any(

@@ -1,4 +1,4 @@
-"""Hypothesis sets: the possible arrangements of components that are linked but not merged, with probabilities."""
+"""Hypothesis sets: the possible arrangements of robots that measure each other but are not localized yet."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class Hypothesis:
-    """One possible arrangement of robots that are not merged yet: a local optimum of their factor graph.
+    """One possible arrangement of robots that are not localized yet: a local optimum of their factor graph.
 
     ``mass`` is its unnormalized log probability. ``component`` holds the whole trajectories. ``recent`` holds only
-    their last seconds, with everything older marginalized into a prior, and updates between checkpoints extend it.
-    ``recent_mass`` is the log mass of ``recent`` at the checkpoint, so that an update can reweight the hypothesis by
-    the change in that mass.
+    their last seconds, with everything older marginalized into a prior, and the updates between full optimizations
+    extend it. ``recent_mass`` is the log mass of ``recent`` at the last full optimization, so that an update can
+    reweight the hypothesis by the change in that mass.
     """
 
     component: Component
@@ -36,11 +36,11 @@ class Hypothesis:
 
 @dataclass(frozen=True)
 class HypothesisSet:
-    """The hypotheses, best first, about components that are linked by measurements but not merged.
+    """The possible arrangements, best first, of groups of robots that measure each other but are not localized yet.
 
-    They begin at the keyframe ``base``. ``groups`` lists the segments of each component. ``agreed`` maps each pair of
-    segments on whose relative pose all probable hypotheses agree to the number of consecutive checkpoints with that
-    agreement.
+    They begin at the keyframe ``base``. ``groups`` lists the trajectory segments of each group. ``agreed`` holds the
+    pairs of segments on whose relative pose all probable hypotheses agree, with the number of consecutive searches that
+    agreed.
     """
 
     base: int
@@ -63,15 +63,15 @@ class HypothesisSet:
 
     @property
     def segments(self) -> frozenset[SegmentKey]:
-        """All segments of the set, which are the same in every hypothesis."""
+        """The trajectory segments that these hypotheses cover, which are the same in every hypothesis."""
         return frozenset(self.hypotheses[0].component.segments)
 
     @property
     def accepted_pairs(self) -> list[tuple[SegmentKey, SegmentKey]]:
         """The pairs of trajectory segments whose relative pose is accepted.
 
-        No pair is accepted during the first checkpoints at which a segment does not fit, because the search may have
-        missed an optimum in which that segment fits.
+        No pair is accepted shortly after a segment has stopped fitting, because the search may have missed an optimum
+        in which that segment fits.
         """
         if self.misfits.is_recent:
             return []
@@ -84,7 +84,7 @@ class HypothesisSet:
 
     @property
     def faulty(self) -> frozenset[SegmentKey]:
-        """The segments that have repeatedly failed to fit the best hypothesis, while at least two others fit."""
+        """The trajectories that have repeatedly failed to fit the best hypothesis, while at least two others fit."""
         fit = self.segments - self.misfits.unfit.keys()
         return frozenset(
             key
@@ -94,7 +94,7 @@ class HypothesisSet:
 
 
 def distinct(optima: Optima, limit: int = SEARCH.max_hypotheses, margin: float = SEARCH.pruning_margin) -> Optima:
-    """Return at most ``limit`` distinct optima, best first, whose log mass is within ``margin`` of the best."""
+    """Return at most ``limit`` distinct optima, best first, whose log probability is within ``margin`` of the best."""
     return optima[_rank_distinct(optima, optima.mass, limit, margin)]
 
 

@@ -1,8 +1,8 @@
 """The factor graph that all hypotheses of a set share. They use the same measurements but different initial guesses.
 
-A hypothesis set covers components that are linked by measurements, but whose relative poses are not accepted yet. Its
-graph holds every measurement since its first keyframe, and each hypothesis is one local optimum of that graph. A weak
-prior Π between the components keeps the probability mass of each optimum finite.
+A hypothesis set covers groups of robots that are linked by measurements, but whose relative poses are not accepted yet.
+Its graph holds every measurement since its first keyframe, and each hypothesis is one local optimum of that graph. A
+weak prior Π between the groups keeps the probability mass of each optimum finite.
 """
 
 from __future__ import annotations
@@ -55,11 +55,12 @@ class Optima:
 
 @dataclass(frozen=True)
 class HypothesisGraph:
-    """The factor graph of robots that are not merged yet.
+    """The factor graph of robots whose relative poses are not known yet.
 
-    Each of its local optima is one hypothesis. A body is a group of merged robots, or a single robot, which the search
-    moves rigidly. ``bodies`` lists the trajectory segments of each body, and ``body`` (N,) gives the index of the body
-    of each pose. A weak prior Π between the bodies makes the probabilities of the optima comparable.
+    Each of its local optima is one hypothesis. A body is a group of robots with known relative poses, or a single
+    robot, which the search moves rigidly. ``bodies`` lists the trajectory segments of each body, and ``body`` (N,)
+    gives the index of the body of each pose. A weak prior Π between the bodies makes the probabilities of the optima
+    comparable.
     """
 
     window: Window
@@ -79,11 +80,11 @@ class HypothesisGraph:
 
     @property
     def keys(self) -> tuple[SegmentKey, ...]:
-        """The keys of the segments, in the order of their poses."""
+        """The keys of the trajectory segments, in the order of their poses in the graph."""
         return tuple(self.window.layout)
 
     def start(self, component: Component) -> Array:
-        """Return a component's poses (N, 3) in the order of this graph."""
+        """Return the poses (N, 3) of a group of robots in the order of this graph, for use as an initial guess."""
         parts = [component.sequences[key].poses for key in self.window.layout]
         if self.window.world is not None:
             parts.append(np.zeros((1, 3)))
@@ -129,11 +130,11 @@ class HypothesisGraph:
 def hypothesis_graph_of(
     store: MeasurementStore, component: Component, groups: Sequence[tuple[SegmentKey, ...]], limit: float
 ) -> HypothesisGraph:
-    """Build the factor graph of a hypothesis set up to ``limit`` seconds.
+    """Build the factor graph in which the relative poses of groups of robots are searched, up to ``limit`` seconds.
 
-    ``groups`` lists the trajectory segments of each component. The graph includes every measurement for which it has
-    poses, even from before the components were linked. Only these measurements constrain a merged component between its
-    last marginalization and the first link.
+    ``groups`` lists the trajectory segments of each group. The graph includes every measurement for which it has poses,
+    even from before the groups first measured each other. Only these measurements constrain a group between its last
+    marginalization and that time.
     """
     window = assemble(store, component, component.start, limit, None)
     body = np.zeros(len(window.problem.initial), np.int64)

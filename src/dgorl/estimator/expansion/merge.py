@@ -1,4 +1,4 @@
-"""Merging of the components whose relative poses the hypotheses have confirmed."""
+"""Merges groups of robots into one factor graph once the hypotheses have confirmed their relative poses."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from dgorl.estimator.store.segments import SegmentKey
 
 @dataclass(frozen=True)
 class Agreement:
-    """A hypothesis set, and the pairs of its segments whose relative pose is accepted."""
+    """A set of pose hypotheses, and the pairs of trajectory segments whose relative pose they have confirmed."""
 
     hypothesis_set: HypothesisSet
     pairs: Sequence[tuple[SegmentKey, SegmentKey]]
 
     @property
     def best(self) -> Component:
-        """The component of the most probable hypothesis."""
+        """The robots' trajectories under the most probable hypothesis."""
         return self.hypothesis_set.hypotheses[0].component
 
 
@@ -66,7 +66,7 @@ def merge_accepted(step: Step, agreements: Sequence[Agreement], components: Sequ
 
 
 def _alignments(agreement: Agreement, part_of: Mapping[SegmentKey, Component]) -> Iterator[Alignment]:
-    """Yield the alignments that give each accepted pair its relative pose in the best hypothesis."""
+    """Yield the transforms between groups of robots that give each confirmed pair its pose from the best hypothesis."""
     for pair in agreement.pairs:
         if set(pair) <= part_of.keys():
             T_best_a, T_best_b = (_frame_in(agreement.best, part_of[key], key) for key in pair)
@@ -74,7 +74,7 @@ def _alignments(agreement: Agreement, part_of: Mapping[SegmentKey, Component]) -
 
 
 def _frame_in(best: Component, part: Component, key: SegmentKey) -> se2.Array:
-    """Return the transform T_best_part (3,) from the frame of ``part`` to that of the hypothesis ``best``.
+    """Return the transform T_best_part (3,) from the frame of the robots ``part`` to that of the hypothesis ``best``.
 
     Both contain the trajectory segment ``key``, and the transform aligns its newest common pose.
     """

@@ -54,8 +54,8 @@ class Parts:
     ) -> Iterator[tuple[Part, HypothesisSet | None]]:
         """Yield each subset of the team to search, with its previous hypotheses or with None if it is new.
 
-        The subsets of the previous checkpoint come first. New ones follow, starting with those that have the most
-        measurements. ``checkpoint`` is the index of the checkpoint. ``still_linked`` returns those segments of a
+        The subsets of the previous search come first. New ones follow, starting with those that have the most
+        measurements. ``checkpoint`` is the sequence number of this search. ``still_linked`` returns those segments of a
         hypothesis set that measurements still connect.
         """
         continued: list[tuple[Part, HypothesisSet | None]] = []
@@ -127,7 +127,7 @@ class Parts:
             self._part_of[k] = whole
 
     def _excerpt(self, k: int, others: Collection[int]) -> set[SegmentKey]:
-        """Return the segments of component ``k`` that have the most measurements with the components ``others``."""
+        """Return the trajectories of robot group ``k`` that have the most measurements with the groups ``others``."""
         counts = dict.fromkeys(self.components[k].segments, 0)
         for (a, b), count in self.counts.items():
             for mine, other in ((a, b), (b, a)):

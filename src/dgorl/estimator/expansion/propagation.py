@@ -1,4 +1,4 @@
-"""Propagation of hypotheses to the next checkpoint, where their oldest poses are dropped, and to the current time."""
+"""Propagates pose hypotheses by odometry: to the next full optimization, dropping old poses, or to the current time."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ from dgorl.estimator.store.store import MeasurementStore
 def propagate_hypotheses(
     step: Step, hypotheses: Sequence[Component], groups: Sequence[Group], base: int
 ) -> list[Component]:
-    """Propagate hypotheses to the checkpoint, keeping the segments in ``groups`` from the keyframe ``base`` on.
+    """Propagate pose hypotheses to the time ``step.g``, keeping the robots in ``groups`` from keyframe ``base`` on.
 
-    Older measurements between different components are dropped. Older data within a merged component is marginalized
-    into a prior that all hypotheses share. Raises Undetermined if a marginalized pose is undetermined.
+    Older measurements between different groups are dropped. Older data within a group is marginalized into a prior that
+    all hypotheses share. Raises Undetermined if a marginalized pose is undetermined.
     """
     keys = {key for group in groups for key in group}
     components = [extend(restrict(excerpt(component, keys), keys), step.segments, step.g) for component in hypotheses]
@@ -46,12 +46,12 @@ def propagate_hypotheses(
 
 
 def _first_keyframe(component: Component, key: SegmentKey) -> int:
-    """Return a segment's first keyframe. For the world or a missing segment, return a value later than any keyframe."""
+    """Return a trajectory segment's first keyframe, or a huge number if it is the world or is not in the component."""
     return component.sequences[key].first if key in component.sequences and key != WORLD_KEY else 2**62
 
 
 def _from_keyframe(component: Component, base: int) -> Mapping[SegmentKey, PoseSequence]:
-    """Return a component's pose sequences from the keyframe ``base`` on."""
+    """Return the poses of a group of robots from the keyframe ``base`` on."""
     kept = {}
     for key, sequence in component.sequences.items():
         skip = 0 if key == WORLD_KEY else max(base - sequence.first, 0)

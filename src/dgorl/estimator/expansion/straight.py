@@ -86,13 +86,13 @@ def explain_ambiguity(step: Step, graph: HypothesisGraph, poses: Array) -> Reaso
 
 
 def needs_path_loss(step: Step, graph: HypothesisGraph) -> bool:
-    """Return whether the unmerged robots measure only RSSI, with a path-loss model that is not known yet."""
+    """Return whether the robots to be localized measure only RSSI, with a path-loss model that is not known yet."""
     store = step.store
     return not store.is_path_loss_known and "path_loss" not in supplied_groups(store.given) and _has_only_rssi(graph)
 
 
 def find_curved_paths(step: Step, graph: HypothesisGraph, poses: Array) -> set[SegmentKey]:
-    """Return the segments whose path at the poses (N, 3) is curved by more than odometry noise explains."""
+    """Return the trajectory segments whose path at the poses (N, 3) is curved by more than odometry noise explains."""
     return {
         key
         for key, path, delta, noise in _iterate_paths(step, graph, poses)
@@ -117,7 +117,7 @@ def _wander(delta: Array, noise: Array) -> float:
 
 
 def _has_only_rssi(graph: HypothesisGraph) -> bool:
-    """Return whether RSSI is the only kind of measurement between robots that are not merged with each other."""
+    """Return whether RSSI is the only kind of measurement between robots whose relative poses are unknown."""
     problem, body = graph.window.problem, graph.body
     links = [(s.kind, s.i, s.j) for s in problem.scalars]
     if problem.relative_poses is not None:

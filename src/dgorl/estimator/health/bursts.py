@@ -1,9 +1,9 @@
-"""NLOS bursts as the rival explanation of a contradicted odometry step.
+"""Tests whether a burst of non-line-of-sight (NLOS) ranges, rather than bad odometry, explains large residuals.
 
-The link model uses no poses, so it misses a small burst while the robots turn or accelerate. The optimizer then bends
-the odometry to fit that link. A bias b on some of the link's measurements would reduce twice the cost by
-T = (Σ w u)² / (Σ w − SᵀH⁻¹S), with the whitened residuals u, their robust weights w, and S = Σ w Jᵀ. This statistic is
-comparable with that of an odometry step.
+The NLOS detector of each link uses no poses, so it misses a small burst while the robots turn or accelerate. The
+optimizer then bends the odometry to fit that link. A bias b on some of the link's measurements would reduce twice the
+cost by T = (Σ w u)² / (Σ w − SᵀH⁻¹S), with the whitened residuals u, their robust weights w, and S = Σ w Jᵀ. This
+statistic is comparable with that of an odometry step.
 """
 
 from __future__ import annotations
@@ -20,10 +20,11 @@ from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 def compute_burst_statistic(residuals: Residuals, key: SegmentKey, keyframe: int) -> float:
-    """Return the largest statistic T of an NLOS burst on one of a robot's links around the time of ``keyframe``.
+    """Return the test statistic for a burst of non-line-of-sight ranges at a robot around the time of ``keyframe``.
 
-    Only the link whose distances are too long by the most is examined. The result is 0 if there is no such link.
-    Raises Undetermined if the graph leaves a pose undetermined.
+    It is the drop in twice the cost that a bias on these ranges would give. Only the link whose distances are too long
+    by the most is examined. The result is 0 if there is no such link. Raises Undetermined if the graph leaves a pose
+    undetermined.
     """
     member, longest = list(residuals.window.layout).index(key), int(HEALTH.max_burst_s * KEYFRAMES_PER_SECOND)
     slot = np.floor(residuals.stamp * KEYFRAMES_PER_SECOND).astype(np.int64) - keyframe + longest

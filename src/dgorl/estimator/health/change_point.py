@@ -37,7 +37,7 @@ class ChangePoint(NamedTuple):
 
 
 def measurement_change_points(residuals: Residuals, now: float) -> Iterator[ChangePoint]:
-    """Yield the candidate change points in the 10 s before ``now`` seconds, for each robot with recent outliers.
+    """For each robot with recent outliers, yield the times in the last 10 s at which a fault may have begun.
 
     The statistic is Fisher's −2 Σ log p ~ χ²(2n) over the robot's later measurements, without the worst third. Each p
     is judged against the rest of the team, so a large residual means little if many others are as large.
@@ -66,7 +66,7 @@ def measurement_change_points(residuals: Residuals, now: float) -> Iterator[Chan
 
 
 def _sum_from_each_keyframe(key: SegmentKey, surprise: Array, keyframe: Indices) -> Iterator[ChangePoint]:
-    """Yield a candidate change point for every keyframe at which one robot has a measurement.
+    """For every keyframe at which a robot has a measurement, yield the evidence that a fault began there.
 
     ``surprise`` (M,) holds −2 log p of its measurements, and ``keyframe`` (M,) their keyframes. Each statistic sums the
     values from its keyframe on, without the largest third, which may be NLOS.

@@ -1,4 +1,4 @@
-"""Fault detection: the robots whose measurements or odometry have a significant change point."""
+"""Fault detection: finds the robots whose measurements or odometry have stopped fitting the estimate."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ class Suspect:
 
     @property
     def is_confirmed(self) -> bool:
-        """Whether the suspicion has lasted long enough to remove the robot from its component."""
+        """Whether the suspicion has lasted long enough to remove the robot from the estimate and relocalize it."""
         return self.checkpoints >= HEALTH.removal_checkpoints
 
     def after(self, before: Suspect | None) -> Suspect:
-        """Return this suspect with its count of consecutive checkpoints raised, if ``before`` is the same suspicion.
+        """Return this suspicion of a fault with its count of repetitions raised, if ``before`` is the same suspicion.
 
-        ``before`` is this robot's suspicion at the previous checkpoint, or None. Suspicions of different odometry steps
-        are not the same.
+        ``before`` is the suspicion about this robot 5 s earlier, or None. Suspicions of different odometry steps are
+        not the same.
         """
         if before is None:
             return self
@@ -55,9 +55,8 @@ class Suspect:
 def find_suspects(residuals: Residuals, g: float, before: Mapping[SegmentKey, Suspect]) -> list[Suspect]:
     """Return the robots whose measurements or odometry stopped fitting shortly before ``g`` seconds, worst first.
 
-    ``residuals`` must be those of the sliding window's optimum, and ``before`` holds the suspects of the previous
-    checkpoint. A repeated suspicion is not picked from many candidates, so it is compared with the lower threshold of a
-    single test.
+    ``residuals`` must be those of the sliding window's optimum, and ``before`` holds the suspects of 5 s earlier. A
+    repeated suspicion is not picked from many candidates, so it is compared with the lower threshold of a single test.
     """
     single = HEALTH.false_alarm_probability
     shared = single / (len(residuals.window.layout) * (STEP_COUNT + CHANGE_POINT_COUNT))
@@ -87,7 +86,7 @@ def _is_explained_by_nlos(residuals: Residuals, suspect: Suspect, statistic: flo
 
 
 def find_suspect_since(residuals: Residuals, checkpoint: float, now: float) -> frozenset[SegmentKey]:
-    """Return the robot, if any, whose measurements have a change point between the last checkpoint and ``now``.
+    """Return the robot, if any, whose measurements stopped fitting between the times ``checkpoint`` and ``now``.
 
     Times are in seconds. An update cannot afford to test the odometry, so only gross errors are found here.
     """

@@ -1,4 +1,4 @@
-"""Stage 2 at a checkpoint with fault exclusion: the trusted robots are located first, and then the faulty ones.
+"""The search for poses (stage 2) with fault exclusion: the trusted robots are located first, and then the faulty ones.
 
 The ``expansion`` package locates the members that it is given and knows nothing about faults. ``leave_one_out`` tests
 the result and changes nothing. This module acts on those tests. A robot that is identified as faulty twice in a row is
@@ -26,7 +26,7 @@ Stamps = Mapping[SegmentKey, float]
 
 @dataclass(frozen=True)
 class ExpansionResult:
-    """The merged robots, the remaining hypotheses and the robots' health after a checkpoint's search for poses."""
+    """The result of a search for poses: the localized robots, the remaining hypotheses and detected faults."""
 
     components: Sequence[Component]
     hypothesis_sets: tuple[HypothesisSet, ...]
@@ -35,7 +35,7 @@ class ExpansionResult:
 
 @dataclass(frozen=True)
 class Expansion:
-    """Searches for the poses of unmerged robots at the checkpoint time ``g``, while excluding faulty robots.
+    """Searches for the poses of robots that are not localized at the time ``g``, while excluding faulty robots.
 
     The sliding window starts at ``low``. All times are in seconds. ``strict`` holds the same measurements as ``store``,
     with the noise levels that the fault tests use.
@@ -49,7 +49,7 @@ class Expansion:
     def locate(
         self, found: Sequence[Component], hypothesis_sets: Sequence[HypothesisSet], health: Health
     ) -> ExpansionResult:
-        """Search for the components' relative poses without the faulty robots, and then locate the faulty robots.
+        """Search for the relative poses of the groups of robots in ``found``, first without the faulty robots.
 
         Excluded robots are located relative to the trusted ones, and do not influence them.
         """
@@ -105,9 +105,9 @@ class Expansion:
         still_excluded: dict[SegmentKey, float],
         valid_from: Stamps,
     ) -> tuple[list[Component], list[HypothesisSet]]:
-        """Locate the excluded robots relative to the trusted ones, but do not merge them.
+        """Locate the excluded robots relative to the trusted ones, without letting them affect the estimate.
 
-        They are located only if ``hypothesis_sets`` is empty, which means that the trusted robots are merged.
+        They are located only if ``hypothesis_sets`` is empty, which means that the trusted robots are all localized.
         ``still_excluded`` maps each excluded robot to the last time at which it failed to fit. It is updated in place.
         """
         singles = [self._single_component(key, valid_from) for key in sorted(still_excluded)]

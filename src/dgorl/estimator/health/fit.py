@@ -1,8 +1,8 @@
-"""Goodness of fit: whether a hypothesis explains the data of its bodies, which are the components not merged yet.
+"""Goodness of fit: whether a hypothesis explains the data of the groups of robots (bodies) that it places.
 
-A wrong hypothesis has no change point, because it is wrong at all times. It shows in three ways: the newest
-measurements between bodies have large residuals, whole links are too short or too long, or a robot fits only by
-distorting its odometry along the whole trajectory.
+A wrong hypothesis fits badly at all times, not just after some moment. It shows in three ways: the newest measurements
+between bodies have large residuals, whole links are too short or too long, or a robot fits only by distorting its
+odometry along the whole trajectory.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ CONVEX_KERNELS: Mapping[str, Kernel] = {"cauchy": "huber", "cauchy_negative": "h
 class Misfits:
     """The robots' trajectory segments whose data the best hypothesis does not explain.
 
-    Each count is the number of consecutive checkpoints at which that has been so.
+    Each count is the number of consecutive tests, made every 5 s, in which that has been so.
     """
 
     unfit: Mapping[SegmentKey, int] = field(default_factory=dict)
@@ -62,11 +62,11 @@ class Misfits:
 
 
 def assess_fit(best: Residuals, g: float, bodies: Sequence[Group], before: Misfits) -> Misfits:
-    """Return the robots whose data the best hypothesis does not explain at the checkpoint time ``g`` in seconds.
+    """Return the robots whose data the best hypothesis does not explain at the time ``g`` in seconds.
 
-    ``bodies`` lists the trajectory segments of each group of merged robots, and ``before`` is the previous checkpoint's
-    result. A redescending kernel can explain away any contradiction, so the test is repeated with a convex kernel. NLOS
-    fails that test too, so a robot that fails only there is not merged, but not blamed either.
+    ``bodies`` lists the trajectory segments of each group of merged robots, and ``before`` is the result of 5 s
+    earlier. A redescending kernel can explain away any contradiction, so the test is repeated with a convex kernel.
+    NLOS fails that test too, so a robot that fails only there is not localized, but not blamed either.
     """
     convex = _with_convex_kernels(best)
     rejected, distorted = find_misfits(best, g, bodies), find_distorted(best, g, bodies)
@@ -81,7 +81,7 @@ def assess_fit(best: Residuals, g: float, bodies: Sequence[Group], before: Misfi
 def add_common_suspect(
     misfits: Misfits, window: Window, plausible: Array, g: float, bodies: Sequence[Group], before: Misfits
 ) -> Misfits:
-    """Add the unmerged segment, if any, that has a change point in each of the ``plausible`` optima (B, N, 3).
+    """Add to ``misfits`` the robot, if any, whose data suddenly stops fitting in all ``plausible`` optima (B, N, 3).
 
     If a robot is kidnapped, every hypothesis connects its poses before and after with one path, and later measurements
     can make one of these wrong hypotheses look certain. If two robots measure only each other, it does not matter which
@@ -156,10 +156,10 @@ def find_contradicted(residuals: Residuals, bodies: Sequence[Group]) -> Keys:
 
 
 def find_distorted(residuals: Residuals, g: float, bodies: Sequence[Group]) -> Keys:
-    """Return the unmerged segments whose odometry in the last 30 s is distorted more than its noise explains.
+    """Return the robots whose estimated motion in the last 30 s differs from their odometry more than noise explains.
 
-    An unmerged robot may be anywhere, so odometry from another robot or another time can fit for a while. Such odometry
-    is distorted along its whole length, and no single step stands out.
+    Only robots that are not localized yet are tested. Such a robot may be anywhere, so odometry from another robot or
+    another time can fit for a while. Such odometry is distorted along its whole length, and no single step stands out.
     """
     window, tail = residuals.window, HEALTH.false_alarm_probability / len(bodies)
     first = window.problem.robot_odometry[0]
@@ -216,7 +216,7 @@ def _with_convex_kernels(residuals: Residuals) -> Residuals:
 
 
 def _count(keys: Keys, before: Mapping[SegmentKey, int]) -> Mapping[SegmentKey, int]:
-    """Return the number of consecutive checkpoints at which each key has occurred, including this one."""
+    """Return for each of ``keys`` its count in ``before`` plus one, which counts its consecutive occurrences."""
     return {key: 1 + before.get(key, 0) for key in sorted(keys)}
 
 

@@ -1,8 +1,8 @@
-"""Fault isolation within the sliding window: which member of a merged component has caused a detected fault.
+"""Fault isolation within the sliding window: which of the jointly optimized robots has caused a detected fault.
 
 The member that fits worst need not be the faulty one, because a wrong measurement affects both of its ends. Each member
-is therefore left out in turn from the change point on, and the one without which the others fit best is blamed. Its
-data before the change point remains useful, and stays in the prior of the others.
+is therefore left out in turn from the onset of the fault, and the one without which the others fit best is blamed. Its
+data before that time remains useful, and stays in the prior of the others.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def isolate_fault(
 ) -> IsolatedFault:
     """Decide which robot of a jointly estimated group has caused the inconsistencies in ``detected``.
 
-    ``before`` holds the suspects of the previous checkpoint.
+    ``before`` holds the suspects of 5 s earlier.
     """
     # The others need a pose before the keyframe at which the suspects are removed.
     earliest = min(component.sequences[key].first for key in component.segments) + 1

@@ -1,6 +1,6 @@
 """The leave-one-out test, which finds a robot that was faulty from the start.
 
-Such a fault distorts the whole component, including its priors and hypotheses. No optimum of the whole team can then be
+Such a fault distorts the whole estimate, including its priors and hypotheses. No optimum of the whole team can then be
 trusted, and tests of a single window blame the wrong robots. The team is therefore initialized again without each
 member in turn, and the faulty robot is the one whose removal makes the others fit.
 
@@ -38,8 +38,8 @@ class FaultHypothesis:
     ``without`` maps each suspect to the hypotheses about the remaining robots when that suspect is left out. All these
     hypotheses use the measurements since ``base`` seconds, so that their probability masses are comparable. ``without``
     is empty if the faulty robot was never merged with the rest, and so has distorted nothing. ``faulty`` is the suspect
-    that was identified with certainty, if any, and ``checkpoints`` counts the consecutive checkpoints that identified
-    it.
+    that was identified with certainty, if any, and ``checkpoints`` counts the consecutive tests, made every 5 s, that
+    identified it.
     """
 
     stamp: float
@@ -62,7 +62,7 @@ class FaultHypothesis:
 
     @property
     def others(self) -> Component | None:
-        """The remaining robots' component without the faulty one, or None if there is none yet or it is ambiguous."""
+        """The estimate of the remaining robots without the faulty one, or None if it is missing or ambiguous."""
         if self.faulty is None or self.faulty not in self.without:
             return None
         best = self.without[self.faulty].hypotheses[0]
@@ -77,10 +77,10 @@ def leave_one_out_tests(
     g: float,
     before: Sequence[FaultHypothesis],
 ) -> list[FaultHypothesis]:
-    """Run the leave-one-out test at ``g`` seconds on every linked set of robots, whether merged or not.
+    """Look for a faulty robot in every connected set of robots at ``g`` seconds, by leaving out each robot in turn.
 
-    In a large team, the sets take turns from one checkpoint to the next. ``before`` holds the fault hypotheses of the
-    previous checkpoint. The other arguments are as in :func:`leave_one_out_test`.
+    In a large team, the sets take turns from one call to the next. ``before`` holds the results of the previous call.
+    The other arguments are as in :func:`leave_one_out_test`.
     """
     if not store.is_path_loss_known:
         return []
@@ -112,7 +112,7 @@ def leave_one_out_test(
     before: FaultHypothesis | None,
     tried: int = HEALTH.max_left_out,
 ) -> FaultHypothesis | None:
-    """Look for the faulty robot if ``whole``, a component or a best hypothesis, does not fit at ``g`` seconds.
+    """Look for the faulty robot if the estimate ``whole`` of a group of robots does not fit at ``g`` seconds.
 
     ``components`` holds the current groups of merged robots. ``valid_from`` gives, for some segments, the time from
     which their data is used. ``before`` is the previous result for the same segments. ``tried`` is the number of
@@ -165,14 +165,14 @@ def leave_one_out_test(
 
 
 def _continue_count(fault: FaultHypothesis, before: FaultHypothesis | None) -> FaultHypothesis:
-    """Increase the fault's checkpoint count if the previous checkpoint blamed the same robot."""
+    """Count one more consecutive detection of a fault if the previous test blamed the same robot."""
     if before is None or before.faulty != fault.faulty or before.stamp < fault.stamp - CHECKPOINT_INTERVAL:
         return fault
     return replace(fault, checkpoints=before.checkpoints + 1)
 
 
 def _choose_start_time(before: FaultHypothesis | None, g: float) -> float:
-    """Return the time in seconds from which the remaining robots are reinitialized, unless a segment begins later."""
+    """Return the time in seconds from which data is used to localize the team again without a suspected robot."""
     if before is not None and before.without and g - before.base <= HEALTH.max_span_s:
         return before.base
     return g - HEALTH.initial_span_s
@@ -186,10 +186,9 @@ def _reinitialize(
     base: float,
     known: HypothesisSet | None,
 ) -> HypothesisSet | None:
-    """Search from scratch for the relative poses of the segments ``rest``, using data since ``base`` seconds.
+    """Search from scratch for the relative poses of the robots ``rest``, using data since ``base`` seconds.
 
-    ``known`` is the result of the same search at the previous checkpoint, if any. Returns None if a pose is
-    undetermined.
+    ``known`` is the result of the same search 5 s earlier, if any. Returns None if a pose is undetermined.
     """
     segments = {segment.key: segment for segment in store.segments if segment.key in rest}
     try:

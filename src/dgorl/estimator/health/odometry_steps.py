@@ -32,7 +32,11 @@ STEP_COUNT = int(HEALTH.odometry_lookback_s * KEYFRAMES_PER_SECOND)
 
 
 class StepStatistics(NamedTuple):
-    """For K odometry steps: T (K,), its degrees of freedom (K,), and the sum (K,) of the three redundancies."""
+    """For K odometry steps, the statistics that show whether the other measurements contradict them.
+
+    These are the drop (K,) in twice the cost if a step is removed, its degrees of freedom (K,), and the step's
+    redundancy (K,), from 0 to 3, which says how well the other measurements determine it.
+    """
 
     cost_reduction: Array
     dof: Indices
@@ -63,8 +67,8 @@ def odometry_change_points(
 ) -> Iterator[ChangePoint]:
     """Yield each robot's most contradicted odometry step of the 5 s before ``g`` seconds, and the worst older one.
 
-    ``suspected`` holds the keyframes of the steps that the previous checkpoint suspected. The worst step near each of
-    them is yielded too. ``tail`` is the false alarm probability of one test.
+    ``suspected`` holds the keyframes of the steps that were suspected 5 s earlier. The worst step near each of them is
+    yielded too. ``tail`` is the false alarm probability of one test.
     """
     window, now = residuals.window, floor(g * KEYFRAMES_PER_SECOND)
     first = window.problem.robot_odometry[0]
@@ -90,10 +94,10 @@ def odometry_change_points(
 
 
 def _with_rejected_measurements(residuals: Residuals, step: ChangePoint, member: int, limit: float) -> ChangePoint:
-    """Correct a step's statistic for the measurements that the kernel has rejected, if they can raise it to ``limit``.
+    """Recompute an odometry step's fault statistic with the rejected outliers, if they could raise it to ``limit``.
 
-    T holds the robust weights constant. Rejected measurements near a kidnapping fit again once the step is removed, so
-    the true cost reduction is larger, and it is found by optimizing without the step.
+    The linear statistic holds the robust weights constant. Rejected measurements near a kidnapping fit again once the
+    step is removed, so the true cost reduction is larger, and it is found by optimizing without the step.
     """
     rejected = (np.abs(residuals.value) > HEALTH.outlier_sigmas) & ((residuals.i == member) | (residuals.j == member))
     recoverable = float((residuals.clipped_square * (1 - residuals.weight))[rejected].sum())

@@ -63,7 +63,7 @@ class Residuals:
         return max(float(np.mean((self.weight * self.value) ** 2) / np.mean(self.weight) ** 2), 1.0)
 
     def sum_by_member(self, values: Array | NDArray[np.bool_]) -> Array:
-        """Add the value (M,) of each measurement to both of its segments, and return the sum (n,) of each segment."""
+        """Add the value (M,) of each measurement to both of its robots, and return the sum (n,) per trajectory."""
         size = len(self.window.layout)
         return np.asarray(np.bincount(self.i, values, size) + np.bincount(self.j, values, size))
 

@@ -20,7 +20,7 @@ from dgorl.estimator.store.segments import SegmentKey
 
 
 class HealthState(Enum):
-    """The state of one trajectory segment."""
+    """Whether a robot's trajectory segment is healthy, suspected of a fault, excluded or being relocalized."""
 
     HEALTHY = auto()
     """Its measurements fit those of the team."""
@@ -34,7 +34,7 @@ class HealthState(Enum):
 
 @dataclass(frozen=True)
 class Health:
-    """The results of the fault tests at one checkpoint, from which each robot's health state follows.
+    """The results of the fault tests that run every 5 s, from which each robot's health state follows.
 
     All times are in seconds.
     """
@@ -51,7 +51,7 @@ class Health:
     """For each robot that a fault removed from its component, the time from which its data is used to relocalize it."""
 
     def state(self, key: SegmentKey) -> HealthState:
-        """Return the state of a trajectory segment."""
+        """Return whether a trajectory segment is healthy, suspected of a fault, excluded or being relocalized."""
         if key in self.excluded:
             return HealthState.EXCLUDED
         if key in self.suspects or any(fault.faulty == key for fault in self.fault_hypotheses):
@@ -65,7 +65,7 @@ class Health:
 
     @property
     def inconsistent(self) -> frozenset[SegmentKey]:
-        """The segments that estimates report as inconsistent."""
+        """The trajectory segments that are suspected of a fault or excluded, which estimates report as inconsistent."""
         return self.in_state(HealthState.SUSPECTED, HealthState.EXCLUDED)
 
     def of_segments(self, keys: Collection[SegmentKey]) -> Health:
@@ -77,7 +77,7 @@ class Health:
 
 
 def assess_health(tested: Health, searched: Health, merged: Collection[SegmentKey], horizon: float) -> Health:
-    """Return the robots' health at a checkpoint, from the fault tests of merged robots and of the search for poses.
+    """Combine the fault tests of the localized robots with those made during the search for the other robots' poses.
 
     ``tested`` holds the former results and ``searched`` the latter. Suspects are kept only if their trajectory segment
     is in ``merged``. A relocalized robot is healthy once it is merged again and its fault lies before the time

@@ -25,14 +25,15 @@ _SHARES = np.linspace(0.0, 1.0, 9)
 
 
 def shortest_duration(situation: Situation) -> float:
-    """Return the time in seconds for which a maneuver must be safe, so that it outlasts the next update."""
+    """Return the time in seconds for which a suggested motion must be safe, so that it outlasts the next update."""
     return max(TUNING.shortest_duration_s, 2 * situation.configuration.period)
 
 
 def keep_clear(situation: Situation, planned: Maneuvers) -> Maneuvers:
-    """Shorten or slow down maneuvers until they keep the clearance. Robots without one are assumed to keep their twist.
+    """Shorten or slow down the planned motions until the robots keep the configured minimum distance.
 
-    Turn rates stay as planned, so a robot that has to stop turns until its way is clear.
+    Robots without a planned motion are assumed to keep their velocity. Turn rates stay as planned, so a robot that has
+    to stop turns until its way is clear.
     """
     shortest, maneuvers = shortest_duration(situation), dict(planned)
     gaps = _gaps(situation, planned)
@@ -77,7 +78,7 @@ def stay_apart(situation: Situation, pair: Pair, paths: tuple[Path, Path], gap: 
 
 
 def _gaps(situation: Situation, maneuvers: Maneuvers) -> dict[Pair, float]:
-    """Return by how many meters two robots may approach each other before they violate the clearance.
+    """Return by how many meters two robots may approach each other before they are closer than allowed.
 
     Only nearby pairs of which at least one robot has a maneuver are listed.
     """

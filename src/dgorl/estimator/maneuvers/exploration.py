@@ -33,8 +33,8 @@ _COST_PER_METER = 100.0
 def find_unresolved(situation: Situation, limit: float = 1.0) -> tuple[list[Pair], list[SegmentKey]]:
     """Return the pairs that measure each other but are not tracked, and the robots that should move to change that.
 
-    A pair is listed if its uncertainty exceeds ``limit`` times the status limits. A robot that already tracks another
-    one is left to its own task if its partner can do the work alone.
+    A pair is listed if its uncertainty exceeds ``limit`` times the largest that counts as tracked. A robot that already
+    tracks another one is left to its own task if its partner can do the work alone.
     """
     links = [pair for pair in situation.links if UNIDENTIFIED not in pair and situation.faulty.isdisjoint(pair)]
     is_tracked = {pair: situation.uncertainty(*pair) <= limit for pair in links if not pair[0].beacon}

@@ -1,8 +1,8 @@
-"""Plans the team's maneuvers once per checkpoint, and checks them against the newest data at every update.
+"""Plans the team's maneuvers every 5 s, and checks them against the newest data at every update.
 
-A plan depends only on the data up to its checkpoint. Robots therefore agree on it although they update at different
-times and have not received each other's newest measurements. It also stays the same until the next checkpoint is used,
-so a controller that applies the latest maneuver at every update drives whole arcs.
+A plan depends only on the data up to its checkpoint (the full optimization every 5 s). Robots therefore agree on it
+although they update at different times and have not received each other's newest measurements. It also stays the same
+until the next checkpoint is used, so a controller that applies the latest maneuver at every update drives whole arcs.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from dgorl.times import CHECKPOINT_INTERVAL, DELAY
 
 @dataclass(frozen=True)
 class _Plan:
-    """The maneuvers that were planned at a checkpoint for the following 5 s.
+    """The maneuvers that were planned for one period of 5 s.
 
     ``linked`` holds the robots that measured another one at that time. ``arcs`` holds one command per robot, which
     applies while the uncertainty of a pair in ``unresolved`` exceeds ``limit``. Otherwise ``weaves`` applies, which
@@ -40,7 +40,7 @@ class _Plan:
 
 
 class Planner:
-    """Provides the maneuvers for the updates that build on the checkpoint at the time ``checkpoint`` in seconds."""
+    """Suggests motions that help localization, for the 5 s after the full optimization at ``checkpoint`` seconds."""
 
     def __init__(self, checkpoint: float) -> None:
         self._checkpoint = checkpoint
@@ -51,7 +51,7 @@ class Planner:
     ) -> dict[str, Maneuver]:
         """Return the maneuvers for the state ``team`` at ``now`` seconds, by robot name.
 
-        ``team_at`` returns the team's state at another time. Only the first update after the checkpoint calls it.
+        ``team_at`` returns the team's state at another time. It is called only once, to make the plan.
         """
         if not store.given.maneuvers.enabled:
             return {}
@@ -97,7 +97,7 @@ def _explore(situation: Situation, plan: _Plan, unlinked: set[SegmentKey], elaps
 def _weave(situation: Situation, plan: _Plan, elapsed: float) -> Maneuvers:
     """Return the current command of each robot that should briefly leave its place in a formation.
 
-    ``elapsed`` is the time in seconds since the start of ``plan``. Commands that would violate the clearance are
+    ``elapsed`` is the time in seconds since the start of ``plan``. Commands that would bring robots too close are
     dropped.
     """
     period, second = situation.configuration.period, floor(elapsed)

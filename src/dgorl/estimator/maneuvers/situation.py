@@ -45,7 +45,7 @@ class Link(NamedTuple):
 
 
 def pair_of(a: SegmentKey, b: SegmentKey) -> Pair:
-    """Return two segments in canonical order."""
+    """Return the keys of two trajectory segments in sorted order."""
     return (a, b) if a < b else (b, a)
 
 
@@ -59,7 +59,7 @@ def active_segments(store: MeasurementStore, now: float) -> Iterator[Segment]:
 
 
 class _AllPairs:
-    """The relative poses between the robots of one team state. Those from each robot are computed on first use."""
+    """The relative poses between all jointly estimated robots at one time. Each robot's are computed on first use."""
 
     def __init__(self, state: TeamState, limits: StatusLimits) -> None:
         self.state, self._limits = state, limits
@@ -68,7 +68,7 @@ class _AllPairs:
         self._uncertainty: dict[Pair, float] = {}
 
     def has(self, a: SegmentKey, b: SegmentKey) -> bool:
-        """Return whether the state contains both robots."""
+        """Return whether this estimate contains both robots."""
         return a in self._members and b in self._members
 
     def relative(self, a: SegmentKey, b: SegmentKey) -> Relative:
@@ -78,7 +78,7 @@ class _AllPairs:
         return self._seen_by[a][b]
 
     def uncertainty(self, a: SegmentKey, b: SegmentKey) -> float:
-        """Return the largest σ of either robot's pose in the other's frame, as a fraction of its status limit."""
+        """Return the largest σ of either robot's pose in the other's frame, divided by the limit for being tracked."""
         if (a, b) not in self._uncertainty:
             self._uncertainty[a, b] = max(self._one_way_uncertainty(a, b), self._one_way_uncertainty(b, a))
         return self._uncertainty[a, b]
@@ -107,12 +107,12 @@ class Situation:
 
     @cached_property
     def segments(self) -> Mapping[SegmentKey, Segment]:
-        """The active robots and beacons, in canonical order."""
+        """The trajectory segments of the robots and beacons whose odometry has not timed out, in sorted order."""
         return dict(sorted((segment.key, segment) for segment in active_segments(self._store, self.now)))
 
     @cached_property
     def twists(self) -> Mapping[SegmentKey, Twist]:
-        """The latest twist of every active segment."""
+        """The latest twist of every robot whose odometry has not timed out."""
         found = {key: calibrated_twist(each, self._team.parameters, self.now) for key, each in self.segments.items()}
         return {**found, UNIDENTIFIED: (0.0, 0.0, 0.0)}
 
@@ -160,7 +160,10 @@ class Situation:
 
     @cached_property
     def _unmerged(self) -> list[tuple[_Hypotheses, frozenset[Pair]]]:
-        """The hypothesis sets with their accepted pairs, except those whose poses are arbitrary for lack of motion."""
+        """The pose hypotheses of robots that are not localized yet, with the pairs whose relative pose is confirmed.
+
+        Hypotheses are left out if their poses are arbitrary because no robot has moved.
+        """
         return [
             (
                 [(p, _AllPairs(state, self.configuration.status)) for p, state in each.hypotheses],
@@ -196,13 +199,13 @@ class Situation:
 
     @cached_property
     def faulty(self) -> frozenset[SegmentKey]:
-        """The segments whose measurements are inconsistent. No maneuver helps them."""
+        """The robots whose measurements are inconsistent, as trajectory segments. No motion helps to localize them."""
         return self._team.suspects.union(*(each.unfit for each in self._team.hypothesis_sets))
 
     def uncertainty(self, a: SegmentKey, b: SegmentKey) -> float:
-        """Return the uncertainty of a pair as a share of the status limits, or infinity if its pose is not accepted.
+        """Return the uncertainty of two robots' relative pose, divided by the largest that counts as tracked.
 
-        At 1 or less, each robot tracks the other, or the robot locates the beacon.
+        The result is infinity if that pose is ambiguous or unknown. For a beacon, only the position counts.
         """
         for pairs in (*self._merged, *(hypotheses[0][1] for hypotheses, sure in self._unmerged if (a, b) in sure)):
             if pairs.has(a, b):

@@ -1,4 +1,4 @@
-"""Puts maneuvers into words for ``resolve_by``."""
+"""Describes suggested robot motions in words, for the advice that an estimate gives on how to locate a peer."""
 
 from __future__ import annotations
 

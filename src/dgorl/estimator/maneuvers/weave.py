@@ -1,4 +1,4 @@
-"""Chooses the smallest weave that keeps a formation tracked.
+"""Chooses the smallest detour (weave) of one robot that keeps the poses within a rigid formation observable.
 
 Ranges do not observe the rotation of a rigid formation. If one robot leaves its slot by s across a line of sight, a
 rotation δ changes that range by s δ. A weave takes one robot out of its slot and back within one plan.
@@ -76,7 +76,7 @@ def plan_weaves(situation: Situation, exploring: Sequence[SegmentKey]) -> dict[S
 
 
 def _common_command(situation: Situation, leader: SegmentKey, followers: Sequence[SegmentKey]) -> Command | None:
-    """Return the leader's mean command if all followers drive alike, or None if the group has relative motion."""
+    """Return the leader's mean speed and turn rate if all followers drive like it, and None otherwise."""
     speed, turn_rate = _mean_command(situation.segments[leader], situation.now)
     is_formation = abs(speed) > TUNING.formation_speed_m_s and all(
         any(abs(seen.pose[2]) < TUNING.formation_heading_rad for _, seen in situation.hypotheses(leader, key))
@@ -100,7 +100,7 @@ def _mean_command(segment: Segment, now: float) -> Command:
 
 
 def _weaves(situation: Situation, leader: SegmentKey, command: Command, robot: SegmentKey) -> Iterator[_Weave]:
-    """Yield the possible detours of ``robot`` from its formation that respect the speed limits and the clearance.
+    """Yield the possible detours of ``robot`` from its formation that respect the speed and distance limits.
 
     ``command`` is the speed and turn rate of the formation's ``leader``.
     """
@@ -138,7 +138,7 @@ def _shapes(v: float, omega: float, amplitude: float) -> Iterator[Array]:
 
 
 def _has_room(situation: Situation, robot: SegmentKey, path: Path, course: Path) -> bool:
-    """Return whether a robot's path keeps the clearance from the robots that follow the formation's course."""
+    """Return whether a robot on ``path`` keeps the minimum distance from the robots that follow ``course``."""
     clearance = situation.configuration.maneuvers.clearance
     for pair, distance in situation.estimated_distances(clearance + float(np.abs(path - course).max())).items():
         paths = (path, course) if pair[0] == robot else (course, path)

@@ -178,7 +178,10 @@ def _composed(steps: list[Step]) -> tuple[Array, Array, Array]:
 
 
 def _arc(rest: Array, variance: float) -> Array:
-    """Return the second-order covariance term (3, 3) of a peer at ``rest`` (3,) for the observer's heading variance."""
+    """Return the second-order covariance term (3, 3) that an observer's heading ``variance`` adds to a peer's pose.
+
+    ``rest`` (3,) is the peer's pose relative to the observer.
+    """
     turn = np.array([-rest[1], rest[0], 1.0])
     linear: Array = variance * np.outer(turn, turn)
     return with_second_order(rest, linear) - linear

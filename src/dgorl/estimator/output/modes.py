@@ -51,9 +51,9 @@ def limit_to_uniform_heading(seen: Relative) -> Relative:
 def find_modes(
     key: SegmentKey, possible: Sequence[tuple[float, Mapping[SegmentKey, Relative]]]
 ) -> tuple[PeerHypothesis, ...]:
-    """Return the distinct candidate poses of a segment with their published probabilities, most probable first.
+    """Return the distinct candidate poses of the peer ``key`` with their published probabilities, most probable first.
 
-    ``possible`` lists the hypotheses, most probable first. Each entry holds a probability and the poses of the segments
+    ``possible`` lists the hypotheses, most probable first. Each entry holds a probability and the poses of the peers
     relative to the observing robot.
     """
     found: list[PeerHypothesis] = []
@@ -83,10 +83,10 @@ def _published(mode: PeerHypothesis, probability: float) -> PeerHypothesis:
 
 
 def published_probabilities(probability: Array) -> Array:
-    """Temper the probabilities (K,) of the retained modes for publication. The results sum to less than 1.
+    """Make the probabilities (K,) of a peer's candidate poses less extreme, because they are uncertain themselves.
 
-    Log odds Δ with the standard deviation s have the expected probability sigmoid(Δ / √(1 + π s²/8)). See MacKay,
-    Neural Computation 4, 1992, 720-736.
+    The results sum to less than 1. Log odds Δ with the standard deviation s have the expected probability sigmoid(Δ /
+    √(1 + π s²/8)). See MacKay, Neural Computation 4, 1992, 720-736.
     """
     share = probability ** (1 / sqrt(1 + pi * OUTPUT.log_odds_sigma**2 / 8))
     return np.asarray((1 - OUTPUT.missed_mode_probability) * share / max(float(share.sum()), 1e-300))

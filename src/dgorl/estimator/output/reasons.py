@@ -83,7 +83,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
 
 @dataclass(frozen=True)
 class Discontinuity:
-    """The event that made a robot's relocalization necessary: a gap of ``gap_s`` seconds, or a jump if that is None."""
+    """The event that made a robot's relocalization necessary: an odometry gap of ``gap_s`` s, or a jump if None."""
 
     robot: str
     stamp: float

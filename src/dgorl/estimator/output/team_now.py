@@ -38,7 +38,7 @@ from dgorl.kinds import BY_NAME
 
 @dataclass(frozen=True)
 class HypothesisSetNow:
-    """The hypotheses about components that are not yet merged, propagated to one time, most probable first.
+    """The pose hypotheses of robots that are not localized yet, propagated to one time, most probable first.
 
     ``motion`` names the property of the trajectories, if any, that leaves the poses ambiguous.
     """
@@ -82,14 +82,14 @@ class TeamNow:
 
     @property
     def exchanges(self) -> tuple[Exchange, ...]:
-        """The statistics of each component that was optimized by a distributed method."""
+        """The communication and accuracy statistics of each group of robots that a distributed solver optimized."""
         return tuple(state.solution.exchange for state in self.merged if state.solution.exchange is not None)
 
 
 def hypothesis_set_now(
     store: MeasurementStore, hypothesis_set: HypothesisSet, now: float, faulty_robots: frozenset[SegmentKey]
 ) -> HypothesisSetNow:
-    """Propagate a hypothesis set to the time ``now`` in seconds."""
+    """Propagate the pose hypotheses of robots that are not localized yet to the time ``now`` in seconds."""
     return HypothesisSetNow(
         tuple(hypotheses_now(store, hypothesis_set, now)),
         hypothesis_set.motion,
@@ -100,7 +100,7 @@ def hypothesis_set_now(
 
 
 def calibration_of(checkpoint: Checkpoint, radio: Radio) -> TeamCalibration | None:
-    """Return a checkpoint's sensor calibration in user-facing units, or None if nothing has been estimated.
+    """Return the estimated sensor calibration in user-facing units, or None if nothing has been estimated.
 
     ``radio`` holds the configured path-loss model, to which the estimated corrections are added.
     """
@@ -143,10 +143,10 @@ def _noise(levels: Mapping[Source, NoiseLevel]) -> Iterator[LearnedParameter]:
 def optimized_graph(
     robot: str, own: Segment | None, state: TeamState | None, relative: Mapping[SegmentKey, Relative]
 ) -> OptimizedGraph:
-    """Return the paper's optimized graph G_o for the component of ``robot``, in that robot's frame.
+    """Return the optimized poses and measurement residuals around ``robot``, in its frame (the paper's graph G_o).
 
-    ``own`` is the robot's segment, and ``state`` is the state of its component. ``relative`` holds the other members'
-    poses relative to the robot. If the robot is not merged with any other, the graph contains only the robot itself.
+    ``own`` is the robot's trajectory segment. ``state`` is the estimate of all robots that are optimized with it, and
+    ``relative`` holds their poses relative to it. If there are none, the graph contains only the robot itself.
     """
     if state is None or own is None:
         return OptimizedGraph({robot: np.zeros(3)}, (), np.zeros((1, 1)))

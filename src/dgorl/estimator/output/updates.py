@@ -1,8 +1,8 @@
-"""The updates between two checkpoints, which extend the latest checkpoint to the current time.
+"""The updates, which extend the latest checkpoint (the full optimization every 5 s) to the current time.
 
-The work that they share is done once: each component is reduced to its last 10 s plus a prior, and passed to the C++
-core. An update of a merged team is then a single call into the core. Python examines the sliding window only if the
-result shows a close pass, a robot that starts moving, or large residuals.
+The work that they share is done once: each group of jointly optimized robots is reduced to its last 10 s plus a prior,
+and passed to the C++ core. An update of a merged team is then a single call into the core. Python examines the sliding
+window only if the result shows two robots passing close to each other, a robot that starts moving, or large residuals.
 """
 
 from __future__ import annotations
@@ -34,9 +34,10 @@ from dgorl.times import window_start
 
 
 class Updates:
-    """Computes the updates that follow one checkpoint. No update affects the result of another.
+    """Computes the updates that follow one checkpoint (the full optimization every 5 s).
 
-    ``store`` holds the measurements of the robots that the checkpoint estimates.
+    No update affects the result of another. ``store`` holds the measurements of the robots that the checkpoint
+    estimates.
     """
 
     def __init__(self, checkpoint: Checkpoint, store: MeasurementStore) -> None:
@@ -90,7 +91,7 @@ class Updates:
         )
 
     def _find_suspects(self, state: TeamState) -> frozenset[SegmentKey]:
-        """Return the robot, if any, that the measurements since the checkpoint show to be kidnapped or faulty."""
+        """Return the robot, if any, that the data since the last full optimization show to be kidnapped or faulty."""
         if state.outliers is not None and state.outliers < HEALTH.min_update_outliers:
             return frozenset()
         return find_suspect_since(Residuals.of(state.window, state.solution.poses), self.checkpoint.stamp, state.stamp)
@@ -98,7 +99,7 @@ class Updates:
     def _hypothesis_set_at(
         self, store: MeasurementStore, hypothesis_set: HypothesisSet, now: float, faulty_robots: frozenset[SegmentKey]
     ) -> HypothesisSetNow:
-        """Propagate a hypothesis set to ``now``, or reuse its checkpoint state while its robots are stationary."""
+        """Propagate pose hypotheses to ``now``, or reuse their earlier state while their robots are stationary."""
         segments = [self._segments[key] for key in hypothesis_set.segments if key in self._segments]
         if (
             faulty_robots
@@ -113,7 +114,7 @@ class Updates:
         return self._idle[hypothesis_set.segments]
 
     def _shorten_components(self, store: MeasurementStore) -> Iterator[Component]:
-        """Yield the checkpoint's groups of merged robots, with all but their last 10 s marginalized into a prior."""
+        """Yield each group of jointly optimized robots, with all but its last 10 s marginalized into a prior."""
         checkpoint = self.checkpoint
         for component in grow(store, checkpoint.components, self._low, checkpoint.stamp, checkpoint.health.valid_from):
             if len(component.sequences) > 1:
@@ -123,7 +124,7 @@ class Updates:
                     yield component
 
     def _optimize(self, store: MeasurementStore, now: float) -> Iterator[tuple[Component, TeamState]]:
-        """Yield each component with its optimum at ``now`` (seconds).
+        """Yield each group of jointly optimized robots with its optimum at ``now`` (seconds).
 
         Where possible, each takes a single call into the core. That equals ``_grow_and_optimize`` bit for bit.
         """
@@ -158,7 +159,7 @@ class Updates:
     def _grow_and_optimize(
         self, store: MeasurementStore, components: Iterable[Component], now: float
     ) -> Iterator[tuple[Component, TeamState]]:
-        """Extend the components to ``now`` (seconds), and yield each one that has several members with its optimum."""
+        """Extend each group of robots by odometry to ``now`` seconds, and optimize those with two or more robots."""
         for component in grow(store, components, self._low, now, self.checkpoint.health.valid_from):
             if len(component.sequences) > 1:
                 with suppress(Undetermined):
@@ -167,10 +168,9 @@ class Updates:
     def _resolve_flips(
         self, store: MeasurementStore, component: Component, state: TeamState
     ) -> TeamState | HypothesisSet:
-        """Test a group of merged robots for flip ambiguities that have arisen since the checkpoint.
+        """Test a group of localized robots for flip ambiguities that have arisen since the last full optimization.
 
-        Returns the poses of the best solution, or a hypothesis set while several solutions remain plausible. Close
-        passes that ended before the checkpoint were already examined there.
+        Returns the poses of the best solution, or the hypotheses while several solutions remain plausible.
         """
         since = self.checkpoint.stamp - OUTPUT.close_pass_margin_s
         # A large component always contains close passes, so only its checkpoints examine them.

@@ -101,7 +101,7 @@ class View:
         )
 
     def _outside(self, members: frozenset[str]) -> dict[str, PeerEstimate]:
-        """Return, by name, an estimate without a pose for each robot outside the estimated neighborhood ``members``."""
+        """Return, by name, an estimate without a pose for each robot outside the nearby robots ``members``."""
         store, configuration = self._store, self._store.configuration
         is_full = sum(not trajectory.beacon for trajectory in store.trajectories.values()) >= float(
             configuration.neighbourhood
@@ -241,7 +241,10 @@ class View:
         return self._team.jumps.get((min(name, self._robot), max(name, self._robot)), 0)
 
     def _remedy(self, peer: str, reason: Reason) -> str:
-        """Return the text for ``resolve_by``. If motion helps, it describes the maneuvers of the ego and the peer."""
+        """Return the advice to the user on how to get a peer tracked.
+
+        If motion helps, it says how both robots should move.
+        """
         if reason.code not in _RESOLVED_BY_MOTION:
             return reason.remedy
         robots = reason.data.get("robot", peer), peer, self._robot
@@ -268,7 +271,7 @@ class View:
 
     @cached_property
     def _in_contact(self) -> tuple[tuple[SegmentKey, ...], ...]:
-        """The groups of segments that the stored measurements connect, directly or through other robots."""
+        """The groups of robots that the stored measurements connect, directly or through other robots."""
         return rpmg(contacts(self._store, self._store.horizon(self._now), self._now)).components
 
 

@@ -1,6 +1,6 @@
 """The measurement store, which keeps the accepted measurements as trajectory segments and tables.
 
-Start with ``store``, which holds the set of measurements that every checkpoint is computed from.
+Start with ``store``, which holds the set of measurements that every estimate is computed from.
 
 - ``pending`` queues measurements until they can be accepted.
 - ``segments`` preintegrates odometry into trajectory segments of keyframes.

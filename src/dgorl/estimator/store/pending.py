@@ -1,8 +1,9 @@
 """The queue of measurements that have arrived but are not accepted yet.
 
-A measurement waits until the current time reaches its timestamp. A late measurement causes a rewind, in which all
-checkpoints after its timestamp are computed again. Measurements that are more than ``LATE`` seconds late therefore wait
-until the next checkpoint is due. A lagging robot then costs one rewind per checkpoint instead of one per update.
+A measurement waits until the current time reaches its timestamp. A late measurement causes a rewind, in which every
+checkpoint (the full optimization every 5 s) after its timestamp is computed again. Measurements that are more than
+``LATE`` seconds late therefore wait until the next checkpoint is due. A lagging robot then costs one rewind per
+checkpoint instead of one per update.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Trajectory segments: the keyframes of one robot in one epoch, connected by preintegrated odometry.
+"""Trajectory segments: the keyframes of one robot, connected by preintegrated odometry.
 
-An epoch is a period in which the robot's odometry is continuous.
+A segment lies within one epoch (one run of a robot's odometry, between restarts).
 
 The same set of odometry gives the same segments, bit for bit, in whatever order it arrives. Each measurement is
 stored as a row, in a canonical order, and a late row causes the segments to be rebuilt. The C++ core holds the rows and

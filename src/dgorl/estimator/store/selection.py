@@ -52,7 +52,7 @@ def select_excess(orders: Iterable[Order]) -> list[Order]:
 
 
 def sample(items: Sequence[T], order: Callable[[T], Order], author: int) -> list[T]:
-    """Return the items whose measurements are within the rate limits.
+    """Return the items to keep, so that no robot exceeds the allowed number of measurements per second.
 
     ``order`` returns the sort key of an item. ``author`` is the index in that key, 1 or 2, of the measuring robot.
     """

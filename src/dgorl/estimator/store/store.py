@@ -103,7 +103,8 @@ class MeasurementStore:
         """Accept the measurements that are available at ``now``, and return the earliest time that changed.
 
         Times are in seconds, and the result is infinity if nothing changed. Measurements older than the setting
-        ``history`` are rejected. Those that are more than 10 s late usually wait until a checkpoint is due.
+        ``history`` are rejected. Those that are more than 10 s late usually wait until a full optimization is due
+        (``checkpoint_due``).
         """
         late, fresh = self._pending.ready(now, checkpoint_due, self._has)
         self.last_accepted = (*late, *fresh)
@@ -177,7 +178,7 @@ class MeasurementStore:
 
     @property
     def segments(self) -> list[Segment]:
-        """All trajectory segments in canonical order."""
+        """All trajectory segments in sorted order, with robots before beacons."""
         found = sorted(segment for trajectory in self.trajectories.values() for segment in trajectory.segments)
         calibrations = self.sensors.odometry_parameters
         return [Segment(key, core, calibrations.get(key.robot)) for key, core, _ in found] if calibrations else found
@@ -253,7 +254,7 @@ class MeasurementStore:
     def _has(self, m: Measurement) -> bool:
         """Return whether a measurement was accepted before.
 
-        The result is False for thinned measurements and for reports of exchanges, which the tables deduplicate.
+        The result is False for subsampled measurements and for numbered two-way ranges, which the tables deduplicate.
         """
         if (kind := BY_CLASS.get(base_class(type(m)))) is not None:
             table = self.tables[kind.name]

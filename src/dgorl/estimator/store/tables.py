@@ -1,8 +1,8 @@
 """Tables of the measurements between robots, in canonical order and attached to trajectory segments.
 
-A table has one row for each measurement that is used. An exchange that both ends report is used once, and thinning
-keeps the measurement nearest to the center of each time bin. Bins are open on the left and closed on the right, so that
-no bin spans a checkpoint.
+A table has one row for each measurement that is used. A two-way range that both robots report is used once, and
+thinning keeps the measurement nearest to the center of each time bin. Bins are open on the left and closed on the
+right, so that no bin spans a multiple of 5 s.
 """
 
 from __future__ import annotations
@@ -204,7 +204,7 @@ class Table:
         return min((order[0] for order in (*removed, *promoted)), default=inf)
 
     def _may_exceed_limits(self, span: tuple[float, float], numbered: Collection[Order]) -> bool:
-        """Return whether the rows in a time span, plus the given exchange reports, may exceed the rate limits."""
+        """Return whether the rows in a time span, plus the two-way ranges ``numbered``, may exceed the rate limits."""
         most = self.core.max_counts(*span)
         of_pair, of_robot = most[0], most[self._author]
         if numbered:

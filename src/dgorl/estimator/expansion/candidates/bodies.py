@@ -43,7 +43,7 @@ class BinnedMeasurements:
 
 @dataclass(frozen=True)
 class Drift:
-    """The position and heading variance that odometry has accumulated along its segment at each pose of a problem."""
+    """The position and heading variance that odometry has accumulated up to each pose of a factor graph."""
 
     position: Array
     heading: Array
@@ -52,7 +52,7 @@ class Drift:
 
 
 def drift(problem: Problem, segments: list[tuple[int, int]]) -> Drift:
-    """Accumulate the odometry variance along segments, each given by its first pose index and its number of poses."""
+    """Accumulate the odometry variance along trajectories, each given by its first pose index and number of poses."""
     i, _, _, information = problem.odometry
     size = len(problem.initial)
     position, heading, middle = np.zeros(size), np.zeros(size), np.zeros(size, np.int64)

@@ -1,4 +1,4 @@
-"""Initial guesses for flip ambiguities: mirror images of the team or of some robots, and close passes.
+"""Initial guesses for flip ambiguities: mirror images of the team, of some robots, or of an encounter of two.
 
 Ranges to robots that lie on one line fit equally well on both sides of that line. A robot may be on the wrong side,
 together with the robots behind it, and its many ranges keep local optimization from moving it back. Each such
@@ -169,9 +169,9 @@ def _axes(shapes: Shapes) -> tuple[Array, Array]:
 
 
 class ClosePass(NamedTuple):
-    """The closest approach of two segments: its distance in meters, its keyframe, and their offset.
+    """The closest approach of two robots: their distance in meters, the keyframe, and the vector between them.
 
-    ``apart`` (2,) is the position of the second segment minus that of the first.
+    ``apart`` (2,) is the position of the second robot minus that of the first.
     """
 
     distance: float
@@ -187,10 +187,10 @@ Layout = Mapping[SegmentKey, tuple[int, int, int]]
 def find_close_passes(
     layout: Layout, poses: Array, oldest: int, sighted: Collection[tuple[SegmentKey, SegmentKey]] = ()
 ) -> list[ClosePass]:
-    """Return the few closest passes among the poses (N, 3) from the keyframe ``oldest`` on, the closest first.
+    """Return the few closest approaches of two robots from the keyframe ``oldest`` on, the closest first.
 
-    Two robots that are close and still approaching count as passing now. The pairs in ``sighted`` are skipped, because
-    their side is known.
+    ``poses`` (N, 3) holds the trajectories. Two robots that are close and still approaching count as passing now. The
+    pairs in ``sighted`` are skipped, because a bearing shows whether they passed on the left or on the right.
     """
     keys, spans, found = tuple(layout), list(layout.values()), list[ClosePass]()
     for distance, a, b, keyframe in _core.find_close_passes(spans, poses, oldest, SEARCH.close_pass_distance_m):
@@ -201,7 +201,7 @@ def find_close_passes(
 
 
 def close_passes_in(window: Window, poses: Array, oldest: int) -> list[ClosePass]:
-    """Return the closest passes in a window, except those of beacons with a measured bearing."""
+    """Return the closest approaches of two robots or beacons in a window, except where a bearing was measured."""
     return find_close_passes(window.layout, poses, oldest, _sighted_beacons(window))
 
 
@@ -217,7 +217,11 @@ def _sighted_beacons(window: Window) -> set[tuple[SegmentKey, SegmentKey]]:
 
 
 def flipped_guesses(graph: HypothesisGraph, poses: Array, found: list[ClosePass]) -> Array:
-    """Return one initial guess (B, N, 3) per close pass, in which its two robots swap their sides in ``poses``."""
+    """Return initial guesses (B, N, 3) in which two robots pass each other with left and right reversed.
+
+    There is one guess for each encounter in ``found``. It bends both trajectories in ``poses`` (N, 3) so that the
+    robots exchange positions at their closest approach. A beacon stays where it is.
+    """
     starts = np.tile(poses, (len(found), 1, 1))
     for start, close_pass in zip(starts, found, strict=True):
         # A beacon is always second in its pair, and it stays where it is.

@@ -14,10 +14,10 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class Shapes:
-    """The trajectories of unmerged robots as rigid shapes, called bodies.
+    """The robots' trajectories as rigid shapes, called bodies, which the search for poses translates and rotates.
 
-    Robots that are merged form one body. ``poses`` (N, 3) are in their bodies' frames, and ``noise`` is their odometry
-    uncertainty. ``found`` holds the measurements between the bodies, averaged in time bins.
+    Robots whose relative poses are already known form one body. ``poses`` (N, 3) are in their bodies' frames, and
+    ``noise`` is their odometry uncertainty. ``found`` holds the measurements between the bodies, averaged in time bins.
     """
 
     graph: HypothesisGraph
