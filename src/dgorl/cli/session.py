@@ -12,11 +12,14 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
 from dgorl import size_limits
-from dgorl.cli.table import print_summary
+from dgorl.cli.table import as_sentences, print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.configuration import Configuration, merge
+from dgorl.diagnostics.initial_poses import check_initial_poses
+from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.evaluation import output
+from dgorl.evaluation.links import count_recorded, describe_left_out
 from dgorl.evaluation.records import Records, collect
 from dgorl.evaluation.result_folder import REPORT, RESULTS, planned_files, unrecorded_results
 from dgorl.logs.account import account_of
@@ -60,6 +63,7 @@ def run_session(session: Session, *, as_json: bool) -> None:
     console = errors if as_json else terminal()
     summary, figures = _write_results(session, errors)
     print_summary(summary, console)
+    print_setup_warnings(session.log, session.configuration(), session.initial, console)
     print_line(console, f"Results: {session.out}")
     if figures:
         more = f" and {len(figures) - 1} more in the same folder" if len(figures) > 1 else ""
@@ -67,6 +71,8 @@ def run_session(session: Session, *, as_json: bool) -> None:
     if session.with_report:
         print_report_path(session.out, console)
     print_input_account(session.log, console)
+    for line in describe_left_out(summary["links"]):
+        print_line(console, line)
     if as_json:
         print(json_line(summary))
 
@@ -90,6 +96,15 @@ def describe_input(log: Log, configuration: Configuration, initial: str) -> dict
         "used": dict(account_of(log).used),
         "unread": dict(log.unread),
     }
+
+
+def print_setup_warnings(log: Log, configuration: Configuration, initial: str, console: Console) -> None:
+    """Warn of settings that name no robot of the log and, if ``initial`` is known, of contradicted initial poses."""
+    findings = list(check_setting_names(log, configuration))
+    if initial == "known":
+        findings += check_initial_poses(log, configuration)
+    for finding in findings:
+        print_line(console, as_sentences(f"warning: {finding.what}", finding.advice))
 
 
 def print_input_account(log: Log, console: Console) -> None:
@@ -148,7 +163,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
     with writing as folder, _with_live_view(ticks, session) as shown:
         records = collect(_with_progress(shown, len(ticks), errors), log.truth)
         with show_activity("writing results", errors):
-            summary = output.write(records, configuration, about, folder)
+            summary = output.write(records, configuration, about, folder, count_recorded(log.measurements))
             if session.with_report:
                 figures = draw_figures(records, folder, errors)
                 write_html_report(records, summary, folder, errors)

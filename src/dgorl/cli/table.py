@@ -50,8 +50,8 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         count = "1 pause" if len(pauses) == 1 else f"{len(pauses)} pauses"
         print_line(console, f"Skipped {count} without measurements ({total_s:,.0f} s in total).")
     calibration = summary.get("calibration", ())
-    for line in describe_unexpected_noise(calibration):
-        print_line(console, f"{line[0].upper()}{line[1:]}.")
+    for what, advice in describe_unexpected_noise(calibration):
+        print_line(console, as_sentences(what, advice))
     for line in describe_outlier_links(summary.get("links", ())):
         print_line(console, f"{line}.")
     for line in describe_wrong_settings(calibration, summary.get("configuration", {})):
@@ -62,6 +62,11 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         is_known = summary["initial"] == "known"
         result = "the estimates are dead reckoning from the initial poses" if is_known else "no peer can be located"
         print_line(console, f"The log has no measurements between robots, so {result}.")
+
+
+def as_sentences(*clauses: str) -> str:
+    """Join clauses that begin with an ordinary word into sentences, each with a capital letter and end punctuation."""
+    return " ".join(f"{clause[0].upper()}{clause[1:]}{'' if clause.endswith('?') else '.'}" for clause in clauses)
 
 
 def _describe_distribution(statistics: Mapping[str, Any]) -> str:

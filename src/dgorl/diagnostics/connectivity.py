@@ -12,7 +12,7 @@ from dgorl.estimator.store.selection import second
 from dgorl.estimator.store.tuning import STORE
 from dgorl.kinds import KINDS, kind_of, robots_of
 from dgorl.logs.log import Log
-from dgorl.measurements import RelativePose, Scalar
+from dgorl.measurements import Movement, RelativePose, Scalar
 
 AREA = "log"
 _MUTUAL = {"pose", *(kind.name for kind in KINDS if not kind.directed)}
@@ -52,7 +52,9 @@ def check_connectivity(log: Log, duration: float) -> Iterator[Finding]:
     linked = set(chain.from_iterable(links))
     yield from _excess_rates(per_second)
     yield from _missing_links([robot for robot in log.robots if robot in linked], links)
-    yield from _components([member for member in log.members if member in linked or member in log.robots], links)
+    # A name with neither odometry nor links is probably misspelled, which the check of the odometry reports.
+    moving = {m.robot for m in log.measurements if isinstance(m, Movement)}
+    yield from _components([member for member in log.members if member in linked or member in moving], links)
 
 
 def _excess_rates(per_second: Counter[tuple[str, _Pair, int]]) -> Iterator[Finding]:
@@ -89,4 +91,5 @@ def _components(members: Iterable[str], links: set[_Pair]) -> Iterator[Finding]:
     by_size = sorted({frozenset(names) for names in component.values()}, key=lambda c: (-len(c), sorted(c)))
     for names in by_size[1:]:
         what = f"no measurement links {', '.join(sorted(names))} to the rest of the team"
-        yield problem(AREA, what, "check the radios; a robot without a link cannot be located")
+        advice = "check the radios, and that all files spell the names alike; a robot without a link cannot be located"
+        yield problem(AREA, what, advice)

@@ -16,7 +16,9 @@ from dgorl.diagnostics.connectivity import check_connectivity
 from dgorl.diagnostics.conventions import check_bearings, check_gyros, check_truth
 from dgorl.diagnostics.findings import Finding, Level, note, ok, problem, warning
 from dgorl.diagnostics.heights import check_heights
+from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility
+from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.diagnostics.timing import check_clocks, check_time_units
 from dgorl.diagnostics.trajectory import dead_reckon
 from dgorl.evaluation.records import LOCATED
@@ -24,6 +26,7 @@ from dgorl.evaluation.sensors import as_rows, describe_unexpected_noise
 from dgorl.kinds import robots_of
 from dgorl.logs.account import account_of
 from dgorl.logs.log import Log
+from dgorl.logs.names import similar_name
 from dgorl.logs.stamps import Span, active_spans
 from dgorl.measurements import Bearing, Measurement, Movement, Range, YawRate, known_at
 from dgorl.times import MAX_ODOMETRY_GAP_S
@@ -36,10 +39,16 @@ _TRIAL_S = 60.0
 def check_log(log: Log) -> tuple[Finding, ...]:
     """Check a log. If its data show no problem, also try the estimator on its first minute."""
     configuration = merge(Configuration(), log.configuration, str(log.path))
-    findings = tuple(dict.fromkeys(_check_data(log, configuration)))
-    if log.live is not None or any(finding.level == Level.PROBLEM for finding in findings):
+    findings = (*dict.fromkeys(_check_data(log, configuration)), *check_setting_names(log, configuration))
+    if not _has_problem(findings):  # Wrong units or clocks would make right initial poses look wrong.
+        findings += tuple(check_initial_poses(log, configuration))
+    if log.live is not None or _has_problem(findings):
         return (*findings, *coincident_beacons(configuration))
     return (*findings, *check_beacons(log, configuration), *_try_estimator(log))
+
+
+def _has_problem(findings: Sequence[Finding]) -> bool:
+    return any(finding.level == Level.PROBLEM for finding in findings)
 
 
 def _try_estimator(log: Log) -> Iterator[Finding]:
@@ -53,8 +62,8 @@ def _try_estimator(log: Log) -> Iterator[Finding]:
     peers, calibration = [peer for estimate in estimates for peer in estimate.values()], last_calibration(estimates)
     if peers and len(beginning.measurements) < len(log.measurements) and all(p.status not in LOCATED for p in peers):
         yield note(AREA, f"no peer is located in the first minute: {peers[-1].reason}", peers[-1].resolve_by)
-    for what in describe_unexpected_noise(as_rows(calibration) if calibration is not None else ()):
-        yield note(AREA, what, f"the estimator adapts to this; `dgorl calibrate {log.path}` writes matching settings")
+    for what, advice in describe_unexpected_noise(as_rows(calibration) if calibration is not None else ()):
+        yield note(AREA, what, advice)
 
 
 def _check_data(log: Log, configuration: Configuration) -> Iterator[Finding]:
@@ -75,7 +84,10 @@ def _check_data(log: Log, configuration: Configuration) -> Iterator[Finding]:
     yield ok(AREA, f"{log.path}: {len(log.robots)} robots ({names}), {last - first:.1f} s from t = {first:.12g} s")
     yield from _account(log)
     for robot, steps in odometry.items():
-        yield from _odometry(robot, steps, log.rows.get(robot, len(steps)), pauses)
+        if steps:
+            yield from _odometry(robot, steps, log.rows.get(robot, len(steps)), pauses)
+        else:
+            yield _missing_odometry(robot, log, [other for other in odometry if odometry[other]])
     yield from check_plausibility(log, configuration)
     yield from check_connectivity(log, sum(end - start for start, end in spans))
     yield from _initial_poses_and_truth(log)
@@ -106,12 +118,18 @@ def _account(log: Log) -> Iterator[Finding]:
         yield warning("input", f"{name} is not read: {reason}")
 
 
+def _missing_odometry(robot: str, log: Log, with_odometry: Sequence[str]) -> Finding:
+    """Report a name without odometry, which may be a misspelling of one of ``with_odometry``, or a beacon."""
+    similar = similar_name(robot, with_odometry)
+    advice = "check that all files spell the name alike" + (f" (is it the same as `{similar}`?)" if similar else "")
+    advice += "; otherwise record its odometry"
+    if any(len(names) > 1 and robot in names for names in map(robots_of, log.measurements)):
+        advice += ", or list it under `beacons` in team.yaml if it never moves"
+    return problem(AREA, f"{robot}: there is no odometry, so it cannot be located", advice)
+
+
 def _odometry(robot: str, steps: Sequence[Movement], row_count: int, pauses: Sequence[Span]) -> Iterator[Finding]:
     """Describe a robot's odometry and report its gaps, except for those that are pauses of the whole recording."""
-    if not steps:
-        advice = "record its odometry, or list it under `beacons` in team.yaml if it never moves"
-        yield problem(AREA, f"{robot}: there is no odometry, so it cannot be located", advice)
-        return
     gaps: list[tuple[float, float]] = []
     end, paused = steps[0].end, 0.0
     for step in steps[1:]:

@@ -21,7 +21,7 @@ from dgorl.configuration import Configuration
 from dgorl.errors import DgorlError
 from dgorl.estimate import TeamCalibration, TeamFormation
 from dgorl.evaluation.exchanges import summarize_exchanges
-from dgorl.evaluation.links import links
+from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.evaluation.sensors import as_rows
@@ -33,6 +33,7 @@ HEADER = "t,x,y,theta,var_xx,var_xy,var_xt,var_yy,var_yt,var_tt,status,probabili
 HYPOTHESES_HEADER = "t,rank,probability,x,y,theta,var_xx,var_xy,var_xt,var_yy,var_yt,var_tt"
 CALIBRATION_HEADER = "t,robot,peer,parameter,value,sigma,released"
 LINKS_HEADER = "robot,peer,kind,readings,unfit,unfit_error,error,sigma"
+LINK_COUNTS_HEADER = "nlos,stale,recorded"
 FORMATION_HEADER = "t,robot_a,robot_b,weight,erpmg,components,rank,needed_rank"
 TANGENT_HEADER = "var_tangent_xx,var_tangent_xy,var_tangent_xt,var_tangent_yy,var_tangent_yt,var_tangent_tt"
 HEIGHT_HEADER = "z,z_sigma"
@@ -40,12 +41,19 @@ CONTROL_HEADER = "vx,vy,omega,reason_code,jumps"
 _UPPER = np.triu_indices(3)
 
 
-def write(records: Records, configuration: Configuration, about: Mapping[str, Any], directory: Path) -> dict[str, Any]:
+def write(
+    records: Records,
+    configuration: Configuration,
+    about: Mapping[str, Any],
+    directory: Path,
+    recorded: Mapping[Link, int] | None = None,
+) -> dict[str, Any]:
     """Write summary.json and all CSV and TUM files into a directory, and return the summary.
 
     Existing files are overwritten, so commands pass the staging folder of :func:`dgorl.output_files.output_folder`.
-    ``about`` holds the first entries of the summary, such as ``log``, ``robots`` and ``initial``. Raises DgorlError if
-    a robot's name is not a valid file name.
+    ``about`` holds the first entries of the summary, such as ``log``, ``robots`` and ``initial``. ``recorded`` holds
+    the number of measurements that the log has for each link. Raises DgorlError if a robot's name is not a valid file
+    name.
     """
     _folder(directory)
     heights = any(record.height is not None for record in records.pairs.values())
@@ -64,7 +72,7 @@ def write(records: Records, configuration: Configuration, about: Mapping[str, An
         _write(directory / "formation.csv", formation_lines(records.formations))
     if records.calibrations:
         _write(directory / "calibration.csv", calibration_lines(records.calibrations))
-    link_rows = links(records.readings)
+    link_rows = links(records.readings, records.left_out, recorded)
     if link_rows:
         _write(directory / "links.csv", links_lines(link_rows))
     summary = {
@@ -149,11 +157,13 @@ def calibration_lines(calibrations: Iterable[TeamCalibration]) -> Iterator[str]:
 
 def links_lines(rows: Iterable[Mapping[str, Any]]) -> Iterator[str]:
     """Yield the lines of ``links.csv``: residual statistics for each pair of robots and kind of measurement."""
-    yield LINKS_HEADER
+    yield f"{LINKS_HEADER},{LINK_COUNTS_HEADER}"
     for row in rows:
         fields = [_quote(row["robot"]), _quote(row["peer"]), row["kind"], str(row["readings"])]
         numbers = (row[name] for name in ("unfit", "unfit_error", "error", "sigma"))
-        yield ",".join([*fields, *("" if number is None else _number(number) for number in numbers)])
+        fields += ("" if number is None else _number(number) for number in numbers)
+        fields += ("" if row[name] is None else str(row[name]) for name in LINK_COUNTS_HEADER.split(","))
+        yield ",".join(fields)
 
 
 def tum_lines(t: Array, pose: Array) -> Iterator[str]:

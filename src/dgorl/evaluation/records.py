@@ -97,6 +97,7 @@ class Records:
         readings: The edges of all measurements, with their residuals.
         exchanges: The message statistics of each distributed optimization.
         link_states: For each entry of ``formations``, the state of each ranging link by the sorted names of its robots.
+        left_out: The ranges that were not used, each as its timestamp, both robots, and ``nlos`` or ``stale``.
     """
 
     egos: tuple[str, ...]
@@ -111,6 +112,7 @@ class Records:
     readings: tuple[Edge, ...] = ()
     exchanges: tuple[Exchange, ...] = ()
     link_states: tuple[Mapping[tuple[str, str], LinkState], ...] = ()
+    left_out: tuple[tuple[float, str, str, LinkState], ...] = ()
 
     def of(self, ego: str) -> dict[str, PairRecord]:
         """Return the records of one ego robot by peer name, without ``world``."""
@@ -135,6 +137,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
     links: dict[float, tuple[Edge, ...]] = {}
     link_states: dict[float, dict[tuple[str, str], LinkState]] = {}
     readings: list[Edge] = []
+    left_out: list[tuple[float, str, str, LinkState]] = []
     exchanges: list[Exchange] = []
     for tick in ticks:
         stamps.append(tick.stamp)
@@ -146,6 +149,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
             links[formation.stamp] = tuple(edge for graph in graphs for edge in graph.edges)
             link_states[formation.stamp] = {pair: state for graph in graphs for pair, state in graph.links.items()}
             readings += (edge for graph in graphs for edge in graph.readings)
+            left_out += (row for graph in graphs for row in graph.left_out)
         for ego, estimate in tick.estimates.items():
             tick_s.setdefault(ego, []).append(tick.cpu_s[ego])
             if estimate.formation is not None:
@@ -173,6 +177,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
         tuple(readings),
         tuple(exchanges),
         tuple(link_states.get(stamp, {}) for stamp in sorted(formations)),
+        tuple(left_out),
     )
 
 

@@ -12,6 +12,11 @@ from dgorl.kinds import BY_NAME
 
 NORMAL_NOISE_FACTORS = 0.5, 1.5
 """A sensor's noise is not reported if its ratio to the configured noise lies within this range."""
+LOW_NOISE_ADVICE = "the estimator adapts to this, so no action is needed"
+HIGH_NOISE_ADVICE = (
+    "the estimator adapts to this; if you expected better, check the sensor, and otherwise let `dgorl calibrate` write "
+    "matching settings"
+)
 PLURALS = {"position": "odometry positions", "heading": "odometry headings", "rssi": "RSSI measurements"}
 NOISE = "_noise"
 """The suffix of the calibration parameters that scale a sensor's configured standard deviation."""
@@ -64,8 +69,8 @@ def plural_name(kind: str) -> str:
     return PLURALS.get(kind) or BY_NAME[kind].plural
 
 
-def describe_unexpected_noise(rows: Iterable[Mapping[str, Any]]) -> list[str]:
-    """Return a sentence for each sensor whose noise is much higher or lower than configured.
+def describe_unexpected_noise(rows: Iterable[Mapping[str, Any]]) -> list[tuple[str, str]]:
+    """Return an observation and advice for each sensor whose noise is much higher or lower than the settings assume.
 
     ``rows`` come from :func:`as_rows`. The median factor of each kind is used if it differs significantly from 1.
     """
@@ -79,7 +84,11 @@ def describe_unexpected_noise(rows: Iterable[Mapping[str, Any]]) -> list[str]:
     }
     low, high = NORMAL_NOISE_FACTORS
     return [
-        f"the noise of {plural_name(kind)} is {factor:.1f} times the configured value"
+        (
+            f"the noise of {plural_name(kind)} is {'lower' if factor < 1 else 'higher'} than assumed "
+            f"({factor:.1f} times)",
+            LOW_NOISE_ADVICE if factor < 1 else HIGH_NOISE_ADVICE,
+        )
         for kind, factor in found.items()
         if kind in significant and not low <= factor <= high
     ]

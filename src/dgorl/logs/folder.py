@@ -16,7 +16,7 @@ from dgorl.logs.account import ReadReport
 from dgorl.logs.columns import Layout
 from dgorl.logs.folder_files import TableFile, find_files
 from dgorl.logs.log import Log, in_order
-from dgorl.logs.names import Roster, with_robot_column
+from dgorl.logs.names import Roster, similar_name, with_robot_column
 from dgorl.logs.odometry import odometry_steps, read_odometry_table
 from dgorl.logs.stamps import LogStamps, Span, check_within, odometry_span
 from dgorl.logs.table import HeaderError, Table, read_table
@@ -217,8 +217,10 @@ class _FolderReader:
         """Return the robots found in the tables, in natural order (r2 before r10), if team.yaml does not list them."""
         robots = sorted(self._roster.robots, key=lambda name: re.sub(r"\d+", lambda n: n[0].zfill(20), name))
         if others := [robot for robot in robots if robot not in with_odometry]:
+            guesses = (f" (is `{a}` the same as `{b}`?)" for a in others if (b := similar_name(a, with_odometry)))
             self._report.note(
-                f"There is no odometry for {', '.join(others)}. List anchors that never move in team.yaml, "
+                f"There is no odometry for {', '.join(others)}. Check that all files spell the names alike"
+                f"{next(guesses, '')}. List anchors that never move in team.yaml, "
                 f"as in `beacons: {{{others[0]}: null}}`."
             )
         return tuple(robots)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import re
 import unicodedata
 from collections.abc import Iterable
@@ -16,7 +17,7 @@ from dgorl.logs.table import Table
 from dgorl.logs.text import Row
 from dgorl.measurements import valid_name
 from dgorl.size_limits import ROBOTS
-from dgorl.text import brief, nearest, quoted
+from dgorl.text import LONGEST_WORD, brief, nearest, quoted
 
 _UNSUPPORTED_FRAME = re.compile(r"(^|[/_])(ned|frd|optical)($|[/_])", re.IGNORECASE)
 
@@ -105,6 +106,25 @@ def with_robot_column(table: Table, column: str, qualifier: str) -> Table:
             f"add that column, or save one file for each robot with a name such as {table.path.stem}_r1.csv",
         )
     return replace(table, texts=texts)
+
+
+def similar_name(name: str, known: Iterable[str]) -> str | None:
+    """Return the known robot or beacon name of which ``name`` may be another spelling, or None.
+
+    Letter case, separators and leading zeros are ignored, and a word may be abbreviated, so ``R3``, ``r_03`` and
+    ``robot3`` all resemble ``r3``. Names with different numbers denote different robots and are never similar.
+    """
+    word, numbers = _word_and_numbers(name[:LONGEST_WORD])
+    by_word = {parts[0]: other for other in known if (parts := _word_and_numbers(other))[1] == numbers}
+    matches = difflib.get_close_matches(word, by_word, n=1)
+    if not matches and numbers:
+        matches = [other for other in by_word if other.startswith(word) or word.startswith(other)]
+    return by_word[matches[0]] if matches else None
+
+
+def _word_and_numbers(name: str) -> tuple[str, list[int]]:
+    """Split a name into its letters in lower case and its numbers: ``Robot_03`` gives ``("robot", [3])``."""
+    return "".join(filter(str.isalpha, name.casefold())), [int(digits) for digits in re.findall(r"\d+", name)]
 
 
 def _as_name(text: str) -> str:

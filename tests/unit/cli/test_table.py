@@ -77,4 +77,6 @@ def test_monitor_reports_large_calibration_errors() -> None:
 
 def test_unexpected_noise_is_reported() -> None:
     row = {"robot": "r1", "peer": "r2", "parameter": "range_noise", "value": 2.1, "sigma": 0.1, "released": True}
-    assert "The noise of ranges is 2.1 times the configured value." in printed({}, calibration=[row])
+    assert "The noise of ranges is higher than assumed (2.1 times). The estimator adapts" in printed(
+        {}, calibration=[row]
+    )

@@ -7,8 +7,9 @@ import pytest
 
 from dgorl import Configuration
 from dgorl.configuration import merge
-from dgorl.estimate import Edge
-from dgorl.evaluation.links import describe_outlier_links, links
+from dgorl.estimate import Edge, LinkState
+from dgorl.evaluation.links import describe_left_out, describe_outlier_links, links
+from dgorl.evaluation.output import links_lines
 from dgorl.evaluation.records import collect
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
@@ -31,7 +32,9 @@ def test_inliers_and_outliers_of_a_link_are_separated() -> None:
     assert row["error"] == pytest.approx(0.05, abs=0.03)
     assert row["sigma"] == pytest.approx(0.1, abs=0.02)
     (sentence,) = describe_outlier_links([row])
-    assert sentence.startswith("20 % of the ranges between r1 and r2 are outliers: 4.")
+    assert sentence.startswith(
+        "Residuals are known for 300 ranges between r1 and r2, and 20 % of those are outliers: 4."
+    )
     assert sentence.endswith("m too long")
 
 
@@ -55,3 +58,26 @@ def test_link_statistics_match_the_simulated_errors() -> None:
     for row in rows:
         assert 0.15 < row["unfit"] < 0.4
         assert row["readings"] > 50
+
+
+def test_the_outlier_sentence_says_what_was_counted() -> None:
+    rows = links(edges(np.full(50, -3.0)), recorded={("range", "r1", "r2"): 1000})
+    assert describe_outlier_links(rows) == [
+        "Residuals are known for 50 of the 1,000 ranges between r1 and r2, and 100 % of those are outliers: "
+        "3.0 m too short"
+    ]
+
+
+def test_ranges_that_were_left_out_are_counted_for_each_link() -> None:
+    nlos = [(1.0, "r1", "r2", LinkState.NLOS), (2.0, "r2", "r1", LinkState.NLOS)]
+    rows = links(edges(np.zeros(5)), [*nlos, *nlos, (1.0, "r3", "r1", LinkState.STALE)])
+    assert list(links_lines(rows)) == [
+        "robot,peer,kind,readings,unfit,unfit_error,error,sigma,nlos,stale,recorded",
+        "r1,r2,range,5,0.0,,0.0,0.0,2,0,",
+        "r1,r3,range,0,0.0,,,,0,1,",
+    ]
+    assert describe_left_out(rows) == [
+        "The estimator left out 2 ranges as NLOS (non-line-of-sight): 2 between r1 and r2.",
+        "The estimator left out 1 range as stale repeats of an earlier value: 1 between r1 and r3.",
+    ]
+    assert describe_left_out(links(edges(np.zeros(5)))) == []

@@ -39,16 +39,18 @@ def test_there_is_one_row_per_checkpoint_and_parameter() -> None:
 @pytest.mark.parametrize(
     ("rows", "expected"),
     [
-        (noise("range", 2.0, 2.14, 9.0), ["the noise of ranges is 2.1 times the configured value"]),
-        (noise("rssi", 0.4, 0.3, 1.0), ["the noise of RSSI measurements is 0.4 times the configured value"]),
-        (noise("heading", 1.6), ["the noise of odometry headings is 1.6 times the configured value"]),
+        (noise("range", 2.0, 2.14, 9.0), ["the noise of ranges is higher than assumed (2.1 times)"]),
+        (noise("rssi", 0.4, 0.3, 1.0), ["the noise of RSSI measurements is lower than assumed (0.4 times)"]),
+        (noise("heading", 1.6), ["the noise of odometry headings is higher than assumed (1.6 times)"]),
         (noise("heading", 1.6, sigma=0.4), []),
         (noise("bearing", 1.4, 0.6), []),
         (noise("range", 3.0, released=False), []),
     ],
 )
 def test_unexpected_noise_is_reported_once_per_sensor(rows: tuple[LearnedParameter, ...], expected: list[str]) -> None:
-    assert describe_unexpected_noise(as_rows(TeamCalibration(5.0, (), rows))) == expected
+    found = describe_unexpected_noise(as_rows(TeamCalibration(5.0, (), rows)))
+    assert [what for what, _ in found] == expected
+    assert all(("no action is needed" in advice) == ("lower" in what) for what, advice in found)
 
 
 @pytest.mark.parametrize(

@@ -23,6 +23,7 @@ from tyro.conf import Positional, arg
 from dgorl.cli.parsing import File, Folder
 from dgorl.cli.reading import read
 from dgorl.cli.terminal import plain_text, terminal
+from dgorl.configuration import supplied_settings
 from dgorl.diagnostics.findings import Finding, Level, problem
 from dgorl.diagnostics.installation import installation
 from dgorl.diagnostics.log import check_log
@@ -59,12 +60,16 @@ class Options:
     """Print the findings as one JSON object."""
     more_logs: Positional[Annotated[tuple[Path, ...], arg(metavar="[LOG ...]", help_behavior_hint="")]] = ()
     """Further ROS bags of the same recording, such as one bag per robot."""
+    config: File = None
+    """YAML file of settings with which to check the log, as for `dgorl run`."""
 
 
 def main(options: Options) -> None:
     """Print the findings. Raises DgorlError, which gives exit code 1, if any of them is a problem."""
     if not 0.0 < options.seconds < inf:
         raise ConfigurationError(f"command line: --seconds must be positive, got {options.seconds}")
+    if options.config is not None and options.log is None:
+        raise ConfigurationError("command line: --config holds settings for a log, so give a log as well")
     findings = []
     console = terminal()
     for finding in examine(options):
@@ -118,6 +123,8 @@ def _log(path: Path, options: Options) -> Iterator[Finding]:
     except LogError as error:
         yield problem("log", str(error), "docs/reference/log-formats.md describes the formats")
         return
+    if options.config is not None:
+        log = dataclasses.replace(log, configuration=supplied_settings(log.settings(options.config)))
     yield from check_log(log)
 
 

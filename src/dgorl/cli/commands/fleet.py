@@ -29,6 +29,7 @@ from dgorl.cli.session import (
     draw_figures,
     print_input_account,
     print_report_path,
+    print_setup_warnings,
     write_html_report,
 )
 from dgorl.cli.table import print_summary
@@ -84,6 +85,7 @@ def main(options: Options) -> None:
     shutil.rmtree(fleet.folder)
     console = errors if options.json else terminal()
     print_summary(summary, console)
+    print_setup_warnings(fleet.log, fleet.configuration, options.initial, console)
     for line in (*_describe_rounds(fleet, reports), *_describe_checks(checks), f"Results: {options.out}"):
         print_line(console, line)
     if not options.no_report:

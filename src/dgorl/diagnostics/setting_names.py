@@ -1,0 +1,57 @@
+"""Checks that the settings for individual robots and beacons use the names that occur in a log."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from dgorl.configuration import Configuration
+from dgorl.diagnostics.findings import Finding, warning
+from dgorl.kinds import robots_of
+from dgorl.logs.log import Log
+from dgorl.logs.names import similar_name
+from dgorl.measurements import Movement
+from dgorl.text import brief, quoted
+
+AREA = "config"
+
+
+def check_setting_names(log: Log, configuration: Configuration) -> Iterator[Finding]:
+    """Warn of entries under ``odometry``, ``antennas`` and ``beacons`` whose names do not match the log.
+
+    They are not errors, because one configuration may serve several logs. Journals are not checked, because they list
+    only the robots whose data arrived.
+    """
+    if log.live is not None:
+        return
+    sections = {
+        "odometry": (configuration.odometry, log.robots, "robot"),
+        "antennas": (configuration.antennas, (*log.robots, *configuration.beacons), "robot or beacon"),
+    }
+    for section, (entries, members, noun) in sections.items():
+        known = (*members, "default")
+        for name in entries:
+            if name not in known:
+                similar = similar_name(name, known)
+                yield warning(
+                    AREA,
+                    f"{quoted(f'{section}.{name}')} has no effect, because the log has no {noun} of that name",
+                    f"did you mean `{similar}`?" if similar else f"the names are {brief(', '.join(members))}",
+                )
+    yield from _misspelled_beacons(log, configuration)
+
+
+def _misspelled_beacons(log: Log, configuration: Configuration) -> Iterator[Finding]:
+    """Warn of a beacon that is never measured while the log has a similar name without odometry.
+
+    Other unmeasured beacons are normal, because the robots may not have come near them.
+    """
+    if not configuration.beacons:
+        return
+    moving = {m.robot for m in log.measurements if isinstance(m, Movement)}
+    if not (without_odometry := [robot for robot in log.robots if robot not in moving]):
+        return
+    measured = {name for m in log.measurements for name in robots_of(m)}
+    for name in configuration.beacons:
+        if name not in measured and (similar := similar_name(name, without_odometry)):
+            what = f"`beacons.{name}` has no effect, because no measurement in the log has that name"
+            yield warning(AREA, what, f"did you mean `{similar}`?")
