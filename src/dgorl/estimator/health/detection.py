@@ -66,16 +66,20 @@ def find_suspects(residuals: Residuals, g: float, before: Mapping[SegmentKey, Su
         *((found, False, single / CHANGE_POINT_COUNT) for found in measurement_change_points(residuals, g)),
     ]
     worst: dict[SegmentKey, tuple[bool, Suspect]] = {}
+    is_only_nlos = True
     for (key, from_keyframe, statistic, dof), is_jump, tail_if_repeated in candidates:
         if statistic <= dof:  # This is the common case, and no threshold is this low.
             continue
         suspect = Suspect(key, from_keyframe, 0.0, is_jump)
         is_repeated = suspect.after(before.get(key)).checkpoints > 1
         excess = statistic / chi2_limit(dof, tail_if_repeated if is_repeated else shared)
-        if excess <= 1.0 or (is_jump and _is_explained_by_nlos(residuals, suspect, statistic)):
+        if excess <= 1.0:
             continue
+        is_only_nlos = is_only_nlos and is_jump and _is_explained_by_nlos(residuals, suspect, statistic)
         if key not in worst or (is_repeated, excess) > (worst[key][0], worst[key][1].excess):
             worst[key] = is_repeated, replace(suspect, excess=excess)
+    if is_only_nlos:  # Otherwise there is a fault, and all evidence is needed to find the robot that has it.
+        return []
     return sorted((suspect for _, suspect in worst.values()), key=lambda suspect: (-suspect.excess, suspect.key))
 
 
