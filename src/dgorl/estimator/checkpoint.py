@@ -46,7 +46,7 @@ class Checkpoint:
 
     @property
     def empty(self) -> bool:
-        """Whether the checkpoint contains no estimate, because no robot has had odometry yet or for a long time."""
+        """Whether nothing is estimated, because no robot has had odometry yet or for a long time."""
         return self.members is None and not self.components and not self.hypothesis_sets
 
     @property

@@ -53,8 +53,8 @@ class _Set:
     """Groups of merged robots (components) that measure each other, and whose relative poses are searched together.
 
     ``linked`` holds their indices, and ``components`` holds the groups, or some robots of each in a large team.
-    ``first`` is the timestamp in seconds of the first measurement between them, and ``before`` holds the previous
-    checkpoint's hypotheses about them.
+    ``first`` is the timestamp in seconds of the first measurement between them, and ``before`` holds the hypotheses
+    about them from 5 s earlier.
     """
 
     linked: Sequence[int]

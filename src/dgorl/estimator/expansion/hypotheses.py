@@ -121,6 +121,6 @@ def _rank_distinct(optima: Optima, merit: Array, limit: int, margin: float) -> l
 
 
 def probabilities(mass: Array) -> Array:
-    """Return the probabilities (B,) of hypotheses, which are the softmax of their log masses (B,)."""
+    """Return the probabilities (B,) of hypotheses from their unnormalized log probabilities (B,)."""
     weight = np.exp(mass - mass.max())
     return np.asarray(weight / weight.sum())

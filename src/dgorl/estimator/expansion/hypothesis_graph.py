@@ -33,7 +33,7 @@ class Optima:
     """B local optima, with their poses (B, N, 3), costs (B,) and log probability masses (B,).
 
     The log mass is the Laplace approximation −cost − ½ log det(H + Π). ``relative`` (B, n, 3) holds the newest pose of
-    every segment relative to the graph's fixed pose. ``covariance`` (B, 3n, 3n) is the covariance of their right
+    every robot relative to the graph's fixed pose. ``covariance`` (B, 3n, 3n) is the covariance of their right
     perturbations, which is zero for a fixed pose.
     """
 
@@ -115,7 +115,7 @@ class HypothesisGraph:
         return Optima(poses, cost, -cost - logdet / 2, se2.between(gauge, newest), covariance)
 
     def drift(self) -> Drift:
-        """Return the accumulated odometry uncertainty at every pose of the segments."""
+        """Return the accumulated odometry uncertainty at every pose of the graph."""
         return drift(self.window.problem, [(first, count) for first, _, count in self.window.layout.values()])
 
     def bin_measurements(self, body: Indices, poses: Array, noise: Drift) -> list[BinnedMeasurements]:

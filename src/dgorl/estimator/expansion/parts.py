@@ -55,8 +55,8 @@ class Parts:
         """Yield each subset of the team to search, with its previous hypotheses or with None if it is new.
 
         The subsets of the previous search come first. New ones follow, starting with those that have the most
-        measurements. ``checkpoint`` is the sequence number of this search. ``still_linked`` returns those segments of a
-        hypothesis set that measurements still connect.
+        measurements. ``checkpoint`` is the sequence number of this search. ``still_linked`` returns those robots of an
+        earlier subset that measurements still connect.
         """
         continued: list[tuple[Part, HypothesisSet | None]] = []
         for hypothesis_set in previous:

@@ -86,7 +86,7 @@ def _poses(
 
 
 def _by_pair(pair: NDArray[np.int64], stamp: Array, distance: Array) -> list[tuple[int, Contact]]:
-    """Summarize the measurements of each pair of segments, which ``pair`` identifies by an integer code.
+    """Summarize the measurements of each pair of trajectories, which ``pair`` identifies by an integer code.
 
     Negative codes are skipped, and the median ignores NaN distances.
     """

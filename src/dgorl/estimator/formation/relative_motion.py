@@ -43,7 +43,7 @@ class Connectivity(NamedTuple):
 
 
 def find_connectivity(window: Window, poses: Array) -> Connectivity:
-    """Return the connectivity labels of a window's segments, evaluated at the poses (N, 3)."""
+    """Return which robots of a sliding window are connected by measurements, evaluated at the poses (N, 3)."""
     problem, owner, n = window.problem, window.owner, len(window.layout)
     age = problem.slots.max() - problem.slots[: len(owner)]
     recent = np.flatnonzero(age < OBSERVABILITY.examined_keyframes)

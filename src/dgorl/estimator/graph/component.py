@@ -121,12 +121,12 @@ class Component:
 
     @property
     def start(self) -> float:
-        """The time of the component's oldest pose, in seconds."""
+        """The time of the oldest pose of this group of robots, in seconds."""
         return min(self.sequences[key].first for key in self.segments) / KEYFRAMES_PER_SECOND
 
     @property
     def has_world(self) -> bool:
-        """Whether known initial poses tie the component to the world frame."""
+        """Whether known initial poses tie this group of robots to the world frame."""
         return WORLD_KEY in self.sequences
 
 
@@ -230,7 +230,7 @@ def restrict(component: Component, keys: Iterable[SegmentKey]) -> Component:
 
 
 def links_within(component: Component, found: Iterable[Link]) -> tuple[Link, ...]:
-    """Return those known or measured relative poses for which the component contains both robots at that time."""
+    """Return those known or measured relative poses for which a group of robots has both robots' poses at that time."""
     return tuple(
         link
         for link in found

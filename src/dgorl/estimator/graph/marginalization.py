@@ -119,7 +119,7 @@ def remove_robot(
 
 
 def split_poses(window: Window, poses: Array, first: int | None) -> Mapping[SegmentKey, PoseSequence]:
-    """Split a solution's poses (N, 3) by segment, from keyframe ``first`` on. Segments that end earlier are omitted."""
+    """Split a solution's poses (N, 3) by trajectory, from keyframe ``first`` on. Those that end earlier are omitted."""
     found: dict[SegmentKey, PoseSequence] = {}
     for key, (offset, start, count) in window.layout.items():
         skip = 0 if first is None else max(first - start, 0)
@@ -138,12 +138,12 @@ def marginalize(
     leave_out: SegmentKey | None = None,
     parameters: ParameterLinearization | None = None,
 ) -> tuple[Prior, ...]:
-    """Marginalize the poses before the keyframe ``boundary``, and return the component's new priors.
+    """Marginalize the poses before the keyframe ``boundary``, and return the priors that replace them.
 
-    The new prior is relative to the world, or else to a segment that has a pose at the boundary. ``priors`` are the
-    current priors, of which those on later poses are kept. ``poses`` (N, 3) is the optimum of the window. The segment
-    ``leave_out`` is marginalized completely, and its information about the others enters the prior. Raises Undetermined
-    if a pose before the boundary is undetermined.
+    The new prior is relative to the world, or else to a robot that has a pose at the boundary. ``priors`` are the
+    current priors, of which those on later poses are kept. ``poses`` (N, 3) is the optimum of the window. The
+    trajectory segment ``leave_out`` is marginalized completely, and its information about the others enters the prior.
+    Raises Undetermined if a pose before the boundary is undetermined.
     """
     at_boundary = {
         window.index(key, boundary): key
@@ -223,7 +223,7 @@ def excerpt(component: Component, keys: Collection[SegmentKey]) -> Component:
 
 
 def _restrict_prior(prior: Prior, keys: Collection[SegmentKey]) -> Prior | None:
-    """Marginalize a prior down to the segments in ``keys``. Return None if fewer than two remain."""
+    """Marginalize a prior down to the trajectory segments in ``keys``. Return None if fewer than two remain."""
     kept = [key for key in (prior.reference, *prior.members) if key in keys]
     if len(kept) < 2:
         return None

@@ -57,7 +57,7 @@ class Misfits:
 
     @property
     def is_recent(self) -> bool:
-        """Whether a misfit is so new that the search may just have missed the optimum in which every segment fits."""
+        """Whether a robot stopped fitting so recently that the search may have missed the optimum in which all fit."""
         return 0 < self.checkpoints < HEALTH.misfit_wait_checkpoints
 
 

@@ -232,7 +232,7 @@ def _fit(store: MeasurementStore, component: Component, g: float) -> _Fit:
 
 
 def _count_measurements(store: MeasurementStore, component: Component, base: float, g: float) -> int:
-    """Count the measurements between a component's robots from ``base`` to ``g`` seconds.
+    """Count the measurements between the robots of a group from ``base`` to ``g`` seconds.
 
     If they fit well, the expected cost is half of this count.
     """

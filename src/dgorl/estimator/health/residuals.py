@@ -23,7 +23,7 @@ class Residuals:
     """The M measurements of a window, of all kinds, evaluated at the ``poses`` (N, 3).
 
     ``value`` (M,) is in standard deviations. For a distance, it is positive if the measured distance is too short.
-    ``weight`` (M,) is the robust weight, and ``i`` and ``j`` (M,) index the two measured segments in ``window.layout``.
+    ``weight`` (M,) is the robust weight, and ``i`` and ``j`` (M,) index the two measured robots in ``window.layout``.
     """
 
     window: Window

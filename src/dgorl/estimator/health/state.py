@@ -59,7 +59,7 @@ class Health:
         return HealthState.RELOCALIZING if key in self.valid_from else HealthState.HEALTHY
 
     def in_state(self, *states: HealthState) -> frozenset[SegmentKey]:
-        """Return the segments that are in one of these states, none of which may be ``HEALTHY``."""
+        """Return the trajectory segments that are in one of these states, none of which may be ``HEALTHY``."""
         named = {*self.suspects, *self.excluded, *self.valid_from, *(fault.faulty for fault in self.fault_hypotheses)}
         return frozenset(key for key in named if key is not None and self.state(key) in states)
 
@@ -69,7 +69,7 @@ class Health:
         return self.in_state(HealthState.SUSPECTED, HealthState.EXCLUDED)
 
     def of_segments(self, keys: Collection[SegmentKey]) -> Health:
-        """Return a copy in which ``excluded`` and ``valid_from`` hold only ``keys``, the segments still stored."""
+        """Return a copy that keeps exclusions and relocalization times only for the trajectory segments ``keys``."""
         excluded, valid_from = (
             {key: stamp for key, stamp in stamps.items() if key in keys} for stamps in (self.excluded, self.valid_from)
         )

@@ -62,7 +62,7 @@ class Beacons:
         self._covered = {step for step in self._covered if (step + 1) * CHECKPOINT_INTERVAL <= since}
 
     def starts(self, trajectories: Mapping[str, Trajectory]) -> list[RelativePose]:
-        """Return world-frame priors for the beacons with a known position, one at the start of each segment.
+        """Return world-frame priors for the beacons with a known position, one at the start of each trajectory.
 
         The heading of a beacon is defined as 0.
         """

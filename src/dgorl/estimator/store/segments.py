@@ -77,14 +77,14 @@ class Segment(NamedTuple):
 def odometry(segments: Sequence[Segment], first: Sequence[int], last: Sequence[int]) -> tuple[Array, Array]:
     """Return the motions (K, 3) between consecutive keyframes, and their information matrices (K, 3, 3).
 
-    Each segment contributes its steps from keyframe ``first`` to keyframe ``last``, one segment after another. The
-    odometry calibration is applied where it is known.
+    Each trajectory segment contributes its steps from keyframe ``first`` to keyframe ``last``, one segment after
+    another. The odometry calibration is applied where it is known.
     """
     return _core.odometry([segment.core for segment in segments], first, last, odometry_calibration_of(segments))
 
 
 def odometry_calibration_of(segments: Sequence[Segment]) -> Array | None:
-    """Return the odometry calibration (n, 12) of n segments, or None if none of them has one."""
+    """Return the odometry calibration (n, 12) of n trajectory segments, or None if none of them has one."""
     if all(segment.calibration is None for segment in segments):
         return None
     return np.array([NOMINAL_ODOMETRY if segment.calibration is None else segment.calibration for segment in segments])
@@ -109,7 +109,7 @@ class Trajectory:
         return self.core.has(odometry_row(m, self._stated))
 
     def add(self, odometry: Sequence[Odometry | Displacement]) -> float:
-        """Add odometry, and return the time in seconds from which measurements may belong to a different segment.
+        """Add odometry, and return the time from which measurements may belong to another trajectory segment.
 
         The result is infinity if no measurement is affected. Even odometry that arrives in order can begin a new
         segment, and a measurement at that exact time then belongs to the new segment.
@@ -120,7 +120,7 @@ class Trajectory:
         return since
 
     def replace(self, since: float, odometry: Sequence[Odometry | Displacement]) -> None:
-        """Replace the odometry that ends after ``since`` seconds, and rebuild the segments."""
+        """Replace the odometry that ends after ``since`` seconds, and rebuild the trajectory segments."""
         self.core.replace(since, [odometry_row(m, self._stated) for m in odometry])
         self._update_segments()
 
@@ -136,19 +136,19 @@ class Trajectory:
         return found
 
     def at(self, stamp: float) -> Segment | None:
-        """Return the newest segment that had begun by the time ``stamp``, or None."""
+        """Return the newest trajectory segment that had begun by the time ``stamp``, or None."""
         for segment in reversed(self.segments):
             if segment.key.begin <= stamp:
                 return segment
         return None
 
     def forget(self, before: int) -> None:
-        """Drop the odometry and segments that ended before the keyframe ``before``."""
+        """Drop the odometry and trajectory segments that ended before the keyframe ``before``."""
         self.core.forget(before)
         self._update_segments()
 
     def rewind(self, since: float) -> None:
-        """Drop the odometry that ended after ``since`` seconds, and rebuild the segments without it."""
+        """Drop the odometry that ended after ``since`` seconds, and rebuild the trajectory segments without it."""
         self.core.rewind(since)
         self._update_segments()
 

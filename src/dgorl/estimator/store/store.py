@@ -248,7 +248,7 @@ class MeasurementStore:
         return self._antennas[robot]
 
     def place(self, pose: RelativePose) -> tuple[SegmentKey, SegmentKey, float, float] | None:
-        """Return the segment keys and timestamps of both ends of a relative pose, or None if either lacks odometry."""
+        """Return the trajectory segments and timestamps of both robots of a relative pose, or None without odometry."""
         return find_pose_segments(pose, self.trajectories)
 
     def _has(self, m: Measurement) -> bool:

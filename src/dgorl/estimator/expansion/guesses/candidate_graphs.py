@@ -184,7 +184,8 @@ def near_best(step: Step, graph: HypothesisGraph, optima: Optima) -> Array:
 def rigid_shapes(step: Step, union: Component, components: Sequence[Component]) -> Component:
     """Return the trajectories that the search moves as rigid shapes.
 
-    An unmerged segment takes its shape from odometry alone, and a merged component keeps its poses in ``union``.
+    A single robot takes its shape from odometry alone, and a group with known relative poses keeps its poses in
+    ``union``.
     """
     singles = {}
     for key in (c.segments[0] for c in components if len(c.sequences) == 1):
@@ -223,13 +224,13 @@ def fresh_component(step: Step, component: Component, base: int) -> Component:
 
 
 def side_by_side(components: Sequence[Component]) -> Component:
-    """Combine several components into one without aligning them, so that each keeps its own frame."""
+    """Combine several groups of robots into one without aligning them, so that each keeps its own frame."""
     sequences = {key: s for component in components for key, s in component.sequences.items()}
     return Component(sequences, tuple(prior for component in components for prior in component.priors))
 
 
 def _make_random_stream(shapes: Shapes, number: int) -> Random:
-    """Return a random generator that depends only on the configured seed, the checkpoint and ``number``.
+    """Return a random generator that depends only on the configured seed, the time of the search and ``number``.
 
     NumPy's generator would add 6 MB to every robot's process for only a few draws.
     """
