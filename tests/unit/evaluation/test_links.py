@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import csv
+from pathlib import Path
+
 import numpy as np
 import pytest
 
 from dgorl import Configuration
+from dgorl.cli.main import main
 from dgorl.configuration import merge
 from dgorl.estimate import Edge, LinkState
 from dgorl.evaluation.links import describe_left_out, describe_outlier_links, links
 from dgorl.evaluation.output import links_lines
 from dgorl.evaluation.records import collect
+from dgorl.logs.log import Log, in_order
+from dgorl.measurements import Odometry, Range, Start
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
@@ -81,3 +87,20 @@ def test_ranges_that_were_left_out_are_counted_for_each_link() -> None:
         "The estimator left out 1 range as stale repeats of an earlier value: 1 between r1 and r3.",
     ]
     assert describe_left_out(links(edges(np.zeros(5)))) == []
+
+
+def test_a_run_reports_an_nlos_burst(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """Twenty ranges in a row are 1.5 m too long."""
+    stamps = np.arange(1, 161) / 10
+    distances = 4.0 + 0.05 * np.random.default_rng(2).normal(size=160) + 1.5 * ((stamps > 6) & (stamps <= 8))
+    ranges = [Range("r2", "r1", t, d) for t, d in zip(stamps.tolist(), distances.tolist(), strict=True)]
+    odometry = [Odometry(robot, k / 2, (k + 1) / 2, 0.2, 0.0) for robot in ("r1", "r2") for k in range(32)]
+    starts = {"r1": Start(0.0, (0.0, 0.0, 0.0)), "r2": Start(0.0, (4.0, 0.0, 0.0))}
+    log = Log(Path("lab"), ("r1", "r2"), in_order([*odometry, *ranges]), starts=starts)
+    monkeypatch.setattr("dgorl.cli.commands.run.read", lambda *_: log)
+    assert main(["run", "lab", "--initial", "known", "--no-report", "-o", str(tmp_path)]) == 0
+    (row,) = csv.DictReader((tmp_path / "links.csv").read_text().splitlines())
+    assert (row["nlos"], row["stale"], row["recorded"]) == ("20", "0", "160")
+    assert "left out 20 ranges as NLOS" in capsys.readouterr().out
