@@ -88,9 +88,12 @@ def formation_labels(window: Window, poses: Array) -> Indices | None:
     lever = np.hypot(delta[:, 0], delta[:, 1]) * (BLOCK - step)  # A heading error displaces the rest of the block.
     np.add.at(variance, (block, owner[i]), (noise[:, 0, 0] + noise[:, 1, 1] + noise[:, 2, 2] * lever**2) / 2)
     paths = moves.cumsum(axis=2)
-    is_moving = np.abs(paths).max(axis=2) > motion_threshold(variance)
+    extent = np.abs(paths).max(axis=2)
+    is_moving = extent > motion_threshold(variance)
     apart = np.abs(paths[:, :, None] - paths[:, None]).max(axis=3)
     rigid = apart <= motion_threshold(variance[:, :, None] + variance[:, None])
+    # Slow robots hardly move apart in one block even if they drive in different directions.
+    rigid &= apart < OBSERVABILITY.max_offset_ratio * np.minimum(extent[:, :, None], extent[:, None])
     rigid &= is_moving[:, :, None] & is_moving[:, None] & np.tri(count, k=-1, dtype=bool)
     lasting = np.zeros_like(rigid)
     for first in range(len(rigid) - OBSERVABILITY.formation_blocks + 1):
