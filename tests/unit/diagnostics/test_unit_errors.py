@@ -151,6 +151,7 @@ def test_a_fast_robot_gets_advice_on_the_speed_limit(team: Log) -> None:
         changed(team, Odometry, lambda m: replace(m, v=5 * m.v)), Range, lambda m: replace(m, range=5 * m.range)
     )
     fast = replace(fast, truth={robot: rows * [1.0, 5.0, 5.0, 1.0] for robot, rows in team.truth.items()})
-    result = problems(fast)
+    starts = {robot: replace(s, pose=(5 * s.pose[0], 5 * s.pose[1], s.pose[2])) for robot, s in team.starts.items()}
+    result = problems(replace(fast, starts=starts))
     assert len(result) == 3
     assert all(advice.startswith("if that is real, set `motion: {maximum_speed: 2.5}`") for _, advice in result), result
