@@ -109,6 +109,7 @@ class Feed:
         self._order = count()
         self._late_before, self._late_since = inf, inf  # Bundles restored at startup do not wait.
         self._had_stopped = False
+        self._updated = -inf
         self._revised = -inf
         """The time in seconds of the last update for which past results were allowed to be recomputed."""
         self._accepted: dict[tuple[str, int], Ranges] = {}
@@ -290,7 +291,10 @@ class Feed:
         """
         self._late_since = min(self._late_since, now) if late else inf
         before, self._late_before = self._late_before, late
-        return late <= before or now - self._late_since >= LATE_BATCH_S
+        # After a long pause between updates, the batch has already been collected. Waiting again would make a busy
+        # agent compute all missed checkpoints twice, first without their data.
+        previous, self._updated = self._updated, now
+        return late <= before or now - min(self._late_since, previous) >= LATE_BATCH_S
 
     def _would_leave_gap(self, queued: _Queued, now: float) -> bool:
         """Return whether a missing earlier bundle would leave a gap in the odometry before this one."""

@@ -386,7 +386,7 @@ class _Process:
             from dgorl.live.transport.faults import Faulty  # Only `dgorl fleet` injects faults.
 
             when = self.now if setup.pace is None else setup.pace.recording
-            self.transport = Faulty(self.network, setup.robot, setup.faults, when)
+            self.transport = Faulty(self.network, setup.robot, setup.faults, when, self.now)
 
     def _check_interfaces(self, network: NetworkTransport) -> None:
         """Join the network as soon as an interface has an address, and warn until then. Raises NetworkError."""

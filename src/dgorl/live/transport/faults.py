@@ -89,14 +89,22 @@ class Faulty:
     """Wraps a transport and applies faults to the messages that ``robot`` receives.
 
     ``now`` returns the time in which partitions are specified, which may differ from the inner transport's clock. The
-    arrival time of a message includes its delay.
+    arrival time of a message includes its delay. If the inner transport's ``clock`` is given, the time that a message
+    has waited for a poll counts toward that delay.
     """
 
-    def __init__(self, transport: Transport, robot: str, faults: Faults, now: Callable[[], float]) -> None:
+    def __init__(
+        self,
+        transport: Transport,
+        robot: str,
+        faults: Faults,
+        now: Callable[[], float],
+        clock: Callable[[], float] | None = None,
+    ) -> None:
         self.robot, self.faults = robot, faults
         self.cut = 0
         """The number of messages that were dropped."""
-        self._inner, self._now = transport, now
+        self._inner, self._now, self._clock = transport, now, clock
         self._links: dict[str, Random] = {}
         self._order = count()
         self._in_flight: list[tuple[float, int, Received]] = []
@@ -113,9 +121,10 @@ class Faulty:
         """Return the messages whose delay has passed."""
         now = self._now()
         for message in self._inner.poll():
+            waited = 0.0 if self._clock is None else max(self._clock() - message.at, 0.0)
             for late in self._delays(message.sender, now):
                 arriving = message._replace(at=message.at + late)
-                heapq.heappush(self._in_flight, (now + late, next(self._order), arriving))
+                heapq.heappush(self._in_flight, (now - waited + late, next(self._order), arriving))
         arrived = []
         while self._in_flight and self._in_flight[0][0] <= now:
             arrived.append(heapq.heappop(self._in_flight)[2])

@@ -114,3 +114,12 @@ def test_clocks_and_bounded_queues() -> None:
         a.send("digest", b"x")
     assert b.traffic.dropped == 5
     assert len(b.poll()) == QUEUE
+
+
+def test_waiting_for_a_poll_counts_toward_the_delay() -> None:
+    air = Air()
+    sender, inner = air.transport("r1"), air.transport("r2")
+    receiver = Faulty(inner, "r2", Faults(delay=(0.3, 0.3)), lambda: air.now, lambda: air.now)
+    sender.send("digest", b"x")
+    air.now = 1.0
+    assert [message.at for message in receiver.poll()] == [0.3]

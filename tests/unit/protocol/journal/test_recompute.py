@@ -181,3 +181,13 @@ def test_future_bundles_take_bounded_memory(monkeypatch):
     assert feed.due(10_300.0 + lost - 0.5, takes_late=True) == ()
     (first,) = feed.due(10_300.0 + lost, takes_late=True)
     assert first == bundle_at(300 + lost, 10_300.0 + lost), "the newest were kept"
+
+
+def test_bundles_that_became_late_while_the_agent_was_busy_do_not_wait_again():
+    feed = Feed(Configuration())
+    assert feed.due(0.5, takes_late=True) == ()
+    rows = [Odometry("r2", k / 2, (k + 1) / 2, 0.3, 0.0) for k in range(30)]
+    bundles = tuple(seal(Bundle("t", "r2", 7, k, 0, row.end, (row,)), UNSIGNED) for k, row in enumerate(rows))
+    for bundle in bundles:
+        feed.offer(bundle)
+    assert feed.due(15.0, takes_late=True) == bundles
