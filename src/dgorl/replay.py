@@ -146,7 +146,7 @@ class Replay:
         return self._make(configuration, around, beside)
 
     def _team_time(self, team: TeamEstimator, now: float) -> float:
-        """Convert a time on the recording robot's clock to team time, as far as the clock offset is known."""
+        """Convert a time on the recording robot's clock to the team's common clock. Without a known offset, keep it."""
         if self._clock is None or not isinstance(team, Team | ClockedTeam):
             return now
         converted = team.team_now(*self._clock, now)
@@ -154,7 +154,7 @@ class Replay:
 
 
 def _add_part(team: TeamEstimator, part: Part) -> None:
-    """Give an estimator a batch of measurements, together with the clock measurements that came with it."""
+    """Give an estimator a batch of measurements, and the message timings from which it estimates clock offsets."""
     if part.clock is None or not isinstance(team, Team | ClockedTeam):
         for measurement in part.measurements:
             team.add(measurement)
@@ -204,7 +204,10 @@ def _schedule(log: Log, configuration: Configuration) -> tuple[list[range], list
 
 
 def _steps_at(measurements: Sequence[Measurement], times: Iterable[float]) -> Iterator[LiveStep]:
-    """Yield one step per update time, with the sorted measurements that have become available since the last one."""
+    """Yield, for each update time, the measurements that have become available since the previous update.
+
+    ``measurements`` must be sorted by the time at which they become available.
+    """
     end = 0
     for now in times:
         begin = end

@@ -95,7 +95,7 @@ def _parse_partition(text: str, robots: Sequence[str]) -> StoredPartition:
 
 
 def _parse_interval(text: str, option: str) -> tuple[float, float]:
-    """Parse FROM-TO, or a single number that stands for both."""
+    """Parse a range of seconds such as ``0.1-0.5``. A single number gives both ends."""
     number = r"\d+\.?\d*|\.\d+"
     match = re.fullmatch(rf"({number})(?:-({number}))?", text)
     low, high = (float(match[1]), float(match[2] or match[1])) if match else (1.0, 0.0)

@@ -55,7 +55,7 @@ class Watcher:
             yield
 
     def _has_epoch_change(self) -> bool:
-        """Return whether a robot's epoch number changed, which means either a restart or two machines with one name."""
+        """Return whether a robot seems to have restarted, which may also mean that two machines use the same name."""
         return any(seen.returns and not seen.has_duplicate for seen in self.watch.robots.values())
 
     def meet(self, seconds: float) -> None:

@@ -77,9 +77,9 @@ Map = Mapping[str, Array]
 
 
 def _maps(log: Log, configuration: Configuration, names: Sequence[str]) -> Iterator[Sequence[Map]]:
-    """Replay the beginning of the log without known beacon positions, and yield the estimates at each checkpoint.
+    """Run the estimator on the beginning of the log as if no beacon position were known, and yield what it finds.
 
-    Each item has one ``Map`` per robot, which holds the positions of the beacons that this robot has located.
+    There is one item every 5 s. It holds, for each robot, the beacon positions that this robot has determined.
     """
     until = _trial_end(log, names)
     beginning = replace(log, measurements=tuple(m for m in log.measurements if known_at(m) <= until))
@@ -92,7 +92,10 @@ def _maps(log: Log, configuration: Configuration, names: Sequence[str]) -> Itera
 
 
 def _trial_end(log: Log, names: Sequence[str]) -> float:
-    """Return the time at which the replay for locating the beacons ends, allowing for beacons that are reached late."""
+    """Return the time up to which the log must be replayed to estimate the positions of the beacons ``names``.
+
+    This is shortly after the last of them is first measured, within a limit on the replay's length.
+    """
     begin = min(map(known_at, log.measurements))
     first = dict[str, float]()
     for m in log.measurements:

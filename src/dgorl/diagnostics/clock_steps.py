@@ -1,4 +1,4 @@
-"""Finds out whether a gap in a robot's odometry is really a step of its clock.
+"""Finds out whether a gap in a robot's odometry is really a forward jump of its clock.
 
 If the robot kept driving during the gap, the ranges after it fit the odometry as recorded. If the clock was set, they
 fit only after the gap is taken out of the timestamps. Each fit has a free relative pose, so the test depends neither on
@@ -44,7 +44,7 @@ class ClockStep:
 def clock_steps(
     trajectories: Mapping[str, Trajectory], ranges: Sequence[Range], configuration: Configuration
 ) -> list[ClockStep]:
-    """Return the odometry gaps that are clock steps, sorted by robot and time."""
+    """Return the odometry gaps that are really forward jumps of a robot's clock, sorted by robot and time."""
     ranging = configuration.ranging
     distances = [Distance(m.robot, m.peer, m.stamp, ranging.scale * m.range + ranging.offset) for m in ranges]
     found = []
@@ -60,7 +60,7 @@ def clock_steps(
 def _test_gap(
     robot: str, trajectories: Mapping[str, Trajectory], own: Sequence[Distance], start: float, end: float
 ) -> ClockStep | None:
-    """Return the clock step that explains the odometry gap from ``start`` to ``end``, or None if there is none."""
+    """Return the clock jump that explains the odometry gap from ``start`` to ``end``, or None if there is none."""
     length = end - start
     recorded = [(m.stamp, m.stamp) for m in own]
     odometry_stepped = [(m.stamp + length, m.stamp) for m in own]

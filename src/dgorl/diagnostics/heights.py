@@ -46,7 +46,7 @@ Pair = tuple[str, str]
 
 
 def check_heights(log: Log, configuration: Configuration) -> Iterator[Finding]:
-    """Report heights that are not used, and ranges that contradict the known heights."""
+    """Report height data that the estimator cannot use, and ranges that do not fit the robots' assumed heights."""
     heights = heights_of(log.measurements)
     used = any(isinstance(m, Range | Rssi) for m in log.measurements)
     if heights and not used:
@@ -64,7 +64,7 @@ def check_heights(log: Log, configuration: Configuration) -> Iterator[Finding]:
 
 
 def _height_error(log: Log, configuration: Configuration, heights: Mapping[str, Heights]) -> float:
-    """Return how far the ranges put the robots from their known heights in meters, or 0 without evidence."""
+    """Return by how many meters the ranges suggest that the robots' assumed heights are wrong, or 0 if they do not."""
     planar = _planar_distances(log, configuration, heights)
     table = np.concatenate([np.zeros((0, 4)), *_third_eigenvalues(log, planar)])
     if len(table) < FEWEST:
@@ -76,9 +76,10 @@ def _height_error(log: Log, configuration: Configuration, heights: Mapping[str, 
 
 
 def _bias(raised: Array, by_bias: Array) -> Array:
-    """Return the common range bias in meters (1,) that best explains the apparent deviations from a plane.
+    """Return the constant range bias (1,) in meters that best explains why the robots do not seem to lie in a plane.
 
-    ``raised`` holds the third eigenvalues of the distance matrices, and ``by_bias`` their derivatives by the bias.
+    ``raised`` holds the third eigenvalues from multidimensional scaling of the ranges, which are zero on a plane.
+    ``by_bias`` holds their derivatives with respect to the bias.
     """
     return np.atleast_1d(by_bias @ raised / (by_bias @ by_bias))
 

@@ -143,7 +143,7 @@ def _first_ranges(log: Log, configuration: Configuration) -> dict[Pair, _FirstRa
 
 
 def _first_trajectories(log: Log, motion: Motion) -> dict[str, Trajectory]:
-    """Integrate each robot's odometry from its initial pose until its first gap or new epoch, as far as is needed."""
+    """Dead reckon the beginning of each robot's path from its initial pose, stopping at an odometry gap or restart."""
     until = max((start.stamp for start in log.starts.values()), default=0.0) + _FIRST_S
     steps = defaultdict[str, list[Movement]](list)
     for m in log.measurements:

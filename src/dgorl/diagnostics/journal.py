@@ -25,7 +25,10 @@ MIN_FREE_BYTES = 2 * LIMIT
 
 
 def check_journal(path: Path) -> tuple[Finding, ...]:
-    """Check a robot's journal: its integrity, its content, its ``-mark`` file and the free disk space."""
+    """Check a robot's journal (the SQLite file that its agent records) for damage, content and free disk space.
+
+    The companion file, whose name ends in ``-mark``, is checked too.
+    """
     return tuple(_all(path))
 
 
@@ -98,7 +101,7 @@ def _bundles(found: Contents) -> Iterator[Finding]:
 
 
 def _locked(path: Path) -> bool:
-    """Return whether an agent is using the journal, which it shows by locking the journal's ``-mark`` file."""
+    """Return whether a running agent is writing the journal, in which case it holds a lock on the file PATH-mark."""
     try:
         mark = os.open(path.with_name(path.name + "-mark"), os.O_RDONLY | os.O_CLOEXEC)
     except OSError:

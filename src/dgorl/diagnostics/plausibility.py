@@ -167,7 +167,10 @@ def _ranges(ranges: Sequence[Range], configuration: Configuration) -> Iterator[F
 
 
 def _scaled_sigma(ranges: Sequence[Range], configuration: Configuration, scale: float) -> str:
-    """Return the ``sigma`` setting to suggest with a range scale, because the scale does not apply to sigma."""
+    """Return the text ", sigma: X" to append to advice on rescaling ranges, or "" if no such advice is needed.
+
+    The range scale setting does not rescale the σ that the measurements report, so σ must then be set as well.
+    """
     stated = [m.sigma for m in ranges if m.sigma is not None]
     sigma = scale * float(np.median(stated)) if stated else 0.0
     return f", sigma: {sigma:.2g}" if configuration.ranging.sigma is None and sigma >= _BEST_SIGMA_M else ""

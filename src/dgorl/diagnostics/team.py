@@ -223,7 +223,7 @@ def _files(heard: Heard) -> Iterator[Finding]:
 
 
 def _message_problems(heard: Heard, seen: Seen) -> Iterator[Finding]:
-    """Report invalid messages and repeated restarts of one robot."""
+    """Report whether one robot's messages are rejected, its agent keeps restarting, or two robots use its name."""
     if seen.has_duplicate:
         what = (
             f"two robots use the name {seen.robot}: their messages alternated {seen.turns} times in {heard.seconds:g} s"
@@ -263,7 +263,7 @@ def _own_reports(seen: Seen, team: Collection[str]) -> Iterator[Finding]:
 
 
 def _lateness(heard: Heard, there: Collection[str]) -> Iterator[Finding]:
-    """Report the robots that are on the network but whose newest odometry is outdated at every peer."""
+    """Report the robots that are on the network, but whose odometry has stopped or reaches all other robots late."""
     ahead = clocks_ahead(heard.team, heard.watch, heard.now)
     for robot in there:
         if heard.team.configuration.clock == "shared" and robot in ahead and abs(ahead[robot][0]) > CLOCK_TOLERANCE_S:

@@ -26,7 +26,7 @@ ByRobot = Mapping[str, Sequence[Measurement]]
 
 
 def check_time_units(log: Log) -> Iterator[Finding]:
-    """Report a kind of measurement whose timestamps span 1e3, 1e6 or 1e9 times as long as the others."""
+    """Report sensors whose timestamps seem to be in ms, µs or ns, judging by the time span of the other data."""
     kinds: dict[str, set[float]] = defaultdict(set)
     for m in log.measurements:
         if not isinstance(m, RelativePose):

@@ -101,7 +101,10 @@ def describe_outlier_links(rows: Iterable[Mapping[str, Any]]) -> list[str]:
 
 
 def describe_left_out(rows: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Return one sentence on the NLOS ranges and one on the stale ranges in the rows of :func:`links`, if any."""
+    """Tell the user how many ranges were left out as non-line-of-sight, and how many as repeats of an old value.
+
+    ``rows`` holds the statistics of each pair of robots. Returns one sentence for each cause that occurred.
+    """
     found = []
     for column, reason in LEFT_OUT_REASONS.items():
         counts = Counter({f"{row['robot']} and {row['peer']}": row[column] for row in rows if row[column]})

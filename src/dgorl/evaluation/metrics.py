@@ -58,10 +58,10 @@ def bound_95(record: PairRecord) -> Array:
 
 
 def nees_per_tick(records: Sequence[PairRecord]) -> tuple[Array, Array, NDArray[np.int64]]:
-    """Return the update times, the mean pose NEES of the tracked pairs at each of them, and the number of those pairs.
+    """Return the update times, the mean pose NEES over robot pairs at each of them, and the number of those pairs.
 
-    NEES is the normalized estimation error squared. Pairs of one team share errors, so the band from :func:`nees_band`
-    for that number is too narrow.
+    NEES is the normalized estimation error squared. Only pairs with the status ``tracked`` count. Pairs of one team
+    share errors, so the interval from :func:`nees_band` for that number is too narrow.
     """
     stamps, values = _pool(records, lambda r: r.t, _tracked), _pool(records, nees, _tracked)
     t, tick, count = np.unique(stamps, return_inverse=True, return_counts=True)
@@ -82,7 +82,7 @@ def nees_band(count: int, dof: int = 3, level: float = 0.95) -> tuple[float, flo
 def predicted_over_measured(records: Sequence[PairRecord]) -> float | None:
     """Return the position RMSE that the covariances predict, divided by the measured RMSE.
 
-    Only located updates count. A value below 1 means that the estimator is overconfident.
+    Only updates at which the peer's position is known count. A value below 1 means that the estimator is overconfident.
     """
     predicted = _pool(records, lambda r: r.covariance[:, 0, 0] + r.covariance[:, 1, 1], _located)
     measured = _pool(records, _squared_position, _located)
@@ -105,13 +105,16 @@ def bootstrap_rmse(
 
 
 def time_to_track(record: PairRecord) -> float | None:
-    """Return the time in seconds from the first update until the peer is located, or None if it never is."""
+    """Return the seconds from the first update until the peer's position is first known, or None if it never is."""
     located = np.flatnonzero(record.located)
     return float(record.t[located[0]] - record.t[0]) if len(located) else None
 
 
 def summarize(records: Records) -> dict[str, Any]:
-    """Return the ``ticks``, ``team`` and ``egos`` entries of summary.json. Their keys are a stable interface."""
+    """Return the metrics of a run for summary.json: on its updates, for the whole team and for each observing robot.
+
+    The keys (``ticks``, ``team``, ``egos`` and those below them) are a stable interface.
+    """
     egos = {}
     for ego in records.egos:
         peers = records.of(ego)

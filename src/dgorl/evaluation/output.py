@@ -136,7 +136,7 @@ def hypotheses_lines(record: PairRecord) -> Iterator[str]:
 
 
 def formation_lines(formations: Iterable[TeamFormation]) -> Iterator[str]:
-    """Yield the lines of ``formation.csv``: the measurement graph at each checkpoint, with its observability test."""
+    """Yield the lines of ``formation.csv``: which robots measure each other, and the observability test, every 5 s."""
     yield FORMATION_HEADER
     for formation in formations:
         verdict = [str(formation.components), str(formation.rank), str(formation.needed_rank)]
@@ -146,7 +146,7 @@ def formation_lines(formations: Iterable[TeamFormation]) -> Iterator[str]:
 
 
 def calibration_lines(calibrations: Iterable[TeamCalibration]) -> Iterator[str]:
-    """Yield the lines of ``calibration.csv``: the estimated calibration parameters at each checkpoint."""
+    """Yield the lines of ``calibration.csv``: the sensor calibration that was estimated online, every 5 s."""
     yield CALIBRATION_HEADER
     for calibration in calibrations:
         for row in as_rows(calibration):

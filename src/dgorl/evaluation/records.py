@@ -196,8 +196,8 @@ def graphs_of(estimates: Iterable[Estimate]) -> list[OptimizedGraph]:
 def truth_at(truth: Mapping[str, Array], robot: str, t: Array) -> Array:
     """Interpolate a robot's true pose T_log_robot at the times ``t`` of shape (T,), and return shape (T, 3).
 
-    The result is NaN outside the ground truth and inside gaps longer than ``MAXIMUM_GAP``. Headings are interpolated
-    along the shorter arc. ``world`` is at the origin.
+    The result is NaN outside the ground truth and inside gaps longer than 1 s. Headings are interpolated along the
+    shorter arc. ``world`` is at the origin.
     """
     if robot == WORLD:
         return np.zeros((len(t), 3))

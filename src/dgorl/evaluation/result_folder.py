@@ -57,7 +57,7 @@ def log_of(folder: Path) -> Path | None:
 
 
 def unrecorded_results(folder: Path) -> Iterator[Path]:
-    """Yield the result files of a DGORL release that kept no manifest.
+    """Yield the result files of an older DGORL release, which did not keep a list of the files that it wrote.
 
     A file is recognized only if summary.json accounts for its name, it starts like a file of that kind, and it was
     written at about the same time as summary.json.

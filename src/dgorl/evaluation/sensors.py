@@ -23,10 +23,10 @@ NOISE = "_noise"
 
 
 class Setting(NamedTuple):
-    """The setting that corresponds to a calibration parameter.
+    """The configuration setting that a parameter of the online calibration corrects.
 
-    A difference above ``threshold`` is reported. ``corrected`` computes the new setting from the configured setting and
-    the estimated parameter.
+    The user is told if the correction exceeds ``threshold``. ``corrected`` computes the new setting from the configured
+    setting and the estimated parameter.
     """
 
     section: str
@@ -72,7 +72,8 @@ def plural_name(kind: str) -> str:
 def describe_unexpected_noise(rows: Iterable[Mapping[str, Any]]) -> list[tuple[str, str]]:
     """Return an observation and advice for each sensor whose noise is much higher or lower than the settings assume.
 
-    ``rows`` come from :func:`as_rows`. The median factor of each kind is used if it differs significantly from 1.
+    ``rows`` come from :func:`as_rows`. Each kind of sensor is judged by its median ratio of estimated to configured
+    noise.
     """
     kinds: dict[str, list[tuple[float, float]]] = {}
     for row in rows:

@@ -51,8 +51,9 @@ class Part:
 class LiveStep:
     """One update of a live robot, at the time ``now`` on its own clock, in seconds.
 
-    ``admitted`` holds the batches of measurements that the robot accepted since its previous update. ``started`` is the
-    robot's clock if its agent started at this update and has no earlier measurements, and None otherwise.
+    ``admitted`` holds the batches of measurements that the robot accepted since its previous update. ``started`` is
+    None unless the agent started at this update with no earlier measurements. It then identifies the robot's clock, by
+    the robot's name and its epoch (one run of a robot's odometry, between restarts).
     """
 
     now: float
@@ -62,7 +63,7 @@ class LiveStep:
 
 @dataclass(frozen=True)
 class Live:
-    """The updates of one live robot. A replay follows them instead of the timestamps of the measurements."""
+    """The updates that one live robot recorded, so that a replay can deliver each measurement when it arrived."""
 
     robot: str
     steps: tuple[LiveStep, ...]

@@ -95,7 +95,7 @@ def check_replaceable(path: Path) -> None:
 
 
 def _earlier_output(path: Path) -> list[Path]:
-    """Return the settings file and figure if an earlier release, which kept no manifest, wrote them."""
+    """Return the settings file at ``path`` and its figure if an older DGORL wrote them, so they may be replaced."""
     if not (path.is_file() and path.read_text("utf-8", "replace").startswith(EARLIER_HEADER)):
         return []
     # That release saved its figure with matplotlib right after the settings. Any other image belongs to the user.

@@ -96,7 +96,10 @@ def main(options: Options) -> None:
 
 
 def fleet_of(options: Options) -> Fleet:
-    """Return the fleet that the options describe. Its working folder does not exist yet. Raises DgorlError."""
+    """Return the setup for running one agent process per robot, as the command's options describe it.
+
+    Its working folder is not created yet. Raises DgorlError for invalid options.
+    """
     log = _load_log(options)
     size_limits.FLEET_ROBOTS.check(len(log.robots), log.path, "replay a team of this size with `dgorl run`")
     changes = options.settings()

@@ -136,7 +136,7 @@ def _planned_files(sweep: bool) -> list[str]:
 
 
 def _earlier_output(folder: Path) -> list[Path]:
-    """Return the results of an earlier release, which kept no manifest but recorded its command in claims.json."""
+    """Return the files that an older release of ``dgorl paper`` wrote into the folder, so they may be replaced."""
     try:
         command = json.loads((folder / "claims.json").read_bytes())["setting"]["command"]
     except (OSError, ValueError, LookupError, TypeError, RecursionError):

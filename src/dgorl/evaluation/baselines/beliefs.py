@@ -54,7 +54,10 @@ def advance(belief: Belief, keyframe: int) -> Belief:
 
 
 def after_broadcast(belief: Belief) -> Belief:
-    """Return a robot's belief after it was sent to its peers. All of its error may then be correlated with theirs."""
+    """Return a robot's pose estimate after it was sent to the other robots.
+
+    The whole covariance then counts as possibly correlated with their errors.
+    """
     return replace(belief, dependent=belief.covariance, independent=np.zeros((3, 3)))
 
 

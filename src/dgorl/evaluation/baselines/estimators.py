@@ -34,9 +34,9 @@ def make(
 ) -> TeamEstimator:
     """Create an estimator for the robots of a log, without adding its measurements.
 
-    With ``initial="unknown"``, a baseline starts from the first poses that DGORL tracks. ``around`` names the robot
-    whose neighborhood DGORL estimates in a large team, and ``beside`` is another robot's estimator whose measurements
-    are shared. Baselines always estimate the whole team.
+    With ``initial="unknown"``, DGORL runs first and supplies a baseline's initial poses. In a large team, DGORL
+    estimates only the robots near the robot ``around``, and can share the stored measurements of the estimator
+    ``beside``. Baselines always estimate the whole team.
 
     Raises DgorlError for an unknown name, MissingExtraError for a missing package, and LogError if the log lacks an
     input that the estimator needs.

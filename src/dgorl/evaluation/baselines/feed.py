@@ -57,8 +57,9 @@ class MeasurementFeed:
     def new(self, now: float) -> list[PairMeasurement]:
         """Return the measurements that became usable since the last call, in time order.
 
-        A measurement is usable when the odometry of both robots covers its timestamp and its thinning interval has
-        ended. A measurement that is still unusable after 10 s is dropped.
+        A measurement is usable when the odometry of both robots covers its timestamp. If only one measurement per time
+        interval is kept, that interval must also have ended. A measurement that is still unusable after 10 s is
+        dropped.
         """
         segments = {segment.core.number: segment for segment in self._history.segments}
         found = [

@@ -30,7 +30,7 @@ NO_INITIAL_POSE = "no initial pose is known for its current odometry"
 
 @dataclass(frozen=True)
 class Beliefs:
-    """The beliefs of all robots at one time, and the reason for each robot that has none."""
+    """The Gaussian pose estimates of all robots at one time, and the reason for each robot that has none."""
 
     known: Mapping[str, Belief]
     missing: Mapping[str, str]

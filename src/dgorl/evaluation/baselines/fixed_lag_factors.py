@@ -29,10 +29,10 @@ from dgorl.times import LATE
 
 
 class MeasurementFactors:
-    """Converts the stored measurements between robots to GTSAM factors, using one per link and thinning interval.
+    """Converts the stored measurements between robots to GTSAM factors, at the same reduced rate as DGORL uses.
 
-    ``callbacks`` lists the kinds that use Python factors. Kinds with one-sided kernels always do, because GTSAM lacks
-    those kernels.
+    ``callbacks`` lists the kinds of measurement whose factors are written in Python. Kinds with a one-sided robust
+    kernel always are, because GTSAM lacks such kernels.
     """
 
     def __init__(self, gtsam: Any, history: MeasurementStore, callbacks: frozenset[str]) -> None:
@@ -54,7 +54,7 @@ class MeasurementFactors:
                 self._native(scalars, chains, additions)
 
     def _unused_rows(self, kind: str, table: Table, additions: SmootherInput, now: float) -> Rows:
-        """Return the measurements that the smoother has not used yet, at most one per link and thinning interval."""
+        """Return the measurements that the smoother has not used yet, downsampled for each robot pair as in DGORL."""
         # The last array element is for measurements that belong to no trajectory segment.
         size = len(self._history.numbers) + 1
         first, last, until = np.zeros(size, np.int64), np.full(size, -1), np.full(size, -np.inf)
@@ -129,10 +129,11 @@ class MeasurementFactors:
 
 
 def tangent(s: Scalars, poses: Array, radio: tuple[float, float]) -> tuple[Array, Array]:
-    """Return the ranges and σ (M,) of range factors that equal the measurements to first order at ``poses`` (N, 3).
+    """Approximate RSSI or 3D range measurements by planar ranges, which GTSAM has a native factor for.
 
-    If e is the residual and e′ its slope at the predicted horizontal distance d, the results are d - e/e′ and σ/e′. A
-    range between antennas at equal height is unchanged.
+    Returns ranges and σ (M,) that are equivalent to first order at ``poses`` (N, 3). If e is the residual and e′ its
+    slope at the predicted horizontal distance d, they are d - e/e′ and σ/e′. A range between antennas at equal height
+    is unchanged.
     """
     ab = se2.transform(poses[s.i], s.at_i[:, :2]) - se2.transform(poses[s.j], s.at_j[:, :2])
     d = np.maximum(np.hypot(ab[:, 0], ab[:, 1]), MINIMUM_DISTANCE)

@@ -164,10 +164,9 @@ class SmootherInput:
 
 
 def _block(keyframe: int) -> float:
-    """Return the timestamp that GTSAM gets for a keyframe, so that poses leave the window in blocks of 5 s.
+    """Return a keyframe's time rounded down to 5 s, so that GTSAM marginalizes old poses in blocks, as DGORL does.
 
-    This matches DGORL's checkpoints. It also keeps the newest poses at the root of the Bayes tree, which makes updates
-    and marginals cheap.
+    This also keeps the newest poses at the root of the Bayes tree, which makes updates and marginals cheap.
     """
     return floor(keyframe / KEYFRAMES_PER_SECOND / CHECKPOINT_INTERVAL) * CHECKPOINT_INTERVAL
 

@@ -90,7 +90,7 @@ class IntersectionTeam(SplitIntersectionTeam):
 
 
 def _rebase(s: PairMeasurement, broadcast: dict[str, Belief]) -> PairMeasurement:
-    """Express a late measurement relative to the keyframes of the current beliefs."""
+    """Attach a delayed measurement to the two robots' current keyframes, using their odometry since it was taken."""
     a, b = broadcast[s.a.key.robot], broadcast[s.b.key.robot]
     if a.keyframe == s.keyframe_a and b.keyframe == s.keyframe_b:
         return s
@@ -100,6 +100,6 @@ def _rebase(s: PairMeasurement, broadcast: dict[str, Belief]) -> PairMeasurement
 
 
 def _earlier_pose(belief: Belief, keyframe: int) -> Array:
-    """Return the pose (3,) at an earlier keyframe, in the frame of the belief's keyframe."""
+    """Return a robot's pose (3,) at an earlier keyframe relative to its pose in ``belief``, according to odometry."""
     then = replace(belief, keyframe=min(keyframe, belief.keyframe), pose=np.zeros(3))
     return se2.inverse(advance(then, belief.keyframe).pose)

@@ -35,9 +35,10 @@ REASON = "this baseline starts from DGORL's estimate, and DGORL does not track e
 
 
 class AfterTracking:
-    """Runs DGORL until the first robot tracks all of its peers, and then hands over to a baseline.
+    """Runs DGORL until the first robot knows every other robot's pose, and then starts a baseline from those poses.
 
-    Every peer is isolated until then. The baseline only receives measurements between robots that are taken afterward.
+    Until then, every peer has the status ``isolated``. The baseline only receives measurements between robots that are
+    taken afterward.
     """
 
     def __init__(self, baseline: TeamEstimator, robots: Sequence[str], configuration: Configuration) -> None:
@@ -54,7 +55,10 @@ class AfterTracking:
             self._baseline.add(measurement)
 
     def update(self, now: float) -> Any:
-        """Update DGORL until it tracks the whole team, and return the baseline's state at the time ``now``."""
+        """Update DGORL until it knows all poses, and the baseline after that.
+
+        Return the baseline's state at ``now``.
+        """
         if self._initializer is not None:
             estimated = self._initializer.view(self._robots[0], self._initializer.update(now), now)
             if all(peer in estimated and estimated[peer].status is Status.TRACKED for peer in self._robots[1:]):

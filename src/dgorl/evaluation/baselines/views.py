@@ -59,7 +59,7 @@ def _known_peer(robot: str, result: Relative, age: float, configuration: Configu
 
 
 def relative(own: Belief, other: Belief, *, bounded: bool) -> Relative:
-    """Return the pose of the robot ``other`` in the frame of ``own``, with its covariances.
+    """Return the pose of the robot ``other`` in the frame of the robot ``own``, with its uncertainty.
 
     With ``bounded``, the covariance allows for unknown correlation. The parts D that may be correlated are combined as
     D_own/ω + D_other/(1 - ω), at the ω that minimizes the determinant. Otherwise all covariances are simply added.
@@ -80,7 +80,10 @@ def relative(own: Belief, other: Belief, *, bounded: bool) -> Relative:
 
 
 def _relative_of(pose: Array, covariance: Array) -> Relative:
-    """Return a relative pose with both of its covariances, given its first-order covariance (3, 3)."""
+    """Combine a relative pose with two forms of its first-order covariance (3, 3).
+
+    One has second-order terms added, and the other is rotated into the tangent space of the pose.
+    """
     return Relative(pose, with_second_order(pose, covariance), rotate_covariance(-pose[2], covariance))
 
 

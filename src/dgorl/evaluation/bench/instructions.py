@@ -27,7 +27,10 @@ COUNTED = re.compile(r"==(\d+)== Collected\s*:\s*(\d+)")
 
 @dataclass(frozen=True)
 class UpdateInstructions:
-    """The CPU instructions of the median update, of an update with a checkpoint, and per second of log time."""
+    """CPU instruction counts of the estimator: the median update, the costliest one, and per second of log time.
+
+    The costliest update includes a checkpoint (the full optimization every 5 s).
+    """
 
     tick: float
     node: float
@@ -43,9 +46,9 @@ def count_instructions(graphs: Sequence[SolverGraph]) -> list[int]:
 
 
 def count_update_instructions(ticking: UpdateJob) -> UpdateInstructions:
-    """Count the instructions of the updates in one checkpoint interval.
+    """Count the CPU instructions of one robot's updates over 5 s, which include one full optimization.
 
-    Raises the same errors as :func:`count_instructions`.
+    Raises MissingExtraError if valgrind is not installed, and DgorlError if it fails.
     """
     each = _count([ticking])
     return UpdateInstructions(median(each), max(each), sum(each) / CHECKPOINT_INTERVAL)

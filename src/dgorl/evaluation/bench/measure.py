@@ -26,7 +26,10 @@ COUNTED = 2
 
 @dataclass(frozen=True)
 class Effort:
-    """The size of a benchmark run. ``sensor`` is the measurement type in the solver's graphs."""
+    """How many graphs and repeats a benchmark runs, and which other solvers (``peers``) it compares with.
+
+    ``sensor`` is the measurement type in the graphs.
+    """
 
     graphs: int
     repeats: int
@@ -55,7 +58,8 @@ class Outcome:
     """The result of a benchmark case.
 
     ``rows`` has the results of each graph or team, and ``solvers`` or ``ticks`` summarizes them. ``missing`` gives the
-    reason for each library that was not measured. ``figures`` is compared with the baseline.
+    reason for each library that was not measured. ``figures`` holds the costs that are checked for regressions against
+    a stored run.
     """
 
     solvers: tuple[SolverSummary, ...]
@@ -95,7 +99,7 @@ def measure_instructions(task: tuple[tuple[Case, ...], Effort]) -> Outcome:
 
 
 def _name(case: str, effort: Effort) -> str:
-    """Return the name under which a case is stored in the baseline. It includes any sensor other than range."""
+    """Return the key under which a benchmark case's result is stored: its name, plus the sensor unless it is range."""
     return case if effort.sensor == "range" else f"{case} {effort.sensor}"
 
 

@@ -34,8 +34,8 @@ WARM_UP_S = 40.0
 class UpdateRow:
     """The CPU time of robot r1's updates and the position RMSE of its peers, for one estimator on one simulated team.
 
-    The mean includes the checkpoints every 5 s, so it reflects the processor load. ``references`` is the total time in
-    multiples of the reference calculation.
+    The mean includes the full optimization every 5 s, so it reflects the processor load. ``references`` is the total
+    time divided by that of a fixed calculation, which makes machines comparable.
     """
 
     team: int
@@ -99,13 +99,16 @@ def _smoother(log: Log) -> _Estimator:
 
 
 def _configuration(log: Log, **changes: object) -> Configuration:
-    """Return the log's settings with the changes. The ranges are declared unbiased, as the other estimators assume."""
+    """Return the log's settings with ``changes`` applied, and with the range bias set to 0, as GTSAM assumes."""
     declared = merge(Configuration(), log.configuration, "the simulated log")
     return merge(declared, {"ranging": {"offset": 0.0}, **changes}, "the benchmark")
 
 
 def _replay(log: Log, contenders: Mapping[str, _Estimator]) -> tuple[dict[str, Array], dict[str, Array], Array]:
-    """Return each estimator's CPU times (T,) and errors (T, peers), and the times (T,) of the reference calculation."""
+    """Run the estimators on a log, and return each one's CPU times (T,) and position errors (T, peers).
+
+    The third result holds the CPU times (T,) of a fixed calculation, which show the machine's speed at each update.
+    """
     measurements = sorted([*known_starts(log), *log.measurements], key=known_at)
     stamps = log.truth[log.robots[0]][:, 0]
     spent: dict[str, list[float]] = {name: [] for name in contenders}

@@ -1,7 +1,7 @@
 """Evaluates the paper's claims, and this project's own targets, on the tables of trials.
 
-RMSE is pooled over robots, peers and the steps from ``FIRST`` on. It covers all updates with known initial poses, and
-the located updates with unknown ones. Intervals are 95 % bootstrap intervals over trials.
+RMSE is pooled over robots, peers and simulation steps from step 10 on. With unknown initial poses, it covers only peers
+whose position has been determined. Intervals are 95 % bootstrap intervals over trials.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from dgorl.se2 import Array
 
 
 def accuracy(errors: Columns) -> list[Claim]:
-    """Return the claims about RMSE, the Cramér–Rao bound and the variation between trials."""
+    """Evaluate the paper's claims about RMSE, the Cramér–Rao bound and the variation between trials."""
     known, unknown = TrialRows(errors, "known"), TrialRows(errors, "unknown")
     claims = []
     if len(known):
@@ -80,7 +80,7 @@ IMPROVEMENTS = {
 
 
 def comparison(errors: Columns) -> list[Claim]:
-    """Return the claims that compare the RMSE with each baseline, on the updates that both have."""
+    """Evaluate the paper's claims that DGORL has a lower RMSE than each baseline, where both have an estimate."""
     claims = []
     for initial in ("known", "unknown"):
         ours = TrialRows(errors, initial)
@@ -130,7 +130,11 @@ def _paired_sums(ours: TrialRows, theirs: TrialRows, what: str = "posed_square")
 
 
 def absolute(errors: Columns) -> list[Claim]:
-    """Return the claims about absolute error. The paper's 8 % is evaluated for both lengths that it may refer to."""
+    """Evaluate the paper's claims about the position error in the world frame.
+
+    The paper reports 8 % without saying of what, so the error is divided both by the side of the area and by the mean
+    distance between robots.
+    """
     rows = TrialRows(errors, "known")
     if not len(rows):
         return []
@@ -156,7 +160,7 @@ def absolute(errors: Columns) -> list[Claim]:
 
 
 def consistency(errors: Columns) -> list[Claim]:
-    """Return the claims about NEES and about the coverage of the 95 % ellipse."""
+    """Evaluate whether the covariances match the actual errors, by NEES and by the coverage of the 95 % ellipse."""
     rows = TrialRows(errors, "known")
     if not len(rows):
         return []
@@ -186,7 +190,11 @@ def consistency(errors: Columns) -> list[Claim]:
 
 
 def share_in_band(rows: TrialRows) -> Array:
-    """Return, for each pair, the share of updates whose mean NEES over the trials lies in its 95 % band."""
+    """Return, for each robot pair, the fraction of updates at which the covariance is consistent with the errors.
+
+    Consistent means that the normalized estimation error squared (NEES), averaged over the trials, lies in its 95 %
+    chi-square interval.
+    """
     robots = np.unique(rows["robot"])
     steps = np.unique(rows["step"])
     values = rows["nees_by_peer"].reshape(len(rows.seeds), len(robots), len(steps), -1)
@@ -197,7 +205,7 @@ def share_in_band(rows: TrialRows) -> Array:
 
 
 def effort(timings: Columns, robots: Sequence[Cost], solver: Sequence[Mapping[str, Any]]) -> list[Claim]:
-    """Return the claims about the CPU time of the solver, of one robot's process, and of an update."""
+    """Evaluate the paper's claims about the CPU time of the solver, of one robot's process, and of an update."""
     claims = list(_solver(solver))
     if robots:
         percent = np.array([cost.percent for cost in robots])

@@ -110,7 +110,7 @@ def _without_kernels(problem: Problem) -> Problem:
 
 
 def _weak_priors(window: Window, poses: Array) -> list[DensePrior]:
-    """Return a weak prior for the first pose of each segment that is not fixed."""
+    """Return a weak prior on the first pose of each trajectory that is not fixed, to keep the graph solvable."""
     information = np.diag(1.0 / np.square(VAGUE_SIGMA))
     free = [offset for offset, _, _ in window.layout.values() if not window.problem.fixed[offset]]
     return [DensePrior(-1, np.array([k]), poses[k : k + 1], information, np.zeros(3)) for k in free]

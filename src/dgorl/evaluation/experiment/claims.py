@@ -65,7 +65,7 @@ class TrialRows:
     def sums(self, *values: Array, where: Mask | None = None) -> Array:
         """Sum each of K columns within each trial, and return an array (trials, K).
 
-        ``where`` selects the rows to include. By default, these are the steps from ``FIRST`` on.
+        ``where`` selects the rows to include. By default, these are the simulation steps from step 10 on.
         """
         counted = self.late if where is None else where
         trial = np.searchsorted(self.seeds, self["seed"][counted])
@@ -85,14 +85,18 @@ def figure(sums: Array, statistic: Statistic, scale: float = 1.0) -> dict[str, A
 
 
 def relative_to_paper(estimate: dict[str, Any], papers: float) -> dict[str, Any]:
-    """Return the ``ratio`` and ``against`` fields of a Claim that compare a measured value with the paper's value."""
+    """Compare a measured ``estimate["value"]`` with the figure that the paper reports, ``papers``.
+
+    Returns keyword arguments for a Claim: the ratio of the two, and a label that says what it is relative to.
+    """
     return {"ratio": None if estimate["value"] is None else estimate["value"] / papers, "against": "the paper's figure"}
 
 
 def compare(claim: dict[str, Any], limit: str, is_met: Callable[[float], bool]) -> dict[str, Any]:
-    """Return the fields of a Claim that say whether a measured value meets the target that ``limit`` describes.
+    """Check whether the measured ``claim["value"]`` meets a target, and return keyword arguments for a Claim.
 
-    A note is added if the confidence interval includes the limit.
+    ``is_met`` tests a value, and ``limit`` is the target as text, such as "≤ 2.1 m". A note is added if the target lies
+    within the value's confidence interval.
     """
     value, low, high = claim["value"], claim.get("low"), claim.get("high")
     if value is None:

@@ -47,7 +47,7 @@ class Paper:
     sweep: bool = False
 
     def scenario(self, trial: int) -> Scenario:
-        """Return the scenario of one trial. It includes terrain, for the ``trn`` baseline."""
+        """Return the simulation of one trial. It includes terrain, for the terrain-relative navigation baseline."""
         return Scenario(seed=self.seed + trial, steps=self.steps, terrain=True)
 
     def plan(self) -> list[Trial]:
@@ -113,7 +113,7 @@ def combine(trials: Sequence[Trial], cache: FinishedTrials, folder: Path, name: 
 
 
 def _cost(trial: Trial) -> float:
-    """Estimate the relative duration of a trial. Initialization costs as much as five estimators."""
+    """Estimate a trial's run time in arbitrary units. Unknown initial poses add as much as five more estimators."""
     search = 5 if trial.initial == "unknown" else 0
     return float(trial.scenario.steps * trial.scenario.robots**1.5 * (len(trial.estimators) + search))
 

@@ -85,7 +85,7 @@ class Curve:
     sent: tuple[float, ...]
 
     def reached(self, share: float) -> tuple[int, float] | None:
-        """Return the rounds and bytes after which the cost stays within a fraction of the optimum, or None."""
+        """Return the rounds and bytes until the cost stays within the fraction ``share`` of the optimum, or None."""
         beyond = np.flatnonzero(~(np.abs(self.gap) <= share))
         first = int(beyond[-1]) + 1 if len(beyond) else 0
         return None if first == len(self.gap) else (first, self.sent[first])
@@ -113,9 +113,10 @@ def measure(setting: Setting) -> Curve:
 
 
 class GossipTeam:
-    """The default method: robots forward measurements, and each one optimizes the graph of those that it holds.
+    """Simulates DGORL's default way to distribute the work: robots forward raw measurements to one another.
 
-    ``sizes`` (n,) are the bytes of each robot's measurements.
+    Each robot optimizes the graph of the measurements that it has received. ``sizes`` (n,) are the bytes of each
+    robot's measurements.
     """
 
     def __init__(self, problem: Problem, owner: Indices, links: LinkMatrix, sizes: Array) -> None:
@@ -148,7 +149,10 @@ class GossipTeam:
                 self._announced[i, j] = before[j]
 
     def _optimum(self, held: LinkMatrix) -> Array:
-        """Optimize the factors between the robots whose measurements are held. All other poses stay fixed."""
+        """Return the poses that a robot computes when it has the measurements of only the robots that ``held`` marks.
+
+        The poses of all other robots keep their initial values.
+        """
         key = held.tobytes()
         if key not in self._solved:
             known = (self._owner < 0) | held[self._owner]
@@ -189,7 +193,7 @@ def _simulate_network(setting: Setting) -> tuple[Log, LinkMatrix]:
 
 
 def bundle_sizes(log: Log) -> Array:
-    """Return the size in bytes of each robot's measurements, as signed bundles."""
+    """Return the size in bytes of each robot's measurements, as the signed messages that would carry them."""
     sizes = []
     for robot in log.robots:
         bundler = Bundler("team", robot, 1)
@@ -201,7 +205,7 @@ def bundle_sizes(log: Log) -> Array:
 
 
 def uncertain_window(log: Log, seed: int) -> Window:
-    """Return the factor graph of a short log, with initial poses that are perturbed by ``START_SIGMA``."""
+    """Return the factor graph of a short log, with noise of 1.5 m and 0.1 rad added to the known initial poses."""
     history = MeasurementStore(merge(Configuration(), log.configuration, "the simulated log"))
     for measurement in [*known_starts(log), *log.measurements]:
         history.add(measurement)

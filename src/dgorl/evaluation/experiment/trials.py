@@ -112,11 +112,12 @@ def _bound(trial: Trial, log: Log, configuration: Configuration) -> Mapping[tupl
 
 
 def _errors(records: Records, bounds: Mapping[tuple[str, str], Array], log: Log, robot: str) -> Columns:
-    """Return one robot's error columns, summed over its peers at each update.
+    """Return one robot's estimation errors as table columns, summed over the other robots at each update.
 
-    The prefix of a column selects the peers. ``posed`` peers have a pose, and ``compared`` peers also have a finite
-    bound. ``located`` and ``tracked`` follow the status. ``wrong`` peers are located with an error above both 5σ and 2
-    m. ``nees_by_peer`` lists the peers in order of their names.
+    A column's prefix says which robots it sums over: ``posed`` those with an estimated pose, ``compared`` those that
+    also have a finite Cramér–Rao bound, ``located`` those with a known position, ``tracked`` those with a known
+    position and heading, and ``wrong`` located ones with an error above both 5σ and 2 m. ``nees_by_peer`` lists the
+    robots in order of their names.
     """
     t, none = records.stamps, np.full((len(records.stamps), 3, 3), np.nan)
     peers = [peer for peer in sorted(log.robots) if peer != robot]
@@ -158,7 +159,7 @@ def _sums(name: str, counts: NDArray[np.bool_], **values: Array) -> Columns:
 
 
 def _absolute(records: Records, log: Log) -> Mapping[str, Columns]:
-    """Return each robot's squared position error in the world frame, before and after aligning the run.
+    """Return each robot's squared position error in the world frame, with and without rigid alignment to the truth.
 
     The errors are NaN if the initial poses are unknown.
     """

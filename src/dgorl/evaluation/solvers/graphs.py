@@ -63,10 +63,11 @@ def team_graphs(count: int, seed: int, sensor: Sensor, shape: Shape) -> Iterator
 
 
 def solver_graphs(seed: int, sensor: Sensor, shape: Shape = PAPER) -> tuple[SolverGraph, ...]:
-    """Return one team's graph with two initial guesses.
+    """Return one simulated team's factor graph twice, with different initial guesses.
 
-    The "tracking" guess is the last checkpoint extended by odometry, as in an update. The "dead reckoning" guess uses
-    only the initial poses and odometry. Kernels and calibration are off, so that all solvers have the same factors.
+    The "tracking" guess is the previous solution extended by odometry, as in normal operation. The "dead reckoning"
+    guess uses only the initial poses and odometry. Robust kernels and calibration are off, so that all solvers have the
+    same factors.
     """
     scenario = Scenario(
         robots=shape.robots,

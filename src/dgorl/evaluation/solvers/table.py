@@ -19,7 +19,7 @@ class SolverRow:
     """One solver on one graph. Times are medians over the repeats, in milliseconds of CPU time.
 
     ``off`` is the relative difference from the optimal cost. ``marginals_ms`` is None if the solver cannot compute
-    marginals. ``references`` is the total time in multiples of the reference calculation.
+    marginals. ``references`` is the total time divided by that of a fixed calculation, which makes machines comparable.
     """
 
     graph: int

@@ -107,7 +107,7 @@ def _weight(s: Scalars, poses: Array, problem: Problem) -> Array:
 
 
 def edge_information(b: Bars, pair: tuple[int, int]) -> Array:
-    """Return the information (3, 3) that a pair's ranges give about the second robot's pose, with the first fixed."""
+    """Return the Fisher information (3, 3) that the ranges between two robots give about their relative pose."""
     return _edge_information(b, pair, *b.rows())
 
 
@@ -138,10 +138,10 @@ def edge_ranks(b: Bars, tolerance: float = EXACT) -> dict[tuple[int, int], int]:
 
 @dataclass(frozen=True)
 class Geometry:
-    """The rank of the rigidity matrix, and the motions that change no range to first order.
+    """The rank of the ranges' Jacobian (the rigidity matrix), and the team motions that the ranges cannot detect.
 
-    ``null`` (k, n, 3) holds orthonormal twists of every robot about its current position, along the axes of the bars'
-    frame. Headings are multiplied by ``scale``. The reference robot's twist is zero.
+    ``null`` (k, n, 3) holds k orthonormal motions, each as a twist of every robot about its current position, along the
+    axes of the common frame. Headings are multiplied by ``scale``. The reference robot's twist is zero.
     """
 
     rank: int

@@ -60,8 +60,9 @@ class Excitation:
 
     ``information`` is the Fisher information, corrected for odometry noise, about all robots relative to ``names[0]``,
     for right perturbations and with lengths in units of ``scale`` meters. ``smallest`` is its smallest eigenvalue.
-    ``margin`` is the fraction of the weakest information that is not caused by noise, for measurements as precise as
-    odometry. The two can differ in sign.
+    ``margin`` is the fraction of the information in the least observable direction that comes from real motion rather
+    than odometry noise, if the measurements were as precise as odometry. ``smallest`` and ``margin`` can differ in
+    sign.
     """
 
     names: tuple[str, ...]
@@ -116,16 +117,17 @@ def excited(
 
 
 def _debiased(head: NewestPoseInformation, poses: Array, drawn: Sequence[Array], units: Array) -> tuple[Array, Array]:
-    """Return the Fisher information without the part that odometry noise causes, and its mean over the samples.
+    """Return the Fisher information corrected for odometry noise, and the uncorrected mean over noisy trajectories.
 
-    The first is twice the information at ``poses`` minus its mean over the sampled trajectories ``drawn``.
+    Noise makes straight trajectories look curved, which inflates the information. The correction takes twice the
+    information at ``poses`` and subtracts its mean over the sampled trajectories ``drawn``.
     """
     mean = np.mean([head.information(x) for x in drawn], axis=0)
     return (2 * head.information(poses) - mean) * units, mean * units
 
 
 def sharper(problem: Problem, ranges: Bars) -> float:
-    """Return the information of one odometry step divided by that of the median range, but at least 1."""
+    """Return how much more precise one odometry step is than a typical range: a ratio of variances, at least 1."""
     if not len(ranges.i) or not len(problem.odometry[0]):
         return 1.0
     steps = np.linalg.inv(problem.odometry[3])[:, :2, :2].trace(axis1=1, axis2=2) / 2
@@ -145,10 +147,10 @@ def measured(problem: Problem) -> Problem:
 
 
 class NewestPoseInformation:
-    """Computes the information about the newest poses by marginalizing the rest of the window.
+    """Computes the Fisher information about each robot's newest pose by marginalizing all earlier poses.
 
-    Each newest pose is copied to a common final time slot. ``sharper`` multiplies the information of the measurements.
-    This is done by weakening the odometry and scaling the result, which works for every sensor.
+    The newest poses are copied to a common final time. ``sharper`` multiplies the information of the measurements
+    between robots. This is done by weakening the odometry and scaling the result, which works for every sensor.
     """
 
     def __init__(self, problem: Problem, current: Indices, sharper: float = 1.0) -> None:
