@@ -298,6 +298,6 @@ class Localizer:
         return predict(self._latest, now, self.team.configuration)
 
     def view(self, team: TeamNow, now: float) -> Estimate:
-        """Return a team state in this robot's frame."""
+        """Convert an estimate of the whole team at ``now`` seconds to peer poses in this robot's frame."""
         with self.team.lock:
             return self.team.view(self.robot, team, now).of_team(self.robots)

@@ -285,9 +285,9 @@ def _variance_ratio(squares: float, freedom: float, team_ratio: float, team_free
 
 
 def degrees_of_freedom(own: float, team: float) -> float:
-    """Return the degrees of freedom of one source's noise level, including the support of similar sources.
+    """Return the effective degrees of freedom of one sensor's noise estimate, which also draws on similar sensors.
 
-    ``own`` are the degrees of freedom of that source, and ``team`` those of all sources of its kind.
+    ``own`` are the degrees of freedom of that sensor's residuals, and ``team`` those of all sensors of its kind.
     """
     return (
         CALIBRATION.noise_prior_dof

@@ -250,5 +250,5 @@ def mixture_moments(information: Array, pull: Array, groups: Sequence[Group], ca
 
 
 def _shares(logarithms: Array) -> Array:
-    """Return the exponentials, scaled so that the largest is 1."""
+    """Convert log probabilities to relative probabilities, of which the largest is 1."""
     return np.asarray(np.exp(logarithms - logarithms.max()))

@@ -39,11 +39,11 @@ class CoarseGraph:
     """The index in the full graph of every coarse pose."""
 
     def coarse(self, poses: Array) -> Array:
-        """Convert poses of the full graph (B, N, 3) to coarse poses (B, M, 3)."""
+        """Reduce the poses of all keyframes (B, N, 3) to the one pose every 5 s (B, M, 3) of the coarse graph."""
         return poses[:, self.first]
 
     def whole(self, poses: Array) -> Array:
-        """Convert coarse poses (B, M, 3) to poses of the full graph (B, N, 3)."""
+        """Expand one pose every 5 s (B, M, 3) to the poses of all keyframes (B, N, 3)."""
         return se2.compose(poses[:, self.anchor], self.offset)
 
     def optimize(self, starts: Array) -> Optima:
@@ -126,7 +126,7 @@ def smooth(step: Step, component: Component) -> Component:
 
 
 def _map_beacon_poses(p: Problem, anchor: Indices, first_of: Indices) -> Indices | None:
-    """Return, for each coarse pose of a beacon, the index of that beacon's first coarse pose, and −1 for all others."""
+    """For a graph thinned to one pose every 5 s, map each beacon pose to that beacon's first, and other poses to −1."""
     if p.first_beacon_pose is None:
         return None
     first = p.first_beacon_pose[first_of]
@@ -134,7 +134,7 @@ def _map_beacon_poses(p: Problem, anchor: Indices, first_of: Indices) -> Indices
 
 
 def _odometry(p: Problem, anchor: Indices, first_of: Indices) -> tuple[Indices, Indices, Array, Array]:
-    """Return the odometry factors between consecutive coarse poses, with their propagated uncertainty."""
+    """Compose the odometry factors into one every 5 s, with their propagated uncertainty."""
     i, j, delta, information = p.odometry
     where = np.full(len(anchor), -1)
     where[i] = np.arange(len(i))
@@ -154,7 +154,7 @@ def _odometry(p: Problem, anchor: Indices, first_of: Indices) -> tuple[Indices, 
 
 
 def _accumulate_variance(p: Problem, anchor: Indices, first_of: Indices) -> Array:
-    """Return the position variance (N,) in m² that odometry has accumulated at each pose since its coarse pose."""
+    """Return the position variance (N,) in m² that odometry adds to each pose since the start of its 5 s interval."""
     _, j, _, information = p.odometry
     gathered = np.zeros(len(anchor))
     if len(j):
@@ -164,13 +164,16 @@ def _accumulate_variance(p: Problem, anchor: Indices, first_of: Indices) -> Arra
 
 
 def _widen(s: Scalars, variance: Array, radio: tuple[float, float]) -> Scalars:
-    """Inflate the σ of measurements by the odometry variance accumulated since the coarse poses of both ends."""
+    """Inflate the σ of measurements by the odometry ``variance`` that a graph with fewer poses leaves out."""
     slope = slopes(s.kind, distances(s.kind, s.value, radio), radio)
     return replace(s, sigma=np.sqrt(s.sigma**2 + slope**2 * (variance[s.i] + variance[s.j])))
 
 
 def _measurements(s: Scalars, anchor: Indices, offset: Array) -> Scalars:
-    """Attach measurements to coarse poses. Distances without a robust kernel are averaged per pair over 2.5 s."""
+    """Attach measurements to a graph with one pose every 5 s.
+
+    Distances without a robust kernel are averaged per pair over 2.5 s.
+    """
     i, j = anchor[s.i], anchor[s.j]
     at_i, at_j = se2.compose(offset[s.i], s.at_i), se2.compose(offset[s.j], s.at_j)
     if not measures_distance(s.kind) or s.loss.kernel != "none" or s.antennas is not None:
@@ -188,7 +191,7 @@ def _measurements(s: Scalars, anchor: Indices, offset: Array) -> Scalars:
 
 
 def _starts(anchor: Indices) -> Indices:
-    """Return, for each pose of the full graph, the index (N,) of the first pose attached to the same coarse pose."""
+    """Return, for each pose of a trajectory, the index (N,) of the first pose in the same 5 s interval."""
     first = np.flatnonzero(np.diff(anchor, prepend=-1))
     return np.repeat(first, np.diff(first, append=len(anchor)))
 
@@ -201,7 +204,7 @@ def _relative(r: RelativePoses | None, anchor: Indices, offset: Array) -> Relati
 
 
 def _is_on_coarse_poses(prior: DensePrior, first_of: Indices) -> bool:
-    """Return whether all poses of a prior are also poses of the coarse graph."""
+    """Return whether all poses of a prior remain when the graph is thinned to the poses ``first_of``, one every 5 s."""
     return {prior.reference, *prior.members.tolist()} <= set(first_of.tolist())
 
 

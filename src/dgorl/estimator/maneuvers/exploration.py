@@ -124,10 +124,12 @@ def _costs(
 
 
 def _remaining_variance(points: Array, weights: Array, changes: Array, lever: float) -> Array:
-    """Return the variance (A, B) of sample poses (M, 3) that remains after measuring their distances (M, A, B, T).
+    """Predict how uncertain a relative pose remains after two robots drive each of A × B pairs of candidate paths.
 
-    The distances are whitened. Two samples whose distances differ by χ² keep the share 1 / (1 + χ²/4) of their squared
-    difference, which is exact for the sigma points of a linear model. ``lever`` in meters weights the headings.
+    The pose is represented by M weighted samples ``points`` (M, 3), and ``changes`` (M, A, B, T) holds the whitened
+    distances that each predicts at T times. The result is a variance (A, B), in which ``lever`` in meters weights the
+    headings. Two samples whose distances differ by χ² keep the share 1 / (1 + χ²/4) of their squared difference, which
+    is exact for the sigma points of a linear model.
     """
     first, second = np.triu_indices(len(points), 1)
     position, heading = positions(points), lever * np.exp(1j * points[:, 2])

@@ -113,7 +113,10 @@ def solve_constrained(
 
 @dataclass(frozen=True)
 class _Point:
-    """The multipliers, poses and constraint values after one outer iteration, and whether its inner solve converged."""
+    """The state of the augmented Lagrangian method after one outer iteration.
+
+    It holds the multipliers, the poses, the constraint values, and whether the inner optimization converged.
+    """
 
     multipliers: Array
     poses: Array

@@ -61,10 +61,10 @@ def _ends(s: BinnedMeasurements, m: Indices) -> tuple[Array, Array]:
 
 
 def _anchors(found: list[BinnedMeasurements], rng: Random) -> Array:
-    """Choose the middle and the newest distance measurement, on whose circles candidate poses are sampled.
+    """Choose up to two distance measurements, the middle and the newest in time, for sampling candidate poses.
 
-    Each row (8,) of the result holds both end points, the circle's radius and relative σ, and two random offsets of the
-    sampling grid.
+    Each row (8,) of the result holds both sensor positions, the radius and relative σ of the measured circle, and two
+    random offsets of the sampling grid.
     """
     ranged = [s for s in found if measures_distance(s.kind)]
     rows = [(s, m) for s in ranged for m in range(len(s.value))]
@@ -160,7 +160,7 @@ def _residual(
     on_b: Array,
     radio: tuple[float, float],
 ) -> tuple[Array, Array, Array]:
-    """Return the residuals (k_a, k_b, M) and their Jacobians (..., M, 3) for all pairs of candidates.
+    """Return measurement residuals (k_a, k_b, M) and Jacobians (..., M, 3) for all candidate poses of two robots.
 
     The Jacobians refer to right perturbations of ``T_a`` (k_a, 1, 3) and ``T_b`` (1, k_b, 3).
     """
