@@ -230,7 +230,7 @@ def _message_problems(heard: Heard, seen: Seen) -> Iterator[Finding]:
         )
         yield problem(AREA, what, "stop one of the two agents, or give it a name and a key of its own in team.yaml")
     elif seen.returns > 1:
-        what = f"{seen.robot} started a new epoch {seen.returns} times in {heard.seconds:g} s"
+        what = f"{seen.robot} restarted {seen.returns} times in {heard.seconds:g} s"
         yield problem(AREA, what, "its agent keeps crashing; see its log")
     for reason, count in seen.rejected.items():
         if seen.epoch is not None and reason in ADVICE:

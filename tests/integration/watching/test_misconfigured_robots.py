@@ -62,7 +62,7 @@ def test_two_machines_with_one_name_are_reported(lab: type) -> None:
     observed = team.observer.robots["r2"]
     assert (observed.returns, observed.turns) == (1, 4)  # five epoch changes, of which the first was to a new epoch
     assert "two robots use the name r2: their messages alternated 4 times in 5 s" in team.problems()
-    assert not any("started a new epoch" in problem for problem in team.problems())
+    assert not any("r2 restarted" in problem for problem in team.problems())
     warning = "two robots use this name, and their messages alternated 4 times"
     assert warning in team.state()["robots"]["r2"]["lives_twice"]
     assert any(line.startswith("r2: ") and warning in line for line in remarks(team.state()))
@@ -76,7 +76,7 @@ def test_repeated_crashes_are_not_reported_as_two_machines(lab: type) -> None:
         team.stop("r2")
         team.start("r2", journal=f"{k}.journal")
         team.run(1.5)
-    assert "r2 started a new epoch 3 times in 5 s" in team.problems()
+    assert "r2 restarted 3 times in 5 s" in team.problems()
     assert not any("two robots" in problem for problem in team.problems())
     assert team.state()["robots"]["r2"]["lives_twice"] == []
 
