@@ -1,1 +1,1 @@
-"""The signed bundles that robots exchange, and the journal that stores them."""
+"""The signed batches of measurements (bundles) that robots exchange, and the file (journal) that stores them."""

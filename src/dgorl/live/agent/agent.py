@@ -83,7 +83,7 @@ class Agent:
         self._begin_epoch(now, None)
 
     def _begin_epoch(self, now: float, before: Gossip | None) -> None:
-        """Create the estimator and the protocol state for the journal's epoch (period of continuous odometry).
+        """Create the estimator and protocol state for an epoch (one run of a robot's odometry, between restarts).
 
         ``before`` is the protocol state of an epoch that has just ended, whose counters continue.
         """
@@ -139,7 +139,7 @@ class Agent:
         return row
 
     def retire(self, epochs: Iterable[int]) -> None:
-        """Declare that earlier epochs (runs with continuous odometry) of this robot have ended.
+        """Declare that the earlier runs of this robot with the numbers ``epochs`` have ended.
 
         This is needed after the clock was set back. Their later timestamps would otherwise suggest that a second
         machine runs under this robot's name.
@@ -168,7 +168,7 @@ class Agent:
                 self._check_overlap(measured)
 
     def waiting(self) -> list[Measurement | Moved]:
-        """Return the robot's own measurements that have not been sent, so that a new agent or epoch can send them.
+        """Return the robot's own measurements that have not been sent, so that they can be sent after a restart.
 
         A ``Moved`` item marks a time at which the robot was kidnapped.
         """
@@ -210,8 +210,8 @@ class Agent:
     def step(self, now: float, *, parts: bool = False, max_delay: float = 0.0) -> Report | None:
         """Process received messages. If an update is due, also publish a bundle and return the estimate.
 
-        With ``parts``, at most one checkpoint is computed per call, and None is returned until all are done. This keeps
-        the network responsive after a restart or a partition.
+        With ``parts``, at most one checkpoint (the full optimization every 5 s) is computed per call, and None is
+        returned until all are done. This keeps the network responsive after a restart or a partition.
 
         If several updates are due, those more than ``max_delay`` seconds old are skipped, which loses no measurements.
         The others follow in order. A delay lets an overloaded agent recover: the peers' data for a delayed update has
@@ -246,9 +246,9 @@ class Agent:
     def use_idle_time(self) -> bool:
         """Do one part of the next update's work in advance, and return whether more parts remain.
 
-        The work is the checkpoint, the full optimization that the estimator makes every 5 s. Call this between updates,
-        once the peers' latest data has usually arrived. Data that arrives afterward and would change the checkpoint
-        waits for a later call, so that the update does not compute it again.
+        The work is the checkpoint (the full optimization every 5 s). Call this between updates, once the peers' latest
+        data has usually arrived. Data that arrives afterward and would change the checkpoint waits for a later call, so
+        that the update does not compute it again.
         """
         if self._update_stamp is not None or self.latest is None:
             return False
@@ -267,7 +267,7 @@ class Agent:
             self._start_new_epoch(why, now)
 
     def _start_new_epoch(self, why: str, now: float) -> None:
-        """Continue under a new epoch number, so that peers relocalize this robot. ``why`` is the reason for the log."""
+        """Continue as if the robot had restarted, so that peers relocalize it. ``why`` is the reason for the log."""
         ended, waiting = self.journal.epoch, self.waiting()
         try:
             self.journal.renew()
@@ -360,7 +360,7 @@ class Agent:
     def _restore(self, now: float) -> int:
         """Load the data of the previous run from the journal, and return the number of the trajectory segment.
 
-        The number counts how often this robot has been kidnapped in the current epoch.
+        The number counts how often this robot has been kidnapped since its odometry last restarted.
         """
         known = list(self._open_bundles(self.journal.known))
         self._gossip.restore(known, self.journal.accepted, now)

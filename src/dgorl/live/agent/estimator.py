@@ -42,7 +42,7 @@ ReportParts = tuple[Mapping[str, Peer], Mapping[str, Clock], Sensors | None]
 
 
 def create_team(configuration: Configuration, home: ClockKey) -> Team | ClockedTeam:
-    """Return an estimator for shared or for unsynchronized clocks. ``home`` is the robot's own name and epoch."""
+    """Return an estimator for shared or for unsynchronized clocks. ``home`` is the robot's own name and run number."""
     if configuration.clock == "shared":
         return Team(replace(configuration, distribution="gossip"), around=home[0])  # Rounds are not simulated.
     from dgorl.live.clocks.team_time import ClockedTeam  # Agents with a shared clock never load this.
@@ -51,7 +51,7 @@ def create_team(configuration: Configuration, home: ClockKey) -> Team | ClockedT
 
 
 class Estimator:
-    """The estimator for one epoch (period of continuous odometry) of this robot, with its queue of pending bundles.
+    """The estimator of a live robot during one run, with its queue of measurement bundles that wait to be used.
 
     ``open_bundles`` verifies and decodes bundles from the journal. ``on_journal_error`` receives every journal error.
     """
@@ -129,7 +129,7 @@ class Estimator:
         self.cpu_s, self._cpu_ahead_s = self._cpu_ahead_s + time.process_time() - began, 0.0
 
     def prepare(self, now: float) -> bool:
-        """Compute one checkpoint (full optimization) for the estimate at ``now``, and return whether more remain."""
+        """Compute one checkpoint (the full optimization every 5 s) for ``now``, and return whether more remain."""
         began, more = time.process_time(), False
         if not self._guard.is_paused(now):
             with self._guarded(now):

@@ -56,7 +56,7 @@ class Pacing(Enum):
 
 @dataclass(frozen=True, slots=True)
 class _Queued:
-    """A bundle of measurements that waits for the estimator. ``origin`` is the robot and epoch that made it.
+    """A bundle of measurements that waits for the estimator. ``origin`` is the robot and run that made it.
 
     ``first`` and ``last`` span its measurements, and ``odometry_start`` and ``odometry_end`` its odometry, in seconds.
     An empty span runs from infinity to minus infinity.
@@ -95,9 +95,9 @@ class _Queued:
 class Feed:
     """Holds each bundle of measurements until an update at which the estimator can accept all of it.
 
-    ``own`` is this robot's name and epoch. Its own bundles are never deferred to save a recomputation. ``rejected``
-    counts bundles that are too old or too far in the future. With ``clock: estimated``, nothing waits here, because the
-    robots' timestamps are not comparable yet.
+    ``own`` is this robot's name and run number. Its own bundles are never deferred to save a recomputation.
+    ``rejected`` counts bundles that are too old or too far in the future. With ``clock: estimated``, nothing waits
+    here, because the robots' timestamps are not comparable yet.
     """
 
     def __init__(self, configuration: Configuration, own: tuple[str, int] | None = None) -> None:
@@ -163,7 +163,7 @@ class Feed:
         """Return the bundles to accept in the idle time between the updates at ``previous`` and ``now`` seconds.
 
         Returns None if there is nothing to compute in advance. An empty result means that no bundle is waiting, but the
-        update needs a new checkpoint (full optimization). ``takes_late`` is as in :meth:`due`.
+        update needs a new checkpoint (the full optimization every 5 s). ``takes_late`` is as in :meth:`due`.
         """
         if not self._shared:
             return self._take_all()
@@ -179,7 +179,7 @@ class Feed:
         return self._take(now, previous, revises=True, stopped=stopped, takes_late=takes_late)
 
     def _needs_checkpoint(self, now: float) -> bool:
-        """Return whether the update at ``now`` seconds builds on a checkpoint that has not been computed yet."""
+        """Return whether the update at ``now`` seconds needs a full optimization that has not been run yet."""
         return self._revised == -inf or checkpoint_due(now) > checkpoint_due(self._revised)
 
     def _is_expiring(self, queued: _Queued, now: float) -> bool:
@@ -187,7 +187,7 @@ class Feed:
         return 0.0 <= self._history - (now - min(queued.first, queued.odometry_start)) < CHECKPOINT_INTERVAL
 
     def _is_revision_due(self, now: float, takes_late: bool) -> bool:
-        """Return whether the waiting bundles justify repeating the latest full optimization (checkpoint).
+        """Return whether the waiting measurement bundles justify repeating the latest full optimization.
 
         Bundles that only fill a gap do not, because newer data of their robot is already in use.
         """
@@ -201,7 +201,7 @@ class Feed:
         return is_complete or now - self._revised >= REVISION_INTERVAL_S
 
     def _lagging(self, checkpoint: float) -> set[tuple[str, int]]:
-        """Return the (robot, epoch) pairs whose accepted odometry ends up to 10 s before ``checkpoint`` seconds."""
+        """Return the (robot, run) pairs whose accepted odometry ends up to 10 s before ``checkpoint`` seconds."""
         return {origin for origin, end in self._odometry_end.items() if checkpoint - LATE <= end < checkpoint}
 
     def _take(
@@ -243,7 +243,7 @@ class Feed:
         return tuple(taken)
 
     def _take_all(self) -> tuple[Sealed, ...]:
-        """Remove and return all bundles that have not been accepted before."""
+        """Remove and return all measurement bundles that have not been accepted before."""
         waiting, self._waiting, taken = self._waiting, [], []
         for queued in sorted(waiting, key=lambda queued: queued.sequence):
             if queued.sequence not in self._accepted.get(queued.origin, ()):
@@ -256,7 +256,7 @@ class Feed:
         return fills_gap or queued.changes(checkpoint)
 
     def _is_newest(self, queued: _Queued) -> bool:
-        """Return whether the bundle is newer than all accepted bundles of its epoch."""
+        """Return whether a measurement bundle is newer than all that were accepted from the same run of its robot."""
         return queued.origin not in self._accepted or queued.sequence > self._accepted[queued.origin].high
 
     def _count_late(self, now: float) -> int:
@@ -320,7 +320,7 @@ class _Early:
         self._bytes = 0
 
     def put(self, latest: float, order: int, data: bytes) -> int:
-        """Keep a bundle until ``latest`` seconds, and return how many were dropped to make room."""
+        """Keep a measurement bundle until ``latest`` seconds, and return how many were dropped to make room."""
         heappush(self.waiting, (latest, order, data))
         self._bytes += len(data)
         before = len(self.waiting)
@@ -329,7 +329,7 @@ class _Early:
         return before - len(self.waiting)
 
     def due(self, now: float) -> list[bytes]:
-        """Remove and return the bundles that are due at ``now`` seconds."""
+        """Remove and return the measurement bundles that are due at ``now`` seconds."""
         found = []
         while self.waiting and self.waiting[0][0] <= now:
             found.append(self._next())

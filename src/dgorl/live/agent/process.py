@@ -205,7 +205,7 @@ class _Process:
         """Open the journal. If its last update lies in the future, rename it and start a new one.
 
         This happens when the clock was set back. Peers require increasing timestamps, unless the robot starts a new
-        epoch, as it does with a new journal.
+        run, as it does with a new journal.
         """
         journal, now = _open_journal(self.setup), self.now()
         if journal.last is None or journal.last <= now + SET_BACK_S:

@@ -59,7 +59,7 @@ class InvalidValue(MeasurementError):
 
 
 class _Line(msgspec.Struct, frozen=True, tag_field="type"):
-    """The base of all input lines. The tag is the value of ``type``."""
+    """The base class of an agent's JSON input lines. The key ``type`` of a line selects its subclass."""
 
 
 class _Odometry(_Line, frozen=True, tag="odometry", omit_defaults=True):
@@ -113,7 +113,7 @@ class _Moved(_Line, frozen=True, tag="moved"):
 
 
 def _line(kind: Kind) -> Any:
-    """Return the line type for a kind of measurement: timestamp, peer, value and optional fields."""
+    """Create the class for JSON lines of one kind of measurement: timestamp, peer, value and optional fields."""
     fields: list[Any] = [("stamp", float), (kind.peer, str), (kind.fields[3], float), *kind.optional]
     return msgspec.defstruct(kind.name, fields, bases=(_Line,), frozen=True, tag=kind.name)
 
@@ -166,7 +166,8 @@ def read_line(
 def line_of(measurement: Measurement | Moved) -> bytes:
     """Return the JSON line for a measurement, without a line break. This is the inverse of :func:`read_line`.
 
-    The epoch of odometry is omitted, because the agent assigns it. Raises MeasurementError for a known initial pose.
+    The field ``epoch`` of odometry is omitted, because the agent assigns it. Raises MeasurementError for a known
+    initial pose.
     """
     match measurement:
         case Odometry(_, start, end, v, omega, _, gyro_aided):

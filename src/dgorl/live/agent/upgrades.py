@@ -29,7 +29,7 @@ class UpgradeCheck:
         self._reported: set[str] = set()
 
     def note_published(self, bundle: Bundle) -> None:
-        """Remember a sent bundle with gyro-aided odometry. Peers that never come to hold it have an old version."""
+        """Remember sent data with gyro-aided odometry, which old versions reject, to detect outdated peers."""
         if self._probe is None and format_version(bundle) >= GYRO_VERSION:
             self._probe = bundle.name
 

@@ -35,8 +35,7 @@ Piece = tuple[float, ClockMap]
 class Chain:
     """Converts every robot's clock to team time, which is the time of the ``reference`` clock.
 
-    The conversion is piecewise linear, with one piece per 5 s. The pieces of one interval form a checkpoint.
-    Checkpoints are computed on demand and cached.
+    The conversion is piecewise linear, with one piece per 5 s. The pieces are computed on demand and cached.
     """
 
     def __init__(self, reference: ClockKey) -> None:
@@ -150,7 +149,10 @@ class Clocks:
         return True
 
     def _accept(self, local: float) -> bool:
-        """Accept the due samples that involve a synchronized clock, and return whether any was new."""
+        """Start using the queued message timings that involve a synchronized clock, and return whether any was new.
+
+        Only those up to the time ``local`` on this robot's clock are taken.
+        """
         waiting: dict[ClockReading, None] = {}
         accepted = False
         for sample in self._pending:
@@ -192,7 +194,7 @@ class Clocks:
                 return
 
     def _forget(self, local: float) -> None:
-        """Drop the samples and checkpoints that no future sample can need."""
+        """Drop the message timings and clock conversions that are too old to be needed again."""
         before = local - self._history - LAG - MEMORY - 3 * CHECKPOINT_INTERVAL
         for a, others in self._pairs.items():
             for b, pair in others.items():

@@ -52,7 +52,7 @@ class Pair:
         self.back: list[Point] = []
 
     def add(self, point: Point, sent_by_a: bool) -> bool:
-        """Add a sample. Return False if it is a duplicate."""
+        """Add the send and receive times of one message. Return False if they were already known."""
         points = self.there if sent_by_a else self.back
         k = bisect.bisect_left(points, point)
         if k < len(points) and points[k] == point:
@@ -61,7 +61,7 @@ class Pair:
         return True
 
     def forget(self, before: float, axis: int) -> None:
-        """Drop the samples earlier than ``before`` seconds on clock a (axis 0) or clock b (axis 1)."""
+        """Drop the messages earlier than ``before`` seconds on clock a (axis 0) or clock b (axis 1)."""
         for points in (self.there, self.back):
             points[:] = [point for point in points if point[axis] >= before]
 
@@ -86,12 +86,12 @@ class Pair:
 
 
 def _first(points: Sequence[Point], after: float) -> int:
-    """Return the index of the first sample after ``after`` on clock a."""
+    """Return the index of the first pair of timestamps whose time on the first clock is later than ``after``."""
     return bisect.bisect_right(points, (after, inf))
 
 
 def pair_point(reading: ClockReading) -> tuple[ClockKey, ClockKey, Point, bool]:
-    """Return a sample's two clocks in sorted order, its timestamp on each, and whether the first was the sender."""
+    """Return the two clocks of a message in sorted order, its timestamp on each, and whether the first sent it."""
     receiver, sender = (reading.robot, reading.epoch), (reading.peer, reading.peer_epoch)
     if sender < receiver:
         return sender, receiver, (reading.sent, reading.received), True

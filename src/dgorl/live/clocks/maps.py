@@ -1,8 +1,8 @@
-"""Computes a clock checkpoint: an affine map from each robot's clock to team time, valid for 5 s.
+"""Computes an affine map from each robot's clock to the team's common time, valid for 5 s.
 
-Each checkpoint follows from the previous one and from the pairwise clock fits. A map for team times g to g + 5 starts
-where the previous map ended and ends on the new estimate, so team time never jumps. If the reference clock is out of
-reach, the clock that has been synchronized longest continues its time.
+Each set of maps, called a clock checkpoint, follows from the previous one and from the pairwise clock fits. A map for
+team times g to g + 5 starts where the previous map ended and ends on the new estimate, so team time never jumps. If the
+reference clock is out of reach, the clock that has been synchronized longest continues its time.
 """
 
 from __future__ import annotations
@@ -169,7 +169,7 @@ def _predict(clock_map: ClockMap, before: float, g: float) -> ClockPrediction:
 
 
 def _reach(guesses: dict[ClockKey, ClockPrediction], pairs: Pairs, g: float) -> None:
-    """Add to ``guesses`` a rough prediction for each new clock that is linked to a known one by two-way samples.
+    """Add to ``guesses`` a rough time for each new clock that has exchanged messages both ways with a known one.
 
     The link may pass through other new clocks.
     """
@@ -281,7 +281,7 @@ def _least_squares(
 def _since(
     key: ClockKey, lines: Iterable[tuple[tuple[ClockKey, ClockKey], Line]], seen: Mapping[ClockKey, ClockPrediction]
 ) -> float:
-    """Return a clock's first time after its latest step, or minus infinity if the fits show none."""
+    """Return a clock's first time after it last jumped, or minus infinity if the pairwise clock fits show no jump."""
     stamps = [-inf]
     for (a, b), line in lines:
         if key == a:

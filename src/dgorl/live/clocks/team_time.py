@@ -88,7 +88,7 @@ class ClockedTeam:
         return self.clocks.chain.team(key, local_now)
 
     def prepare(self, now: float) -> bool:
-        """Compute one checkpoint (full optimization) that ``update(now)`` needs, and return whether more remain."""
+        """Compute one checkpoint (the full optimization every 5 s) for ``now``, and return whether more remain."""
         return self._team.prepare(self._bring_up_to(now))
 
     def anticipate(self, now: float) -> None:
@@ -121,7 +121,7 @@ class ClockedTeam:
         return team
 
     def _bring_up_to(self, now: float) -> float:
-        """Update the clock maps and pass the measurements up to team time ``now`` to the estimator.
+        """Update the clock conversions and pass the measurements up to team time ``now`` to the estimator.
 
         Returns ``now``, converted to the new team time if the reference clock has changed.
         """

@@ -1,6 +1,6 @@
 """Verifies received bundles (signed batches of one robot's measurements) and keeps them for relaying.
 
-An epoch is a period in which one robot's odometry is continuous. Its bundles are held back until the epoch is accepted,
+An epoch is one run of a robot's odometry, between restarts. Its bundles are held back until the epoch is accepted,
 which means that it has passed the check against replayed recordings in ``epochs``.
 """
 
@@ -37,7 +37,7 @@ class _Kept:
 
 
 class EpochStore:
-    """The signed measurement bundles of one robot from one epoch (period of continuous odometry).
+    """The signed measurement bundles from one epoch (one run of a robot's odometry, between restarts).
 
     ``received`` holds the sequence numbers that need not be received again, and ``kept`` those that can be relayed.
     Bundles more than ``retention`` seconds older than the newest are dropped.
@@ -86,16 +86,16 @@ class EpochStore:
         return (number < self.received.high and later) or (number > self.received.high and earlier)
 
     def data(self, number: int) -> bytes | None:
-        """Return the signed bytes of a bundle, or None if it is not kept."""
+        """Return the signed bytes of a measurement bundle, or None if it is not kept."""
         kept = self._bundles.get(number)
         return kept.data if kept else None
 
     def last_sent(self, number: int) -> float:
-        """Return the time in seconds at which this robot last sent the bundle."""
+        """Return the time in seconds at which this robot last sent the measurement bundle."""
         return self._bundles[number].sent
 
     def mark_sent(self, number: int, now: float) -> None:
-        """Record that this robot sent the bundle at ``now`` seconds."""
+        """Record that this robot sent the measurement bundle at ``now`` seconds."""
         self._bundles[number].sent = now
 
     def clear(self) -> None:
@@ -117,7 +117,7 @@ SILENT_S = 10.0
 
 
 def _conflict(one: Body, other: Body) -> bool:
-    """Return whether two bundles prove that their robot reused sequence numbers within one epoch.
+    """Return whether two measurement bundles prove that their robot reused sequence numbers within one run.
 
     They do if they differ but have the same number, or if their numbers and creation times are in opposite order.
     """
@@ -132,8 +132,8 @@ def _conflict(one: Body, other: Body) -> bool:
 class BundleStore:
     """Verifies the signed measurement bundles that a robot receives, and keeps them for relaying.
 
-    ``own`` is this robot's name and epoch. In a large team, only the bundles of the nearby robots in ``vicinity`` are
-    kept. ``duplicates`` counts bundles that were received more than once.
+    ``own`` is this robot's name and the number of its current run. In a large team, only the bundles of the nearby
+    robots in ``vicinity`` are kept. ``duplicates`` counts bundles that were received more than once.
     """
 
     def __init__(
@@ -153,7 +153,7 @@ class BundleStore:
     def open(self, data: bytes, sender: Key, now: float) -> tuple[Name, Sealed | None]:
         """Verify and store a signed bundle that ``sender`` transmitted. Return its name, and the bundle if it is new.
 
-        A bundle is held back, and None is returned for it, until its author's epoch is proven not to be a replayed
+        A bundle is held back, and None is returned for it, until its author's data is proven not to be a replayed
         recording. Raises Rejected if the bundle is invalid.
         """
         if data in self._recently_kept and self.registry.is_accepted(sender):
@@ -194,9 +194,10 @@ class BundleStore:
         return name, sealed
 
     def _check_own_bundle(self, sealed: Sealed, is_conflicting: bool, now: float) -> None:
-        """Raise Rejected if a bundle with this robot's own signature proves that its journal is outdated.
+        """Raise Rejected if a measurement bundle with this robot's own signature proves that its journal is outdated.
 
-        The robot must then start a new epoch. ``is_conflicting`` says that the bundle contradicts a stored one.
+        The robot must then start a new run, with new sequence numbers. ``is_conflicting`` says that the bundle
+        contradicts a stored one.
         """
         bundle = sealed.bundle
         if (bundle.robot, bundle.epoch) == self.own:
@@ -207,11 +208,11 @@ class BundleStore:
             raise Rejected(Reason.ENDED, f"{bundle.name} was made after this epoch began")
 
     def note_return(self, data: bytes, key: Key, now: float) -> None:
-        """Make a peer's superseded epoch current again if it is provably running and the current epoch is silent.
+        """Treat a peer's earlier run as current again, if it is provably live and the later one is silent.
 
-        This is needed because robots can misjudge the order of a peer's epochs. ``data`` is the first bundle of a
-        message from epoch ``key``. As proof, it must contain a clock sample of one of this robot's recent messages.
-        Raises Rejected if the bundle is invalid.
+        This is needed because robots can misjudge the order of a peer's restarts. ``data`` is the first measurement
+        bundle of a message from the run ``key``. As proof, it must contain the send time of one of this robot's recent
+        messages. Raises Rejected if the bundle is invalid.
         """
         current = self.registry.current(key[0])
         epoch_store = None if current is None else self.epoch_stores.get((key[0], current))
@@ -225,7 +226,7 @@ class BundleStore:
     def proof(self, robot: str) -> list[bytes]:
         """Return bundles that ``robot`` signed itself, and that show it that it is running with an outdated journal.
 
-        They are two conflicting bundles, if any are known, followed by the newest bundle of its latest epoch.
+        They are two conflicting bundles, if any are known, followed by the newest bundle of its latest run.
         """
         signed = [data for key, pair in self.registry.distrusted.items() if key[0] == robot for data in pair][-2:]
         current = self.registry.current(robot)
@@ -233,7 +234,7 @@ class BundleStore:
         return signed if epoch_store is None or epoch_store.last is None else [*signed, epoch_store.last]
 
     def accept_proof(self, bundles: Sequence[bytes]) -> bool:
-        """Return whether a message's bundles prove that a robot reused sequence numbers, and if so reject its epoch.
+        """Return whether a message's bundles prove that a robot reused sequence numbers, and if so reject its run.
 
         The first two bundles are compared with each other, because this robot may have dropped its own copies.
         """
@@ -256,7 +257,10 @@ class BundleStore:
         return True
 
     def keep(self, sealed: Sealed, now: float) -> None:
-        """Store a verified bundle for relaying. Its epoch must have passed the check against replayed recordings."""
+        """Store a verified measurement bundle for relaying.
+
+        Its author must have been proven not to be a replayed recording.
+        """
         robot, epoch, sequence = sealed.bundle.name
         epoch_store = self.epoch_stores[robot, epoch]
         if not epoch_store.kept and (catch_up := self.vicinity.catch_up(robot)) is not None:
@@ -266,9 +270,9 @@ class BundleStore:
         self.registry.note_clock_samples(sealed.bundle)
 
     def accept_epochs(self, now: float) -> tuple[list[Sealed], list[Key]]:
-        """Accept the epochs (runs of robots) that have now passed the check against replayed recordings.
+        """Accept the runs of robots (epochs) that are now proven to be live and not replayed recordings.
 
-        Returns their bundles, which were held back until now, and their (robot, epoch) pairs.
+        Returns their measurement bundles, which were held back until now, and their (robot, epoch) pairs.
         """
         new: list[Sealed] = []
         accepted: list[Key] = []
@@ -282,9 +286,9 @@ class BundleStore:
         return new, accepted
 
     def restore(self, bundles: Sequence[Sealed], accepted: Iterable[Key], now: float) -> None:
-        """Load the journal's bundles, in order of arrival, after a restart.
+        """Load the journal's measurement bundles, in order of arrival, after a restart.
 
-        Their epochs and the (robot, epoch) pairs in ``accepted`` need not pass the check against replayed recordings
+        The robots' runs that made them, and those in ``accepted``, need not pass the check against replayed recordings
         again.
         """
         last = {(sealed.bundle.robot, sealed.bundle.epoch): index for index, sealed in enumerate(bundles)}
@@ -298,9 +302,9 @@ class BundleStore:
         self.vicinity.linger(self.registry.epochs, now)
 
     def clean_up(self, now: float) -> None:
-        """Drop the bundles of robots that have long been silent or are no longer near.
+        """Drop the measurement bundles of robots that have long been silent or are no longer near.
 
-        Their epochs and sequence numbers stay known, so a robot that returns is accepted at once.
+        Their runs and sequence numbers stay known, so a robot that returns is accepted at once.
         """
         self._recently_kept.clear()
         for (robot, _), epoch_store in self.epoch_stores.items():
@@ -309,16 +313,16 @@ class BundleStore:
         self.registry.forget(lambda robot: not self.vicinity.keeps(robot))
 
     def holds(self) -> dict[Key, Ranges]:
-        """Return the sequence numbers of the bundles that can be relayed, by robot and epoch."""
+        """Return the sequence numbers of the measurement bundles that can be relayed, by robot and run."""
         keys = self.epoch_stores if self.vicinity.is_whole_team else self.registry.of(self.vicinity.kept)
         distrusted = self.registry.distrusted
         return {key: kept for key in keys if (kept := self.epoch_stores[key].kept) and key not in distrusted}
 
     def lacks(self, key: Key, held: Ranges, newest: int) -> Ranges:
-        """Return the bundle sequence numbers that a neighbor has (``held``) and this robot lacks.
+        """Return the measurement bundle sequence numbers that a neighbor has (``held``) and this robot lacks.
 
-        ``key`` is the robot and epoch of the bundles. Until that epoch has passed the check against replayed messages,
-        only the last ``newest`` numbers are considered.
+        ``key`` identifies the robot and run that made the bundles. Until that run has passed the check against replayed
+        messages, only the last ``newest`` numbers are considered.
         """
         epoch_store = self.epoch_stores.get(key)
         if key in self.registry.distrusted:
@@ -334,9 +338,10 @@ class BundleStore:
         return lacking
 
     def missing(self, held: Mapping[Key, Ranges], newest: int) -> dict[Key, Ranges]:
-        """Return the sequence numbers, by robot and epoch, that a neighbor holds (``held``) and this robot lacks.
+        """Return the measurement bundles that a neighbor holds (``held``) and this robot lacks.
 
-        In a large team, only nearby robots are considered. ``newest`` is as in :meth:`lacks`.
+        They are given as sequence numbers by robot and run. In a large team, only nearby robots are considered.
+        ``newest`` is as in :meth:`lacks`.
         """
         return {
             key: lacking
@@ -345,7 +350,7 @@ class BundleStore:
         }
 
     def lacked_by(self, held: Mapping[Key, Ranges], now: float, *, settled: bool = False) -> dict[Key, Ranges]:
-        """Return the sequence numbers, by robot and epoch, of the bundles that this robot holds and a neighbor lacks.
+        """Return the sequence numbers, by robot and run, of the bundles that this robot holds and a neighbor lacks.
 
         ``held`` lists the neighbor's bundles. Numbers below its lowest one are ignored, because it may have dropped
         them. With ``settled``, the newest bundles are omitted, because they may still be in transit.
@@ -377,7 +382,7 @@ class BundleStore:
         self.epoch_stores[key] = EpochStore(self._retention)
 
     def _clock(self, key: Key, now: float) -> float | None:
-        """Return the latest known time on the clock of a robot's epoch, or None if it is long silent or distrusted."""
+        """Return the latest known clock time of the robot's run ``key``, or None if it is long silent or distrusted."""
         if key == self.own:
             return now
         epoch_store = None if key in self.registry.distrusted else self.epoch_stores.get(key)

@@ -1,6 +1,6 @@
-"""Decides which epochs are live, so that an attacker cannot replay recorded traffic.
+"""Decides which senders are live, so that an attacker cannot replay recorded traffic.
 
-An epoch is a period in which one robot's odometry is continuous. A random number identifies it.
+An epoch is one run of a robot's odometry, between restarts. A random number identifies it.
 
 A new epoch is accepted through a two-way exchange of clock samples. Its bundles must report a recent message of a live
 epoch, and that live epoch must report a message of the new one. A recording cannot do this, because it knows neither
@@ -35,7 +35,7 @@ MOST_RECEPTIONS = 256
 
 
 class Candidate:
-    """An epoch (run of a robot) that may still be a replayed recording, with its newest measurement bundles."""
+    """One run of a robot that is not yet proven to be live and not a replayed recording, with its newest data."""
 
     def __init__(self) -> None:
         self.bundles: dict[int, Sealed] = {}
@@ -47,7 +47,7 @@ class Candidate:
         """
 
     def add(self, sealed: Sealed) -> None:
-        """Hold back a bundle, and note from its clock samples whose messages its author has received.
+        """Hold back a measurement bundle, and note whose messages its author reports having received.
 
         The oldest bundles are dropped if a size limit is exceeded.
         """
@@ -65,15 +65,16 @@ class Candidate:
 
     @property
     def numbers(self) -> Ranges:
-        """The sequence numbers of the kept bundles."""
+        """The sequence numbers of the kept measurement bundles."""
         return Ranges((number, number) for number in self.bundles)
 
 
 class EpochRegistry:
-    """Tracks which epochs (runs of a robot) are proven not to be replayed recordings, and their order in time.
+    """Tracks which runs of each robot are proven not to be replayed recordings, and their order in time.
 
-    Proven epochs are called accepted. The proof is a two-way exchange of recent messages with an accepted epoch. A
-    message counts as recent if it was sent at most ``fresh`` seconds before its sender's newest known time.
+    A run of a robot's odometry, between restarts, is called an epoch. Proven epochs are called accepted. The proof is a
+    two-way exchange of recent messages with an accepted epoch. A message counts as recent if it was sent at most
+    ``fresh`` seconds before its sender's newest known time.
     """
 
     KEPT = 8
@@ -89,27 +90,27 @@ class EpochRegistry:
         self._receptions: dict[Key, OrderedDict[Key, float]] = {}
 
     def current(self, robot: str) -> int | None:
-        """Return the number of a robot's latest epoch (run) that is proven to be live, or None."""
+        """Return the number of a robot's latest run that is proven not to be a replayed recording, or None."""
         epochs = self.epochs.get(robot)
         return epochs[-1] if epochs else None
 
     def of(self, robots: Iterable[str]) -> Iterator[Key]:
-        """Return the (robot, epoch) pairs of these robots that have passed the check against replayed recordings."""
+        """Return the runs of these robots that are proven not to be replayed recordings, as (robot, run) pairs."""
         return ((robot, epoch) for robot in robots for epoch in self.epochs.get(robot, ()))
 
     def is_accepted(self, key: Key) -> bool:
-        """Return whether a (robot, epoch) pair has passed the check against replayed recordings."""
+        """Return whether the robot's run ``key`` is proven not to be a replayed recording."""
         return key[1] in self.epochs.get(key[0], ())
 
     def check(self, key: Key) -> None:
-        """Raise Rejected if a robot signed conflicting data in this epoch, or has since started a later epoch."""
+        """Raise Rejected if a robot signed conflicting data in its run ``key``, or has since restarted."""
         if key in self.distrusted:
             raise Rejected(Reason.CONFLICT, f"{key[0]} signed two different bundles with the same name", key[0])
         if self.is_accepted(key) and self.current(key[0]) != key[1]:
             raise Rejected(Reason.EPOCH, "the sender has since started a later epoch")
 
     def distrust(self, key: Key, signed: tuple[bytes, bytes]) -> None:
-        """Reject all further data of an epoch, because its robot signed the two conflicting bundles in ``signed``."""
+        """Reject all further data of a robot's run, because it signed the two conflicting bundles ``signed``."""
         self.distrusted.setdefault(key, signed)
         self.candidates.get(key[0], OrderedDict[int, Candidate]()).pop(key[1], None)
         of_robot = [other for other in self.distrusted if other[0] == key[0]]
@@ -117,9 +118,9 @@ class EpochRegistry:
             del self.distrusted[of_robot[0]]
 
     def accept(self, key: Key) -> int | None:
-        """Record that a (robot, epoch) pair is live.
+        """Record that the robot's run ``key`` is proven not to be a replayed recording.
 
-        Return the robot's oldest epoch if it is forgotten to make room.
+        Return the robot's oldest run if it is forgotten to make room.
         """
         epochs = self.epochs.setdefault(key[0], [])
         self.candidates.get(key[0], OrderedDict[int, Candidate]()).pop(key[1], None)
@@ -130,20 +131,20 @@ class EpochRegistry:
         return forgotten
 
     def forget(self, is_far: Callable[[str], bool]) -> None:
-        """Free the records of each robot for which ``is_far`` returns True, except for its list of accepted epochs."""
+        """Free the records of each robot for which ``is_far`` returns True, except which of its runs were live."""
         for robot in [robot for robot in self.candidates if is_far(robot)]:
             del self.candidates[robot]
         for key in [key for key in self._receptions if is_far(key[0])]:
             del self._receptions[key]
 
     def prefer(self, key: Key) -> None:
-        """Treat this epoch as its robot's latest one, because it turned out to be still running."""
+        """Treat the run ``key`` as its robot's latest one, because it turned out to be still running."""
         epochs = self.epochs[key[0]]
         epochs.remove(key[1])
         epochs.append(key[1])
 
     def candidate(self, key: Key) -> Candidate:
-        """Return the data held for an epoch that may still be a replayed recording, creating the record if needed.
+        """Return the data held for a robot's run that may still be a replayed recording, creating it if needed.
 
         To make room, the least recently used record may be dropped.
         """
@@ -157,11 +158,11 @@ class EpochRegistry:
         return candidate
 
     def find_candidate(self, key: Key) -> Candidate | None:
-        """Return the data held for an epoch that awaits the check against replayed recordings, or None."""
+        """Return the data held for a robot's run that awaits the check against replayed recordings, or None."""
         return self.candidates.get(key[0], OrderedDict[int, Candidate]()).get(key[1])
 
     def note_message(self, key: Key, now: float) -> None:
-        """Record a message from a (robot, epoch) pair at ``now`` seconds, as one half of the proof that it is live."""
+        """Record a message from the robot's run ``key`` at ``now`` seconds, as half of the proof that it is live."""
         self._note_reception(self.own, key, now)
 
     def note_clock_samples(self, bundle: Bundle) -> None:
@@ -170,7 +171,7 @@ class EpochRegistry:
             self._note_reception((bundle.robot, bundle.epoch), (sample.peer, sample.peer_epoch), bundle.cut)
 
     def sort(self) -> None:
-        """Put each robot's epochs in chronological order, which is unknown until their bundles have been loaded."""
+        """Put each robot's runs in chronological order, which is unknown until their measurements have been loaded."""
         for robot, epochs in self.epochs.items():
             unsorted = epochs.copy()
             epochs.clear()
@@ -178,10 +179,10 @@ class EpochRegistry:
                 self._insert((robot, epoch), epochs)
 
     def ready(self, clock: Callable[[Key], float | None]) -> Iterator[Key]:
-        """Yield the waiting (robot, epoch) pairs that have exchanged recent messages both ways with a live robot.
+        """Yield the unproven runs of robots that have exchanged recent messages both ways with a live robot.
 
-        A replayed recording cannot do that. ``clock`` returns the newest known time of an epoch on its own clock, or
-        None if the epoch is not live.
+        A replayed recording cannot do that. ``clock`` returns the newest known time of a run on its own clock, or None
+        if the run is not live.
         """
         for robot, waiting in self.candidates.items():
             for epoch, candidate in waiting.items():
@@ -197,7 +198,7 @@ class EpochRegistry:
         return received is not None and newest is not None and min(received, sent) >= newest - self._fresh
 
     def _insert(self, key: Key, epochs: list[int]) -> None:
-        """Insert an epoch into its robot's chronological list ``epochs``. Epochs may become known in any order."""
+        """Insert the run ``key`` into its robot's chronological list ``epochs``. Runs may become known in any order."""
         if key == self.own:
             index = len(epochs)
         else:
@@ -206,16 +207,16 @@ class EpochRegistry:
         epochs.insert(index, key[1])
 
     def _precedes(self, key: Key, other: Key) -> bool:
-        """Return whether the epoch ``key`` ran before ``other`` of the same robot, by when peers received them."""
+        """Return whether a robot's run ``key`` came before its run ``other``, judging by when peers received them."""
         if other == self.own:
             return True
         last = ((self._last(robot, key), self._last(robot, other)) for robot in self.epochs)
         return any(one is not None and two is not None and one < two for one, two in last)
 
     def _last(self, robot: str, key: Key) -> tuple[int, float] | None:
-        """Return when ``robot`` last received a message of epoch ``key``, or None if no reception is known.
+        """Return when ``robot`` last received a message from another robot's run ``key``, or None if unknown.
 
-        The result is the index of the receiving robot's epoch and a time in seconds.
+        The result is the index of the receiving robot's own run and a time in seconds.
         """
         for order, epoch in reversed(list(enumerate(self.epochs[robot]))):
             stamp = self._receptions.get((robot, epoch), OrderedDict[Key, float]()).get(key)
@@ -245,11 +246,12 @@ SUPERSEDED = "the robot has used a later epoch since: it was last run with a dif
 
 
 class OwnEpochMonitor:
-    """Detects that this robot must start a new epoch (run), because it was started with an outdated journal.
+    """Detects that this robot was started with an outdated journal, and so must start a new epoch.
 
-    Such a robot would reuse sequence numbers, or continue an epoch that its peers have replaced. A peer's claim is
-    never trusted. The only proof is a measurement bundle that carries this robot's signature and is unknown to it. This
-    object outlives epochs, so each proof takes effect only once.
+    An epoch is one run of a robot's odometry, between restarts. Such a robot would reuse sequence numbers, or continue
+    an epoch that its peers have replaced. A peer's claim is never trusted. The only proof is a measurement bundle that
+    carries this robot's signature and is unknown to it. This object outlives epochs, so each proof takes effect only
+    once.
     """
 
     def __init__(self) -> None:
@@ -260,10 +262,10 @@ class OwnEpochMonitor:
         self.begin()
 
     def begin(self, born: float = inf, made: int = 0, began: float = -inf) -> None:
-        """Start watching a new or resumed epoch.
+        """Start watching a new or resumed epoch (one run of a robot's odometry, between restarts).
 
-        ``born`` is the time at which the epoch began, and ``began`` the time at which this run of it began, both in
-        seconds on the robot's clock. Earlier runs used the sequence numbers below ``made``.
+        ``born`` is the time at which the epoch began, and ``began`` the time at which this process resumed it, both in
+        seconds on the robot's clock. Earlier processes used the sequence numbers below ``made``.
         """
         self._born, self._made, self._began = born, made, began
         self._is_copy = False
@@ -275,13 +277,13 @@ class OwnEpochMonitor:
         return sequence < self._made
 
     def note_copy(self) -> None:
-        """Record that a bundle of this robot's epoch exists which its journal lacks, so the journal is an old copy."""
+        """Record that this robot's current run has sent data that its journal lacks, so the journal is an old copy."""
         self._is_copy = True
 
     def note_other_epoch(self, bundle: Bundle, now: float) -> bool:
-        """Return whether a bundle that this robot signed in another epoch is newer than the start of its current one.
+        """Return whether this robot signed ``bundle`` in another run, after the start of its current one.
 
-        If so, the current epoch has been superseded, and :meth:`reason_to_renew` will report that.
+        If so, the current run has been superseded, and :meth:`reason_to_renew` will report that.
         """
         if bundle.cut <= self._born or bundle.epoch in self.retired:
             return False
@@ -296,7 +298,7 @@ class OwnEpochMonitor:
     def has_running_duplicate(self, now: float) -> bool:
         """Return whether another machine is running under this robot's name.
 
-        If so, this robot starts no new epoch until that machine falls silent.
+        If so, this robot does not restart its sequence numbers until that machine falls silent.
         """
         return (
             self._is_other_running
@@ -306,7 +308,10 @@ class OwnEpochMonitor:
         )
 
     def reason_to_renew(self, now: float) -> str:
-        """Return why this robot must start a new epoch now, or an empty string. New epochs are rate-limited."""
+        """Return why this robot must now start a new run with new sequence numbers, or an empty string.
+
+        Such restarts are rate-limited.
+        """
         why = (
             OUTDATED_JOURNAL
             if self._is_copy

@@ -1,4 +1,4 @@
-"""The gossip protocol, which makes all connected robots hold the same bundles.
+"""The gossip protocol, which makes all connected robots hold the same measurement bundles.
 
 Equal sets of bundles give equal estimates, so this implements the step "receive motion and observability information"
 of the paper's Algorithm 3. There is no leader and no connection state. Every message is a broadcast that may be lost,
@@ -55,8 +55,8 @@ class Reaction(NamedTuple):
     """The result of receiving a message.
 
     ``new`` holds the measurement bundles that were not known before, and ``send`` the messages to broadcast in
-    response. ``clocks`` holds the message's send and receive times. ``accepted`` lists the (robot, epoch) pairs that it
-    proved live.
+    response. ``clocks`` holds the message's send and receive times. ``accepted`` lists the runs of robots that it
+    proved not to be replayed recordings.
     """
 
     new: tuple[Sealed, ...] = ()
@@ -86,11 +86,12 @@ class Gossip:
         began: float = -inf,
         before: Gossip | None = None,
     ) -> None:
-        """Create the state for one epoch of a robot.
+        """Create the protocol state for one epoch (one run of a robot's odometry, between restarts).
 
-        ``configuration`` is the 8-byte team hash. Peers can catch up on the last ``history`` seconds. If the team is
-        larger than ``neighbourhood``, only bundles of nearby robots are kept. ``born``, ``made`` and ``began`` are
-        passed to ``OwnEpochMonitor.begin``. ``before`` is the state of the previous epoch in the same process.
+        ``configuration`` is the 8-byte hash of the team file. Peers can catch up on the last ``history`` seconds. If
+        the team is larger than ``neighbourhood``, only bundles of nearby robots are kept. ``born``, ``made`` and
+        ``began`` are passed to ``OwnEpochMonitor.begin``. ``before`` is the state of the previous epoch in the same
+        process.
         """
         self.robot, self.epoch = robot, epoch
         self.rejected: Rejections = Rejections() if before is None else before.rejected
@@ -139,7 +140,7 @@ class Gossip:
         return reaction._replace(send=(*reaction.send, *self._sender.due(now)), clocks=(sample,))
 
     def _refuse(self, message: Message, rejected: Rejected, now: float) -> Reaction:
-        """Count a message from an epoch that has ended, and answer with signed data that proves this to its sender."""
+        """Reject a message from a robot's run that has ended, and answer with signed data that proves this."""
         self.rejected.take(message.robot, rejected)
         try:
             if rejected.reason is Reason.EPOCH and (sealed := self._bundles_in(message)):
@@ -157,7 +158,7 @@ class Gossip:
         return self._accept(now)
 
     def _bundles_in(self, message: Message) -> list[bytes]:
-        """Return the signed bundles in a message."""
+        """Return the signed measurement bundles in a message."""
         try:
             return message.bundles() if isinstance(message, Bundles) else []
         except Rejected as rejected:
@@ -165,7 +166,7 @@ class Gossip:
             return []
 
     def _process(self, message: Message, now: float) -> Reaction:
-        """Handle a verified neighbor's list of held bundles, its request, or the bundles that it sends."""
+        """Handle a verified neighbor's list of held measurement bundles, its request, or the bundles that it sends."""
         neighbor = self._neighbors[message.robot]
         match message:
             case Digest():
@@ -260,9 +261,9 @@ class Gossip:
         return (*out, *self._sender.due(now))
 
     def restore(self, bundles: Sequence[Sealed], accepted: Iterable[Key], now: float) -> None:
-        """Resume after a restart with the journal's bundles, in order of arrival.
+        """Resume after a restart with the journal's measurement bundles, in order of arrival.
 
-        Their epochs and the (robot, epoch) pairs in ``accepted`` need not pass the check against replayed recordings
+        The robots' runs that made them, and those in ``accepted``, need not pass the check against replayed recordings
         again.
         """
         self._bundle_store.restore(bundles, accepted, now)
@@ -273,7 +274,7 @@ class Gossip:
         self._ingress.accepted_hashes.update(hashes)
 
     def extend_team(self, roster: Roster, configuration: bytes) -> None:
-        """Switch to a roster with more robots and to its team hash ``configuration``.
+        """Switch to a list of robots with new members, and to the hash ``configuration`` of the new team file.
 
         Messages with the earlier hashes are still accepted.
         """
@@ -290,7 +291,7 @@ class Gossip:
         return self._ingress.hash_of
 
     def lacking(self, name: Name, now: float) -> set[str]:
-        """Return the neighbors with a good link that do not report holding the bundle."""
+        """Return the neighbors with a good link that do not report holding the measurement bundle."""
         return {robot for robot in self._links.with_good_link(now) if not self._neighbors[robot].has(name)}
 
     def live(self, now: float) -> frozenset[str]:
@@ -306,7 +307,7 @@ class Gossip:
         return self._links.losses(now)
 
     def holds(self) -> dict[Key, Ranges]:
-        """Return the sequence numbers of the kept bundles, by robot and epoch."""
+        """Return the sequence numbers of the kept measurement bundles, by robot and run."""
         return self._bundle_store.holds()
 
     # Digests and requests

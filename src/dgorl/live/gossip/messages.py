@@ -1,7 +1,7 @@
-"""The gossip messages: digests, requests and bundles. Each is signed by its sender.
+"""The gossip messages: batches of measurements (bundles), lists of the bundles held (digests), and requests.
 
-A sender's timestamps increase strictly, which reveals replays. ``number`` counts its messages modulo 128, which reveals
-losses.
+Each is signed by its sender. A sender's timestamps increase strictly, which reveals replays. ``number`` counts its
+messages modulo 128, which reveals losses.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class Head(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=T
 
     @property
     def key(self) -> Key:
-        """The sender's name and epoch."""
+        """The sender's name and the number of its current run."""
         return self.robot, self.epoch
 
 
@@ -71,7 +71,7 @@ class RelayDigest(Digest, frozen=True):
 
 
 class Requests(Head, frozen=True):
-    """Lists the bundles that the sender lacks, grouped by the robot that should send them."""
+    """Lists the measurement bundles that the sender lacks, grouped by the robot that should send them."""
 
     wants: Annotated[list[tuple[Text, Holdings]], Meta(max_length=512)]
 
@@ -87,7 +87,7 @@ class Requests(Head, frozen=True):
 
 
 class Bundles(Head, frozen=True):
-    """Carries signed bundles of any robot, either as a list or compressed by :func:`compress`."""
+    """Carries signed measurement bundles of any robot, either as a list or compressed by :func:`compress`."""
 
     sealed: list[bytes] | bytes
 

@@ -60,13 +60,13 @@ class Missing:
         self._wants = {name: self._wants.get(name) or _Want(now + TRANSIT_S) for name in together}
 
     def has_overdue(self, now: float) -> bool:
-        """Return whether any bundle has been missing for longer than normal transit takes."""
+        """Return whether any measurement bundle has been missing for longer than normal transit takes."""
         return any(want.asked or want.due <= now for want in self._wants.values())
 
     def requests(
         self, holders: Callable[[Name], Sequence[str]], eager: int, now: float
     ) -> dict[str, dict[Key, Ranges]]:
-        """Return the bundles to request from each neighbor.
+        """Return the measurement bundles to request from each neighbor.
 
         ``holders`` returns the neighbors that hold a bundle. Each bundle is first requested from ``eager`` of them, and
         from more after failed attempts. If there are fewer holders, the request is sent ``eager`` times in a row.

@@ -60,7 +60,7 @@ class Neighbor:
         self._lagged = now
 
     def is_behind(self, now: float) -> bool:
-        """Return whether the neighbor lacked overdue bundles within the last ``BEHIND_S`` seconds."""
+        """Return whether the neighbor lacked overdue measurement bundles within the last ``BEHIND_S`` seconds."""
         return now - self._lagged < BEHIND_S
 
     def digest(self, digest: Digest) -> None:
@@ -75,12 +75,12 @@ class Neighbor:
         self.relays = frozenset(digest.relays if isinstance(digest, RelayDigest) else ())
 
     def has(self, name: Name) -> bool:
-        """Return whether the neighbor is known to hold a bundle."""
+        """Return whether the neighbor is known to hold a measurement bundle."""
         held = self.holds.get((name.robot, name.epoch))
         return held is not None and name.sequence in held
 
     def note_sent_bundle(self, name: Name) -> None:
-        """Record that the neighbor sent a bundle and therefore holds it.
+        """Record that the neighbor sent a measurement bundle and therefore holds it.
 
         If the neighbor made that bundle, it is assumed to hold its own earlier bundles too, so that gaps can be
         requested at once.
@@ -126,7 +126,7 @@ class Links:
         newcomer.note_message(message.number, now)
 
     def note_bundle(self, message: Message, name: Name) -> None:
-        """Record that the sender of a message holds a bundle in it.
+        """Record that the sender of a message holds a measurement bundle in it.
 
         This includes senders that are not proven live yet, so that gaps among their first bundles are requested early.
         """
@@ -139,7 +139,7 @@ class Links:
         return {robot: n for robot, n in self.neighbors.items() if n.live(now)}
 
     def with_good_link(self, now: float) -> list[str]:
-        """Return the neighbors whose link is good enough that their bundles need no relaying."""
+        """Return the neighbors whose link is good enough that their measurement bundles need no relaying."""
         return sorted(robot for robot, n in self.live(now).items() if n.losses.share <= USABLE_LOSS)
 
     def forget(self, now: float) -> None:
@@ -157,7 +157,7 @@ class Links:
         return len(self.neighbors.keys() | self.unaccepted.keys())
 
     def holders(self, name: Name, now: float) -> Sequence[str]:
-        """Return the neighbors in range that hold a bundle."""
+        """Return the neighbors in range that hold a measurement bundle."""
         return sorted(robot for robot, n in self.live(now).items() if n.has(name))
 
     def relays(self, name: Name, sender: str, robot: str, now: float) -> bool:
@@ -263,11 +263,11 @@ class Vicinity:
 
     @property
     def kept(self) -> tuple[str, ...]:
-        """The robots whose bundles are accepted in a large team."""
+        """The robots whose measurement bundles are accepted in a large team."""
         return (*self._near, *self._left)
 
     def shares(self, robot: str) -> bool:
-        """Return whether this robot passes on a robot's bundles.
+        """Return whether this robot passes on a robot's measurement bundles.
 
         In a large team, it does so only for direct neighbors.
         """
@@ -288,7 +288,7 @@ class Vicinity:
         self._met.add(robot)
 
     def linger(self, robots: Iterable[str], now: float) -> None:
-        """Keep the bundles of robots that were near before a restart, because those robots may still be near."""
+        """Keep the data of robots that were near before a restart, because those robots may still be near."""
         self._left |= dict.fromkeys(robots, now)
 
     def relays(self, links: Links, now: float) -> list[str]:

@@ -69,7 +69,8 @@ def is_own_topic(bag_map: BagMap, robot: str, topic: str) -> bool:
 def expected_topics(bag_map: BagMap, robot: str) -> dict[str, str]:
     """Return the robot's own topics that follow from the topic map alone, with the most likely type of each.
 
-    The placeholders ``{from}`` and ``{to}`` are replaced by the names and tags in the map.
+    The placeholders ``{from}`` and ``{to}`` are replaced by the robots' names and by the sensor IDs that the map lists
+    for them.
     """
     ids = {text: name for name, entry in bag_map.robots.items() for text in (name, *entry.tags)}
     topics = {}
@@ -98,7 +99,7 @@ def _rules_of(bag_map: BagMap, topic: str) -> list[MeasurementRule]:
 
 
 def _measuring_end(rule: MeasurementRule) -> int:
-    """Return 0 if the robot named by ``from`` makes the measurement, and 1 if ``to`` does, as with RSSI."""
+    """Return which robot of a topic rule takes the measurement: 0 for ``from``, or 1 for ``to``, as with RSSI."""
     return SECTIONS[rule.section].author if rule.section in SECTIONS else 0
 
 

@@ -48,7 +48,7 @@ class Outputs:
         self._node.publish(self.prefix + "status", messages.status(report, self._inputs.skipped()))
 
     def publish_prediction(self, prediction: Prediction) -> None:
-        """Publish the predicted pose of each located peer, and what is left of this robot's maneuver."""
+        """Publish the predicted pose of each located peer, and the motion that is suggested to this robot."""
         self._publish_maneuver(prediction)
         header = messages.header(prediction.stamp, self._frame)
         for name, peer in prediction.peers.items():
@@ -56,7 +56,10 @@ class Outputs:
                 self._publish_for_peer(name, "predicted_pose", messages.peer_pose(header, peer))
 
     def _publish_maneuver(self, line: Report | Prediction) -> None:
-        """Publish this robot's maneuver. The topic is silent without one, so that a multiplexer can switch back."""
+        """Publish the motion that is suggested to this robot to help localization.
+
+        The topic is silent if there is none, so that a velocity multiplexer can switch back to another input.
+        """
         if (move := line.maneuvers.get(self._settings.robot)) is not None:
             self._node.publish(
                 self.prefix + "maneuver", messages.maneuver(messages.header(line.stamp, self._frame), move)

@@ -1,4 +1,4 @@
-"""Collects and verifies the digests and telemetry of a team, for ``dgorl monitor`` and ``dgorl doctor``.
+"""Collects and verifies the messages that show a team's state, for ``dgorl monitor`` and ``dgorl doctor``.
 
 An observer sends nothing, so it cannot challenge a sender. It detects replayed messages only while the real robot is
 also being received, or by their timestamps.
@@ -76,7 +76,7 @@ class Seen:
 
     @property
     def has_duplicate(self) -> bool:
-        """Whether two machines use this robot's name, judged by repeated changes back to an earlier epoch.
+        """Whether two machines use this robot's name, judged by repeated changes back to an earlier run.
 
         A single change back may just be a robot that resumed an earlier journal.
         """
@@ -84,7 +84,7 @@ class Seen:
 
     @property
     def earlier(self) -> Telemetry | None:
-        """The first telemetry message of the robot's current run (epoch), against which its counters are compared."""
+        """The first telemetry message of the robot's current run, against which its counters are compared."""
         return None if self.epoch is None else self.began.get(self.epoch)
 
     @property

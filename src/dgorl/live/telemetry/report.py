@@ -118,8 +118,8 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     ``clock: estimated``. ``rejected`` counts unused data by reason since startup, and ``losses`` gives each neighbor's
     loss rate. ``tick_s`` is the CPU time of the update in seconds.
 
-    ``final`` marks the last line before the agent exits. ``calibration`` is set in the first line after each
-    checkpoint, and ``rounds`` only after a distributed optimization.
+    ``final`` marks the last line before the agent exits. ``calibration`` is set in the first line after each checkpoint
+    (the full optimization every 5 s), and ``rounds`` only after a distributed optimization.
     """
 
     robot: str

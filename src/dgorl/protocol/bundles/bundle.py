@@ -25,7 +25,7 @@ class Name(NamedTuple):
     sequence: int
 
     def __str__(self) -> str:
-        """Return ``robot:epoch.sequence`` with a hexadecimal epoch, as in logs and in the ``data`` column."""
+        """Return ``robot:epoch.sequence``, where ``epoch`` is the hexadecimal number of the robot's run."""
         return f"{self.robot}:{self.epoch:016x}.{self.sequence}"
 
 
@@ -33,9 +33,9 @@ class Name(NamedTuple):
 class Bundle:
     """The measurements of one robot during one update period. Timestamps are in seconds on that robot's clock.
 
-    ``epoch`` is a random 64-bit number that is chosen when the robot starts a new journal, and ``sequence`` counts the
-    bundles of that epoch from 0. ``track`` counts how often the robot was kidnapped in the epoch. ``cut`` is the time
-    at which the bundle was made, and no measurement is later.
+    ``epoch`` is a random 64-bit number that identifies one run of the robot's odometry, between restarts, and
+    ``sequence`` counts the bundles of that run from 0. ``track`` counts how often the robot was kidnapped in that run.
+    ``cut`` is the time at which the bundle was made, and no measurement is later.
 
     ``odometry`` lists twists before displacements. ``readings`` are ranges, RSSI values and bearings, grouped by kind.
     ``clocks`` are the send and receive times of peers' messages, and ``poses`` are observed poses of peers.
@@ -55,7 +55,7 @@ class Bundle:
 
     @property
     def name(self) -> Name:
-        """The robot, epoch and sequence number that identify this bundle within the team."""
+        """The robot, the number of its run and the sequence number, which identify this measurement bundle."""
         return Name(self.robot, self.epoch, self.sequence)
 
     @property
@@ -73,14 +73,15 @@ class Sealed:
 
     @property
     def name(self) -> Name:
-        """The robot, epoch and sequence number that identify the bundle."""
+        """The robot, the number of its run and the sequence number, which identify this measurement bundle."""
         return self.bundle.name
 
 
 def segment_epoch(epoch: int, track: int) -> int:
-    """Return the ``Odometry.epoch`` for a robot's run ``epoch`` after ``track`` kidnappings.
+    """Return a number that identifies a stretch of continuous odometry, for use as ``Odometry.epoch``.
 
-    Each kidnapping thus starts a new trajectory segment. The result is a 53-bit hash, so that a double can hold it.
+    ``epoch`` identifies the robot's run, and ``track`` counts its kidnappings in that run. Each kidnapping thus starts
+    a new trajectory segment. The result is a 53-bit hash, so that a double can hold it.
     """
     digest = blake2b(epoch.to_bytes(8, "big") + track.to_bytes(8, "big"), digest_size=8).digest()
     return int.from_bytes(digest, "big") >> 11

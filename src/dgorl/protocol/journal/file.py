@@ -103,9 +103,9 @@ class Opened(NamedTuple):
 def open_journal(path: Path, facts: Mapping[str, str], keep: float, *, marked: bool) -> Opened:
     """Open the journal at ``path``, or create it if it is missing or damaged.
 
-    A new journal gets the team, robot and epoch in ``facts``. Bundles of the last ``keep`` seconds are restored.
-    ``marked`` says that a valid ``-mark`` file lies beside it, so it was a journal however it looks now. Raises
-    JournalError if the file was never a journal, or cannot be opened or moved.
+    A new journal gets the team, the robot and the number of its run from ``facts``. Bundles of the last ``keep``
+    seconds are restored. ``marked`` says that a valid ``-mark`` file lies beside it, so it was a journal however it
+    looks now. Raises JournalError if the file was never a journal, or cannot be opened or moved.
     """
     aside = None
     try:
@@ -198,10 +198,11 @@ BOOT = Path("/proc/sys/kernel/random/boot_id")
 
 @dataclass(frozen=True)
 class MarkState:
-    """The contents of a journal's ``-mark`` file. ``next`` is the first sequence number of ``epoch`` never sent.
+    """The record, kept in a file beside the journal, of how many measurement bundles a robot has sent.
 
-    ``boot`` is empty if all sent bundles were flushed to the disk. Otherwise it identifies the boot during which they
-    were written, so that a power cut can be detected.
+    ``next`` is the first sequence number never sent in the robot's run ``epoch``. ``boot`` is empty if all sent bundles
+    were flushed to the disk. Otherwise it identifies the boot during which they were written, so that a power cut can
+    be detected.
     """
 
     epoch: int
@@ -210,7 +211,7 @@ class MarkState:
 
 
 class Mark:
-    """The ``-mark`` file beside a journal, which holds the next unused sequence number even if the database is cut off.
+    """A small file beside the journal that keeps the next unused sequence number, even if the database is truncated.
 
     Its lock keeps other agents from using the journal until it is closed or the process ends.
     """
@@ -232,7 +233,7 @@ class Mark:
             raise JournalError(f"{journal}: in use by a running agent; stop that agent first") from error
 
     def read(self) -> MarkState | None:
-        """Return the stored epoch and next sequence number, or None if the file is new or damaged."""
+        """Return the robot's run number and its next unused sequence number, or None if the file is new or damaged."""
         text, _, check = os.pread(self._file, MARK_BYTES, 0).rstrip(b"\n ").rpartition(b" ")
         try:
             if not text or int(check, 16) != zlib.crc32(text):
@@ -243,9 +244,9 @@ class Mark:
             return None
 
     def write(self, state: MarkState, *, force: bool = False) -> None:
-        """Store the epoch and next sequence number. They survive ``kill -9``, and with ``force`` also a power cut.
+        """Store the number of the robot's run and its next unused sequence number.
 
-        Raises JournalError if writing fails.
+        They survive ``kill -9``, and with ``force`` also a power cut. Raises JournalError if writing fails.
         """
         text = f"{state.epoch:016x} {state.next} {state.boot or '-'}".encode("ascii")
         try:

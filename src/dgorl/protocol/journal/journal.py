@@ -1,4 +1,4 @@
-"""Writes an agent's journal: its own and received bundles, and the time of every update.
+"""Writes an agent's journal: its own and received measurement bundles, and the time of every update.
 
 The robot's own bundles are stored before they are sent, so a sequence number never names two different bundles, even
 after a power cut. :mod:`dgorl.logs.journal` reads a journal as a log.
@@ -49,14 +49,14 @@ _Tick = tuple[float, tuple[Entry, ...]]
 
 
 class Journal:
-    """One robot's open journal. It is locked against other agents.
+    """The open file in which a robot records its measurement bundles and updates. It is locked against other agents.
 
-    ``epoch`` is a random 64-bit number that is chosen for a new journal, and ``next_sequence`` is the first unused
-    bundle number. ``born`` is the creation time of the epoch's first bundle, and ``newest`` is the number of the newest
-    committed entry.
+    ``epoch`` is a random 64-bit number that identifies this run of the robot's odometry, and ``next_sequence`` is the
+    first unused bundle number. ``born`` is the creation time of the run's first bundle, and ``newest`` is the number of
+    the newest committed entry.
 
-    Three attributes describe the previous run. ``last`` is the time of its last update, ``known`` holds its recent
-    signed bundles in order of arrival, and ``accepted`` holds the (robot, epoch) pairs that its estimator received.
+    Three attributes describe the previous process. ``last`` is the time of its last update, ``known`` holds its recent
+    signed bundles in order of arrival, and ``accepted`` holds the robots and runs whose data its estimator received.
     ``notices`` are messages for the log about how the journal was opened.
     """
 
@@ -135,7 +135,7 @@ class Journal:
         return journal
 
     def commit_own(self, *bundles: Sealed) -> None:
-        """Store the robot's own bundles and everything queued. The bundles may be sent once this returns.
+        """Store the robot's own measurement bundles and everything queued. The bundles may be sent once this returns.
 
         Their sequence numbers must increase from ``next_sequence``, and gaps are allowed. Raises JournalError if they
         do not, or if writing fails. The bundles must then not be sent, but the call may be repeated.
@@ -157,11 +157,11 @@ class Journal:
         self.next_sequence = following
 
     def receive(self, sealed: Sealed) -> None:
-        """Queue a bundle that was received from another robot."""
+        """Queue a measurement bundle that was received from another robot."""
         self._queue.append(Entry(sealed.name, sealed.data))
 
     def tick(self, now: float, accepted: Sequence[Sealed]) -> None:
-        """Queue an update at ``now`` seconds, before which the estimator received ``accepted`` in that order."""
+        """Queue an update at ``now`` seconds, before which the estimator received the bundles ``accepted``."""
         self._queue.append((now, tuple(Entry(sealed.name, sealed.data) for sealed in accepted)))
         self._now = now
 
@@ -179,8 +179,8 @@ class Journal:
     def set_buffering(self, is_buffering: bool) -> None:
         """Switch between a database commit per update and buffering in a side file, which wears an SD card far less.
 
-        Buffered entries survive ``kill -9``. A power cut loses them, and the robot then starts a new epoch. Raises
-        JournalError if the disk cannot be written.
+        Buffered entries survive ``kill -9``. A power cut loses them, and the robot then restarts as if it had no
+        journal. Raises JournalError if the disk cannot be written.
         """
         if is_buffering == self._is_buffering:
             return
@@ -208,7 +208,7 @@ class Journal:
         return known
 
     def renew(self) -> None:
-        """Start a new epoch (run of the robot) whose bundles are numbered from 0, as if the journal were newly opened.
+        """Start a new epoch (one run of a robot's odometry, between restarts), with bundles numbered from 0 again.
 
         Raises JournalError if writing fails. The current epoch then continues.
         """
@@ -234,7 +234,7 @@ class Journal:
             self._mark.close()
 
     def _buffer(self, own: Sequence[Entry] = ()) -> bool:
-        """Append the queued entries and the bundles ``own`` to the buffer file.
+        """Append the queued entries and the measurement bundles ``own`` to the buffer file.
 
         Return False if they need a commit instead.
         """
@@ -251,7 +251,7 @@ class Journal:
         return True
 
     def _resume(self, state: MarkState | None, memory: RestoredState, team: str, new: int) -> list[str]:
-        """Continue the stored epoch if no sequence number can be reused, and otherwise start the epoch ``new``.
+        """Continue the robot's stored run if no sequence number can be reused, or else start a run numbered ``new``.
 
         Returns messages for the log. Raises JournalError if the journal belongs to another robot or team.
         """
@@ -321,7 +321,7 @@ def _record(item: Entry | _Tick) -> Record:
 
 
 def _broken(state: MarkState | None, epoch: int) -> str:
-    """Return why a restarted robot might reuse sequence numbers of ``epoch``, or an empty string if it cannot.
+    """Return why a restarted robot might reuse sequence numbers of its run ``epoch``, or an empty string.
 
     ``state`` is the content of the ``-mark`` file, which records the numbers that were sent.
     """

@@ -22,7 +22,7 @@ from dgorl.protocol.journal.schema import LARGEST_BUNDLE, JournalError, Kind, Ru
 
 @dataclass(frozen=True)
 class RecordedUpdate:
-    """An update at ``now`` seconds, and the bundles that the estimator received since the previous one."""
+    """An update at ``now`` seconds, and the measurement bundles that the estimator received since the previous one."""
 
     now: float
     bundles: tuple[Bundle, ...]

@@ -66,7 +66,7 @@ class Kind(IntEnum):
 
 @dataclass(frozen=True)
 class Run:
-    """One start of an agent: its supplied settings, known initial poses, team members and epoch.
+    """One start of an agent: its supplied settings, known initial poses, team members and odometry run (``epoch``).
 
     ``since`` is set if only the estimator was restarted, using the data after that time in seconds.
     """
@@ -144,7 +144,10 @@ def _quote(text: str) -> str:
 
 
 def facts_of(connection: sqlite3.Connection) -> dict[str, str]:
-    """Return the journal's team, robot and epoch. Raises JournalError if a newer version of dgorl wrote it."""
+    """Return the team, the robot and the number of its run that a journal belongs to.
+
+    Raises JournalError if a newer version of dgorl wrote it.
+    """
     (version,) = connection.execute("PRAGMA user_version").fetchone()
     if version > VERSION:
         raise JournalError(f"written by a newer dgorl (journal version {version}); update this one")
@@ -152,7 +155,7 @@ def facts_of(connection: sqlite3.Connection) -> dict[str, str]:
 
 
 def hexadecimal(epoch: int) -> str:
-    """Format an epoch (the random number of a robot's run) as 16 hexadecimal digits, as in journals and outputs."""
+    """Format the random number that identifies one run of a robot as 16 hexadecimal digits, as in all outputs."""
     return f"{epoch:016x}"
 
 
@@ -164,7 +167,10 @@ PATTERN = re.compile(r"(?P<robot>\S+):(?P<epoch>[0-9a-f]{16})\.(?P<ranges>\d+-\d
 
 
 def data_column(accepted: Held) -> str:
-    """Format bundle names as space-separated ``robot:epoch.FIRST-LAST[+FIRST-LAST]`` items, in sorted order."""
+    """Describe a set of measurement bundles as sorted, space-separated ``robot:epoch.FIRST-LAST[+FIRST-LAST]`` items.
+
+    ``epoch`` identifies one run of the robot, and FIRST-LAST is a range of sequence numbers.
+    """
     return " ".join(
         f"{robot}:{hexadecimal(epoch)}." + "+".join(f"{first}-{last}" for first, last in numbers)
         for (robot, epoch), numbers in sorted(accepted.items(), key=lambda item: item[0])
@@ -173,7 +179,10 @@ def data_column(accepted: Held) -> str:
 
 
 def read_data_column(data: str) -> dict[tuple[str, int], Ranges]:
-    """Parse ``robot:epoch.FIRST-LAST`` items into sequence numbers by robot and epoch. Raises JournalError."""
+    """Parse a list of measurement bundles into their sequence numbers, grouped by robot and run (epoch).
+
+    The list consists of ``robot:epoch.FIRST-LAST`` items. Raises JournalError if it is malformed.
+    """
     found: dict[tuple[str, int], Ranges] = {}
     for word in data.split():
         match = PATTERN.fullmatch(word)
