@@ -25,7 +25,7 @@ This corresponds to a correlation of 0.25 between the two directions of a link.
 
 
 def are_errors_correlated(c: Comparison, error: Array) -> bool:
-    """Return whether measurements between the same two robots in quick succession have correlated errors (N,).
+    """Return whether measurements between the same two robots in quick succession have correlated errors.
 
     Only measurements that are closer in time than two consecutive keyframes are compared.
     """

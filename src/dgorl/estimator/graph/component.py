@@ -173,7 +173,11 @@ def single_component(segment: Segment, low: float, limit: float) -> Component:
 
 
 def find_links(store: MeasurementStore, segments: Mapping[SegmentKey, Segment], low: float, limit: float) -> list[Link]:
-    """Return the known and measured relative poses from ``low`` to ``limit`` seconds that odometry covers."""
+    """Return the pose constraints between ``low`` and ``limit`` seconds: known initial poses and measured relative
+    poses.
+
+    A constraint is left out unless its robots have odometry at its timestamp.
+    """
     found = []
     for pose in (*sample(store.poses, pose_order, 1), *store.places):
         placed = store.place(pose) if pose.stamp + STORE.start_delay_s >= low else None

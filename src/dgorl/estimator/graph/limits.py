@@ -1,4 +1,4 @@
-"""The configured limits, expressed as constraints on the poses of a sliding window."""
+"""Constraints on the poses of a sliding window, from the configured limits on team diameter, speed and workspace."""
 
 from __future__ import annotations
 

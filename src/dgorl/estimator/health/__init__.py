@@ -3,7 +3,8 @@
 Start with ``state``, the health state machine. Its evidence comes from the ``residuals`` of an optimized window:
 
 - ``detection`` asks whether a robot's data became wrong at some moment. It looks for that change point in the
-  measurements (``change_point``) and in the odometry (``odometry_steps``).
+  measurements (``change_point``) and in the odometry (``odometry_steps``), and dismisses what NLOS explains
+  (``bursts``).
 - ``fit`` asks whether a hypothesis explains the data at all. Only robots that fit are merged.
 
 A wrong measurement strains both of its robots, so a detected fault is attributed by leaving robots out in turn.

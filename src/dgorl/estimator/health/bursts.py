@@ -20,11 +20,10 @@ from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 def compute_burst_statistic(residuals: Residuals, key: SegmentKey, keyframe: int) -> float:
-    """Return the test statistic for a burst of non-line-of-sight ranges at a robot around the time of ``keyframe``.
+    """Return the likelihood-ratio statistic for a burst of non-line-of-sight ranges on one of a robot's links.
 
-    It is the drop in twice the cost that a bias on these ranges would give. Only the link whose distances are too long
-    by the most is examined. The result is 0 if there is no such link. Raises Undetermined if the graph leaves a pose
-    undetermined.
+    The burst must be near the time of ``keyframe``. Only one link is tested: the one whose ranges exceed the estimated
+    distances the most. The result is 0 if no range does. Raises Undetermined if the graph leaves a pose undetermined.
     """
     member, longest = list(residuals.window.layout).index(key), int(HEALTH.max_burst_s * KEYFRAMES_PER_SECOND)
     slot = np.floor(residuals.stamp * KEYFRAMES_PER_SECOND).astype(np.int64) - keyframe + longest

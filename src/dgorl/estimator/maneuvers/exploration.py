@@ -89,7 +89,7 @@ def _select_links(situation: Situation, links: Sequence[Pair], movers: Sequence[
 
 
 def _paths(situation: Situation, key: SegmentKey, commands: Sequence[Command] | None) -> Path:
-    """Return a robot's positions (C, T) over time under each of C commands, in its current frame.
+    """Return a robot's complex positions x + iy (C, T) at T times under each of C commands, in its current frame.
 
     It keeps its current twist until the commands start. If ``commands`` is None, it keeps that twist throughout and C
     is 1.

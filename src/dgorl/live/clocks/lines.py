@@ -75,8 +75,8 @@ class Pair:
     def between(self, low: float, high: float, high_b: float) -> tuple[list[Point], list[Point]]:
         """Return the timestamp pairs of the messages from a to b, and from b to a, within a time span.
 
-        They must be later than ``low`` on clock a, and not later than ``high`` on clock a or ``high_b`` on clock b.
-        Either upper limit suffices, because one clock may have stepped ahead.
+        A message counts if it is later than ``low`` on clock a, and if it meets at least one upper limit: ``high`` on
+        clock a, or ``high_b`` on clock b. One is enough, because the other clock may have stepped ahead.
         """
         there, back = (
             [p for p in points[_first(points, low) :] if p[0] <= high or p[1] <= high_b]

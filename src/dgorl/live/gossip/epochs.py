@@ -144,9 +144,10 @@ class EpochRegistry:
         epochs.append(key[1])
 
     def candidate(self, key: Key) -> Candidate:
-        """Return the data held for a robot's run that may still be a replayed recording, creating it if needed.
+        """Return the record of a robot's newly announced run (epoch), and create that record if there is none.
 
-        To make room, the least recently used record may be dropped.
+        Such a run is not trusted yet, because its messages could be a replay attack. To make room, the least recently
+        used record may be dropped.
         """
         waiting = self.candidates.setdefault(key[0], OrderedDict())
         if len(self.candidates) > ROBOTS_WAITING:

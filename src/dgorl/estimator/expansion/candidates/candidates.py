@@ -82,7 +82,7 @@ def _anchors(found: list[BinnedMeasurements], rng: Random) -> Array:
 
 
 def _ring(distance: float, sigma: float, height: float) -> tuple[float, float]:
-    """Return the radius in meters and the relative σ of the circle in the plane that a slant distance implies.
+    """Return the radius in meters of the circle in the plane that a slant distance implies, and σ / radius.
 
     If the other robot may be directly overhead, the circle becomes a disc, with a σ as large as its radius.
     """
