@@ -50,7 +50,9 @@ def calibrate(checkpoint: Checkpoint, expanded: ExpansionResult, store: Measurem
         checkpoint = replace(checkpoint, noise=_noise_of_misfits(checkpoint, store))
         checkpoint = _with_shadowing(checkpoint, store) if has_shadowing else checkpoint
     initial = _initial_path_loss(checkpoint, expanded, store) if configuration.calibration else None
-    evidence = _evidence(expanded, not store.is_path_loss_known) if initial is None else [initial]
+    # Uncalibrated sensors may be so far off that no hypothesis is accepted before they are calibrated.
+    with_hypotheses = provenance is Provenance.UNKNOWN or not store.is_path_loss_known
+    evidence = _evidence(expanded, with_hypotheses) if initial is None else [initial]
     covers_odometry = any(parameter.name == "speed_scale" for each in evidence for parameter in each.parameters)
     if not evidence or (
         not covers_odometry and any(p.name == "speed_scale" for p in checkpoint.calibration.parameters)
