@@ -69,6 +69,20 @@ def test_a_gyro_makes_undeclared_skid_steer_robots_accurate():
     assert rmse(pairs(replace(CONVOY, odometry_type="skid_steer", declare_odometry=False, gyro=True))) < 0.4
 
 
+def test_uncalibrated_odometry_is_calibrated_before_the_robots_are_located():
+    """These robots turn about 0.6 of what they report, and their ranges state no noise."""
+    skid = replace(CONVOY, robots=4, route="warehouse", area=20.0, odometry_type="skid_steer", steps=250)
+    log = simulate(skid)
+    measurements = [replace(m, sigma=None) if isinstance(m, Range) else m for m in log.measurements]
+    updates = localize(replace(log, measurements=measurements), {"period": 5.0}, initial="unknown", egos=["r1"])
+    first = next(
+        estimate
+        for estimate in (update.estimates["r1"] for update in updates)
+        if estimate.calibration and any(p.name == "turn_scale" for p in estimate.calibration.parameters)
+    )
+    assert {first[peer].status for peer in log.robots[1:]} == {Status.AMBIGUOUS}
+
+
 def test_the_uncertainty_of_a_rigid_formation_keeps_growing():
     log, localizer = formation(2, WEDGE[:3]), Localizer("r1")
     for measurement in (*start_priors(log.starts), *log.measurements):
