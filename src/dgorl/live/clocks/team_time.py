@@ -183,7 +183,7 @@ class ClockedTeam:
             self.rewinds += 1
 
     def _requeue(self, since: float) -> None:
-        """Queue the measurements after team time ``since`` again, so that their timestamps are converted anew."""
+        """Queue the measurements after team time ``since`` again, so that their timestamps are converted again."""
         for clock, given in self._converted.items():
             back = [raw for raw, mapped in given if mapped is None or known_at(mapped) > since]
             self._converted[clock] = [item for item in given if item[1] is not None and known_at(item[1]) <= since]
