@@ -276,7 +276,7 @@ class Configuration:
             "status limits must be positive": min(self.status.accuracy, self.status.heading, self.status.age) > 0,
             "status.accuracy_per_metre must be at least 0": self.status.accuracy_per_metre >= 0,
             "priors must be positive": min(vars(self.priors).values()) > 0,
-            "a beacon's name may contain only letters, digits, `_`, `-` and dots": all(
+            "names in beacons must not be `world`, and may contain only letters, digits, `_`, `-` and dots": all(
                 map(NAME.fullmatch, self.beacons)
             ),
             "maneuvers.speed must be positive": self.maneuvers.speed > 0,
