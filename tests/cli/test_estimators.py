@@ -106,7 +106,7 @@ def test_consensus_reports_violated_network_assumptions(dgorl: Dgorl, small: Pat
         "2": 0,
         "3": 12,
     }
-    assert "Assumptions on the network: 3 did not hold in 12 of 12" in done.stdout
+    assert "assumption 3 did not hold in 12 of 12" in done.stdout
 
 
 def test_incompatible_options_are_refused(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
