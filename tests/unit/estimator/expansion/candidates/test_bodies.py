@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from dgorl import se2
-from dgorl.estimator.expansion.candidates.bodies import Drift, body_graph, drift, sightings
+from dgorl.estimator.expansion.candidates.bodies import Drift, bin_measurements, body_graph, drift
 from dgorl.estimator.expansion.guesses.reflections import Reflections
 from dgorl.estimator.expansion.guesses.shapes import Shapes
 from dgorl.estimator.expansion.tuning import SEARCH
@@ -62,7 +62,7 @@ def test_measurements_in_a_bin_are_averaged(kind):
     rng = np.random.default_rng(0)
     s, stamps = random_measurements(rng, kind, per_pose=2)
     p = problem(s)
-    (binned,) = sightings(p, (stamps,), BODY, p.initial, drift(p, SEGMENTS))
+    (binned,) = bin_measurements(p, (stamps,), BODY, p.initial, drift(p, SEGMENTS))
     assert (binned.i == 0).all()
     assert (binned.j == 1).all()
     width = max(np.ptp(stamps) / SEARCH.time_bins, SEARCH.min_bin_width_s)
@@ -89,7 +89,7 @@ def test_bearings_are_subsampled_and_keep_their_observer():
     rng = np.random.default_rng(1)
     s, stamps = random_measurements(rng, "bearing")
     p = problem(s)
-    (binned,) = sightings(p, (stamps,), BODY, p.initial, drift(p, SEGMENTS))
+    (binned,) = bin_measurements(p, (stamps,), BODY, p.initial, drift(p, SEGMENTS))
     assert {(0, 1), (1, 0)} == set(zip(binned.i.tolist(), binned.j.tolist(), strict=True))
     for i, value, sigma, point in zip(binned.i, binned.value, binned.sigma, binned.point_i, strict=True):
         (rows,) = np.flatnonzero((s.value == value) & (BODY[s.i] == i))
@@ -103,8 +103,8 @@ def test_only_measurements_between_two_different_bodies_are_used():
     s, stamps = random_measurements(rng, "range")
     p = problem(s)
     noise = drift(p, SEGMENTS)
-    assert sightings(p, (stamps,), np.zeros_like(BODY), p.initial, noise) == []
-    assert sightings(p, (stamps,), np.where(BODY == 0, 0, -1), p.initial, noise) == []
+    assert bin_measurements(p, (stamps,), np.zeros_like(BODY), p.initial, noise) == []
+    assert bin_measurements(p, (stamps,), np.where(BODY == 0, 0, -1), p.initial, noise) == []
 
 
 def test_drift_accumulates_along_each_segment():
@@ -125,8 +125,8 @@ def test_sigma_includes_odometry_noise(kind):
     noise_free = drift(p, SEGMENTS)
     growth = 0.01 * np.arange(COUNT)
     noisy = Drift(np.tile(growth, 2), np.zeros(2 * COUNT), noise_free.middle)
-    (plain,) = sightings(p, (stamps,), BODY, p.initial, noise_free)
-    (wide,) = sightings(p, (stamps,), BODY, p.initial, noisy)
+    (plain,) = bin_measurements(p, (stamps,), BODY, p.initial, noise_free)
+    (wide,) = bin_measurements(p, (stamps,), BODY, p.initial, noisy)
     added_variance = (wide.sigma**2 - plain.sigma**2) / plain.slope**2
     width = max(np.ptp(stamps) / SEARCH.time_bins, SEARCH.min_bin_width_s)
     bins = np.floor(stamps / width).astype(int)
@@ -141,8 +141,8 @@ def test_heading_noise_increases_sigma_far_from_the_middle_of_a_segment():
     p = problem(s)
     noise_free = drift(p, SEGMENTS)
     turning = Drift(noise_free.position, np.tile(0.01 * np.arange(COUNT), 2), noise_free.middle)
-    (plain,) = sightings(p, (stamps,), BODY, p.initial, noise_free)
-    (wide,) = sightings(p, (stamps,), BODY, p.initial, turning)
+    (plain,) = bin_measurements(p, (stamps,), BODY, p.initial, noise_free)
+    (wide,) = bin_measurements(p, (stamps,), BODY, p.initial, turning)
     added_variance = wide.sigma**2 - plain.sigma**2
     assert added_variance[len(added_variance) // 2] < 0.01 * added_variance[0]
     assert added_variance[0] == pytest.approx(
@@ -167,7 +167,7 @@ def test_the_body_graph_weights_measurements_by_their_sigma(kind):
     rng = np.random.default_rng(5)
     s, stamps = random_measurements(rng, kind)
     p = problem(s)
-    (binned,) = sightings(p, (stamps,), BODY, p.initial, drift(p, SEGMENTS))
+    (binned,) = bin_measurements(p, (stamps,), BODY, p.initial, drift(p, SEGMENTS))
     body_poses = np.array([[0.0, 0.0, 0.0], [4.0, 3.0, 0.7]])
     end_i, end_j = se2.compose(body_poses[binned.i], binned.point_i), se2.compose(body_poses[binned.j], binned.point_j)
     d = np.hypot(np.linalg.norm((end_i - end_j)[:, :2], axis=1), binned.height)
