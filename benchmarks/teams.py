@@ -10,6 +10,7 @@ from dgorl import Scenario, simulate
 SEEDS = 2
 WAREHOUSE = Scenario(robots=4, area=24.0, steps=480, period=0.25, speed=0.7, route="warehouse", parked=3.0)
 UWB = replace(WAREHOUSE, sensors=("range",), range_bias=0.07, nlos=0.1, nlos_burst=2.5, nlos_excess=0.9)
+RACKS = replace(WAREHOUSE, sensors=("range",), range_bias=0.07, gyro=True, racks=0.4)
 RSSI = replace(
     WAREHOUSE,
     steps=240,
@@ -25,6 +26,8 @@ RSSI = replace(
 ROWS = (
     ("Warehouse", "UWB", "unknown", UWB),
     ("Warehouse", "UWB and gyro", "unknown", replace(UWB, gyro=True)),
+    ("Warehouse with racks", "UWB and gyro", "unknown", RACKS),
+    ("Warehouse with racks", "UWB and gyro", "known", RACKS),
     ("Warehouse, skid steer", "UWB", "unknown", replace(UWB, odometry_type="skid_steer")),
     ("Warehouse, skid steer", "UWB and gyro", "unknown", replace(UWB, odometry_type="skid_steer", gyro=True)),
     ("Warehouse, omnidirectional", "UWB", "unknown", replace(UWB, odometry_type="omnidirectional")),

@@ -8,10 +8,13 @@ from dgorl.configuration import Radio
 from dgorl.radio import MINIMUM_DISTANCE, range_to_rssi
 from dgorl.se2 import Array
 from dgorl.simulation.bursts import burst_numbers
+from dgorl.simulation.racks import obstruction
 from dgorl.simulation.scenario import RSSI_AT_1M_DBM, RSSI_LOSS_DB, Scenario
 
 BURST_SHAPE = 4.0
 """Shape of the gamma distribution of an NLOS burst's error. Its standard deviation is half of its mean."""
+RACK_SCATTER = 0.1
+"""Relative standard deviation of a rack's excess range from one measurement to the next, which multipath causes."""
 
 
 def radio_of(scenario: Scenario) -> Radio:
@@ -72,8 +75,19 @@ def range_bias(scenario: Scenario, a: str, b: str) -> float:
     return sum(float(scenario.generator(f"range bias {name}").normal(0.0, scenario.range_bias)) for name in (a, b))
 
 
-def nlos_errors(scenario: Scenario, pair: str, count: int) -> tuple[Array, Array]:
-    """Return the excess range in meters and the attenuation in dB at each step. Both are zero in line of sight."""
+def nlos_errors(scenario: Scenario, pair: str, ends: Array) -> tuple[Array, Array]:
+    """Return the excess range in meters and the attenuation in dB at each step. Both are zero in line of sight.
+
+    ``ends`` (T, 2, 3) holds the positions of both devices at each step, in meters.
+    """
+    excess, attenuation = _random_nlos_errors(scenario, pair, len(ends))
+    racks = obstruction(scenario, ends[:, :, :2])
+    scatter = scenario.generator(f"rack scatter {pair}").lognormal(0.0, RACK_SCATTER, len(ends))
+    return excess + scenario.rack_excess * racks * scatter, attenuation + RSSI_LOSS_DB * racks
+
+
+def _random_nlos_errors(scenario: Scenario, pair: str, count: int) -> tuple[Array, Array]:
+    """Return the part of :func:`nlos_errors` that does not depend on where the devices are."""
     if not scenario.nlos:
         return np.zeros(count), np.zeros(count)
     random = scenario.generator(f"nlos {pair}")

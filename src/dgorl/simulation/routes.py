@@ -104,7 +104,7 @@ def _lanes(scenario: Scenario) -> Iterator[Segment]:
 def _warehouse_poses(scenario: Scenario, name: str, times: Array) -> Array:
     """Return the poses of one robot that drives between random intersections of a square grid of aisles."""
     random = scenario.generator(f"route {name}")
-    aisles = int(min(scenario.area / scenario.spacing, 1e6))
+    aisles = scenario.aisles
     cell, direction = random.integers(aisles, size=2), int(random.integers(4))
     # Each robot keeps its own offset from the middle of the aisle, so that two robots never coincide.
     x, y = (cell + 0.5 + random.uniform(-0.2, 0.2, 2)) * scenario.spacing

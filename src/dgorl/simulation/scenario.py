@@ -32,6 +32,7 @@ STATIONARY_SIGMA = (1e-3, 1e-3, 1e-3)
 CELLS_PER_TERRAIN_LENGTH = 10
 """Elevation map cells per correlation length. Bilinear interpolation then errs by 0.2 % of the terrain's relief."""
 ROUTE_LENGTH_M = size_limits.Limit(1_000_000, "meters of route")
+RACK_BLOCKS = size_limits.Limit(2_500, "blocks between aisles")
 
 _PREREQUISITES = {
     "surveyed": "beacons",
@@ -41,12 +42,13 @@ _PREREQUISITES = {
     "spacing": "route",
     "nlos_burst": "nlos",
     "nlos_excess": "nlos",
+    "rack_excess": "racks",
     **dict.fromkeys(
         ("gyro_rate", "gyro_bias", "gyro_drift", "gyro_noise", "gyro_scale_error", "gyro_dropouts"), "gyro"
     ),
 }
 """Maps a scenario parameter to the parameter that must also be set for it to have any effect."""
-_FRACTIONS = ("reciprocity", "nlos", "gyro_dropouts", "fading")
+_FRACTIONS = ("reciprocity", "nlos", "gyro_dropouts", "fading", "racks")
 _MAY_BE_ZERO = (
     *("speed", "shadowing_correlation", "wheel_lag", "parked", "nlos_burst", "range_bias", "rssi_offset_db"),
     *("gyro_bias", "gyro_drift", "gyro_noise", "gyro_scale_error"),
@@ -164,6 +166,10 @@ class Scenario:
     """Fraction of the received power that is scattered. 0 means no fast fading, and 1 means Rayleigh fading."""
     declare_radio: bool = True
     """Write the path-loss model into the log's settings."""
+    racks: float = 0.0
+    """Fraction of the blocks between warehouse aisles that hold a rack. A link through a rack is NLOS."""
+    rack_excess: float = 0.6
+    """Mean amount by which a range across the width of one rack is too long, in meters."""
 
     def __post_init__(self) -> None:
         typed(Scenario, vars(self))
@@ -204,6 +210,8 @@ class Scenario:
         if self.route != "none":
             length = self.duration * self.speed + self.robots * self.spacing
             ROUTE_LENGTH_M.check(length, "route", "reduce the steps, speed or spacing")
+        if self.racks:
+            RACK_BLOCKS.check((self.aisles - 1) ** 2, "racks", "reduce area or increase spacing")
 
     def _expected_measurements(self) -> float:
         """Estimate the number of measurements from the fraction of the area that one radio covers."""
@@ -222,6 +230,8 @@ class Scenario:
                 raise ConfigurationError(f"{name} has no effect without {needed}. Set {needed}, or leave {name} out.")
         if self.declare_odometry and self.odometry_model is None:
             raise ConfigurationError("declare_odometry has no effect without odometry_type or route. Set one of them.")
+        if self.racks and self.route != "warehouse":
+            raise ConfigurationError("racks stand between the aisles of a warehouse. Set route to warehouse.")
         if self.route != "none":
             if self.motion != Scenario.motion:
                 raise ConfigurationError("route and motion both select how the robots move. Set only one of them.")
@@ -242,6 +252,11 @@ class Scenario:
     def duration(self) -> float:
         """The length of the simulation, in seconds."""
         return self.steps * self.period
+
+    @property
+    def aisles(self) -> int:
+        """The number of warehouse aisles in each direction."""
+        return int(min(self.area / self.spacing, 1e6))
 
     @property
     def places(self) -> dict[str, tuple[float, float]]:

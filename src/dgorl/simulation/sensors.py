@@ -29,7 +29,7 @@ def scalar_measurements(
     in_range = np.flatnonzero(distance <= scenario.comm_range)
     if not len(in_range):  # This is true for most pairs of a large team.
         return
-    excess, attenuation = nlos_errors(scenario, pair, len(stamps))
+    excess, attenuation = nlos_errors(scenario, pair, ends)
     if "rssi" in scenario.sensors:
         dbm = rssi(scenario, a, b, ends) - attenuation[:, None]
         for k in in_range:
