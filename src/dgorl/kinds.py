@@ -40,7 +40,13 @@ DEFAULT_BEARING_SIGMA = 0.05
 """The standard deviation of a bearing in radians if none is stated."""
 
 OPTIONAL: Mapping[str, Any] = MappingProxyType(
-    {"sigma": float | None, "exchange": int | None, "from_antenna": str | None, "to_antenna": str | None}
+    {
+        "sigma": float | None,
+        "exchange": int | None,
+        "from_antenna": str | None,
+        "to_antenna": str | None,
+        "nlos_probability": float | None,
+    }
 )
 """The fields that may follow a measurement's value, and their types."""
 
@@ -80,6 +86,7 @@ class Values(NamedTuple):
     exchange: int | None = None
     from_antenna: str | None = None
     to_antenna: str | None = None
+    nlos_probability: float | None = None
 
 
 @dataclass(frozen=True)

@@ -186,7 +186,8 @@ class Range:
 
     ``sigma`` is its standard deviation, or None for the configured one. If both robots report the same two-way
     ``exchange`` number within 5 s, the range counts once. ``from_antenna`` and ``to_antenna`` name the antennas of
-    robots that have several.
+    robots that have several. ``nlos_probability`` is the radio's own estimate, from 0 to 1, that the direct path was
+    blocked.
     """
 
     robot: str
@@ -197,6 +198,7 @@ class Range:
     exchange: int | None = None
     from_antenna: str | None = None
     to_antenna: str | None = None
+    nlos_probability: float | None = None
 
     def __post_init__(self) -> None:
         _check_pair(self.robot, self.peer)
@@ -206,6 +208,9 @@ class Range:
         if self.exchange is not None and not _is_integer(self.exchange):
             raise MeasurementError(f"exchange must be a whole number, got {self.exchange!r}")
         _require(self.range >= 0, f"range must not be negative, got {self.range}")
+        if (probability := self.nlos_probability) is not None:
+            _check_finite(nlos_probability=probability)
+            _require(0 <= probability <= 1, f"nlos_probability must be from 0 to 1, not percent; got {probability}")
         _check_sigma(self.sigma)
 
 

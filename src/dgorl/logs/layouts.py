@@ -79,6 +79,7 @@ BEARING = Column("bearing", "azimuth angle aoa angle_of_arrival direction value"
 VARIANCE = Column("variance", "var")
 EXCHANGE = Column("exchange", "exchange_id", "text")
 ANTENNAS = (Column("from_antenna", type="text"), Column("to_antenna", type="text"))
+NLOS_PROBABILITY = Column("nlos_probability", "nlos_prob p_nlos prob_nlos probability_nlos")
 
 TUM_HEADER = ("t", "x", "y", "z", "qx", "qy", "qz", "qw")
 
@@ -115,7 +116,7 @@ _BETWEEN_ROBOTS = {
     "range": Layout(
         "t,from,to,range,sigma",
         (T, TO, RANGE),
-        (NANOSECONDS, FROM, _sigma("range", LENGTH), VARIANCE, *ANTENNAS),
+        (NANOSECONDS, FROM, _sigma("range", LENGTH), VARIANCE, *ANTENNAS, NLOS_PROBABILITY),
         (EXCHANGE,),
     ),
     "rssi": Layout("t,from,to,rssi", (T, TRANSMITTER, RSSI), (NANOSECONDS, RECEIVER)),

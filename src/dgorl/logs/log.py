@@ -213,4 +213,5 @@ def _order(measurement: Measurement) -> tuple[Any, ...]:
     values, rank = values_of(m), 2 + KINDS.index(kind_of(m))
     antennas = values.from_antenna or "", values.to_antenna or ""
     exchange = values.exchange is not None, values.exchange or 0
-    return (values.stamp, rank, *values[:2], values.value, values.sigma or 0.0, *exchange, *antennas)
+    nlos = -1.0 if values.nlos_probability is None else values.nlos_probability
+    return (values.stamp, rank, *values[:2], values.value, values.sigma or 0.0, *exchange, *antennas, nlos)

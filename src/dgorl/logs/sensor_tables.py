@@ -47,8 +47,8 @@ def between_robots(kind: Kind, table: Table, settings: Mapping[str, Any], report
     construct: Callable[..., Scalar] = kind.measurement
     table = _without_self_measurements(table, report)
     columns = (table.values(name) for name in ("from", "to", "t", kind.name, "exchange", "from_antenna", "to_antenna"))
-    rows = zip(*columns, _sigmas(table, kind.name, report), strict=True)
-    for index, (source, target, stamp, value, exchange, own_antenna, peer_antenna, sigma) in enumerate(rows):
+    rows = zip(*columns, _sigmas(table, kind.name, report), table.values("nlos_probability"), strict=True)
+    for index, (source, target, stamp, value, exchange, own_antenna, peer_antenna, sigma, nlos) in enumerate(rows):
         row = table.row(index)
         if reason := invalid_value(kind.name, value):
             report.leave_out(f"{kind.name} that is empty or NaN" if value is None else reason, row.path, row.line)
@@ -60,6 +60,7 @@ def between_robots(kind: Kind, table: Table, settings: Mapping[str, Any], report
             _exchange(row, exchange),
             _antenna(row, own_antenna, source, antennas),
             _antenna(row, peer_antenna, target, antennas),
+            nlos,
         )
         measurement = row.make(construct, source, target, stamp, value, *optional[: len(kind.optional)])
         yield attribute_to_robot(measurement, beacons) if source in beacons else measurement

@@ -131,7 +131,7 @@ def _odometry(steps: Sequence[Movement]) -> _Table:
 def _between_robots(kind: Kind, measurements: Sequence[Scalar]) -> _Table:
     """Return the CSV table of ranges, RSSI or bearings.
 
-    Columns for exchange numbers and antennas appear only if used.
+    Columns for exchange numbers, antennas and NLOS probabilities appear only if used.
     """
     rows = list(map(values_of, measurements))
     optional = ["sigma"] if "sigma" in kind.fields else []
@@ -139,6 +139,8 @@ def _between_robots(kind: Kind, measurements: Sequence[Scalar]) -> _Table:
         optional.append("exchange")
     if any(row.from_antenna or row.to_antenna for row in rows):
         optional += "from_antenna", "to_antenna"
+    if any(row.nlos_probability is not None for row in rows):
+        optional.append("nlos_probability")
     header = ",".join(["t", "from", "to", kind.name, *optional])
     return header, ((r.stamp, r.first, r.second, r.value, *(getattr(r, name) for name in optional)) for r in rows)
 

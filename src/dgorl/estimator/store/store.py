@@ -272,7 +272,7 @@ class MeasurementStore:
         """Yield measurements of one kind with their configured calibration applied, skipping unknown antennas."""
         values, calibrated, padding = kind.values, kind.calibrated, (None,) * (len(OPTIONAL) - len(kind.optional))
         for m in measured:
-            first, second, stamp, _, _, exchange, one, other = values(m) + padding
+            first, second, stamp, _, _, exchange, one, other, _ = values(m) + padding
             value, sigma = calibrated(m, self.configuration)
             a = b = 0
             if one or other:

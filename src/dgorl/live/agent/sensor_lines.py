@@ -188,7 +188,7 @@ def line_of(measurement: Measurement | Moved) -> bytes:
             line = next(line for line, kind in _SCALAR_LINES.items() if kind is kind_of(measurement))
             _, _, stamp, *rest = kind_of(measurement).values(measurement)
             parsed = line(stamp, robots_of(measurement)[1], *rest)
-    return msgspec.json.encode(parsed)
+    return msgspec.json.encode(parsed).replace(b',"nlos_probability":null', b"")
 
 
 def _decode(line: bytes) -> _Line:

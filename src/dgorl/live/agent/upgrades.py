@@ -13,7 +13,7 @@ CHECK_INTERVAL_S = 5.0
 """The interval between checks in seconds. A bundle reaches a neighbor with a good link well within this time."""
 
 MISSED_CHECKS = 3
-"""A neighbor is reported if it lacks a gyro-aided bundle at this many checks in a row."""
+"""A neighbor is reported if it lacks a bundle of a newer format at this many checks in a row."""
 
 
 class UpgradeCheck:
@@ -29,7 +29,7 @@ class UpgradeCheck:
         self._reported: set[str] = set()
 
     def note_published(self, bundle: Bundle) -> None:
-        """Remember sent data with gyro-aided odometry, which old versions reject, to detect outdated peers."""
+        """Remember sent data in a newer format, which old versions reject, to detect outdated peers."""
         if self._probe is None and format_version(bundle) >= GYRO_VERSION:
             self._probe = bundle.name
 
@@ -47,5 +47,5 @@ class UpgradeCheck:
         for robot, missed in self._missed.items():
             if missed >= MISSED_CHECKS and robot not in self._reported:
                 self._reported.add(robot)
-                cause = f"{robot} does not accept this robot's gyro-aided odometry, which needs dgorl 0.2.0"
+                cause = f"{robot} does not accept this robot's gyro-aided odometry or NLOS probabilities"
                 yield robot, f"{cause}; upgrade {robot} if it runs an older version"

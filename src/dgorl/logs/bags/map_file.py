@@ -36,7 +36,11 @@ SOURCE = ("topic", "pose", "v", "omega", "frame", "child_frame", "publisher", "a
 IMU = ("topic", "up", "frame", "unit")
 RELATIVE = ("value", "from", "to", "sigma", "variance")
 READING = (*RELATIVE, "unit", "exchange", "valid", "from_role", "to_role")
-KNOWN = {POSES: RELATIVE, HEIGHTS: ("value", "from", "sigma", "variance", "unit", "valid")}
+KNOWN = {
+    "ranges": (*READING, "nlos_probability"),
+    POSES: RELATIVE,
+    HEIGHTS: ("value", "from", "sigma", "variance", "unit", "valid"),
+}
 LISTS = "a list of IDs such as [1, 2], or a mapping from IDs to antenna positions such as {1: [0.1, 0.0, 0.3]}"
 
 

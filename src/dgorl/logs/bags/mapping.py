@@ -96,10 +96,11 @@ class Robot:
 class MeasurementRule:
     """A rule that reads measurements from the topics matching ``topic``, where ``{from}`` and ``{to}`` match IDs.
 
-    ``value``, ``variance``, ``sigma`` and ``exchange`` are field paths, and ``sigma`` may also be a number. ``of`` and
-    ``to`` are the map's keys ``from`` and ``to``: each is an ID or a field that holds one. ``valid`` maps a field to
-    its smallest and largest accepted value, each a number or a field. ``from_role`` and ``to_role`` are the word
-    ``anchor`` or a field that holds the radio's role; an anchor with the ID 1 is called ``anchor_1``.
+    ``value``, ``variance``, ``sigma``, ``exchange`` and ``nlos_probability`` are field paths, and ``sigma`` may also be
+    a number. ``of`` and ``to`` are the map's keys ``from`` and ``to``: each is an ID or a field that holds one.
+    ``valid`` maps a field to its smallest and largest accepted value, each a number or a field. ``from_role`` and
+    ``to_role`` are the word ``anchor`` or a field that holds the radio's role; an anchor with the ID 1 is called
+    ``anchor_1``.
     """
 
     section: str
@@ -114,6 +115,7 @@ class MeasurementRule:
     valid: Mapping[str, tuple[float | str, float | str]] = field(default_factory=dict)
     from_role: str | None = None
     to_role: str | None = None
+    nlos_probability: str | None = None
 
     @property
     def pattern(self) -> re.Pattern[str]:
@@ -188,7 +190,8 @@ def _source(source: PoseSource | ImuSource) -> Any:
 
 def _reading(reading: MeasurementRule) -> dict[str, Any]:
     names = {"value": "value", "of": "from", "to": "to"}
-    names |= {name: name for name in ("unit", "sigma", "variance", "exchange", "from_role", "to_role")}
+    same = ("unit", "sigma", "variance", "exchange", "nlos_probability", "from_role", "to_role")
+    names |= {name: name for name in same}
     data = {key: getattr(reading, name) for name, key in names.items() if getattr(reading, name) is not None}
     if isinstance(reading.sigma, tuple):
         data["sigma"] = list(reading.sigma)

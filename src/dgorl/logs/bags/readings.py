@@ -89,6 +89,7 @@ def measurement_converter(
     columns: list[Field | Any] = [*id_sources(definitions, kind, topic, rule, bag), get("value", rule.value)]
     columns.append(get("variance" if rule.variance else "sigma", spread) if isinstance(spread, str) else spread)
     columns.append(get("exchange", rule.exchange) if rule.exchange else None)
+    columns.append(get("nlos_probability", rule.nlos_probability) if rule.nlos_probability else None)
     for path, bounds in rule.valid.items():
         columns += [get("valid", path), *(get("valid", b) if isinstance(b, str) else b for b in bounds)]
     make = _height_converter if rule.section == HEIGHTS else _scalar_converter
@@ -169,8 +170,10 @@ def _scalar_converter(rule: MeasurementRule, each: Rows, names: RadioNames, skip
     variance, more = rule.variance is not None, kind.fields[4:]
 
     def take(message: Any, stamp: float) -> Iterator[Scalar]:
-        for of, to, value, spread, exchange, *checks in each(message):
+        for of, to, value, spread, exchange, nlos, *checks in each(message):
             why = invalid_value(kind.name, value) or _invalid(checks, loose)
+            if nlos is not None and nlos > 1:
+                why = why or "`nlos_probability` above 1 (the field must not be in percent)"
             if why:
                 skipped[f"{why} on {rule.topic}"] += 1
                 continue
@@ -179,6 +182,7 @@ def _scalar_converter(rule: MeasurementRule, each: Rows, names: RadioNames, skip
                 continue
             optional = {"sigma": _sigma(spread, variance, scale), "exchange": exchange}
             optional |= {"from_antenna": names.antenna(of), "to_antenna": names.antenna(to)}
+            optional["nlos_probability"] = float(nlos) if nlos is not None and nlos >= 0 else None
             try:
                 yield kind.measurement(*robots, stamp, float(value) * scale, *[optional[name] for name in more])
             except MeasurementError as error:
@@ -192,7 +196,7 @@ def _height_converter(rule: MeasurementRule, each: Rows, names: RadioNames, skip
     loose = [all(isinstance(bound, str) for bound in bounds) for bounds in rule.valid.values()]
 
     def take(message: Any, stamp: float) -> Iterator[Height]:
-        for of, _, value, spread, _, *checks in each(message):
+        for of, _, value, spread, _, _, *checks in each(message):
             robot = names.robot(of)
             why = invalid_value("height", value) or _invalid(checks, loose)
             if why or robot is None:

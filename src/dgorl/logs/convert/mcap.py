@@ -26,10 +26,11 @@ from dgorl.logs.log import Log, Part
 from dgorl.measurements import ClockReading, known_at
 from dgorl.text import as_dict
 
-FORMAT_VERSION = 2
+FORMAT_VERSION = 3
 """The version of DGORL's MCAP format.
 
 Version 2 added gyro samples, ``gyro_aided`` and per-run settings, and stores only the supplied settings.
+Version 3 added ``nlos_probability``. A log without one is written as version 2, which more releases read.
 """
 ABOUT = EXPORT_TOPIC
 TICKS = "/dgorl/ticks"
@@ -67,7 +68,8 @@ def write_mcap(log: Log, path: Path, estimates: Iterable[PeerSeries] = (), watch
         ) from error
 
     _check_times(log)
-    make = MessageFactory()
+    has_nlos = any(getattr(m, "nlos_probability", None) is not None for m in log.measurements)
+    make = MessageFactory(FORMAT_VERSION if has_nlos else FORMAT_VERSION - 1)
     with TemporaryDirectory(prefix=".unfinished-", dir=path.parent) as folder:
         writer = Writer(Path(folder, "bag"), version=9, storage_plugin=StoragePlugin.MCAP)
         writer.set_compression(CompressionMode.STORAGE, CompressionFormat.ZSTD)
@@ -97,7 +99,7 @@ def _messages(log: Log, make: MessageFactory, estimates: Iterable[PeerSeries]) -
     live = log.live.robot if log.live else None
     steps = log.live.steps if log.live else ()
     runs = {k: as_dict(dict(step.settings)) for k, step in enumerate(steps) if isinstance(step, RunStart)}
-    about = About(log.robots, starts, as_dict(dict(log.configuration)), live, FORMAT_VERSION, runs)
+    about = About(log.robots, starts, as_dict(dict(log.configuration)), live, make.version, runs)
     yield TimedMessage(
         first.at if first else 0, ABOUT, make("std_msgs/msg/String", msgspec.json.encode(about).decode())
     )
@@ -149,7 +151,7 @@ class _Encoder:
         kind = type(measurement)
         message = self._known.get(kind)
         if message is None:
-            message = self._known[kind] = message_of(kind)
+            message = self._known[kind] = message_of(kind, self._make.version)
         author = measurement.robot if kind is ClockReading else robots_of(measurement)[0]
         try:
             values = [encode(getattr(measurement, field)) for field, encode in message.encode]

@@ -24,6 +24,8 @@ PACKAGE = "dgorl_msgs/msg"
 PLAIN: Mapping[type, str] = {float: "float64", int: "uint64", str: "string", bool: "bool"}
 CLASSES: tuple[type, ...] = (*get_args(Measurement), ClockReading)
 """The measurement classes that an MCAP file stores. After adding a class or field, increase ``mcap.FORMAT_VERSION``."""
+FIELDS_ADDED_IN = {"gyro_aided": 2, "nlos_probability": 3}
+"""The format version that added each field. In a file of an older version, the field takes its default value."""
 
 TICK = f"{PACKAGE}/Tick"
 TICK_DEFINITION = """\
@@ -54,21 +56,21 @@ def nanoseconds(stamp: float) -> int:
 
 
 @cache
-def _types() -> Typestore:
+def _types(version: int) -> Typestore:
     from rosbags.typesys import Stores, get_types_from_msg, get_typestore
 
     types = get_typestore(Stores.ROS2_HUMBLE)
-    for message in map(message_of, CLASSES):
+    for message in (message_of(kind, version) for kind in CLASSES):
         types.register(get_types_from_msg(message.definition, message.name))
     types.register(get_types_from_msg(TICK_DEFINITION, TICK))
     return types
 
 
 class MessageFactory:
-    """Creates standard ROS 2 messages and those of ``dgorl_msgs``. Requires ``rosbags``."""
+    """Creates standard ROS 2 messages and those of ``dgorl_msgs`` in a format version. Requires ``rosbags``."""
 
-    def __init__(self) -> None:
-        self.types = _types()
+    def __init__(self, version: int) -> None:
+        self.version, self.types = version, _types(version)
         self._time, self._header = (
             self.types.types[name] for name in ("builtin_interfaces/msg/Time", "std_msgs/msg/Header")
         )
@@ -91,8 +93,8 @@ class Message(NamedTuple):
     decode: tuple[tuple[str, Callable[[Any], Any]], ...]
 
 
-def message_of(kind: type) -> Message:
-    """Return the ROS message type for a measurement class.
+def message_of(kind: type, version: int = 1) -> Message:
+    """Return the ROS message type for a measurement class in a format version.
 
     The message has the extra field ``part``. In a journal, it numbers the groups of measurements that arrived together.
     In other logs, it is 0.
@@ -100,6 +102,8 @@ def message_of(kind: type) -> Message:
     hints = get_type_hints(kind)
     lines, encode, decode = ["std_msgs/Header header", "uint32 part"], [], []
     for field in fields(kind):
+        if FIELDS_ADDED_IN.get(field.name, 1) > version:
+            continue
         holds, maybe, listed = _plain(hints[field.name])
         lines.append(f"{PLAIN[holds]}{'[]' if maybe or listed else ''} {field.name}")
         encode.append((field.name, _encoder(holds, maybe, listed)))

@@ -206,6 +206,11 @@ PARTS: Mapping[str, Part] = {
         _exchanges,
         lambda log: _each(log, lambda m: dataclasses.replace(m, exchange=None) if hasattr(m, "exchange") else m),
     ),
+    "nlos": Part(
+        "the NLOS probabilities of {} ranges",
+        lambda log: sum(getattr(m, "nlos_probability", None) is not None for m in log.measurements),
+        lambda log: _each(log, lambda m: dataclasses.replace(m, nlos_probability=None) if isinstance(m, Range) else m),
+    ),
     "antennas": Part(
         "the antenna names of {} ranges",
         lambda log: sum(any(getattr(m, name, None) for name in ANTENNAS) for m in log.measurements),

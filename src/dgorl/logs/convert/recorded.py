@@ -23,8 +23,6 @@ from dgorl.text import brief
 
 TRUTH = "geometry_msgs/msg/PoseStamped"
 Watch = Callable[[Iterable[Any], int], Iterable[Any]]
-_FIELDS_ADDED_IN = {"gyro_aided": 2}
-"""The format version that added each field. In older files, the field takes its default value."""
 
 
 class _Versioned(msgspec.Struct):
@@ -105,7 +103,7 @@ def _measured(
     ``parts`` groups the measurements that arrived together. The callback raises LogError for invalid values and unknown
     robots.
     """
-    decode = [(name, value) for name, value in message_of(kind).decode if _FIELDS_ADDED_IN.get(name, 1) <= version]
+    decode = message_of(kind, version).decode
 
     def take(message: Any) -> None:
         try:

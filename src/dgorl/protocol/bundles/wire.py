@@ -47,6 +47,9 @@ PURPOSE = "bundle"
 GYRO_VERSION = 2
 """The format version of bundles with gyro-aided odometry. Other bundles keep version 1, which every release reads."""
 
+NLOS_VERSION = 3
+"""The format version of bundles in which a range has an NLOS probability."""
+
 ROWS = 1024
 """The largest number of rows of one kind in a bundle."""
 
@@ -146,12 +149,14 @@ def seal(bundle: Bundle, signer: Signer) -> Sealed:
 
 def format_version(bundle: Bundle) -> int:
     """Return the oldest format version that can carry the measurement bundle."""
+    if any(values_of(m).nlos_probability is not None for m in bundle.readings):
+        return NLOS_VERSION
     return GYRO_VERSION if any(row.gyro_aided for row in bundle.odometry) else VERSION
 
 
 def unwrap_bundle(data: bytes, largest: int) -> tuple[bytes, bytes]:
     """Return the unverified signature and the body of a bundle of any known format version. Raises Rejected."""
-    return unwrap(data, largest, GYRO_VERSION)
+    return unwrap(data, largest, NLOS_VERSION)
 
 
 def open_sealed(data: bytes, roster: Roster, limits: SizeLimits = LIMITS) -> Sealed:
