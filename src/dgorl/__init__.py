@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from dgorl import se2
     from dgorl.configuration import (
         Bearings,
         Configuration,
@@ -53,6 +54,7 @@ if TYPE_CHECKING:
         YawRate,
     )
     from dgorl.plotting.live import Map, draw
+    from dgorl.recording import Recording, record
     from dgorl.replay import Replay, Tick, localize
     from dgorl.simulation.closed_loop import ClosedLoop, LoopStep
     from dgorl.simulation.recording import simulate
@@ -96,6 +98,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Range",
     "Ranging",
     "ReasonCode",
+    "Recording",
     "RelativePose",
     "Replay",
     "Rssi",
@@ -111,7 +114,9 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "chain",
     "draw",
     "localize",
+    "record",
     "relative_position",
+    "se2",
     "simulate",
 ]
 
@@ -129,6 +134,7 @@ _MODULES = {
     "localizer": ("Localizer", "Team"),
     "logs.log": ("Log",),
     "plotting.live": ("Map", "draw"),
+    "recording": ("Recording", "record"),
     "replay": ("Replay", "Tick", "localize"),
     "simulation.closed_loop": ("ClosedLoop", "LoopStep"),
     "simulation.recording": ("simulate",),
@@ -155,6 +161,8 @@ def __getattr__(name: str) -> Any:
     """Import public names on first use, which keeps the start of a command fast."""
     if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    if name == "se2":
+        return import_module("dgorl.se2")
     value = getattr(import_module(f"dgorl.{_ELSEWHERE.get(name, _REST)}"), name)
     globals()[name] = value
     return value

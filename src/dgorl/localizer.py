@@ -11,7 +11,7 @@ optimization every 5 s. An update has four steps:
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from numbers import Real
 from threading import RLock
@@ -69,6 +69,8 @@ class Team:
         self.lock: RLock = beside.lock if beside else RLock()
         """Localizers hold this lock while they use the team. Hold it too if you call the team from several threads."""
         self._arrivals: Arrivals = beside._arrivals if beside else Arrivals()
+        self.listeners: list[Callable[[Measurement], None]] = beside.listeners if beside else []
+        """Functions that receive every added measurement, in the thread that adds it."""
         self._defers_until = -np.inf
         """Updates before this time in seconds defer the measurements that would change their checkpoint."""
         self._around = around
@@ -91,6 +93,8 @@ class Team:
         ``clock`` names the clock of its timestamps. This class ignores it, because all its robots share one clock.
         """
         self._arrivals.add(measurement)
+        for listener in self.listeners:
+            listener(measurement)
 
     def add_reading(self, reading: ClockReading) -> None:
         """Ignore a comparison of two robots' clocks. Only a team that estimates clock offsets needs it."""

@@ -16,8 +16,8 @@ ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "src" / "dgorl"
 
 LAYERS = """
-    estimator localizer live.clocks protocol logs simulation evaluation.baselines replay evaluation calibration
-    live.transport live.gossip live live.telemetry live.agent live.ros2 live.fleet
+    estimator localizer live.clocks protocol logs recording simulation evaluation.baselines replay evaluation
+    calibration live.transport live.gossip live live.telemetry live.agent live.ros2 live.fleet
     diagnostics plotting cli __main__ evaluation.theory
 """.split()  # noqa: SIM905
 LAYERS.insert(0, "")
