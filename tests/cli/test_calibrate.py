@@ -11,7 +11,9 @@ import pytest
 import yaml
 
 from dgorl.configuration import Configuration, merge
+from dgorl.plotting.style import ROBOTS
 from tests.support.commandline import Dgorl, error_line
+from tests.support.pictures import shows_color
 
 pytestmark = pytest.mark.long
 
@@ -33,7 +35,7 @@ def test_written_settings_are_accepted_by_run(dgorl: Dgorl, lab: Path, tmp_path:
     assert done.stderr == ""
     assert "ranging, from 1200 measurements" in done.stdout
     assert f"Settings: {out}" in done.stdout
-    assert out.with_suffix(".png").stat().st_size > 20_000
+    assert shows_color(out.with_suffix(".png"), ROBOTS[0], opacity=0.5), "the measurements are drawn"
     fitted = yaml.safe_load(out.read_text(encoding="utf-8"))
     assert fitted["motion"]["linear_scale"] == pytest.approx(0.95, abs=0.01)
     assert fitted["ranging"]["sigma"] == pytest.approx(0.1, abs=0.02)

@@ -9,7 +9,8 @@ import pytest
 
 from dgorl.evaluation.experiment.results import FinishedTrials
 from dgorl.evaluation.experiment.rounds import ROUNDS, Curve, GossipTeam, Setting, measure, measure_all, ring, settings
-from dgorl.plotting.experiment.rounds import plot_rounds
+from dgorl.plotting.experiment.rounds import METHODS, plot_rounds
+from tests.support.pictures import shows_color
 
 
 @pytest.fixture(scope="module")
@@ -80,5 +81,5 @@ def test_curves_are_cached_and_plotted(
     for (_, curve), (_, kept) in zip(first, again, strict=True):
         np.testing.assert_array_equal(curve.gap, kept.gap)
     plot_rounds(again, tmp_path / "rounds.png")
-    assert (tmp_path / "rounds.png").stat().st_size > 20_000
+    assert all(shows_color(tmp_path / "rounds.png", color) for _, color, _ in METHODS.values())
     assert (tmp_path / "rounds.pdf").exists()

@@ -25,6 +25,7 @@ from dgorl.plotting.notes import MAX_LINES, notes
 from dgorl.plotting.style import ROBOTS, STATUSES, colors_of, picture
 from dgorl.plotting.trajectories import plot_trajectories
 from dgorl.se2 import Array, between, compose
+from tests.support.pictures import pixels, shows_color
 
 UPDATES = 12
 
@@ -92,14 +93,6 @@ def unresolved(records: Records, peer: str, until: int = UPDATES) -> Records:
     return replace(records, pairs=pairs, last=last)
 
 
-def pixels(path: Path) -> Array:
-    from matplotlib.image import imread
-
-    image = np.asarray(imread(path), dtype=float)[..., :3]
-    assert min(image.shape[:2]) > 300
-    return image
-
-
 @pytest.mark.parametrize("world", [True, False])
 @pytest.mark.parametrize("truth", [True, False])
 @pytest.mark.parametrize("located", [True, False])
@@ -120,8 +113,7 @@ def test_ambiguous_peers_are_drawn(tmp_path: Path, until: int, truth: bool) -> N
     paths = write_figures(unresolved(plain, "r02", until), tmp_path / "a")
     for path, before in zip(paths, write_figures(plain, tmp_path / "b"), strict=True):
         assert path.name == "error_r02.png" or path.read_bytes() != before.read_bytes()
-    ambiguous_color = np.array([int(STATUSES[Status.AMBIGUOUS][k : k + 2], 16) for k in (1, 3, 5)]) / 255
-    assert (np.abs(pixels(tmp_path / "a/error_r01.png") - ambiguous_color).max(axis=2) < 0.02).sum() > 200
+    assert shows_color(tmp_path / "a/error_r01.png", STATUSES[Status.AMBIGUOUS])
 
 
 def test_all_hypotheses_are_drawn_where_the_ego_sees_them(tmp_path: Path) -> None:

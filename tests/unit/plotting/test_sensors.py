@@ -10,6 +10,8 @@ import pytest
 
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.plotting.sensors import plot_sensors
+from dgorl.plotting.style import ROBOTS
+from tests.support.pictures import shows_color
 
 
 def calibration_at(size: int, stamp: float) -> TeamCalibration:
@@ -26,7 +28,8 @@ def calibration_at(size: int, stamp: float) -> TeamCalibration:
 def test_teams_of_any_size_are_drawn(size: int, tmp_path: Path) -> None:
     ticks = np.arange(5.0, 60.0, 5.0)
     plot_sensors([calibration_at(size, stamp) for stamp in ticks], ticks, tmp_path / "calibration.png")
-    assert (tmp_path / "calibration.png").stat().st_size > 20_000
+    assert shows_color(tmp_path / "calibration.png", ROBOTS[0])
+    assert shows_color(tmp_path / "calibration.png", ROBOTS[1]) == (size == 2), "only small teams get a color per robot"
 
 
 def test_no_figure_is_written_without_parameters(tmp_path: Path) -> None:
