@@ -1,4 +1,4 @@
-# make demo            Install into .venv, simulate the paper's team, localize it and draw the result.
+# make demo            Install into .venv, simulate a warehouse team, localize it and draw the result.
 # make demo LOG=path   Do the same with your own log.
 # make test            Run the tests that take a few minutes in total. CI adds those marked `long`.
 # make test-ros2       Test `dgorl ros2` against real rclpy and a discovery server, on loopback (Linux only).

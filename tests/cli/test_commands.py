@@ -17,8 +17,10 @@ import dgorl as package
 from dgorl.configuration import Configuration, merge, supplied_settings
 from dgorl.logs.formats import read
 from dgorl.measurements import Bearing, Range, Rssi
+from dgorl.plotting.style import ROBOTS
 from dgorl.text import as_dict
 from tests.support.commandline import ENVIRONMENT, INTERRUPTED, Dgorl, Help, command, error_line
+from tests.support.pictures import shows_color
 
 COMMANDS = (
     "demo", "run", "inspect", "calibrate", "simulate", "paper", "agent", "ros2", "fleet", "monitor", "doctor", "keys",
@@ -99,14 +101,26 @@ def test_simulate_refuses_invalid_scenarios(dgorl: Dgorl, tmp_path: Path) -> Non
     assert "teleport" in error_line(dgorl("simulate", "--teleport", "r1", "--out", tmp_path / "a"))
 
 
-def test_demo(dgorl: Dgorl, tmp_path: Path) -> None:
+@pytest.mark.long
+def test_the_demo_finds_five_robots_from_unknown_poses(dgorl: Dgorl, tmp_path: Path) -> None:
     done = dgorl("demo", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
-    assert (tmp_path / "out/demo/log/team.yaml").exists()
-    picture = tmp_path / "out/demo/figures/trajectories.png"
-    assert picture.stat().st_size > 20_000
-    assert str(picture.relative_to(tmp_path)) in done.stdout
-    assert "5 robots, 100 updates" in done.stdout
+    out = tmp_path / "out/demo"
+    tables = {path.stem for path in (out / "log").glob("*.csv")}
+    assert tables == {"odometry", "imu", "ranges", "rssi", "groundtruth"}
+    summary = json.loads((out / "summary.json").read_text("utf-8"))
+    assert (len(summary["robots"]), summary["initial"], summary["measurements"]) == (5, "unknown", ["range"])
+    assert summary["team"]["tracked_fraction"] > 0.5
+    assert summary["team"]["position_rmse_m"] < 0.7
+    assert all(shows_color(out / "figures/trajectories.png", color) for color in ROBOTS[:5])
+    assert "out/demo/figures/trajectories.png" in done.stdout
+
+
+def test_the_demo_of_the_paper_has_rssi_and_known_poses(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
+    summary = json.loads(dgorl("demo", "--paper", "--json", "--no-report", cwd=tmp_path).stdout)
+    assert (summary["ticks"], summary["initial"], summary["measurements"]) == (100, "known", ["rssi"])
+    assert read(tmp_path / "out/demo/log").measurements == package.simulate(package.Scenario()).measurements
+    assert "only one of them" in error_line(dgorl("demo", "--paper", "--log", small))
 
 
 def test_demo_of_a_log(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:

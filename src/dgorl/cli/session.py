@@ -51,6 +51,8 @@ class Session:
     """Whether to write the figures and report.html."""
     paths: tuple[Path, ...] = ()
     """The paths that the log was read from, if it was combined from several bags."""
+    title: str | None = None
+    """The heading of the report. By default it is the log's name."""
 
     def configuration(self) -> Configuration:
         """Return the defaults, overridden by the log's settings, then the YAML file, then the command line."""
@@ -166,7 +168,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             summary = output.write(records, configuration, about, folder, count_recorded(log.measurements))
             if session.with_report:
                 figures = draw_figures(records, folder, errors)
-                write_html_report(records, summary, folder, errors)
+                write_html_report(records, {**summary, "title": session.title}, folder, errors)
     return summary, [session.out / figure.relative_to(folder) for figure in figures]
 
 

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from dgorl.estimate import Status
 from dgorl.evaluation.metrics import bound_95, heading_error, position_error, time_to_track
@@ -137,13 +136,13 @@ def _draw_position(axes: Axes, record: PairRecord) -> None:
     _draw_candidates(axes, t, distance, probability)
     axes.plot(record.t, bound, color=BOUND_COLOR, lw=1.0)
     axes.plot(record.t, error, color=ERROR_COLOR, lw=1.2)
-    axes.set_ylim(0, _top(record.located, error, bound, distance))
+    axes.set_ylim(0, _top(error, bound, distance))
 
 
 def _draw_heading(axes: Axes, record: PairRecord) -> None:
     ambiguous = record.having(Status.AMBIGUOUS)
     error = np.where(ambiguous, np.nan, np.degrees(heading_error(record)))
-    bound = np.where(ambiguous, np.nan, np.degrees(1.96 * np.sqrt(record.covariance[:, 2, 2])))
+    bound = np.where(ambiguous, np.nan, np.degrees(1.96 * np.sqrt(record.covariance[:, 2, 2])).clip(max=180.0))
     t, candidate_error, probability = _candidate_errors(record)
     angle = np.degrees(candidate_error[:, 2])
     _shade(axes, record)
@@ -151,17 +150,16 @@ def _draw_heading(axes: Axes, record: PairRecord) -> None:
     axes.plot(record.t, np.column_stack([-bound, bound]), color=BOUND_COLOR, lw=1.0)
     wraps = np.abs(np.diff(error, prepend=error[:1])) > 180
     axes.plot(record.t, np.where(wraps, np.nan, error), color=ERROR_COLOR, lw=1.2)
-    top = min(_top(record.having(Status.TRACKED), np.abs(error), bound, np.abs(angle)), 180.0)
+    top = _top(np.abs(error), bound, np.abs(angle))
     axes.set_ylim(-top, top)
 
 
-def _top(preferred: NDArray[np.bool_], error: Array, bound: Array, candidates: Array) -> float:
+def _top(error: Array, bound: Array, candidates: Array) -> float:
     """Return the upper limit of an error plot's vertical axis.
 
-    The limit fits ``error`` and ``bound`` where the mask ``preferred`` is set. If they have no values there, it fits
-    all their values, and failing that ``candidates``, the errors of an ambiguous peer's possible poses.
+    The limit fits ``error`` and ``bound``. If they have no values, it fits the errors of the ``candidates``.
     """
-    for values in ([error[preferred], bound[preferred]], [error, bound], [candidates]):
+    for values in ([error, bound], [candidates]):
         finite = np.concatenate(values)
         finite = finite[np.isfinite(finite)]
         if len(finite):

@@ -42,6 +42,9 @@ def test_playback_and_viewpoint_selection(browser: Browser, results: Path, size:
         assert text(page, ".ego") == "r2"
         page.locator("#peers .name", has_text="r3").click()
         assert text(page, ".selected-pair") == "r2 → r3"
+        assert text(page, "#speed") == "× 1", "a short log plays in real time"
+        page.locator("#speed").click(click_count=3)
+        assert text(page, "#speed") == "× 8"
         page.locator("#play").click()
         page.wait_for_function("() => document.getElementById('now').textContent === '5.5 s'")
         assert text(page, "#play") == "Play"
@@ -112,6 +115,26 @@ def test_log_names_are_not_interpreted_as_html(browser: Browser, dgorl: Dgorl, s
         assert page.locator("img").count() == 0
         page.locator("summary").click()
         assert name in text(page, "#configuration")
+
+
+def test_bounds_stay_inside_the_charts_while_a_peer_is_not_located(browser: Browser, results: Path) -> None:
+    with opened(browser, (results / "report.html").as_uri()) as page:
+        for chart, highest in (("positionChart", 400), ("headingChart", 180)):
+            drawn, top = ready(page).evaluate(
+                """(name) => {
+                    const chart = report[name];
+                    chart.draw([0, 1, 2], "442", [0.1, 0.2, 0.3], [0.5, 0.5, 400], report.statusColors);
+                    return [Math.max(...chart.bound.source.data.high), chart.figure.y_range.end];
+                }""",
+                chart,
+            )
+            assert highest == drawn < top < 1.5 * highest
+
+
+def test_the_terms_of_the_paper_have_tooltips(browser: Browser, results: Path) -> None:
+    with opened(browser, (results / "report.html").as_uri()) as page:
+        for term in ("(RPMG)", "(ERPMG)", "rank"):
+            assert term.strip("()") in ready(page).get_by_text(term).get_attribute("title")
 
 
 def test_the_report_can_be_printed(browser: Browser, results: Path) -> None:

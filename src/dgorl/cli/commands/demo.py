@@ -1,23 +1,40 @@
-"""Simulate the paper's team of five robots, localize it from known initial poses, print the errors and draw figures.
+"""Simulate five robots with UWB and gyros among warehouse racks, and localize them from unknown initial poses.
 
 Examples:
   dgorl demo
+  dgorl demo --paper
   dgorl demo --log logs/lab
 """
 
 from __future__ import annotations
 
-import dataclasses
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from dgorl.cli.commands.simulate import write_simulated
 from dgorl.cli.parsing import File, Folder, LogPath, OutFolder
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import DEFAULT_PARENT, check_outside_logs, default_folder
 from dgorl.cli.session import Session, run_session
+from dgorl.errors import ConfigurationError
+from dgorl.logs.log import select
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.saving import check_replaceable
 from dgorl.simulation.scenario import Scenario
+
+WAREHOUSE = Scenario(
+    route="warehouse",
+    area=20.0,
+    racks=0.25,
+    steps=480,
+    period=0.25,
+    speed=0.7,
+    parked=3.0,
+    sensors=("range", "rssi"),
+    range_bias=0.07,
+    gyro=True,
+    declare_odometry=True,
+)
+"""The default team. Its log also holds RSSI, so that users can compare the two radios with ``dgorl run``."""
 
 
 @dataclass(frozen=True)
@@ -25,7 +42,7 @@ class Options:
     """The options of ``dgorl demo``."""
 
     log: LogPath = None
-    """Localize this log instead. By default, a team is simulated and its log is saved in DIR/log."""
+    """Localize this log from its known initial poses. By default, a simulated log is saved in DIR/log."""
     map: File = None
     """YAML file that maps the topics and fields of a ROS bag to measurements. (default: detected from the bag)"""
     msgs: Folder = None
@@ -40,10 +57,14 @@ class Options:
     """Skip the figures and report.html."""
     json: bool = False
     """Print the summary to stdout as one JSON object."""
+    paper: bool = False
+    """Simulate the paper's team instead, which has RSSI and known initial poses."""
 
 
 def main(options: Options) -> None:
-    """Simulate a team unless a log is given, and then continue like ``dgorl run --initial known``."""
+    """Simulate a team unless a log is given, and then continue like ``dgorl run``."""
+    if options.paper and options.log is not None:
+        raise ConfigurationError("--paper and --log both select the log. Pass only one of them.")
     if options.out is not None:
         out = check_outside_logs(options.out, options.log)
     else:
@@ -51,8 +72,16 @@ def main(options: Options) -> None:
     if options.log is not None:
         log = read(options.log, options.map, options.msgs, options.landmarks)
     else:
-        log = dataclasses.replace(simulate(Scenario(seed=options.seed)), path=out / "log")
+        log = replace(
+            simulate(replace(Scenario() if options.paper else WAREHOUSE, seed=options.seed)), path=out / "log"
+        )
         check_replaceable(log.path)
-    run_session(Session(log, None, {}, "known", (), out, with_report=not options.no_report), as_json=options.json)
+    session = Session(log, None, {}, "known", (), out, with_report=not options.no_report)
+    if options.paper:
+        session = replace(session, title="The paper's team, localized by RSSI")
+    elif options.log is None:
+        title = "Five robots find each other in a warehouse"
+        session = replace(session, log=select(log, ["range"]), initial="unknown", title=title)
+    run_session(session, as_json=options.json)
     if options.log is None:
         write_simulated(log, log.path)

@@ -77,11 +77,12 @@ class ErrorChart {
   draw(t, status, error, bound, statusColors) {
     const isAmbiguous = (k) => status[k] === AMBIGUOUS;
     const isUnambiguous = (k) => !isAmbiguous(k);
-    const [errors, bounds] = [nullToNaN(error), nullToNaN(bound)];
-    // Scale the axis to the located updates if there are any, because earlier errors can be many times larger.
+    const errors = nullToNaN(error);
+    const bounds = nullToNaN(bound).map((value) => (this.isSigned ? Math.min(value, 180) : value));
+    // The axis holds all lines. The errors of candidates can be many times larger, so they count only if there are no lines.
     const magnitudes = (include) => errors.concat(bounds).filter((value, k) => Number.isFinite(value) && include(k % t.length)).map(Math.abs);
-    const visible = [(k) => status[k] >= POSITION, isUnambiguous, () => true].map(magnitudes).find((found) => found.length) ?? [1];
-    const top = Math.min(1.12 * visible.reduce((a, b) => Math.max(a, b), 0) || 1, this.isSigned ? 180 : Infinity);
+    const visible = [isUnambiguous, () => true].map(magnitudes).find((found) => found.length) ?? [1];
+    const top = 1.12 * visible.reduce((a, b) => Math.max(a, b), 0) || 1;
     const bottom = this.isSigned ? -top : 0;
     this.figure.y_range.setv({ start: bottom, end: top });
     this.background.setRows(runs(t, status).filter(({ value }) => value !== TRACKED).map((run) => ({ ...run, bottom, top, color: themed(statusColors[run.value]) })));

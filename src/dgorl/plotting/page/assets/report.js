@@ -1,9 +1,15 @@
 // The report replays a recording from the viewpoint of any robot. contents.py describes the data.
 
 const TRAIL_SECONDS = 30;
-const PLAYBACK_SPEEDS = [1, 4, 16, 64];
+const PLAYBACK_SPEEDS = [1, 2, 4, 8, 16, 32, 64];
+const PLAYBACK_SECONDS = 40; // Playback starts at the lowest speed at which it takes at most this long.
 const CHECKPOINT_LIFETIME_S = 10; // The links of a checkpoint stay on the map for at most this long.
 const MAX_LABELED_LINES = 8;
+const GRAPH_TERMS = {
+  rpmg: "RPMG (relative position measurement graph): one edge for each pair of robots that measured each other.",
+  erpmg: "ERPMG (estimated RPMG): the edges of the RPMG on which at least one robot has moved. Only these help to locate a robot from ranges.",
+  rank: "The rank of the ERPMG counts the pose coordinates that its edges connect. The paper calls n robots observable at rank 3(n − 1). Ranges also need relative motion.",
+};
 
 /** Decode the compressed JSON that is embedded in the page. */
 async function loadData() {
@@ -27,8 +33,9 @@ class Report {
     this.end = data.t.at(-1);
     this.linkStates = [...new Set(data.checkpoints.flatMap(({ links }) => links.map((link) => link[2])))];
     this.parameters = Object.keys(data.calibration.parameters);
+    const speed = PLAYBACK_SPEEDS.findIndex((each, k) => this.end / each <= PLAYBACK_SECONDS || k === PLAYBACK_SPEEDS.length - 1);
     // `index` is the position of the displayed update in data.t.
-    Object.assign(this, { ego: this.egos[0], peer: null, parameter: this.parameters[0], index: data.t.length - 1, speed: 2, animation: null });
+    Object.assign(this, { ego: this.egos[0], peer: null, parameter: this.parameters[0], index: data.t.length - 1, speed, animation: null });
     this.map = new TeamMap($("map"), data.colors, (name) => this.egos.includes(name) && this.select(name, this.peer));
     this.list = new PeerList($("peers"), data.colors, data.statuses, (name) => this.select(this.ego, name));
     this.showSummary();
@@ -70,7 +77,8 @@ class Report {
   /** Fill the parts of the page that depend on neither the time nor the viewpoint. */
   showSummary() {
     const { summary, checkpoints, losses, robots } = this.data;
-    const name = String(summary.log ?? "").split(/[\\/]/).filter(Boolean).at(-1) ?? "";
+    const path = String(summary.log ?? "").split(/[\\/]/).filter(Boolean);
+    const name = path.slice(path.at(-1) === "log" ? -2 : -1).join("/"); // A folder called "log" needs its parent's name.
     $("title").textContent = summary.title ?? name;
     document.title = `${$("title").textContent} – DGORL report`;
     $("kind").textContent = `DGORL report${summary.traffic ? " · live team" : ""}`;
@@ -82,6 +90,7 @@ class Report {
     showLosses(summary, losses, robots);
     const { configuration, versions } = summary;
     $("configuration").textContent = `# ${Object.entries(versions ?? {}).map((pair) => pair.join(" ")).join(", ")}\n# ${summary.log ?? ""}${yaml(configuration ?? {})}`;
+    $("contacts-note").title = GRAPH_TERMS.rank;
     $("contacts-section").hidden = !checkpoints.length;
     $("links-section").hidden = !this.linkStates.length;
     $("calibration-section").hidden = !this.parameters.length;
@@ -258,8 +267,8 @@ class Report {
     const { checkpoints } = this.data;
     const t = checkpoints.map((checkpoint) => checkpoint.t);
     const lines = [
-      { t, values: checkpoints.map(({ links }) => links.length), color: cssColor("line"), width: 7, label: "pairs with measurements (RPMG)" },
-      { t, values: checkpoints.map(({ moving }) => moving), color: cssColor("accent"), width: 2, label: "pairs that also have motion (ERPMG)" },
+      { t, values: checkpoints.map(({ links }) => links.length), color: cssColor("line"), width: 7, label: "pairs with measurements (RPMG)", title: GRAPH_TERMS.rpmg },
+      { t, values: checkpoints.map(({ moving }) => moving), color: cssColor("accent"), width: 2, label: "pairs that also have motion (ERPMG)", title: GRAPH_TERMS.erpmg },
     ];
     this.graphChart.draw(lines);
     showLegend($("contacts-legend"), lines);
