@@ -234,6 +234,21 @@ def test_the_stopwatch_changes_nothing_and_counts_each_stage_once(monkeypatch: p
     assert watch.seconds == before
 
 
+@pytest.mark.parametrize(("of_bound", "is_met"), [(1.04, True), (1.06, False)])
+def test_the_gain_over_split_ci_is_judged_against_the_bound(errors: Columns, of_bound: float, is_met: bool) -> None:
+    """The baseline is 1.2 times the bound, so no estimator can gain more than 17 %."""
+    is_ours = errors["estimator"] == "dgorl"
+    changed = {
+        **errors,
+        "estimator": np.where(is_ours, "dgorl", "split-ci"),
+        "compared_bound": np.ones(len(is_ours)),
+        "posed_square": np.where(is_ours, of_bound, 1.2) ** 2,
+    }
+    claim = answers.comparison(changed)[0]
+    assert (claim.against, claim.met) == ("split-ci", is_met)
+    assert "at the bound would be 17 % lower" in claim.note
+
+
 def test_claims_are_computed_from_the_rows(errors: Columns, outcomes: list[Outcome]) -> None:
     dgorl_rows, naive_rows = TrialRows(errors, "known"), TrialRows(errors, "known", "naive")
     late = dgorl_rows["step"] >= 10

@@ -18,6 +18,9 @@ from dgorl.evaluation.experiment.trials import Columns
 from dgorl.evaluation.metrics import nees_band
 from dgorl.se2 import Array
 
+BOUND_FACTOR = 1.05
+"""With known initial poses, the target is an RMSE of at most this many times the Cramér–Rao bound."""
+
 
 def accuracy(errors: Columns) -> list[Claim]:
     """Evaluate the paper's claims about RMSE, the Cramér–Rao bound and the variation between trials."""
@@ -25,7 +28,7 @@ def accuracy(errors: Columns) -> list[Claim]:
     claims = []
     if len(known):
         estimate = figure(known.sums(known["compared_square"], known["compared_bound"]), root_ratio)
-        limit = compare(estimate, "≤ 1.05", lambda x: x <= 1.05)
+        limit = compare(estimate, f"≤ {BOUND_FACTOR}", lambda x: x <= BOUND_FACTOR)
         claims.append(
             Claim(
                 "relative position RMSE ÷ expected Cramér–Rao bound, known initial poses",
@@ -91,10 +94,7 @@ def comparison(errors: Columns) -> list[Claim]:
             estimate = figure(_paired_sums(ours, theirs), lambda s: 1 - root_ratio(s), 100)
             limit: dict[str, Any] = {}
             if estimator == "split-ci" and initial == "known":
-                limit = compare(estimate, "≥ 25 %", lambda x: x >= 25)
-                least = figure(_paired_sums(ours, theirs, "compared_bound"), lambda s: 1 - root_ratio(s), 100)
-                words = f"an estimator at the bound would be {least['value'] or 0:.0f} % lower"
-                limit["note"] = "; ".join(filter(None, [limit["note"], words]))
+                limit = _compare_with_bound(estimate, _paired_sums(ours, theirs, "compared_bound"))
             name = f"relative RMSE lower than that of {what}, {initial} initial poses"
             wins = estimate["value"] is not None and estimate["value"] < 0
             limit |= {"note": "the baseline is better" + _baseline_advantage(estimator)} if wins else {}
@@ -110,6 +110,20 @@ def comparison(errors: Columns) -> list[Claim]:
                 Claim(name, "–", unit="", ratio=estimate["value"], against="gtsam-fixed-lag", **estimate, **limit)
             )
     return claims
+
+
+def _compare_with_bound(reduction: dict[str, Any], sums: Array) -> dict[str, Any]:
+    """Judge a reduction of RMSE, in percent, against the largest one that the Cramér–Rao bound allows.
+
+    ``sums`` (trials, 2) holds the squared errors at the bound and those of the baseline.
+    """
+    at_bound = figure(sums, root_ratio)["value"]
+    if at_bound is None:
+        return {}
+    target = 100 * (1 - BOUND_FACTOR * at_bound)
+    limit = compare(reduction, f"≥ {target:.0f} %, from {BOUND_FACTOR} times the bound", lambda x: x >= target)
+    words = f"an estimator at the bound would be {100 * (1 - at_bound):.0f} % lower"
+    return limit | {"note": "; ".join(filter(None, [limit["note"], words]))}
 
 
 def _baseline_advantage(estimator: str) -> str:
