@@ -36,6 +36,7 @@ RECORDINGS = (
     *(Recording(f"MRCLAM {n}", f"mrclam{n}", "camera range", omitted=(Bearing,)) for n in (4, 6, 9)),
     Recording("TIERS", "tiers/tiers.pyfg", "UWB", truth="tiers/tiers_truth.csv", egos=(*"ABCD",), peers=(*"ABCD",)),
     Recording("TIERS, two robots", "tiers/two_robots", "UWB", "known"),
+    *(Recording(f"UPF {n}", f"upf{n}", "UWB", initial) for n in (1, 4) for initial in ("unknown", "known")),
     Recording("MURP 16", "murp16", "UWB"),
     Recording("Plaza 2", "plaza2/plaza2.pyfg", "radio range", truth="plaza2/truth.csv", egos=("A",), peers=(*"BCDE",)),
     Recording("Warthog", "warthog", "UWB and gyro", "known"),

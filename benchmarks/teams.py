@@ -7,7 +7,7 @@ from dataclasses import replace
 from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, median_first_fix, number, run, score, table
 from dgorl import Scenario, simulate
 
-SEEDS = 2
+SEEDS = 5
 WAREHOUSE = Scenario(robots=4, area=24.0, steps=480, period=0.25, speed=0.7, route="warehouse", parked=3.0)
 UWB = replace(WAREHOUSE, sensors=("range",), range_bias=0.07, nlos=0.1, nlos_burst=2.5, nlos_excess=0.9)
 RACKS = replace(WAREHOUSE, sensors=("range",), range_bias=0.07, gyro=True, racks=0.4)
