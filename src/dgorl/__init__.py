@@ -60,7 +60,7 @@ if TYPE_CHECKING:
     from dgorl.simulation.recording import simulate
     from dgorl.simulation.scenario import Scenario
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python's
     "WORLD",
     "Bearing",

@@ -46,14 +46,16 @@ def as_rows(log) -> list[dict]:
 
 def record_team(folder: Path, scratch: Path) -> list[list[str]]:
     """Write team.yaml and the journal of r1, and return the later messages of r2."""
-    keys = {robot: find("Key", "team.keys", "bundles.keys")(private_key(robot)) for robot in ROBOTS}
+    keys = {
+        robot: find("Key", "team.keys", "bundles.keys", "protocol.bundles.keys")(private_key(robot)) for robot in ROBOTS
+    }
     robots = "".join(f"  {robot}: {{key: {key.public}}}\n" for robot, key in keys.items())
     (folder / "team.yaml").write_text(f"team: lab\nrobots:\n{robots}window: 20\nranging: {{sigma: 0.1}}\n")
     team = find("TeamFile", "team.team_file", "live.team_file").read(folder / "team.yaml")
     air = find("Air", "team.memory", "live.transport.memory")()
     settings, agents = find("as_dict", "configuration", "text")(team.configuration), {}
     for robot, destination in zip(ROBOTS, (folder, scratch), strict=True):
-        journal = find("Journal", "team.journal", "journal.journal").open(
+        journal = find("Journal", "team.journal", "journal.journal", "protocol.journal.journal").open(
             destination / f"{robot}.journal", robot, team.roster, settings=settings, keep=200.0
         )
         agent = find("Agent", "team.agent", "live.agent.agent")
@@ -83,10 +85,10 @@ def main(folder: Path) -> None:
     find("Team", "localizer").add = lambda *_: None
     with TemporaryDirectory() as scratch:
         messages = record_team(folder, Path(scratch))
-    scenario = find("Scenario", "simulation", "simulation.scenario")(
+    scenario = find("Scenario", "simulation.scenario", "simulation")(
         robots=2, area=8.0, steps=4, sensors=("range", "rssi")
     )
-    log = find("simulate", "simulation", "simulation.recording")(scenario)
+    log = find("simulate", "simulation.recording", "simulation")(scenario)
     find("write_folder", "logs.writer", "logs.folder")(log, folder / "log")
     read = find("read", "logs", "logs.formats")
     contents = {name: as_rows(read(folder / name)) for name in ("r1.journal", "log")}

@@ -28,10 +28,11 @@ from dgorl.protocol.journal.schema import VERSION
 from tests.released.record import STOP_S, as_rows, private_key
 from tests.support.live.bench import Bench
 
-RELEASES = ("97bbdc4", "1fb5a3d")
+RELEASES = ("97bbdc4", "1fb5a3d", "30107c1")
 
 DOCUMENTED = {
-    "": "Priors Motion Radio Ranging Bearings StatusLimits Limits chain draw localize open simulate Scenario",
+    "": "Priors Motion Radio Ranging Bearings StatusLimits Limits chain draw localize open simulate Scenario "
+    "ClosedLoop LinkState LoopStep Maneuver Maneuvers ReasonCode Team YawRate relative_position se2",
     ".configuration": "Configuration Priors Motion Radio Ranging Bearings StatusLimits Limits",
     ".errors": "DgorlError ConfigurationError MeasurementError LogError MissingExtraError",
     ".estimate": "Estimate PeerEstimate Status PeerHypothesis OptimizedGraph Edge TeamFormation FormationEdge "
@@ -47,6 +48,7 @@ DOCUMENTED = {
     ".plotting.hypotheses": "draw_ellipse draw_hypotheses",
     ".plotting.live": "draw draw_live Map",
     ".plotting.style": "GREY STATUSES colors_of picture",
+    ".protocol.journal.recompute": "recompute",
     ".replay": "localize Replay Tick",
     ".se2": "Array between compose exp rotation",
     ".simulation": "Scenario simulate",
@@ -134,8 +136,9 @@ def test_an_agent_accepts_the_released_agent_and_names_it_if_that_is_not_mutual(
     assert [fields for _, fields in agent.warnings] == ([{"upgrade": "r2"}] if release.name == "97bbdc4" else [])
 
 
-def test_the_team_hash_is_that_of_the_last_release_whatever_the_defaults_are_now() -> None:
-    release = Path(__file__).parent / "1fb5a3d"
+@pytest.mark.parametrize("name", RELEASES[1:])
+def test_the_team_hash_is_that_of_the_releases_whatever_the_defaults_are_now(name: str) -> None:
+    release = Path(__file__).parent / name
     team = TeamFile.read(release / "team.yaml")
     channel, payload = messages(release)[0]
     sent = read(channel, payload, "r2", team.roster, team.accepted_hashes, 2**15).message.configuration
