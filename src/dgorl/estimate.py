@@ -252,8 +252,8 @@ class TeamCalibration:
 class ClockState:
     """The estimated offset of a robot's clock: team time = robot time + ``offset``, in seconds.
 
-    ``drift`` is the offset's rate of change, and ``sigma`` is the offset's standard deviation. ``epoch`` numbers the
-    run of the robot that this applies to, because a restart without saved state begins a new clock.
+    ``drift`` is the offset's rate of change, and ``sigma`` is the offset's standard deviation. They apply to the
+    robot's ``epoch``, because each epoch has its own clock.
     """
 
     epoch: int
@@ -279,7 +279,7 @@ class Estimate(Mapping[str, PeerEstimate]):
 
     The robot's own name is not listed, but looking it up gives the origin. ``rejected`` counts the rejected
     measurements by reason. ``clocks`` is filled if clocks are estimated. ``formation`` and ``calibration`` are those of
-    the last checkpoint (the full optimization every 5 s), or None if there are none.
+    the last checkpoint, or None if there are none.
     """
 
     robot: str

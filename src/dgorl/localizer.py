@@ -1,7 +1,6 @@
 """The entry point of the estimator: one robot's ``Localizer``, and the ``Team`` that all robots compute alike.
 
-The estimate is a pure function of the accepted measurements, the configuration and the time. A checkpoint is the full
-optimization every 5 s. An update has four steps:
+The estimate is a pure function of the accepted measurements, the configuration and the time. An update has four steps:
 
 1. The store accepts the measurements up to ``now``. Late ones invalidate the checkpoints after their timestamps.
 2. The newest checkpoint is taken from the cache, or computed by ``estimator.pipeline``. This is the expensive step.
@@ -107,7 +106,7 @@ class Team:
         return local_now
 
     def prepare(self, now: float) -> bool:
-        """Compute one checkpoint (the full optimization every 5 s) for ``update(now)``, and return if more remain.
+        """Compute one checkpoint for ``update(now)``, and return if more remain.
 
         A restart, a partition or late data can leave many to compute. This lets the caller do other work in between.
         """
@@ -122,7 +121,7 @@ class Team:
         return checkpoint.stamp < g
 
     def anticipate(self, now: float, *, defer_late: bool = False) -> None:
-        """Compute in advance the checkpoint (the full optimization every 5 s) that ``update(now)`` will need.
+        """Compute in advance the checkpoint that ``update(now)`` will need.
 
         This happens only if all active robots have sent odometry up to its time. No measurement is accepted. If data
         for that checkpoint arrives later, it is computed again. For ``defer_late``, see :meth:`Localizer.anticipate`.
@@ -144,7 +143,7 @@ class Team:
     def takes_late(self, now: float) -> bool:
         """Return whether ``update(now)`` would accept measurements that are more than 10 s late.
 
-        If not, they wait until the next full optimization is due, which limits how often old results are recomputed.
+        If not, they wait until the next checkpoint is due, which limits how often old results are recomputed.
         """
         return self.history.takes_late(checkpoint_due(now) > self._last_checkpoint)
 
@@ -207,7 +206,7 @@ class Team:
             team._last_checkpoint = -np.inf
 
     def _settled(self, now: float) -> float:
-        """Return the time of the last full optimization that no measurement accepted from ``now`` on can change."""
+        """Return the time of the last checkpoint that no measurement accepted from ``now`` on can change."""
         return checkpoint_settled(now, self.configuration.history)
 
     def receive(self, now: float) -> None:
@@ -273,7 +272,7 @@ class Localizer:
             return self.team.prepare(now)
 
     def anticipate(self, now: float, *, defer_late: bool = False) -> None:
-        """Use idle time to compute the checkpoint (the full optimization every 5 s) for a later ``update(now)``.
+        """Use idle time to compute the checkpoint for a later ``update(now)``.
 
         Without ``defer_late``, no estimate changes, and the update computes the checkpoint again if late data requires
         it. With ``defer_late``, this call accepts all measurements up to ``now`` seconds, and the update reuses its

@@ -51,7 +51,7 @@ class Tick:
     estimates: Mapping[str, Estimate]
     cpu_s: Mapping[str, float]
     exchanges: tuple[Exchange, ...] = ()
-    """The messages that each group of connected robots exchanged in this update, if the optimization is distributed."""
+    """The messages that each component exchanged in this update, if the optimization is distributed."""
 
 
 class Replay:

@@ -1,8 +1,7 @@
 """The timing rules: keyframes, checkpoints, late data and retention. All times are seconds of team time.
 
-A checkpoint is the full optimization every 5 s. Late data can force old checkpoints to be computed again, and each of
-them needs the measurements before it. Data is therefore dropped in this order: checkpoints, measurements, the batches
-of measurements that robots exchange (bundles), and their copies on disk (the journal).
+Late data can force old checkpoints to be computed again, and each of them needs the measurements before it. Data is
+therefore dropped in this order: checkpoints, measurements, bundles and the journal.
 """
 
 from __future__ import annotations
@@ -40,17 +39,17 @@ UNLIMITED_WINDOW_JOURNAL_S = 30.0
 
 
 def checkpoint_due(now: float) -> float:
-    """Return the time of the checkpoint (the full optimization every 5 s) on which an update at ``now`` is based."""
+    """Return the time of the checkpoint on which an update at ``now`` is based."""
     return floor((now - DELAY) / CHECKPOINT_INTERVAL) * CHECKPOINT_INTERVAL
 
 
 def window_start(g: float, window: float | Literal["all"]) -> float:
-    """Return the time at which the sliding window starts for the optimization at ``g`` seconds."""
+    """Return the time at which the sliding window starts for the checkpoint at ``g`` seconds."""
     return -inf if window == "all" else g - float(window)
 
 
 def checkpoint_settled(now: float, history: float) -> float:
-    """Return the time of the last checkpoint (the full optimization every 5 s) that late data can no longer change.
+    """Return the time of the last checkpoint that late data can no longer change.
 
     Data may arrive up to ``history`` seconds late, and ``now`` is the current time.
     """

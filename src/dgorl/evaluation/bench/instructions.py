@@ -29,7 +29,7 @@ COUNTED = re.compile(r"==(\d+)== Collected\s*:\s*(\d+)")
 class UpdateInstructions:
     """CPU instruction counts of the estimator: the median update, the costliest one, and per second of log time.
 
-    The costliest update includes a checkpoint (the full optimization every 5 s).
+    The costliest update includes a checkpoint.
     """
 
     tick: float
@@ -46,7 +46,7 @@ def count_instructions(graphs: Sequence[SolverGraph]) -> list[int]:
 
 
 def count_update_instructions(ticking: UpdateJob) -> UpdateInstructions:
-    """Count the CPU instructions of one robot's updates over 5 s, which include one full optimization.
+    """Count the CPU instructions of one robot's updates over 5 s, which include one checkpoint.
 
     Raises MissingExtraError if valgrind is not installed, and DgorlError if it fails.
     """

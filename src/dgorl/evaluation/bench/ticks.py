@@ -34,7 +34,7 @@ WARM_UP_S = 40.0
 class UpdateRow:
     """The CPU time of robot r1's updates and the position RMSE of its peers, for one estimator on one simulated team.
 
-    The mean includes the full optimization every 5 s, so it reflects the processor load. ``references`` is the total
+    The mean includes the checkpoints, so it reflects the processor load. ``references`` is the total
     time divided by that of a fixed calculation, which makes machines comparable.
     """
 

@@ -69,7 +69,7 @@ def bound(
 
 
 def link(history: MeasurementStore, components: list[Component], limit: float) -> list[Component]:
-    """Merge the groups of robots that measurements up to the time ``limit`` connect.
+    """Merge the components that measurements up to the time ``limit`` connect.
 
     The relative poses of the merged groups are arbitrary, because the bound is evaluated at the ground truth.
     """

@@ -206,7 +206,7 @@ def plot_cpu(timings: Columns, path: Path) -> None:
 def _stages(axes: Axes, timings: Columns) -> None:
     """Draw the mean CPU time of each estimator stage as stacked bars.
 
-    Updates that include a checkpoint (the full optimization every 5 s) get their own bar.
+    Updates that include a checkpoint get their own bar.
     """
     bars = []
     for initial, caption in INITIAL_POSES.items():

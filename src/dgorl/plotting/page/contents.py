@@ -196,7 +196,7 @@ def _encode_checkpoint(
     robots: Sequence[str],
     start: float,
 ) -> dict[str, Any]:
-    """Return, for the report, which robots measure each other at one checkpoint (the full optimization every 5 s).
+    """Return, for the report, which robots measure each other at one checkpoint.
 
     Each such pair becomes [robot index, robot index, line style].
     """
