@@ -53,7 +53,11 @@ def record_team(folder: Path, scratch: Path) -> list[list[str]]:
     (folder / "team.yaml").write_text(f"team: lab\nrobots:\n{robots}window: 20\nranging: {{sigma: 0.1}}\n")
     team = find("TeamFile", "team.team_file", "live.team_file").read(folder / "team.yaml")
     air = find("Air", "team.memory", "live.transport.memory")()
-    settings, agents = find("as_dict", "configuration", "text")(team.configuration), {}
+    try:
+        stored_form = find("supplied_settings", "configuration")
+    except LookupError:  # The agents of 0.1.0 stored complete configurations.
+        stored_form = find("as_dict", "configuration", "text")
+    settings, agents = stored_form(team.configuration), {}
     for robot, destination in zip(ROBOTS, (folder, scratch), strict=True):
         journal = find("Journal", "team.journal", "journal.journal", "protocol.journal.journal").open(
             destination / f"{robot}.journal", robot, team.roster, settings=settings, keep=200.0
