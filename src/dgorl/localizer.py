@@ -22,12 +22,13 @@ import numpy as np
 from dgorl.configuration import Configuration
 from dgorl.errors import expect, expect_distinct_names, expect_leader
 from dgorl.estimate import Estimate
-from dgorl.estimator.arrivals import Arrivals
+from dgorl.estimator.arrivals import Arrivals, RecentOdometry
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.checkpoint_cache import CheckpointCache
 from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
-from dgorl.estimator.output.prediction import predict
+from dgorl.estimator.output.dead_reckoning import DeadReckoning
+from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.updates import Updates
 from dgorl.estimator.output.view import View
@@ -68,6 +69,7 @@ class Team:
         self.lock: RLock = beside.lock if beside else RLock()
         """Localizers hold this lock while they use the team. Hold it too if you call the team from several threads."""
         self._arrivals: Arrivals = beside._arrivals if beside else Arrivals()
+        self._recent: RecentOdometry = beside._recent if beside else RecentOdometry()
         self.listeners: list[Callable[[Measurement], None]] = beside.listeners if beside else []
         """Functions that receive every added measurement, in the thread that adds it."""
         self._defers_until = -np.inf
@@ -92,6 +94,7 @@ class Team:
         ``clock`` names the clock of its timestamps. This class ignores it, because all its robots share one clock.
         """
         self._arrivals.add(measurement)
+        self._recent.add(measurement)
         for listener in self.listeners:
             listener(measurement)
 
@@ -179,6 +182,18 @@ class Team:
         """Return the estimate in the frame of one robot."""
         return View(self._among(state.members), state, robot, now).estimate()
 
+    def predictor(self, estimate: Estimate, recent: RecentOdometry | None = None) -> Predictor:
+        """Return the predictor for an estimate of the latest update.
+
+        It uses the odometry that is added to this team, or that in ``recent``, which is on each robot's own clock.
+        """
+        assert self._updates is not None
+        checkpoint = self._updates.checkpoint
+        store, sensors = self._among(checkpoint.members), checkpoint.sensors(self.configuration)
+        offsets = {robot: clock.offset for robot, clock in estimate.clocks.items()} if recent else {}
+        reckoning = DeadReckoning(store, sensors, estimate.stamp, recent or self._recent, offsets)
+        return Predictor(estimate, self.configuration, reckoning)
+
     def _among(self, members: frozenset[str] | None) -> MeasurementStore:
         """Return the measurement store restricted to the named robots, or the whole store if ``members`` is None."""
         if members is None:
@@ -228,6 +243,8 @@ class Team:
             if due:
                 team._last_checkpoint = g
                 team._cache.forget(checkpoints_from(now, history))
+        if due:
+            self._recent.keep(now - LATE)
         if due and self.configuration.window != "all":
             looked_back = max(history, float(self.configuration.window), HEALTH.max_span_s)
             self.history.forget(measurements_from(now, history, looked_back))
@@ -249,7 +266,7 @@ class Localizer:
         for name in (robot, *self.robots):
             expect(name, str, "a robot has a name, as Localizer('r1')")
         self.team = team or Team(config, around=robot)
-        self._latest: Estimate | None = None
+        self._predictor: Predictor | None = None
         expect_distinct_names({robot, *self.robots}, self.team.configuration.beacons)
         if self.robots:
             expect_leader(self.team.configuration.maneuvers.leader, {robot, *self.robots})
@@ -285,20 +302,22 @@ class Localizer:
     def update(self, now: float) -> Estimate:
         """Return the estimate of every peer at the time ``now``, in seconds."""
         with self.team.lock:
-            self._latest = self.view(self.team.update(now), now)
-            return self._latest
+            estimate = self.view(self.team.update(now), now)
+            self._predictor = self.team.predictor(estimate)
+            return estimate
 
     def predict(self, now: float) -> Estimate:
         """Return the latest update's estimate, propagated to the time ``now`` in seconds with a grown covariance.
 
-        This call is cheap, uses no new measurements and never waits for another thread, so it suits a control loop.
-        If ``now`` is not later than the latest update, that update's estimate is returned unchanged.
+        It uses all odometry and gyro samples that have been added, but no other new measurements. The call is cheap and
+        never waits for another thread, so it suits a control loop. If ``now`` is not later than the latest update, that
+        update's estimate is returned unchanged.
         """
         _check_time(now)
-        if self._latest is None:
+        if self._predictor is None:
             graph = partial(optimized_graph, self.robot, None, None, {})
             return Estimate(self.robot, now, {}, {}, graph).of_team(self.robots)
-        return predict(self._latest, now, self.team.configuration)
+        return self._predictor.predict(now)
 
     def view(self, team: TeamNow, now: float) -> Estimate:
         """Convert an estimate of the whole team at ``now`` seconds to peer poses in this robot's frame."""

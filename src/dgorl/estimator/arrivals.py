@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections import deque
-from math import inf
+from collections import defaultdict, deque
+from collections.abc import Mapping
+from functools import partial
+from math import floor, inf
 
-from dgorl.measurements import Measurement, Movement, known_at
+from dgorl.measurements import Measurement, Movement, YawRate, known_at
 
 
 class Arrivals:
@@ -20,9 +22,9 @@ class Arrivals:
         self._new.append(measurement)
 
     def take(self, checkpoint: float = -inf, ego: str | None = None) -> list[Measurement]:
-        """Remove and return the queued measurements, except late ones that would change the last full optimization.
+        """Remove and return the queued measurements, except late ones that would change the last checkpoint.
 
-        ``checkpoint`` is the time of that optimization in seconds. A robot's newer odometry waits with its late
+        ``checkpoint`` is its time in seconds. A robot's newer odometry waits with its late
         odometry, because a gap would force a relocalization. Nothing waits if the odometry of the robot ``ego`` is
         late, because all peers are estimated relative to it.
         """
@@ -38,3 +40,37 @@ class Arrivals:
             is_late = m.robot in delayed if isinstance(m, Movement) else known_at(m) <= checkpoint
             (self._deferred if is_late else taken).append(m)
         return taken
+
+
+class RecentOdometry:
+    """Each robot's latest odometry and gyro samples, as they were added, for predictions between updates.
+
+    Any thread may add and read without a lock, because every access to a shared list or dictionary is one atomic call.
+    """
+
+    def __init__(self) -> None:
+        self._robots: defaultdict[str, defaultdict[int, list[Movement | YawRate]]]
+        self._robots = defaultdict(partial(defaultdict, list))
+        """The measurements of each robot, by the whole second in which they are complete."""
+
+    def add(self, measurement: Measurement) -> None:
+        """Keep a measurement if it is odometry or a gyro sample."""
+        if isinstance(measurement, Movement):
+            self._robots[measurement.robot][floor(measurement.end)].append(measurement)
+        elif isinstance(measurement, YawRate):
+            self._robots[measurement.robot][floor(measurement.stamp)].append(measurement)
+
+    def between(self, robot: str, since: float, until: float) -> tuple[list[Movement], list[YawRate]]:
+        """Return the odometry and gyro samples of a robot that were completed in this span of seconds, in any order."""
+        seconds = self._robots[robot]
+        found = [m for second in list(seconds) if since - 1 < second <= until for m in seconds.get(second, ())]
+        odometry = [m for m in found if not isinstance(m, YawRate) and since <= m.end <= until]
+        return odometry, [m for m in found if isinstance(m, YawRate) and since <= m.stamp <= until]
+
+    def keep(self, since: float, until: float = inf, offsets: Mapping[str, float] | None = None) -> None:
+        """Drop the measurements outside a span of seconds. ``offsets`` are added to the timestamps of each robot."""
+        for robot, seconds in self._robots.copy().items():
+            offset = offsets.get(robot, 0.0) if offsets else 0.0
+            for second in list(seconds):
+                if not since - 1 < second + offset <= until:
+                    seconds.pop(second, None)

@@ -3,37 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from math import cos, exp, sin
+from itertools import islice
+from math import cos, sin
 from typing import NamedTuple, TypeVar
 
 import numpy as np
 
 from dgorl import se2
-from dgorl.configuration import Configuration, Motion
+from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status, remaining_maneuvers
 from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
-from dgorl.estimator.output.reasons import because
+from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, hold_twist, move_covariance
+from dgorl.estimator.output.dead_reckoning import Twist as Twist
+from dgorl.estimator.output.dead_reckoning import calibrated_twist as calibrated_twist
+from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import classify, without_own_noise
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.sensors.models import Calibration
-from dgorl.estimator.store.segments import Segment
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
-
-Twist = tuple[float, float, float]
-"""A velocity (vx, vy, omega) in the robot's own frame, in m/s and rad/s."""
 
 T = TypeVar("T")
 
 _RANK = {Status.TRACKED: 0, Status.POSITION: 1, Status.UNOBSERVABLE: 2}
-
-
-def calibrated_twist(segment: Segment, calibration: Calibration, now: float) -> Twist:
-    """Return a robot's latest twist, corrected by the estimated scales of its odometry."""
-    (vx, vy, omega), robot = segment.core.twist(now), segment.key.robot
-    speed = exp(calibration.value("speed_scale", robot))
-    turn = exp(calibration.value("gyro_scale" if segment.core.uses_gyro(now) else "turn_scale", robot))
-    return speed * vx, speed * vy, turn * omega
+_AT_REST = Step(np.zeros(3), (0.0, 0.0, 0.0), np.zeros((3, 3)), np.zeros((3, 3)))
 
 
 def relative_velocity(pose: Array, own: Twist, peer: Twist) -> Array:
@@ -44,43 +36,81 @@ def relative_velocity(pose: Array, own: Twist, peer: Twist) -> Array:
     return np.array([vx - own[0] + own[2] * y, vy - own[1] - own[2] * x, peer[2] - own[2]])
 
 
-def predict(estimate: Estimate, now: float, configuration: Configuration | None = None) -> Estimate:
-    """Propagate an estimate to the time ``now`` in seconds, assuming that every robot keeps its twist.
+class Predictor(NamedTuple):
+    """Propagates the ``estimate`` of one update to later times. Any thread may use it, without a lock."""
 
-    Covariances grow with the elapsed time, and a status can only become worse. No new measurement is used. An estimate
-    that is not older than ``now`` is returned unchanged.
-    """
-    elapsed, configuration = now - estimate.stamp, configuration or Configuration()
-    if not elapsed > 0:
-        return estimate
-    peers, moving = dict(estimate.peers), {}
-    for name, peer in estimate.peers.items():
-        age, is_fixed = peer.age + elapsed, name in configuration.beacons or name == WORLD
-        if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
-            peers[name] = _with(peer, age=age)
-        elif age > configuration.status.age and not is_fixed:
-            peers[name] = _timed_out(name, peer, age)
-        else:
-            poses = [(peer.pose, peer.tangent_covariance)]
-            poses += [(h.pose, h.tangent_covariance) for h in peer.hypotheses if h.tangent_covariance is not None]
-            moving[name] = _Moving(poses, _twist_of(peer.pose, peer.velocity, estimate.twist), is_fixed)
-    if moving:
-        moved = _propagate(list(moving.values()), estimate.twist, elapsed, configuration.motion)
-        for name, (_, twist, _) in moving.items():
-            peers[name] = _moved_peer(estimate, peers[name], moved, twist, elapsed, configuration)
-    return _with(estimate, stamp=now, peers=peers, maneuvers=remaining_maneuvers(estimate.maneuvers, elapsed))
+    estimate: Estimate
+    configuration: Configuration
+    dead_reckoning: DeadReckoning
+
+    def predict(self, now: float) -> Estimate:
+        """Return the estimate at ``now`` seconds, or the unchanged estimate if it is not older than that.
+
+        Each robot follows its odometry as far as that is known, and then keeps its twist. A status can only become
+        worse.
+        """
+        estimate, configuration = self.estimate, self.configuration
+        elapsed = now - estimate.stamp
+        if not elapsed > 0:
+            return estimate
+        own = self.dead_reckoning.step(estimate.robot, now, estimate.twist, elapsed)
+        peers, moving = dict(estimate.peers), {}
+        for name, peer in estimate.peers.items():
+            age, is_fixed = peer.age + elapsed, name in configuration.beacons or name == WORLD
+            if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
+                peers[name] = _with(peer, age=age)
+                continue
+            twist = _twist_of(peer.pose, peer.velocity, estimate.twist)
+            step = _AT_REST if is_fixed else self.dead_reckoning.step(name, now, twist, elapsed)
+            age = age if step is None or step.age is None else step.age
+            if own is None or step is None:
+                peers[name] = _without_pose(peer, Status.AMBIGUOUS, Reason(ReasonCode.TOO_FEW_MEASUREMENTS), age)
+            elif age > configuration.status.age and not is_fixed:
+                reason = because(ReasonCode.ODOMETRY_TIMEOUT, robot=name, seconds=age)
+                peers[name] = _without_pose(peer, Status.ISOLATED, reason, age)
+            else:
+                poses = [(peer.pose, peer.tangent_covariance)]
+                poses += [(h.pose, h.tangent_covariance) for h in peer.hypotheses if h.tangent_covariance is not None]
+                moving[name] = _Moving(poses, step, age)
+        own = own or hold_twist(estimate.twist, elapsed, configuration.motion)
+        if moving:
+            moved = _propagate(list(moving.values()), own)
+            for name, each in moving.items():
+                seen, *hypotheses = islice(moved, len(each.poses))
+                peer = _moved_peer(peers[name], seen, hypotheses, own, each)
+                peers[name] = self._lower_status(peer, seen, own, elapsed)
+        maneuvers = remaining_maneuvers(estimate.maneuvers, elapsed)
+        return _with(estimate, stamp=now, peers=peers, twist=own.twist, maneuvers=maneuvers)
+
+    def _lower_status(self, peer: PeerEstimate, seen: Relative, own: Step, elapsed: float) -> PeerEstimate:
+        """Return a peer at the predicted pose ``seen`` with a lower status if it has become too uncertain."""
+        if peer.status not in (Status.TRACKED, Status.POSITION):
+            return peer
+        pose, covariance, _ = seen
+        ego, configuration = self.estimate.robot, self.configuration
+        status, reason = classify(ego, pose, covariance, configuration)
+        own_age = elapsed if own.age is None else own.age
+        if _RANK[status] > _RANK[peer.status] and own_age <= OUTPUT.own_odometry_delay_s:
+            # As in an update, a short prediction of the ego's own motion does not lower the status of its peers.
+            linear = without_own_noise(seen, own.predicted_noise)
+            status, reason = classify(ego, pose, with_second_order(pose, linear), configuration, linear)
+        if _RANK[status] <= _RANK[peer.status]:
+            return peer
+        return _with(peer, status=status, reason=reason.text, reason_code=reason.code, resolve_by=_WAIT)
+
+
+_WAIT = "wait for an update"
 
 
 class _Moving(NamedTuple):
     """The inputs for predicting one peer's pose.
 
     ``poses`` holds its best pose (3,) and then those of its hypotheses, each with its tangent covariance (3, 3).
-    ``is_fixed`` is true for a beacon or the world frame.
     """
 
     poses: list[tuple[Array, Array]]
-    twist: Twist
-    is_fixed: bool
+    step: Step
+    age: float
 
 
 def _with(frozen: T, **changes: object) -> T:
@@ -90,11 +120,9 @@ def _with(frozen: T, **changes: object) -> T:
     return copy
 
 
-def _timed_out(name: str, peer: PeerEstimate, age: float) -> PeerEstimate:
-    reason = because(ReasonCode.ODOMETRY_TIMEOUT, robot=name, seconds=age)
-    return PeerEstimate(
-        None, None, Status.ISOLATED, 0.0, age, reason.text, reason.remedy, reason_code=reason.code, jumps=peer.jumps
-    )
+def _without_pose(peer: PeerEstimate, status: Status, reason: Reason, age: float) -> PeerEstimate:
+    remedy = reason.remedy or _WAIT
+    return PeerEstimate(None, None, status, 0.0, age, reason.text, remedy, reason_code=reason.code, jumps=peer.jumps)
 
 
 def _twist_of(pose: Array, velocity: Array, own: Twist) -> Twist:
@@ -105,60 +133,39 @@ def _twist_of(pose: Array, velocity: Array, own: Twist) -> Twist:
     return c * vx + s * vy, c * vy - s * vx, dtheta + own[2]
 
 
-def _motion_noise(motion: Motion, elapsed: float) -> Array:
-    """Return the covariance (3, 3) of one robot's predicted motion over ``elapsed`` seconds."""
-    speed, turn = (motion.predicted_speed_sigma * elapsed) ** 2, (motion.predicted_turn_rate_sigma * elapsed) ** 2
-    return np.array([[speed, 0.0, 0.0], [0.0, speed, 0.0], [0.0, 0.0, turn]])
-
-
-def _propagate(peers: Sequence[_Moving], own: Twist, elapsed: float, motion: Motion) -> Iterator[Relative]:
-    """Predict the relative poses of all peers and their hypotheses ``elapsed`` seconds ahead, in the given order.
-
-    ``own`` is the twist of the observing robot. Its motion, and that of each peer that is not fixed, adds noise that
-    grows with time.
-    """
+def _propagate(peers: Sequence[_Moving], own: Step) -> Iterator[Relative]:
+    """Move the relative poses of all peers and their hypotheses by their steps and the ego's, in the given order."""
     poses, tangents = map(np.array, zip(*(row for peer in peers for row in peer.poses), strict=True))
-    steps = np.array([step for peer in peers for step in [se2.arc(peer.twist, elapsed)] * len(peer.poses)])
-    is_moving = np.array([not peer.is_fixed for peer in peers for _ in peer.poses])
-    noise = _motion_noise(motion, elapsed)
-    moved = se2.between(np.array(se2.arc(own, elapsed)), se2.compose(poses, steps))
-    by_peer, by_ego = se2.adjoint(se2.inverse(steps)), se2.adjoint(se2.inverse(moved))
-    grown = by_peer @ tangents @ by_peer.swapaxes(1, 2) + by_ego @ noise @ by_ego.swapaxes(1, 2)
-    grown += is_moving[:, None, None] * noise
+    steps = [peer.step for peer in peers for _ in peer.poses]
+    if any(step.replaced_noise is not None for step in (own, *steps)):
+        tangents = _without_replaced_noise(poses, tangents, own, steps)
+    motions, noises = np.array([step.motion for step in steps]), np.array([step.noise for step in steps])
+    moved = se2.between(own.motion, se2.compose(poses, motions))
+    grown = move_covariance(tangents, motions) + move_covariance(own.noise, moved) + noises
     return map(Relative, moved, with_second_order(moved, first_order(moved, grown)), grown)
 
 
-def _moved_peer(
-    estimate: Estimate,
-    peer: PeerEstimate,
-    moved: Iterator[Relative],
-    twist: Twist,
-    elapsed: float,
-    configuration: Configuration,
-) -> PeerEstimate:
-    """Return a peer's estimate ``elapsed`` seconds later, with a lower status if it has become too uncertain.
+def _without_replaced_noise(poses: Array, tangents: Array, own: Step, steps: Sequence[Step]) -> Array:
+    """Remove from tangent covariances (K, 3, 3) the noise of the update's predictions that odometry has replaced."""
+    rest = tangents - [_AT_REST.noise if step.replaced_noise is None else step.replaced_noise for step in steps]
+    if own.replaced_noise is not None:
+        rest -= move_covariance(own.replaced_noise, poses)
+    # An update caps very large covariances, which then no longer contain all of that noise.
+    return np.where(np.linalg.eigvalsh(rest)[:, :1, None] > 0.0, rest, tangents)
 
-    The predicted pose of the peer, and then those of its hypotheses, are taken from the iterator ``moved``.
-    """
-    pose, covariance, tangent = seen = next(moved)
-    peer = _with(
+
+def _moved_peer(
+    peer: PeerEstimate, seen: Relative, hypotheses: Sequence[Relative], own: Step, moving: _Moving
+) -> PeerEstimate:
+    """Return a peer with its predicted pose ``seen`` and those of its hypotheses."""
+    pose, covariance, tangent = seen
+    probabilities = (h.probability for h in peer.hypotheses if h.tangent_covariance is not None)
+    return _with(
         peer,
         pose=pose,
         covariance=covariance,
         tangent_covariance=tangent,
-        hypotheses=tuple(
-            PeerHypothesis(h.probability, *next(moved)) for h in peer.hypotheses if h.tangent_covariance is not None
-        ),
-        velocity=relative_velocity(pose, estimate.twist, twist),
-        age=peer.age + elapsed,
+        hypotheses=tuple(PeerHypothesis(p, *each) for p, each in zip(probabilities, hypotheses, strict=True)),
+        velocity=relative_velocity(pose, own.twist, moving.step.twist),
+        age=moving.age,
     )
-    if peer.status not in (Status.TRACKED, Status.POSITION):
-        return peer
-    status, reason = classify(estimate.robot, pose, covariance, configuration)
-    if _RANK[status] > _RANK[peer.status] and elapsed <= OUTPUT.own_odometry_delay_s:
-        # As in an update, a short prediction of the ego's own motion does not lower the status of its peers.
-        linear = without_own_noise(seen, _motion_noise(configuration.motion, elapsed))
-        status, reason = classify(estimate.robot, pose, with_second_order(pose, linear), configuration, linear)
-    if _RANK[status] <= _RANK[peer.status]:
-        return peer
-    return _with(peer, status=status, reason=reason.text, reason_code=reason.code, resolve_by="wait for an update")

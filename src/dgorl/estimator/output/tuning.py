@@ -13,6 +13,8 @@ class OutputTuning:
     """A close pass more than this many seconds before a checkpoint was already examined by that checkpoint."""
     own_odometry_delay_s: float = 1.0
     """A robot's own odometry may be this many seconds late without lowering the status of its peers."""
+    prediction_overlap_s: float = 1.5
+    """A prediction also reads this many seconds of the odometry that its update used, for twists and gyro biases."""
     different_clocks_s: float = 60.0
     """A robot is taken to use two clocks if its odometry and its other measurements are further apart than this."""
     log_odds_sigma: float = 2.0

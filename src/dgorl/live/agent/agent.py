@@ -166,6 +166,7 @@ class Agent:
             self._bundler.add(measured)
             if isinstance(measured, OdometryRow):
                 self._check_overlap(measured)
+        self._estimator.offer_own(measured)
 
     def waiting(self) -> list[Measurement | Moved]:
         """Return the robot's own measurements that have not been sent, so that they can be sent after a restart.

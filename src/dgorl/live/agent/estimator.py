@@ -19,14 +19,15 @@ from typing import TYPE_CHECKING
 
 from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate, LinkState, ReasonCode, Status
+from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.live.agent.feed import Feed, Pacing
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Clock, Peer, Sensors, clocks_of, peers_of, sensors_of
 from dgorl.localizer import Team
-from dgorl.measurements import ClockKey, known_at, start_priors
-from dgorl.protocol.bundles.bundle import Bundle, Sealed
+from dgorl.measurements import ClockKey, Measurement, Movement, known_at, start_priors
+from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
 from dgorl.times import CHECKPOINT_INTERVAL, DELAY, LATE, checkpoint_due
@@ -85,6 +86,7 @@ class Estimator:
         self._guard = FailureGuard(team.configuration.history)
         self._refused: Counter[str] = Counter()
         self._calibration_stamp = -inf
+        self._recent, self._kidnappings = RecentOdometry(), 0
         self._begin(())
 
     @property
@@ -105,6 +107,18 @@ class Estimator:
     def offer(self, sealed: Sealed) -> None:
         """Queue a signed bundle of measurements that this robot made or received. Duplicates have no effect."""
         self._feed.offer(sealed)
+        if sealed.bundle.robot != self._clock[0]:
+            for row in sealed.bundle.odometry:
+                self._recent.add(row)
+
+    def offer_own(self, measured: Measurement | Moved) -> None:
+        """Let predictions use the robot's own odometry and gyro samples before they are bundled."""
+        if isinstance(measured, Moved):
+            self._kidnappings += 1
+        elif isinstance(measured, Movement) and measured.epoch != self._kidnappings:
+            self._recent.add(replace(measured, epoch=self._kidnappings))
+        else:
+            self._recent.add(measured)
 
     def accept(self, now: float, *, final: bool = False, at_once: bool = False, delay: float = 0.0) -> None:
         """Pass the queued measurement bundles that are due at ``now`` seconds to the estimator.
@@ -163,7 +177,9 @@ class Estimator:
                 team = self._team.update(self._team_stamp)
                 estimate = self._team.view(self._clock[0], override(team) if override else team, self._team_stamp)
                 parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, now)
-                self.latest = LatestEstimate(estimate, now, self._file.configuration)
+                self.latest = LatestEstimate(self._team.predictor(estimate, self._recent), now)
+        offsets = {robot: clock.offset for robot, clock in self.latest.estimate.clocks.items()} if self.latest else {}
+        self._recent.keep(self._team_stamp - LATE, self._team_stamp + self._file.configuration.history, offsets)
         self.cpu_s += time.process_time() - began
         return parts
 

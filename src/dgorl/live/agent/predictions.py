@@ -8,9 +8,8 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate
-from dgorl.estimator.output.prediction import predict
+from dgorl.estimator.output.prediction import Predictor
 from dgorl.live.telemetry.report import Prediction, maneuvers_of, peers_of
 
 HIGHEST_RATE_HZ = 200.0
@@ -23,14 +22,18 @@ log = logging.getLogger("dgorl.agent")
 class LatestEstimate:
     """An estimate with its time on the robot's own clock, which differs from team time with ``clock: estimated``."""
 
-    estimate: Estimate
+    predictor: Predictor
     stamp: float
-    configuration: Configuration
+
+    @property
+    def estimate(self) -> Estimate:
+        """The estimate of the latest update."""
+        return self.predictor.estimate
 
     def predict(self, now: float) -> Prediction:
         """Return the estimate propagated to ``now`` seconds on the robot's clock."""
         now = max(now, self.stamp)
-        predicted = predict(self.estimate, self.estimate.stamp + (now - self.stamp), self.configuration)
+        predicted = self.predictor.predict(self.estimate.stamp + (now - self.stamp))
         return Prediction(self.estimate.robot, now, peers_of(predicted), self.stamp, maneuvers=maneuvers_of(predicted))
 
 

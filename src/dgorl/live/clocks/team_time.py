@@ -15,6 +15,8 @@ from math import ceil, floor, inf
 from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.estimate import ClockState, Estimate
+from dgorl.estimator.arrivals import RecentOdometry
+from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.live.clocks.clocks import Clocks, Piece
@@ -112,6 +114,10 @@ class ClockedTeam:
     def view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         """Return the estimate in the frame of one robot."""
         return self._team.view(robot, state, now)
+
+    def predictor(self, estimate: Estimate, recent: RecentOdometry) -> Predictor:
+        """Return the predictor for an estimate of the latest update. ``recent`` is on each robot's own clock."""
+        return self._team.predictor(estimate, recent)
 
     def _new_team(self) -> Team:
         """Return an empty estimator that continues the counts of rejected data."""

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import threading
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import numpy as np
 import pytest
 
-from dgorl import Localizer, Odometry, ReasonCode, Scenario, Status, simulate
+from dgorl import Configuration, Displacement, Localizer, Odometry, ReasonCode, Scenario, Status, YawRate, se2, simulate
+from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.reasons import because
-from dgorl.measurements import Start, start_priors
+from dgorl.measurements import Start, known_at, start_priors
 
 
 @pytest.fixture
@@ -41,8 +44,91 @@ def test_a_prediction_follows_constant_twists_and_widens_the_covariance(localize
 
 def test_a_prediction_far_ahead_loses_its_status(localizer):
     assert localizer.update(2.0)["r2"].status is Status.TRACKED
-    assert localizer.predict(6.0)["r2"].reason_code is ReasonCode.POSITION_UNCERTAIN
+    assert localizer.predict(5.0)["r2"].status is Status.TRACKED
+    assert localizer.predict(9.0)["r2"].reason_code is ReasonCode.POSITION_UNCERTAIN
     assert localizer.predict(20.0)["r2"].reason_code is ReasonCode.ODOMETRY_TIMEOUT
+
+
+def weaving(robot: str, since: int, until: int, *, form: type = Odometry, gyro: bool = False, epoch: int = 0) -> list:
+    """Return tenths of a second of a drive that stands for 1 s and then changes its twist abruptly.
+
+    With ``gyro``, the wheels report twice the true turn, and the gyro has a bias.
+    """
+    found: list = []
+    for k in range(since, until):
+        v, omega = (0.0, 0.0) if k < 10 else (0.4 + 0.2 * np.sin(k), 0.9 * np.cos(0.4 * k + len(robot)))
+        wheels = 2 * omega if gyro else omega
+        values = (v, wheels) if form is Odometry else se2.arc((v, 0.0, wheels), 0.1)
+        found.append(form(robot, k / 10, (k + 1) / 10, *values, epoch=epoch))
+        found += [YawRate(robot, k / 10 + n / 50, omega + 0.02) for n in range(5 * gyro)]
+    return found
+
+
+def started(measurements: list, configuration: Configuration | None = None) -> Localizer:
+    result = Localizer("r1", configuration)
+    for m in (*start_priors({"r1": Start(0.0, (0.0, 0.0, 0.0)), "peer": Start(0.0, (3.0, 1.0, 2.0))}), *measurements):
+        result.add(m)
+    return result
+
+
+@pytest.mark.parametrize("late", [0, 4])
+@pytest.mark.parametrize("gyro", [False, True])
+@pytest.mark.parametrize("form", [Odometry, Displacement])
+@pytest.mark.parametrize("motion", [{}, {"linear_scale": 1.2, "angular_scale": 0.7, "lag": 0.15}])
+def test_a_prediction_with_new_odometry_equals_an_update(late, gyro, form, motion):
+    drive = partial(weaving, form=form, gyro=gyro)
+    localizer = started([*drive("r1", 0, 32), *drive("peer", 0, 32 - late)], Configuration(motion=motion))
+    localizer.update(3.2)
+    for m in (*drive("r1", 32, 41), *drive("peer", 32 - late, 41))[::-1] * 2:
+        localizer.add(m)
+    predicted, updated = localizer.predict(4.1), localizer.update(4.1)
+    np.testing.assert_allclose(predicted.twist, updated.twist, atol=2e-3)
+    np.testing.assert_allclose(predicted["peer"].pose, updated["peer"].pose, atol=5e-3)
+    np.testing.assert_allclose(predicted["peer"].velocity, updated["peer"].velocity, atol=1e-2)
+    np.testing.assert_allclose(np.diag(predicted["peer"].covariance), np.diag(updated["peer"].covariance), rtol=0.1)
+    assert predicted["peer"].age == pytest.approx(updated["peer"].age, abs=1e-9)
+
+
+def test_a_prediction_applies_the_estimated_calibration():
+    log = simulate(Scenario(robots=4, area=12.0, steps=130, sensors=("range",), seed=1))
+    localizer = Localizer("r1")
+    for m in (*start_priors(log.starts), *log.measurements):
+        if isinstance(m, Displacement):
+            localizer.add(replace(m, dx=1.2 * m.dx, dy=1.2 * m.dy, covariance=None))
+        elif known_at(m) <= 61.0:
+            localizer.add(m)
+    scales = [p.value for p in localizer.update(61.5).calibration.parameters if p.name == "speed_scale"]
+    assert max(scales) < 0.9
+    predicted, updated = localizer.predict(64.5), localizer.update(64.5)
+    for name in updated:
+        np.testing.assert_allclose(predicted[name].pose, updated[name].pose, atol=0.02)
+
+
+def test_predictions_do_not_change_later_updates():
+    measurements = [*weaving("r1", 0, 60, gyro=True), *weaving("peer", 0, 60)]
+    predicting = started(measurements)
+    for now in (1.0, 3.0):
+        predicting.update(now)
+        predicting.predict(now + 2.5)
+    assert predicting.update(5.0) == started(measurements).update(5.0)
+
+
+@pytest.mark.parametrize("moved", ["r1", "peer"])
+def test_a_prediction_has_no_pose_after_a_robots_odometry_restarts(moved):
+    localizer = started([*weaving("r1", 0, 20), *weaving("peer", 0, 20), *weaving(moved, 20, 23, epoch=1)])
+    assert localizer.update(1.9)["peer"].status is Status.TRACKED
+    peer = localizer.predict(2.3)["peer"]
+    assert (peer.pose, peer.status) == (None, Status.AMBIGUOUS)
+
+
+def test_recent_odometry_is_kept_only_within_its_span_on_each_robots_clock():
+    recent = RecentOdometry()
+    for m in (*weaving("r1", 0, 100), *weaving("peer", 0, 100)):
+        recent.add(m)
+    recent.keep(5.0, 7.5, {"peer": 3.0})
+    for robot, span in (("r1", (5.0, 7.9)), ("peer", (2.0, 4.9))):
+        ends = [m.end for m in recent.between(robot, 0.0, 10.0)[0]]
+        assert (min(ends), max(ends)) == span
 
 
 def test_a_prediction_does_not_wait_for_an_update_in_another_thread(localizer):

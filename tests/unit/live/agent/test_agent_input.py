@@ -127,3 +127,28 @@ def test_lines_carry_the_velocity_and_predictions_follow_it(bench: Bench) -> Non
     expected = [value + 0.1 * rate for value, rate in zip(peer.pose, peer.velocity, strict=True)]
     assert prediction.peers["r2"].pose == pytest.approx(expected, abs=2e-3)
     assert prediction.peers["r2"].pose != pytest.approx(peer.pose, abs=1e-2)
+
+
+@pytest.mark.parametrize("offset", [0.0, 100.0])
+def test_predictions_use_the_odometry_that_arrives_between_updates(bench: Bench, offset: float) -> None:
+    clock = "estimated" if offset else "shared"
+    starts = "robots: [r1, r2]\nstart: {r1: [0, 0, 0], r2: [3, 0, 1.5]}\nstart_stamp: 0"
+    team = bench.team(f"{starts}\nclock: {clock}")
+    first = bench.start("r1", team)
+    bench.run(0.5)
+    bench.offsets["r2"] = offset
+    second = bench.start("r2", team)
+    bench.run(20.0)
+    bench.air.now += 0.25
+    now, steady = bench.now("r1"), first.latest.predict(bench.now("r1")).peers["r2"]
+    bench.feed("r1", type="odometry", start=now - 0.25, end=now, v=0.2, omega=0.9)
+    turned = first.latest.predict(now).peers["r2"]
+    assert turned.pose[2] - steady.pose[2] == pytest.approx(-0.2, abs=0.01)
+    bench.feed("r2", type="odometry", start=now + offset - 0.25, end=now + offset, v=0.2, omega=0.5)
+    second.publish(now + offset, now + offset)
+    before = first.latest.predict(now + 0.05).peers["r2"]
+    first.poll(now)
+    assert first.latest.predict(now + 0.05).peers["r2"].pose[2] - before.pose[2] == pytest.approx(0.12, abs=0.02)
+    bench.feed("r1", type="moved", stamp=now)
+    bench.feed("r1", type="odometry", start=now, end=now + 0.1, v=0.0, omega=0.0)
+    assert first.latest.predict(now + 0.1).peers["r2"].pose is None

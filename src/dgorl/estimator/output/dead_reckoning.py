@@ -1,0 +1,264 @@
+"""The motion of one robot since an update, from odometry that the measurement store may not have accepted yet.
+
+A prediction must not read the store, which another thread may be changing. Each update therefore copies the few values
+that it needs into an ``Anchor``, and the newer odometry is integrated in a trajectory of its own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import lru_cache
+from math import cos, exp, inf, remainder, sin, tau
+from typing import NamedTuple
+
+import numpy as np
+
+from dgorl import _core, se2
+from dgorl.configuration import Motion
+from dgorl.estimator.arrivals import RecentOdometry
+from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.sensors.gyro import GYRO
+from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY, ODOMETRY_PARAMETERS, Calibration, Sensors
+from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.estimator.store.segments import Row, Segment, SegmentKey, motion_values, odometry_row
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.measurements import Movement, YawRate
+from dgorl.se2 import Array
+from dgorl.times import KEYFRAMES_PER_SECOND
+
+Twist = tuple[float, float, float]
+"""A velocity (vx, vy, omega) in the robot's own frame, in m/s and rad/s."""
+
+_LAG = ODOMETRY_PARAMETERS.index("lag")
+_ORIGIN, _CERTAIN = np.zeros((1, 3)), np.zeros((3, 3))
+_ROUNDING_S = 1e-6
+
+
+class Step(NamedTuple):
+    """The motion (3,) of a robot from its pose in an update to a later time, and its twist at that time.
+
+    ``noise`` (3, 3) is the covariance that the motion adds, as a right perturbation. ``predicted_noise`` is the part of
+    it that arises after the robot's odometry ends. ``replaced_noise`` is the covariance of the update's own prediction,
+    if odometry has replaced that. ``age`` is the time in seconds since the newest odometry, or None if there is none
+    that the update lacked.
+    """
+
+    motion: Array
+    twist: Twist
+    noise: Array
+    predicted_noise: Array
+    replaced_noise: Array | None = None
+    age: float | None = None
+
+
+class Anchor(NamedTuple):
+    """The last point of a robot's trajectory that an update derived from odometry, at ``stamp`` seconds.
+
+    ``forecast`` is the motion (3,) with its covariance (3, 3) that the update predicted from there, if any.
+    ``gyro_turn`` is a duration in seconds before ``stamp``, with the turn in radians that the fused gyro measured.
+    """
+
+    key: SegmentKey
+    stamp: float
+    forecast: tuple[Array, Array] | None
+    gyro_turn: tuple[float, float] | None
+
+
+def calibrated_twist(segment: Segment, calibration: Calibration, now: float) -> Twist:
+    """Return a robot's latest twist, corrected by the estimated scales of its odometry."""
+    (vx, vy, omega), robot = segment.core.twist(now), segment.key.robot
+    speed = exp(calibration.value("speed_scale", robot))
+    turn = exp(calibration.value("gyro_scale" if segment.core.uses_gyro(now) else "turn_scale", robot))
+    return speed * vx, speed * vy, turn * omega
+
+
+def hold_twist(twist: Twist, seconds: float, motion: Motion) -> Step:
+    """Return the step of a robot that is assumed to keep its twist for ``seconds``."""
+    speed, turn = (motion.predicted_speed_sigma * seconds) ** 2, (motion.predicted_turn_rate_sigma * seconds) ** 2
+    noise = np.array([[speed, 0.0, 0.0], [0.0, speed, 0.0], [0.0, 0.0, turn]])
+    return Step(np.array(se2.arc(twist, seconds)), twist, noise, noise)
+
+
+def move_covariance(covariance: Array, motion: Array) -> Array:
+    """Express covariances (..., 3, 3) of right perturbations at the poses that follow after ``motion`` (..., 3)."""
+    back = se2.adjoint(se2.inverse(motion))
+    return np.asarray(back @ covariance @ back.swapaxes(-1, -2))
+
+
+class DeadReckoning:
+    """Continues each robot's trajectory from the update at ``stamp`` seconds. Only the constructor reads ``store``.
+
+    ``offsets`` holds the seconds to add to the timestamps of each robot in ``recent``, if its clock differs.
+    """
+
+    def __init__(
+        self,
+        store: MeasurementStore,
+        sensors: Sensors,
+        stamp: float,
+        recent: RecentOdometry,
+        offsets: Mapping[str, float],
+    ) -> None:
+        self._configuration, self._sensors, self._recent, self._offsets = store.configuration, sensors, recent, offsets
+        self._integrated: dict[str, tuple[int, _core.Trajectory]] = {}
+        """Each robot's newer odometry, with the number of measurements from which it was integrated."""
+        self._driven: dict[str, tuple[_core.Segment, float, Array, Array]] = {}
+        """The arguments and results of the last ``_drive`` of each robot, which a fast control loop repeats."""
+        self._models: dict[str, Array] = {}
+        self._anchors: dict[str, Anchor] = {}
+        for robot, trajectory in store.trajectories.items():
+            segment = None if trajectory.beacon else trajectory.at(stamp)
+            if segment is not None and (anchor := self._find_anchor(segment, stamp, store.motion)) is not None:
+                self._anchors[robot] = anchor
+
+    def step(self, robot: str, now: float, twist: Twist, elapsed: float) -> Step | None:
+        """Return a robot's motion up to ``now`` seconds, or None if its odometry has restarted or jumped meanwhile.
+
+        Without newer odometry, the robot keeps its ``twist`` for the ``elapsed`` seconds since the update.
+        """
+        anchor, motion = self._anchors.get(robot), self._configuration.motion
+        trajectory = None if anchor is None else self._integrate(anchor, now)
+        segments = [] if trajectory is None else trajectory.segments
+        started = [segment for segment in segments if segment.begin <= _ROUNDING_S]
+        if anchor is None or trajectory is None or not started:
+            return hold_twist(twist, elapsed, motion)
+        core = started[-1]
+        # A mere gap is no discontinuity here, because the missing odometry may still arrive.
+        if core is not segments[-1] and (trajectory.jumps or segments[-1].epoch != core.epoch):
+            return None
+        return self._step_along(anchor, core, now) if core.end > _ROUNDING_S else hold_twist(twist, elapsed, motion)
+
+    def _find_anchor(self, segment: Segment, stamp: float, model: Array) -> Anchor | None:
+        core, reported = segment.core, stamp - self._sensors.calibration.value("lag", segment.key.robot)
+        until, forecast = core.covered_until(reported), None
+        if until == -inf:
+            return None
+        if until < reported:
+            calibration = self._motion_calibration(segment.key.robot)
+            ends = [_core.propagate([core], t, model, _ORIGIN, _CERTAIN, calibration)[0][0] for t in (until, reported)]
+            forecast = se2.between(*ends), core.prediction_covariance(min(stamp, reported), model)
+        return Anchor(segment.key, until, forecast, _measure_gyro_turn(core, until))
+
+    def _motion_calibration(self, robot: str) -> Array:
+        """Return a robot's odometry calibration (1, 12) without the lag, which is applied as a shift in time."""
+        calibration = np.array([self._sensors.odometry_parameters.get(robot, NOMINAL_ODOMETRY)])
+        calibration[0, _LAG] = 0.0
+        return calibration
+
+    def _integrate(self, anchor: Anchor, now: float) -> _core.Trajectory | None:
+        """Return the odometry around and after an anchor, or None if there is none after it.
+
+        The trajectory's time is zero at the anchor, which makes the anchor a keyframe.
+        """
+        robot, lag = anchor.key.robot, self._configuration.motion.lag
+        offset = self._offsets.get(robot, 0.0)
+        zero = anchor.stamp - offset
+        odometry, samples = self._recent.between(robot, zero - lag - OUTPUT.prediction_overlap_s, now - offset)
+        if not odometry or max(m.end for m in odometry) + lag <= zero + _ROUNDING_S:
+            return None
+        count, known = len(odometry) + len(samples), self._integrated.get(robot)
+        if known is not None and known[0] == count:
+            return known[1]
+        stated = self._configuration.motion.stated_covariance
+        rows = [(m.start - zero, m.end - zero, *odometry_row(m, stated)[2:]) for m in odometry]
+        if samples:
+            rows = _with_gyro(rows, _mean_rates(odometry, samples), anchor.gyro_turn, lag)
+        trajectory = _core.Trajectory(self._model(robot))
+        trajectory.add(rows)
+        self._integrated[robot] = count, trajectory
+        return trajectory
+
+    def _model(self, robot: str) -> Array:
+        if robot not in self._models:
+            self._models[robot] = _motion_values(motion_settings(self._configuration, robot))
+        return self._models[robot]
+
+    def _step_along(self, anchor: Anchor, core: _core.Segment, now: float) -> Step:
+        """Return the step to ``now`` seconds along the odometry ``core``, whose time is zero at the anchor."""
+        robot, motion, sensors = anchor.key.robot, self._configuration.motion, self._sensors
+        elapsed = now - anchor.stamp
+        reported = max(elapsed - sensors.calibration.value("lag", robot), _ROUNDING_S)
+        until = max(core.covered_until(reported), _ROUNDING_S)
+        known = self._driven.get(robot)
+        if known is None or known[0] is not core or known[1] != until:
+            known = self._driven[robot] = core, until, *self._drive(robot, core, until)
+        moved, noise, predicted = *known[2:], _CERTAIN
+        twist = calibrated_twist(Segment(anchor.key, core), sensors.calibration, elapsed)
+        if until < reported:
+            rest = hold_twist(twist, reported - until, motion)
+            predicted = rest.noise
+            moved, noise = se2.compose(moved, rest.motion), move_covariance(noise, rest.motion) + predicted
+        age = max(elapsed - (core.end - motion.lag), 0.0)
+        if anchor.forecast is None:
+            return Step(moved, twist, noise, predicted, None, age)
+        return Step(se2.between(anchor.forecast[0], moved), twist, noise, predicted, anchor.forecast[1], age)
+
+    def _drive(self, robot: str, core: _core.Segment, until: float) -> tuple[Array, Array]:
+        """Return the calibrated motion (3,) from time zero to ``until`` seconds, and its covariance (3, 3)."""
+        pose, noise, calibration = _ORIGIN, _CERTAIN, self._motion_calibration(robot)
+        if (newest := core.newest(until)) > 0:
+            for delta, information in zip(*_core.odometry([core], [0], [newest], calibration), strict=True):
+                pose, noise = se2.compose(pose, delta), move_covariance(noise, delta) + _core.invert_3x3(information)
+        pose, noise = _core.propagate([core], until, self._model(robot), pose, noise, calibration)
+        factors = np.sqrt(self._sensors.odometry_noise(robot))
+        return pose[0], noise * factors * factors[:, None]
+
+
+_motion_values = lru_cache(maxsize=64)(motion_values)
+
+
+def _measure_gyro_turn(core: _core.Segment, until: float) -> tuple[float, float] | None:
+    """Return a short duration in seconds before ``until`` and the turn in it, or None unless a gyro measured that."""
+    if not core.uses_gyro(until):
+        return None
+    newest, offset = core.locate(until)
+    first = max(newest - 1, core.first)
+    since = max(first / KEYFRAMES_PER_SECOND, core.begin)
+    if not core.uses_gyro(since + _ROUNDING_S):
+        return None
+    return until - since, float(offset[2] + _core.odometry([core], [first], [newest])[0][:, 2].sum())
+
+
+def _mean_rates(odometry: Sequence[Movement], samples: Sequence[YawRate]) -> list[float | None]:
+    """Return the gyro's mean yaw rate in each odometry measurement, or None where it is not needed or not known."""
+    stamps, rates = np.array(sorted((sample.stamp, sample.yaw_rate) for sample in samples)).T
+    spans = np.array([(m.start, m.end) for m in odometry])
+    angles = np.append(0.0, np.cumsum(rates[:-1] * np.diff(stamps)))
+    held = np.maximum(np.searchsorted(stamps, spans) - 1, 0)
+    ages = spans - stamps[held]
+    means = np.diff(angles[held] + rates[held] * ages)[:, 0] / np.diff(spans)[:, 0]
+    is_covered = (ages[:, 1] > 0.0) & (np.abs(ages).max(axis=1) <= GYRO.hold_s)
+    return [
+        mean if covered and not m.gyro_aided else None
+        for m, mean, covered in zip(odometry, means.tolist(), is_covered.tolist(), strict=True)
+    ]
+
+
+def _with_gyro(
+    rows: Sequence[Row], rates: Sequence[float | None], fused: tuple[float, float] | None, lag: float
+) -> list[Row]:
+    """Return odometry rows, whose time is zero at the anchor, with their turns replaced by the gyro's mean ``rates``.
+
+    The gyro's bias is the amount by which these rates exceed the ``fused`` turn before the anchor. This follows the
+    fusion wherever it runs, in the store or in a live robot's bundler, without access to its state.
+    """
+    bias = 0.0
+    if fused is not None:
+        duration, turn = fused
+        overlaps = {
+            (max(min(row[1] + lag, 0.0) - max(row[0] + lag, -duration), 0.0), rate, row[0])
+            for row, rate in zip(rows, rates, strict=True)
+            if rate is not None
+        }
+        if sum(seconds for seconds, _, _ in overlaps) > 0.99 * duration:
+            bias = (sum(seconds * rate for seconds, rate, _ in overlaps) - turn) / duration
+    return [row if rate is None else _with_turn_rate(row, rate - bias) for row, rate in zip(rows, rates, strict=True)]
+
+
+def _with_turn_rate(row: Row, rate: float) -> Row:
+    start, end, epoch, is_twist, x, y, turn, *covariance = row
+    if is_twist:
+        return start, end, epoch, 3.0, x, y, rate, *covariance
+    half = (rate * (end - start) - remainder(turn, tau)) / 2  # The chord of an arc turns half as far as the heading.
+    c, s = cos(half), sin(half)
+    return start, end, epoch, 2.0, c * x - s * y, s * x + c * y, rate * (end - start), *covariance
