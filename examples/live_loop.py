@@ -59,7 +59,6 @@ def main() -> None:
             localizer.add(measurement)
         estimate = localizer.update(now=tick)
         print(f"{tick:5.1f} s  " + " | ".join(act(name, peer) for name, peer in estimate.items()), flush=True)
-        localizer.anticipate(tick + PERIOD, defer_late=True)  # Use the idle time to prepare the next update.
         tick += PERIOD * max(1, int((radio.now() - tick) / PERIOD))  # A busy machine skips updates.
 
 

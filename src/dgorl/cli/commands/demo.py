@@ -42,7 +42,7 @@ class Options:
     """The options of ``dgorl demo``."""
 
     log: LogPath = None
-    """Localize this log from its known initial poses. By default, a simulated log is saved in DIR/log."""
+    """Localize this log instead, from known initial poses. By default, the simulated log is saved in DIR/log."""
     map: File = None
     """YAML file that maps the topics and fields of a ROS bag to measurements. (default: detected from the bag)"""
     msgs: Folder = None
