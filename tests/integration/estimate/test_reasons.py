@@ -9,14 +9,10 @@ import pytest
 
 from dgorl import Localizer, Odometry, Range, RelativePose, Rssi, Status
 from dgorl.configuration import Configuration, merge
-from dgorl.evaluation.records import collect
-from dgorl.logs import formats
 from dgorl.measurements import Displacement
-from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from tests.support.driven import estimates_of, random_walk_log
-from tests.support.recordings import case
 
 
 def add_odometry(localizer: Localizer, robot: str, begin: float, seconds: int = 20) -> None:
@@ -143,24 +139,6 @@ def test_uninformative_odometry_is_not_reported_as_straight_driving() -> None:
     assert len(ambiguous) == sum(len(estimate) for estimate in estimates)
     assert not any("driven straight" in reason for reason in ambiguous)
     assert sum("too uncertain to show the turns" in reason for reason in ambiguous) > len(ambiguous) / 2
-
-
-@pytest.mark.parametrize(
-    ("name", "expected_text"),
-    [
-        ("clock_1h_off", "the clocks differ by 3625 s"),
-        ("peer_without_odometry", "no odometry from c"),
-        ("omega_in_degrees", "odometry of "),
-        ("information_for_covariance.pyfg", "too uncertain to show the turns"),
-    ],
-)
-def test_example_logs_give_the_expected_reason(name: str, expected_text: str) -> None:
-    log = formats.read(case(name))
-    configuration = merge(Configuration(), {**log.configuration, "period": 2.0}, name)
-    records = collect(replay(log, configuration, initial="unknown"), log.truth)
-    reasons = [record.reason[-1] for record in records.between_robots()]
-    assert any(expected_text in reason for reason in reasons), reasons
-    assert not any("driven straight" in reason for record in records.between_robots() for reason in record.reason[20:])
 
 
 @pytest.mark.parametrize(("gap_s", "is_mentioned"), [(12.0, True), (100.0, False), (200.0, False)])

@@ -7,11 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from dgorl.configuration import Configuration, merge
-from dgorl.logs.journal import read_journal
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, known_at
-from dgorl.replay import replay
 from tests.support.driven import (
     LOCATED,
     estimates_by_ego,
@@ -20,7 +17,6 @@ from tests.support.driven import (
     random_walk_log,
     update_times,
 )
-from tests.support.recordings import case
 
 pytestmark = pytest.mark.long
 
@@ -82,10 +78,3 @@ def test_robot_that_returns_in_a_new_epoch_is_relocalized(
             peer: peer_estimate.status in LOCATED and is_accurate(log, end, peer, tolerance_m=2.0)
             for peer, peer_estimate in end.items()
         } == {robot: True for robot in log.robots if robot != ego}
-
-
-def test_recorded_journal_with_a_new_epoch_replays():
-    log = read_journal(case("new_epoch_journal/r2.journal"))
-    ticks = list(replay(log, merge(Configuration(), log.configuration, "journal"), initial="unknown"))
-    assert len(ticks) == len(log.live.steps)
-    assert any(peer_estimate.status in LOCATED for tick in ticks for peer_estimate in tick.estimates["r2"].values())

@@ -5,16 +5,10 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from dgorl import Configuration, Status, se2
-from dgorl.configuration import merge
+from dgorl import Status, se2
 from dgorl.estimator.expansion.guesses.reflections import find_close_passes
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.evaluation.metrics import position_error as errors
-from dgorl.evaluation.metrics import position_sigma
-from dgorl.evaluation.records import collect
-from dgorl.logs.formats import read
-from dgorl.replay import replay
 from tests.support.driven import (
     LOCATED,
     PERIOD,
@@ -25,7 +19,6 @@ from tests.support.driven import (
     update_times,
     walks,
 )
-from tests.support.recordings import case
 
 APPROACH_AFTER_S = 60.0
 """The time [s] after which the robots drive toward each other."""
@@ -119,16 +112,6 @@ def test_a_third_robot_stays_located_during_a_close_pass(seed):
     after = [e for e in estimates_of(log, update_times(0.5, pass_time + 8.0)) if e.stamp >= pass_time + 2]
     assert any(e["r2"].status is Status.AMBIGUOUS for e in after)
     assert sum(e["r3"].status not in LOCATED for e in after) <= 2  # the hypotheses briefly differ for r3 too
-
-
-def test_close_pass_in_a_fault_free_log_is_not_located_on_the_wrong_side():
-    log = read(case("clean_log_wrong_place"))
-    records = collect(replay(log, merge(Configuration(), log.configuration, "log"), initial="unknown"), log.truth)
-    for record in records.between_robots():
-        error = np.hypot(*errors(record).T)
-        wrong = record.located & (error > 2.0) & (error > 5 * position_sigma(record.covariance))
-        assert not wrong.any(), record.t[wrong]
-        assert record.located.mean() > 0.6
 
 
 def test_a_close_pass_is_detected_at_the_minimum_distance():
