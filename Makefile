@@ -17,9 +17,10 @@ ARGS ?=
 PYTEST_ARGS ?=
 # The extra that `make sanitize` installs. `pytest` is enough for the tests of the C++ core.
 SANITIZE_EXTRA ?= test
-# The package to install: this folder, which compiles the core, or a wheel that was built from it.
-PACKAGE ?= .
-# The installer for the development environment.
+# A wheel of these sources, if there is one already. Otherwise it is built once, and all environments install it.
+PACKAGE ?=
+WHEEL = $$(ls $(abspath $(VENV))/wheel/*.whl)
+# The installer of the dependencies.
 PIP ?= $(VENV)/bin/python -m pip
 # Tests run in one process per core; PYTEST_ARGS="-n 0" uses a single process. Work stealing keeps neighboring tests,
 # which share fixtures, in the same process.
@@ -35,7 +36,7 @@ MINIMUM_EXTRAS := plot ros2 radios pytest
 MINIMUM_TESTS ?= tests/cli/test_completion.py tests/cli/test_run.py tests/integration/test_sensors.py \
     tests/unit/live/ros2 tests/unit/protocol tests/unit/test_configuration.py
 
-SOURCES := pyproject.toml CMakeLists.txt $(shell find src cpp -name '*.py' -o -name '*.pyi' -o -name '*.cpp' -o -name '*.hpp')
+SOURCES := pyproject.toml CMakeLists.txt $(shell find src cpp -type f -not -name '*.pyc' -not -name '*.so')
 FORMATTED := $(shell find cpp -name '*.cpp' -o -name '*.hpp')
 
 .PHONY: demo test test-ros2 test-minimum check docs results wheel sanitize clean
@@ -78,30 +79,36 @@ sanitize: $(VENV)-sanitize/.dev
 	LD_PRELOAD="$$(c++ -print-file-name=libasan.so) $$(c++ -print-file-name=libstdc++.so)" ASAN_OPTIONS=detect_leaks=0 \
 	    UBSAN_OPTIONS=print_stacktrace=1 $(VENV)-sanitize/bin/python $(PYTEST) $(PYTEST_ARGS)
 
-$(VENV)/.demo: $(SOURCES)
+# Installers keep a package whose version is unchanged, so a new wheel has to be forced in.
+$(VENV)/.wheel: $(SOURCES)
 	test -x $(VENV)/bin/python || $(PYTHON) -m venv $(VENV)
-	$(VENV)/bin/python -m pip install --quiet ".[plot,ros]"
+	rm -rf $(VENV)/wheel && mkdir $(VENV)/wheel
+	$(VENV)/bin/python -m pip wheel --quiet --no-deps --wheel-dir $(VENV)/wheel "$(or $(PACKAGE),.)"
+	$(VENV)/bin/python -m pip install --quiet --no-deps --force-reinstall "$(WHEEL)"
 	touch $@
 
-$(VENV)/.dev: $(SOURCES)
-	test -x $(VENV)/bin/python || $(PYTHON) -m venv $(VENV)
-	$(PIP) install --quiet "$(PACKAGE)[dev]"
+$(VENV)/.demo: $(VENV)/.wheel
+	$(PIP) install --quiet "$(WHEEL)[plot,ros]"
+	touch $@
+
+$(VENV)/.dev: $(VENV)/.wheel
+	$(PIP) install --quiet "$(WHEEL)[dev]"
 	touch $@ $(VENV)/.demo
 
 $(UV):
 	test -x $(VENV)/bin/python || $(PYTHON) -m venv $(VENV)
 	$(VENV)/bin/python -m pip install --quiet uv
 
-$(VENV)-ros2/.dev: $(SOURCES) | $(UV)
+$(VENV)-ros2/.dev: $(VENV)/.wheel | $(UV)
 	$(UV) venv --quiet --allow-existing --python $(VENV)/bin/python $(@D)
-	$(UV) pip install --quiet --python $(@D)/bin/python --reinstall-package dgorl "$(PACKAGE)[ros,pytest]" $(ROS2_PACKAGES)
+	$(UV) pip install --quiet --python $(@D)/bin/python --reinstall-package dgorl "$(WHEEL)[ros,pytest]" $(ROS2_PACKAGES)
 	touch $@
 
-$(VENV)-minimum/.dev: $(SOURCES) | $(UV)
+$(VENV)-minimum/.dev: $(VENV)/.wheel | $(UV)
 	$(UV) venv --quiet --clear --python $(VENV)/bin/python $(@D)
 	$(UV) pip install --quiet --python $(@D)/bin/python --resolution lowest-direct -r pyproject.toml $(MINIMUM_EXTRAS:%=--extra %) \
 	    "pyparsing>=3.2,<3.3" # Newer versions warn about matplotlib 3.8, and the tests treat warnings as errors.
-	$(UV) pip install --quiet --python $(@D)/bin/python --no-deps "$(PACKAGE)"
+	$(UV) pip install --quiet --python $(@D)/bin/python --no-deps "$(WHEEL)"
 	touch $@
 
 $(VENV)-sanitize/.dev: $(SOURCES)
