@@ -35,6 +35,7 @@ from dgorl.estimator.output.view import View
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.subset import restrict_store
 from dgorl.measurements import LARGEST, ClockKey, ClockReading, Measurement
+from dgorl.motion.faults import SensorFault
 from dgorl.resources import FORMATION, OPTIMISATION, stage
 from dgorl.times import DELAY, LATE, checkpoint_due, checkpoint_settled, checkpoints_from, measurements_from
 
@@ -318,6 +319,11 @@ class Localizer:
             graph = partial(optimized_graph, self.robot, None, None, {})
             return Estimate(self.robot, now, {}, {}, graph).of_team(self.robots)
         return self._predictor.predict(now)
+
+    def sensor_faults(self) -> list[SensorFault]:
+        """Return the faults of the robots' gyros that were found up to the latest update, and what was done."""
+        with self.team.lock:
+            return self.team.history.sensor_faults()
 
     def view(self, team: TeamNow, now: float) -> Estimate:
         """Convert an estimate of the whole team at ``now`` seconds to peer poses in this robot's frame."""

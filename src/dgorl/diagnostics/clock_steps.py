@@ -13,8 +13,8 @@ from dataclasses import dataclass
 import numpy as np
 
 from dgorl.configuration import Configuration
-from dgorl.diagnostics.trajectory import Distance, Trajectory, range_misfit
 from dgorl.measurements import Range
+from dgorl.motion.trajectory import Distance, Trajectory, range_misfit
 
 _WINDOW_S = 30.0
 """The ranges within this many seconds before an odometry gap are compared with those within as many after it."""

@@ -15,8 +15,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.diagnostics.findings import Finding, problem
-from dgorl.diagnostics.trajectory import Trajectory
 from dgorl.measurements import Bearing, YawRate
+from dgorl.motion.trajectory import Trajectory
 from dgorl.se2 import Array, wrap
 
 AREA = "log"

@@ -11,9 +11,9 @@ import numpy as np
 
 from dgorl.configuration import Configuration, Motion, Place
 from dgorl.diagnostics.findings import Finding, problem, warning
-from dgorl.diagnostics.trajectory import Trajectory, dead_reckon
 from dgorl.logs.log import Log
 from dgorl.measurements import Height, Movement, Odometry, Range
+from dgorl.motion.trajectory import Trajectory, dead_reckon
 from dgorl.radio import antennas_of
 from dgorl.se2 import Array
 from dgorl.times import MAX_ODOMETRY_GAP_S

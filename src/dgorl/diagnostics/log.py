@@ -20,7 +20,6 @@ from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.diagnostics.timing import check_clocks, check_time_units
-from dgorl.diagnostics.trajectory import dead_reckon
 from dgorl.evaluation.records import LOCATED
 from dgorl.evaluation.sensors import as_rows, describe_unexpected_noise
 from dgorl.kinds import robots_of
@@ -29,6 +28,7 @@ from dgorl.logs.log import Log
 from dgorl.logs.names import similar_name
 from dgorl.logs.stamps import Span, active_spans
 from dgorl.measurements import Bearing, Measurement, Movement, Range, YawRate, known_at
+from dgorl.motion.trajectory import dead_reckon
 from dgorl.times import MAX_ODOMETRY_GAP_S
 
 AREA = "log"

@@ -14,8 +14,8 @@ from math import pi
 import numpy as np
 
 from dgorl.configuration import Configuration
-from dgorl.diagnostics.trajectory import Distance, dead_reckon, range_misfit
 from dgorl.measurements import Movement, Odometry, Range
+from dgorl.motion.trajectory import Distance, dead_reckon, range_misfit
 from dgorl.se2 import Array
 
 _WINDOW_S = 30.0

@@ -13,10 +13,10 @@ from dgorl.diagnostics.conventions import check_gyros
 from dgorl.diagnostics.findings import Finding, Level
 from dgorl.diagnostics.journal import check_journal
 from dgorl.diagnostics.log import check_log
-from dgorl.diagnostics.trajectory import dead_reckon
 from dgorl.logs import formats
 from dgorl.logs.log import Log
 from dgorl.measurements import Odometry, Range, Rssi, Start, YawRate
+from dgorl.motion.trajectory import dead_reckon
 from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster
 from dgorl.protocol.bundles.wire import seal

@@ -1,18 +1,24 @@
 """The gyro: its yaw rate replaces the turn that a robot's odometry reports.
 
-Fusion needs only one robot's own measurements, so a live robot does it before broadcasting and sends no extra data.
+A live robot fuses its gyro before broadcasting, and sends no extra data. ``dgorl.motion`` decides whether the gyro can
+be trusted.
 """
 
 from __future__ import annotations
 
 import cmath
-from bisect import bisect_right, insort
-from dataclasses import dataclass, replace
-from math import remainder, tau
+from bisect import bisect_left, bisect_right, insort
+from dataclasses import dataclass
+from math import inf, pi, remainder, tau
+from typing import NamedTuple
 
 from dgorl.configuration import Motion
 from dgorl.estimator.sensors.parameter import ParameterModel
 from dgorl.measurements import SMALLEST_SIGMA, Covariance, Displacement, Movement, Odometry, YawRate
+from dgorl.motion.faults import SensorFault
+from dgorl.motion.gyro_check import CHECK, Context, GyroCheck, Window
+from dgorl.motion.stuck_gyro import Run
+from dgorl.times import MAX_ODOMETRY_GAP_S
 
 
 @dataclass(frozen=True)
@@ -33,6 +39,15 @@ class GyroModel:
     """In a gyro dropout, wheel turns are rescaled to match the gyro once it has measured this much turning, in rad."""
     stationary_sigmas: float = 4.0
     """At a reported standstill, a yaw rate this many σ from the bias is a real rotation, such as coasting."""
+    coasting_s: float = 2.0
+    largest_bias: float = 0.35
+    """A rate up to this many rad/s that lasts longer than ``coasting_s`` at standstill is a bias after all."""
+    restart_bias: float = 0.005
+    """Standard deviation of the change of the bias over a restart of the robot's software, in rad/s."""
+    least_doubt: float = 0.2
+    """If a correction shows that the heading is this many radians off, the next step states that uncertainty."""
+    impossible_rate: float = 5.0
+    """A rate of this many times the robot's top turn rate is in a wrong unit, so the wheels are used."""
 
 
 GYRO = GyroModel()
@@ -43,65 +58,150 @@ PARAMETERS = {
 }
 
 
-@dataclass(frozen=True)
-class GyroState:
+class GyroState(NamedTuple):
     """The estimated bias of one gyro in rad/s and its variance, and how its turns compare with the odometry's.
 
     ``measured`` and ``reported`` are the sums of the heading changes according to the gyro and to the odometry,
-    weighted by the gyro's turn rate.
+    weighted by the gyro's turn rate. Times are in seconds.
     """
 
     bias: float = 0.0
     variance: float = GYRO.turn_on_bias**2
     measured: float = 0.0
     reported: float = 0.0
+    rested_at: float = inf
+    """The end of the first odometry step in which the bias was measured at standstill."""
+    coasted_s: float = 0.0
+    """How long the gyro has reported a rotation during the present standstill."""
+    scale: float = 1.0
+    """The factor that the gyro's values get before ``bias`` is subtracted, also while the gyro is not used."""
+    first: float = inf
+    """The start of the first odometry step that gyro samples covered."""
+    run: Run = Run()
+    stuck: tuple[float, Run] | None = None
+    """When the gyro was first stuck at one value, and the latest such run."""
+    window: Window | None = None
+    check: GyroCheck = GyroCheck()
+
+    def faults(self, robot: str) -> list[SensorFault]:
+        """Return what the checks have found."""
+        stuck = None if self.stuck is None else self.stuck[1].fault(robot, self.stuck[0])
+        return [fault for fault in (self.check.fault(robot, self.first), stuck) if fault is not None]
 
 
 class GyroFusion:
-    """Fuses one robot's yaw rates into its odometry.
+    """Checks one robot's yaw rates and fuses them into its odometry.
 
     Add yaw rates as they arrive, and call ``fuse`` on each odometry measurement in time order.
     """
 
-    def __init__(self) -> None:
-        self.state = GyroState()
+    def __init__(self, context: Context | None = None) -> None:
+        self.state, self._context = GyroState(), context or Context()
         self._samples: list[tuple[float, float]] = []
 
     def add(self, sample: YawRate) -> None:
         """Store a sample. Samples may arrive in any order, and duplicates have no effect."""
-        insort(self._samples, (sample.stamp, sample.yaw_rate))
+        pair = sample.stamp, sample.yaw_rate
+        index = bisect_left(self._samples, pair)
+        if self._samples[index : index + 1] != [pair]:
+            insort(self._samples, pair, index)
 
     def fuse(self, odometry: Movement) -> Movement:
         """Return the odometry with its heading change replaced by the gyro's, and discard the used samples."""
-        fused, self.state = fuse_odometry(odometry, self._samples, self.state)
+        fused, self.state = fuse_odometry(odometry, self._samples, self.state, self._context)
         del self._samples[: max(bisect_right(self._samples, (odometry.end,)) - 1, 0)]
         return fused
 
 
 def fuse_odometry(
-    odometry: Movement, samples: list[tuple[float, float]], state: GyroState
+    odometry: Movement, samples: list[tuple[float, float]], state: GyroState, context: Context
 ) -> tuple[Movement, GyroState]:
-    """Replace the turn of one odometry measurement by the gyro's, and update the bias if the robot is stationary.
+    """Replace the turn of one odometry measurement by the gyro's, unless the checks distrust the gyro.
 
     ``samples`` are sorted (timestamp, yaw rate) pairs. Only samples before the end of the measurement are used.
     """
-    duration = odometry.end - odometry.start
-    state = replace(state, variance=state.variance + GYRO.bias_walk**2 * duration)
-    rate = _mean_rate(samples, odometry.start, odometry.end)
-    if odometry.gyro_aided:
+    start, end = odometry.start, odometry.end
+    raw = None if odometry.gyro_aided else _mean_rate(samples, start, end)
+    if raw is None and (odometry.gyro_aided or state.first == inf):
         return odometry, state
-    if rate is None:
-        return _during_dropout(odometry, state), state
-    rate -= state.bias
+    state = state._replace(variance=state.variance + GYRO.bias_walk**2 * (end - start), first=min(state.first, start))
+    rate, missed = None, 0.0
+    if raw is not None:
+        own = samples[bisect_left(samples, (start,)) : bisect_left(samples, (end,))]
+        state, missed = _watch_for_repeats(odometry, own, state.scale * raw - state.bias, state, context.motion)
+        if not state.run.is_stuck:
+            state, rate = _measure_bias(odometry, state.scale * raw - state.bias, state)
+    if not state.check.scale or abs(rate or 0.0) > GYRO.impossible_rate * context.motion.maximum_turn_rate:
+        fused = odometry
+    elif rate is None:
+        fused = _during_dropout(odometry, state, missed, context.motion)
+    elif isinstance(odometry, Odometry):
+        fused = Odometry(odometry.robot, start, end, odometry.v, rate, odometry.epoch, True)
+    else:
+        fused = _turned(odometry, rate * (end - start), _with_gyro_noise(odometry.covariance, end - start, rate))
+    return _compare(odometry, fused, rate, state, context)
+
+
+def _watch_for_repeats(
+    odometry: Movement, samples: list[tuple[float, float]], rate: float, state: GyroState, motion: Motion
+) -> tuple[GyroState, float]:
+    """Follow the runs of equal samples. Also return the turn in radians that a newly stuck gyro missed before."""
+    run, duration, turn = state.run.extended(samples), odometry.end - odometry.start, _turn(odometry)
+    if not run.is_suspect:
+        measured, reported = state.measured + rate * rate * duration, state.reported + rate * turn
+        return state._replace(run=run, measured=measured, reported=reported), 0.0
+    # A noisy gyro may have saturated in its very first turn, whereas an ideal one shows the ratio at once.
+    ratio = _wheel_ratio(state, GYRO.least_turning if run.is_noisy else GYRO.least_turning / 5)
+    compared = run.compared(odometry.end, duration, rate, (ratio or motion.angular_scale) * turn / duration)
+    if not compared.is_stuck:
+        return state._replace(run=compared), 0.0
+    stuck = run.since if state.stuck is None else state.stuck[0], compared
+    return state._replace(run=compared, stuck=stuck), 0.0 if run.is_stuck else run.excess
+
+
+def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[GyroState, float]:
+    """Update the bias if the robot is stationary. Also return the turn rate to use, in rad/s."""
+    if not _reports_standstill(odometry):
+        return state._replace(coasted_s=0.0) if state.coasted_s else state, rate
+    duration = odometry.end - odometry.start
     variance = state.variance + GYRO.noise_density**2 / duration
-    if _reports_standstill(odometry) and rate**2 <= GYRO.stationary_sigmas**2 * variance:
+    if rate**2 <= GYRO.stationary_sigmas**2 * variance:
         gain = state.variance / variance
-        state, rate = replace(state, bias=state.bias + gain * rate, variance=state.variance * (1 - gain)), 0.0
-    measured, reported = state.measured + rate * rate * duration, state.reported + rate * _turn(odometry)
-    state = GyroState(state.bias, state.variance, measured, reported)
-    if isinstance(odometry, Odometry):
-        return Odometry(odometry.robot, odometry.start, odometry.end, odometry.v, rate, odometry.epoch, True), state
-    return _turned(odometry, rate * duration, _with_gyro_noise(odometry.covariance, duration, rate)), state
+        bias, rested_at = state.bias + gain * rate, min(state.rested_at, odometry.end)
+        return state._replace(bias=bias, variance=state.variance * (1 - gain), rested_at=rested_at, coasted_s=0.0), 0.0
+    # Odometry that has never reported a turn may not measure turns at all.
+    may_be_bias = abs(rate) < GYRO.largest_bias and (state.rested_at == inf or state.reported != 0)
+    if may_be_bias and state.coasted_s >= GYRO.coasting_s:
+        return state._replace(bias=state.bias + rate, variance=GYRO.turn_on_bias**2, measured=0.0, reported=0.0), 0.0
+    return state._replace(coasted_s=state.coasted_s + duration), rate
+
+
+def _compare(
+    odometry: Movement, fused: Movement, rate: float | None, state: GyroState, context: Context
+) -> tuple[Movement, GyroState]:
+    """Pass one step to the comparison with the wheels, and apply a new scale of the gyro from the next step on."""
+    check, wheels = state.check, context.motion.angular_scale * _turn(odometry)
+    gyro = None if rate is None else rate * (odometry.end - odometry.start) / state.scale
+    used = wheels if fused is odometry else _turn(fused)
+    window = Window(odometry.start, odometry.end, _chord(odometry), wheels, gyro, used)
+    previous = state.window or (check.windows[-1] if check.windows else None)
+    if previous is not None and window.start - previous.end > MAX_ODOMETRY_GAP_S:
+        state = state._replace(check=(check := check._replace(windows=())))
+    elif state.window is not None:
+        window = state.window.joined(window)
+    if window.end - window.start < CHECK.window_s - 1e-3:
+        return fused, state._replace(window=window)
+    new = check.after(window, odometry.robot, context)
+    state = state._replace(window=None, check=new)
+    if new.scale == check.scale:
+        return fused, state
+    scale = new.scale or state.scale
+    bias, variance = state.bias * scale / state.scale, GYRO.turn_on_bias**2
+    state = state._replace(scale=scale, bias=bias, variance=variance, measured=0.0, reported=0.0)
+    error = abs(sum(w.used for w in new.windows) - sum(w.used for w in (*check.windows, window)[-len(new.windows) :]))
+    if error > GYRO.least_doubt:
+        fused = _uncertain(odometry, used, min(error, pi))
+    return fused, state
 
 
 def _with_gyro_noise(stated: Covariance | None, duration: float, rate: float) -> Covariance | None:
@@ -112,19 +212,29 @@ def _with_gyro_noise(stated: Covariance | None, duration: float, rate: float) ->
     return stated[0], stated[1], 0.0, stated[3], 0.0, max(heading, SMALLEST_SIGMA**2)
 
 
-def _during_dropout(odometry: Movement, state: GyroState) -> Movement:
-    """Return the odometry to use while the gyro has no samples.
+def _wheel_ratio(state: GyroState, least_turning: float) -> float | None:
+    """Return the gyro's turn divided by the wheels', or None if the robot has not turned enough to know it."""
+    return state.measured / state.reported if min(state.measured, abs(state.reported)) >= least_turning**2 else None
 
-    The wheels' turn is scaled to agree with the gyro so far, and gets the noise of uncalibrated wheels. If the robot
-    has not turned enough to know that scale, the odometry is unchanged.
+
+def _during_dropout(odometry: Movement, state: GyroState, missed: float, motion: Motion) -> Movement:
+    """Return the odometry to use while the gyro has no valid samples, with ``missed`` radians added to its turn.
+
+    The wheels' turn is scaled to agree with the gyro so far. If the robot has not turned enough to know that scale, the
+    odometry is unchanged.
     """
-    if min(state.measured, state.reported) < GYRO.least_turning**2:
+    ratio = _wheel_ratio(state, GYRO.least_turning)
+    if ratio is None and not missed:
         return odometry
-    turn, duration = _turn(odometry) * state.measured / state.reported, odometry.end - odometry.start
-    default, distance = Motion(), abs(_chord(odometry))
+    return _uncertain(odometry, _turn(odometry) * (ratio or motion.angular_scale) + missed)
+
+
+def _uncertain(odometry: Movement, turn: float, doubt: float = 0.0) -> Displacement:
+    """Return the odometry with another turn, the noise of uncalibrated wheels, and ``doubt`` radians more."""
+    default, distance, duration = Motion(), abs(_chord(odometry)), odometry.end - odometry.start
     position = default.position_per_second**2 * duration + default.forward_per_metre**2 * distance
     heading = default.heading_per_second**2 * duration + default.heading_per_metre**2 * distance
-    heading += default.heading_per_radian**2 * abs(turn)
+    heading += default.heading_per_radian**2 * abs(turn) + doubt**2
     position, heading = (max(variance, SMALLEST_SIGMA**2) for variance in (position, heading))
     return _turned(odometry, turn, (position, 0.0, 0.0, position, 0.0, heading))
 

@@ -18,7 +18,7 @@ from dgorl import _core
 from dgorl.configuration import Configuration, Motion, Place
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.estimator.store.gyro import GyroRecord
+from dgorl.estimator.store.gyro import GyroRecord, StoredData
 from dgorl.estimator.store.pending import PendingQueue
 from dgorl.estimator.store.segments import Segment, SegmentKey, Trajectory, find_pose_segments, motion_values
 from dgorl.estimator.store.selection import ScalarMeasurement
@@ -35,6 +35,8 @@ from dgorl.measurements import (
     YawRate,
     known_at,
 )
+from dgorl.motion.faults import SensorFault
+from dgorl.motion.gyro_check import Context
 from dgorl.radio import antennas_of
 from dgorl.se2 import Array
 from dgorl.times import KEYFRAMES_PER_SECOND
@@ -299,6 +301,10 @@ class MeasurementStore:
             for measurement_class, kind in BY_CLASS.items()
             if measurement_class in by_class
         ]
+        # The gyro checks consult the ranges and the peers' motion, so they come last.
+        raw = [known_at(m) for kind in (Odometry, Displacement, YawRate) for m in by_class[kind]] if self._gyros else ()
+        team_changed = min([*earliest_change, *raw])
+        earliest_change += [self._fuse(robot, team_changed) for robot in sorted(self._gyros)]
         for pose in by_class[RelativePose]:
             bisect.insort(self.poses, pose, key=_pose_order)
             earliest_change.append(pose.stamp)
@@ -332,15 +338,33 @@ class MeasurementStore:
             spans = [(m.start, m.end) for rows in odometry.values() for m in rows]
             odometry |= self._beacons.cover(np.array(spans).reshape(-1, 2))
         with_gyro = (yaw_rates.keys() | (odometry.keys() & self._gyros.keys())) - self.configuration.beacons.keys()
-        fused = [self._fuse(robot, odometry.pop(robot, []), yaw_rates.get(robot, ())) for robot in sorted(with_gyro)]
-        return min([self._extend_trajectories(odometry), *fused])
+        for robot in with_gyro:
+            if robot not in self._gyros:
+                self._gyros[robot] = GyroRecord(Context(motion_settings(self.given, robot), self._team_data))
+                self._gyros[robot].add(
+                    self.trajectories[robot].measurements() if robot in self.trajectories else (), ()
+                )
+                self._gyros[robot].revise(inf)
+            self._gyros[robot].add(odometry.pop(robot, []), yaw_rates.get(robot, ()))
+        return self._extend_trajectories(odometry)
 
-    def _fuse(self, robot: str, odometry: Sequence[Movement], yaw_rates: Sequence[YawRate]) -> float:
-        """Accept the odometry and yaw rates of a robot with a gyro. Return the earliest time that changed."""
-        if robot not in self._gyros:
-            self._gyros[robot] = GyroRecord()
-            self._gyros[robot].add(self.trajectories[robot].measurements() if robot in self.trajectories else (), ())
-        since, fused = self._gyros[robot].add(odometry, yaw_rates)
+    def _team_data(self) -> StoredData:
+        return StoredData(self.given, self.tables["range"].core.tuples, self.trajectories, self._gyros)
+
+    def gyro_rested_at(self, robot: str) -> float:
+        """Return the time in seconds at which a robot's gyro first measured its bias at standstill, or infinity.
+
+        It is also infinity for a robot that fuses its gyro itself and sends only gyro-aided odometry.
+        """
+        return self._gyros[robot].state.rested_at if robot in self._gyros else inf
+
+    def sensor_faults(self) -> list[SensorFault]:
+        """Return what the checks of the robots' gyros have found."""
+        return [fault for robot, gyro in sorted(self._gyros.items()) for fault in gyro.state.faults(robot)]
+
+    def _fuse(self, robot: str, team_changed: float) -> float:
+        """Extend or revise the trajectory of a robot with a gyro. Return the earliest time that changed."""
+        since, fused = self._gyros[robot].revise(team_changed)
         if since == inf:
             return self._extend_trajectories({robot: fused} if fused else {})
         self.trajectories[robot].replace(since, fused)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 import numpy as np
@@ -47,6 +47,13 @@ class Trajectory:
     def turn_between(self, first: Array, last: Array) -> Array:
         """Return the change of heading in radians between pairs of times."""
         return np.asarray(np.interp(last, self.stamps, self.headings) - np.interp(first, self.stamps, self.headings))
+
+    def with_headings(self, headings: Array) -> Trajectory:
+        """Return the path that the same forward and sideways motion gives with other headings (T,)."""
+        change = headings - self.headings
+        steps = np.diff(self.positions @ np.array([1.0, 1.0j])) * np.exp(0.5j * (change[1:] + change[:-1]))
+        positions = np.append(0.0, np.cumsum(steps))
+        return replace(self, positions=np.column_stack([positions.real, positions.imag]), headings=headings)
 
 
 class Distance(NamedTuple):
@@ -95,7 +102,9 @@ def range_misfit(a: Array, b: Array, distance: Array) -> float:
     b = b - b.mean(axis=0)
     angles = np.arange(_INITIAL_ANGLES) * 2 * np.pi / _INITIAL_ANGLES
     theta, direction = (x.ravel() for x in np.meshgrid(angles, angles))
-    center = a.mean(axis=0) + float(np.median(distance)) * np.stack([np.cos(direction), np.sin(direction)], axis=1)
+    center = a.mean(axis=0) + float(np.sort(distance)[len(distance) // 2]) * np.stack(
+        [np.cos(direction), np.sin(direction)], axis=1
+    )
     pose = np.column_stack([center, theta])
     for _ in range(_ITERATIONS):
         residual, jacobian = _residuals(pose, a, b, distance)
