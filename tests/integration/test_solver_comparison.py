@@ -16,13 +16,14 @@ from dgorl.evaluation.solvers import compiled, cpp_g2o
 from dgorl.evaluation.solvers.comparison import PEERS, compare_solvers
 from dgorl.evaluation.solvers.graphs import KEYFRAMES, solver_graphs
 from dgorl.evaluation.solvers.table import AGREEMENT, SolverTable
+from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
 
 
-@pytest.fixture(scope="module")
-def table() -> SolverTable:
-    return compare_solvers(graphs=2, seed=7, sensors=("rssi", "range"), repeats=1)
+@pytest.fixture(scope="module", params=["range", *slow("rssi")])
+def table(request: pytest.FixtureRequest) -> SolverTable:
+    return compare_solvers(graphs=2, seed=7, sensors=(request.param,), repeats=1)
 
 
 @pytest.mark.parametrize("solver", ["native", *PEERS])
@@ -30,7 +31,7 @@ def test_same_optimum(table: SolverTable, solver: str) -> None:
     if solver in table.missing:
         pytest.skip(table.missing[solver])
     rows = [row for row in table.rows if row.solver == solver]
-    assert len(rows) == 2 * 2 * 2  # graphs, sensors, starts
+    assert len(rows) == 2 * 2  # graphs, starts
     for row in rows:
         assert abs(row.off) < AGREEMENT, row
         assert row.poses == 5 * KEYFRAMES
@@ -53,7 +54,7 @@ def test_the_summary_matches_the_rows(table: SolverTable) -> None:
 
 def test_a_different_local_minimum_is_reported(table: SolverTable) -> None:
     """Times are compared only on the graphs where both solvers reach the optimum."""
-    native_result = [row for row in table.rows if (row.sensor, row.start, row.solver) == ("rssi", "tracking", "native")]
+    native_result = [row for row in table.rows if (row.start, row.solver) == ("tracking", "native")]
     near, far = (replace(row, solver="peer", total_ms=3 * row.total_ms) for row in native_result)
     near, far = replace(near, off=1e-7), replace(far, off=5e-3)
     _, some = SolverTable((*native_result, near, far), {}).summary()

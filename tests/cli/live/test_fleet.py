@@ -65,7 +65,9 @@ def assert_same_final_estimates(fleet: Path, replayed: Path, members: set[str]) 
 
 
 def test_distributed_optimization_runs_over_the_network(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
-    summary, stderr = run(dgorl, log, "--distribution", "gbp", "--initial", "known", "--settle", 1, "--out", tmp_path)
+    summary, stderr = run(
+        dgorl, log, "--distribution", "gbp", "--initial", "known", "--duration", 5, "--settle", 1, "--out", tmp_path
+    )
     assert summary["distribution"]["way"] == "gbp"
     assert summary["distribution"]["cost_gap"]["median"] < 0.05
     assert "Distributed optimization produced " in stderr

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -25,6 +26,13 @@ def ready(page: Page) -> Page:
 
 def text(page: Page, selector: str) -> str:
     return page.locator(selector).first.inner_text()
+
+
+@pytest.fixture(scope="module")
+def page(browser: Browser, results: Path) -> Iterator[Page]:
+    """One open report for the tests that do not disturb each other, because drawing it takes seconds."""
+    with opened(browser, (results / "report.html").as_uri(), scheme="dark") as shown:
+        yield ready(shown)
 
 
 @pytest.mark.parametrize(("size", "scheme"), [(DESKTOP, "light"), (PHONE, "dark")], ids=["desktop", "phone"])
@@ -80,28 +88,26 @@ requestAnimationFrame(look);
 
 def test_it_can_be_used_before_all_figures_are_drawn(browser: Browser, results: Path) -> None:
     """A click that comes while the charts are being created is handled, and the charts reflect it."""
-    with opened(browser, (results / "report.html").as_uri()) as page:
+    with opened(browser, "about:blank") as page:
         page.add_init_script(WHILE_DRAWING)
-        page.reload()
+        page.goto((results / "report.html").as_uri())
         assert text(ready(page), ".selected-pair") == "r2 → r1"
         assert page.evaluate("() => window.frames_before") >= 4
 
 
-def test_clicking_a_robot_selects_its_viewpoint(browser: Browser, results: Path) -> None:
+def test_clicking_a_robot_selects_its_viewpoint(page: Page) -> None:
     """The screen position of r2 is computed from the map's scales."""
-    with opened(browser, (results / "report.html").as_uri()) as page:
-        ready(page)
-        x, y = page.evaluate("""() => {
-            const { figure, robots } = window.report.map;
-            const { x, y, name } = robots.source.data;
-            const k = name.lastIndexOf("r2");
-            const view = Bokeh.index.find_one_by_id(figure.id);
-            const { left, top } = document.getElementById("map").getBoundingClientRect();
-            const frame = view.frame;
-            return [left + frame.x_scale.compute(x[k]), top + frame.y_scale.compute(y[k])];
-        }""")
-        page.mouse.click(x, y)
-        page.wait_for_function("() => document.querySelector('.ego').textContent === 'r2'")
+    x, y = page.evaluate("""() => {
+        const { figure, robots } = window.report.map;
+        const { x, y, name } = robots.source.data;
+        const k = name.lastIndexOf("r2");
+        const view = Bokeh.index.find_one_by_id(figure.id);
+        const { left, top } = document.getElementById("map").getBoundingClientRect();
+        const frame = view.frame;
+        return [left + frame.x_scale.compute(x[k]), top + frame.y_scale.compute(y[k])];
+    }""")
+    page.mouse.click(x, y)
+    page.wait_for_function("() => document.querySelector('.ego').textContent === 'r2'")
 
 
 def test_log_names_are_not_interpreted_as_html(browser: Browser, dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
@@ -117,27 +123,23 @@ def test_log_names_are_not_interpreted_as_html(browser: Browser, dgorl: Dgorl, s
         assert name in text(page, "#configuration")
 
 
-def test_bounds_stay_inside_the_charts_while_a_peer_is_not_located(browser: Browser, results: Path) -> None:
-    with opened(browser, (results / "report.html").as_uri()) as page:
-        for chart, highest in (("positionChart", 400), ("headingChart", 180)):
-            drawn, top = ready(page).evaluate(
-                """(name) => {
-                    const chart = report[name];
-                    chart.draw([0, 1, 2], "442", [0.1, 0.2, 0.3], [0.5, 0.5, 400], report.statusColors);
-                    return [Math.max(...chart.bound.source.data.high), chart.figure.y_range.end];
-                }""",
-                chart,
-            )
-            assert highest == drawn < top < 1.5 * highest
+def test_bounds_stay_inside_the_charts_while_a_peer_is_not_located(page: Page) -> None:
+    for chart, highest in (("positionChart", 400), ("headingChart", 180)):
+        drawn, top = page.evaluate(
+            """(name) => {
+                const chart = report[name];
+                chart.draw([0, 1, 2], "442", [0.1, 0.2, 0.3], [0.5, 0.5, 400], report.statusColors);
+                return [Math.max(...chart.bound.source.data.high), chart.figure.y_range.end];
+            }""",
+            chart,
+        )
+        assert highest == drawn < top < 1.5 * highest
 
 
-def test_the_terms_of_the_paper_have_tooltips(browser: Browser, results: Path) -> None:
-    with opened(browser, (results / "report.html").as_uri()) as page:
-        for term in ("(RPMG)", "(ERPMG)", "rank"):
-            assert term.strip("()") in ready(page).get_by_text(term).get_attribute("title")
+def test_the_terms_of_the_paper_have_tooltips(page: Page) -> None:
+    for term in ("(RPMG)", "(ERPMG)", "rank"):
+        assert term.strip("()") in page.get_by_text(term).get_attribute("title")
 
 
-def test_the_report_can_be_printed(browser: Browser, results: Path) -> None:
-    with opened(browser, (results / "report.html").as_uri(), scheme="dark") as page:
-        ready(page)
-        assert page.pdf().startswith(b"%PDF")
+def test_the_report_can_be_printed(page: Page) -> None:
+    assert page.pdf().startswith(b"%PDF")

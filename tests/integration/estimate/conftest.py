@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.support.sweeps import slow
 from tests.support.teams import settings, simulated
 
 CASES = {
@@ -13,13 +14,7 @@ CASES = {
 }
 
 
-LONG = "everything"
-"""The case whose tests are marked ``long`` and left to CI."""
-
-
-@pytest.fixture(
-    scope="module", params=[pytest.param(name, id=name, marks=[pytest.mark.long] * (name == LONG)) for name in CASES]
-)
+@pytest.fixture(scope="module", params=["everything", *slow("rssi", "range and bearing")])
 def log(request):
     return simulated(**CASES[request.param])
 

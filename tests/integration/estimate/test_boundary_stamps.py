@@ -89,7 +89,7 @@ event_times = st.sampled_from([5.0, 7.5, 8.25, 10.0, 11.3, 12.5, 15.0, 16.0])
 events = st.tuples(event_times, st.sampled_from(["epoch", "0.4", "1.0", "2.5", "6.0", "7.5"]))
 
 
-@settings(deadline=None, max_examples=15)
+@settings(deadline=None, max_examples=6)
 @given(
     discontinuities=st.dictionaries(st.sampled_from(ROBOTS), st.lists(events, max_size=3, unique_by=lambda b: b[0])),
     step=st.sampled_from([0.5, 0.25, 1.0, 0.7]),

@@ -31,6 +31,7 @@ from tests.support.own_clocks import (
     short_delay,
     with_local_timestamps,
 )
+from tests.support.sweeps import slow
 from tests.support.teams import settings, simulated
 
 pytestmark = pytest.mark.long
@@ -147,6 +148,7 @@ def log():
     return simulated()
 
 
+@pytest.mark.slow
 def test_estimated_clocks_match_perfect_clocks_on_fast_links():
     """With offsets of ± 5 s and drifts of 50 ppm, the RMSE is unchanged unless another hypothesis is chosen."""
     ratios = []
@@ -160,11 +162,11 @@ def test_estimated_clocks_match_perfect_clocks_on_fast_links():
     assert max(ratios) < 1.2
 
 
-@pytest.mark.parametrize("pairs", [all_pairs, chain_pairs])
-def test_estimated_clocks_work_on_slow_and_lossy_links(pairs):
+@pytest.mark.parametrize(("pairs", "seeds"), [(all_pairs, 1), *slow((all_pairs, 4), (chain_pairs, 4))])
+def test_estimated_clocks_work_on_slow_and_lossy_links(pairs, seeds):
     """Delays are 0 to 0.5 s and half of the messages are lost, in a fully connected network and in a chain."""
     squares = np.zeros(2)
-    for seed in range(2, 6):
+    for seed in range(2, 2 + seeds):
         log, clocks, *_ = reference = reference_run(160, seed, clock_seed=7)
         clock_data = clock_measurements(pairs(log.robots), clocks, (0.0, 80.0), random.Random(7), long_delay, 0.5)
         estimated, perfect, share = compare_with_perfect_clock(reference, clock_data)
@@ -174,8 +176,7 @@ def test_estimated_clocks_work_on_slow_and_lossy_links(pairs):
     assert estimated < 1.15 * perfect
 
 
-@hypothesis_settings(deadline=None, max_examples=2)
-@given(seed=st.integers(0, 2**32 - 1))
+@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
 def test_late_shuffled_and_duplicated_arrival_gives_the_same_estimate(log, seed):
     """Half a minute after the last message, the estimate is independent of arrival times and order."""
     clocks = clocks_of(log.robots, random.Random(seed))

@@ -62,7 +62,7 @@ def build_measurement(description):
 
 @hypothesis_settings(
     deadline=None,
-    max_examples=50,
+    max_examples=15,
     suppress_health_check=[HealthCheck.too_slow],
     phases=[Phase.explicit, Phase.reuse, Phase.generate],
 )

@@ -8,13 +8,11 @@ from itertools import pairwise
 
 import numpy as np
 import pytest
-from hypothesis import given
-from hypothesis import settings as hypothesis_settings
-from hypothesis import strategies as st
 
 from dgorl import Localizer, RelativePose, Rssi, Team, se2
 from dgorl.measurements import WORLD, known_at
 from dgorl.times import IMMEDIATE_RECOMPUTATIONS
+from tests.support.sweeps import slow
 from tests.support.teams import all_measurements, causal_estimates, exact_estimates, settings, simulated, team_of, ticks
 
 
@@ -41,8 +39,7 @@ def test_all_at_once_and_shuffled_equals_in_order(log, configuration, expected):
         assert result == {key: value for key, value in expected.items() if key[0] == now}
 
 
-@hypothesis_settings(deadline=None, max_examples=3)
-@given(seed=st.integers(0, 2**32 - 1))
+@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
 def test_late_measurements_give_the_same_estimate(log, configuration, expected, seed):
     rng = random.Random(seed)
     measurements = all_measurements(log)

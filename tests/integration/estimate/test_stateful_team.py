@@ -8,20 +8,19 @@ import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.stateful import run_state_machine_as_test
 
+from tests.support.sweeps import slow
 from tests.support.team_machine import TeamMachine
 
 pytestmark = pytest.mark.long
 
-STEPS = 50
 
-
-def test_invariants_hold_for_random_event_sequences() -> None:
-    """Run fifty seeded random sequences of events."""
+@pytest.mark.parametrize(("sequences", "steps"), [(10, 25), *slow((50, 50))])
+def test_invariants_hold_for_random_event_sequences(sequences: int, steps: int) -> None:
     run_state_machine_as_test(
         TeamMachine,
         settings=settings(
-            max_examples=50,
-            stateful_step_count=STEPS,
+            max_examples=sequences,
+            stateful_step_count=steps,
             deadline=None,
             derandomize=True,
             suppress_health_check=list(HealthCheck),

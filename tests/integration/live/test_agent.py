@@ -27,6 +27,8 @@ from dgorl.text import as_dict
 from tests.support.live.lab import STEP, assert_equal_to_centralized
 from tests.support.teams import settings, simulated
 
+pytestmark = pytest.mark.long
+
 
 def test_live_estimates_equal_a_replay_on_a_good_network(lab: type, log: Log) -> None:
     team = lab(log)
@@ -74,7 +76,7 @@ def test_a_partition_affects_only_the_separated_robots(lab: type, log: Log) -> N
     assert team.reports["r1"][-1].present == ("r2",)
 
 
-def test_any_estimate_can_be_recomputed_from_journals(lab: type, log: Log) -> None:
+def test_live_estimates_can_be_recomputed_and_replayed_from_journals(lab: type, log: Log) -> None:
     team = lab(log, Faults(seed=2, loss=0.4))
     for robot in log.robots:
         team.start(robot)
@@ -85,15 +87,6 @@ def test_any_estimate_can_be_recomputed_from_journals(lab: type, log: Log) -> No
     for report in team.reports["r2"][5::11]:
         again = recompute(journals, report.data, report.stamp, "r2", team.configuration, start_priors(log.starts))
         assert peers_of(again) == report.peers
-
-
-def test_a_journal_replay_equals_the_live_estimates(lab: type, log: Log) -> None:
-    team = lab(log, Faults(seed=2, loss=0.4))
-    for robot in log.robots:
-        team.start(robot)
-    team.run(20.0)
-    for robot in log.robots:
-        team.stop(robot)
     recorded = formats.read(team.folder / "r3.journal")
     again = list(replay(recorded, team.configuration, initial="known"))
     assert [tick.stamp for tick in again] == [report.stamp for report in team.reports["r3"]]

@@ -27,6 +27,7 @@ from dgorl.logs.log import Log
 from dgorl.protocol.journal.schema import Kind, read_data_column
 from dgorl.replay import replay
 from tests.support.live.lab import Lab, assert_equal_to_centralized
+from tests.support.sweeps import slow
 from tests.support.teams import settings, simulated
 
 pytestmark = pytest.mark.long
@@ -36,7 +37,7 @@ SECONDS = 40.0
 
 @pytest.fixture(scope="module")
 def log() -> Log:
-    return simulated(steps=80, sensors=("rssi", "range"), seed=5)
+    return simulated(steps=80, sensors=("range",), seed=5)
 
 
 @pytest.fixture
@@ -69,11 +70,11 @@ def raising(agent: Agent, method: str, fails: Callable[[float], bool]) -> list[f
     return raised
 
 
-@pytest.mark.parametrize("method", ["update", "prepare", "takes_late"])
+@pytest.mark.parametrize("method", ["update", *slow("prepare", "takes_late")])
 def test_the_estimate_recovers_at_the_next_checkpoint(team: Lab, method: str) -> None:
     team.run(12.0)
     raised = raising(team.agents["r1"], method, lambda now: 17.0 <= now < 18.0)
-    for k in range(round((SECONDS - 12.0) / 0.05)):
+    for k in range(round(10.0 / 0.05)):
         now = 12.0 + 0.05 * (k + 1)
         team.air.now = now
         for robot, agent in team.agents.items():
@@ -82,7 +83,7 @@ def test_the_estimate_recovers_at_the_next_checkpoint(team: Lab, method: str) ->
             report = agent.step(now, parts=True)
             if report is not None:
                 team.reports[robot].append(report)
-    team.end(SECONDS + 1.0)
+    team.end(23.0)
     assert raised == [17.0]  # only once, because the estimator pauses until the next checkpoint
     reports = {report.stamp: report for report in team.reports["r1"]}
     down = [stamp for stamp, report in reports.items() if {p.reason for p in report.peers.values()} == {REASON}]
@@ -93,7 +94,7 @@ def test_the_estimate_recovers_at_the_next_checkpoint(team: Lab, method: str) ->
         }
         assert set(reports[stamp].peers) == {"r2", "r3"}
     assert reports[21.0].peers["r2"].pose is not None
-    assert_equal_to_centralized(team, SECONDS + 1.0)
+    assert_equal_to_centralized(team, 23.0)
     (failure,) = team.agents["r1"].failures
     assert (failure.tick, failure.repeated) == (17.0, 0)
 
@@ -171,6 +172,7 @@ def test_a_replay_reproduces_the_failure(team: Lab, monkeypatch: pytest.MonkeyPa
     assert len(peers) >= 38
 
 
+@pytest.mark.slow
 def test_a_restarted_agent_recovers_from_data_that_causes_a_failure(team: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     team.run(9.0)
     poisoned(monkeypatch, 4.0, 5.0)

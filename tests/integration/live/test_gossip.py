@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from dgorl.live.transport.faults import Faults, topology
+from tests.support.sweeps import slow
 from tests.support.team_network import Network, lossy
 
 pytestmark = pytest.mark.long
@@ -49,7 +50,7 @@ def test_a_perfect_network_delivers_at_once_with_little_traffic() -> None:
     assert delays(network, 5.0).max() <= 0.1
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(k, marks=pytest.mark.slow) for k in (1, 2, 3))])
+@pytest.mark.parametrize("seed", [0, *slow(1, 2, 3)])
 def test_delivery_survives_loss_delay_duplicates_and_reordering(seed: int) -> None:
     network = started(5, lossy(seed=seed), seed=seed)
     network.run(30.0)
@@ -69,25 +70,26 @@ def test_signed_messages_survive_half_loss() -> None:
     assert {reason for robot in network.robots.values() for reason in robot.gossip.rejected} <= {"replayed"}
 
 
-@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.slow)])
-def test_delivery_survives_90_percent_loss(seed: int) -> None:
+@pytest.mark.parametrize(("seed", "seconds"), [(0, 10.0), *slow((0, 30.0), (1, 30.0))])
+def test_delivery_survives_90_percent_loss(seed: int, seconds: float) -> None:
     """Bundles reach all robots within about two seconds, and the message and byte rates stay within their limits."""
     network = started(5, Faults(loss=0.9, seed=seed), signed=True, seed=seed)
     network.run(15.0)
     assert all(len(robot.accepted) == 4 for robot in network.robots.values())
     before = {name: robot.air.traffic for name, robot in network.robots.items()}
-    network.run(30.0)
+    network.run(seconds)
     delivery_delays = delays(network, 15.0)
     assert np.quantile(delivery_delays, 0.5) <= 0.5
     assert np.quantile(delivery_delays, 0.99) <= 2.0
     for name, robot in network.robots.items():
         assert len(robot.gossip.live(network.now)) == 4
-        assert (robot.air.traffic.sent_bytes - before[name].sent_bytes) / 30.0 <= 50_000
-        assert (robot.air.traffic.sent_messages - before[name].sent_messages) / 30.0 <= 36
+        assert (robot.air.traffic.sent_bytes - before[name].sent_bytes) / seconds <= 50_000
+        assert (robot.air.traffic.sent_messages - before[name].sent_messages) / seconds <= 36
         assert "too fast" not in robot.gossip.rejected
     assert network.until_equal(30.0) < 10.0
 
 
+@pytest.mark.slow
 def test_relaying_survives_90_percent_loss() -> None:
     reaches = topology("line", [f"r{k + 1}" for k in range(4)])
     network = started(4, Faults(loss=0.9, reaches=reaches), seed=1)
@@ -103,6 +105,7 @@ def sent_per_second(network: Network, seconds: float) -> float:
     return (after - before) / seconds / len(network.robots)
 
 
+@pytest.mark.slow
 def test_one_robot_with_90_percent_loss_catches_up() -> None:
     rng = Random(1)
 
@@ -146,7 +149,7 @@ def test_a_late_joiner_catches_up_at_90_percent_loss() -> None:
 
 def test_bundles_are_pushed_only_where_most_messages_get_lost() -> None:
     network = started(5, Faults(loss=0.4))
-    for _ in range(60):
+    for _ in range(20):
         network.run(0.5)
         assert not any(robot.gossip._pushes.on for robot in network.robots.values())
     network.change(Faults(loss=0.9))

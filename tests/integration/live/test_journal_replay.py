@@ -30,6 +30,7 @@ from dgorl.replay import Tick, replay
 from tests.cli.conftest import dgorl
 from tests.support.commandline import error_line
 from tests.support.live.live_run import EPOCHS, ROSTER, LiveRun, bundles_of, exact_values
+from tests.support.sweeps import slow
 from tests.support.teams import settings, simulated
 
 pytestmark = pytest.mark.long
@@ -47,7 +48,7 @@ def configuration(log) -> Configuration:
     return settings(log, window=10.0, history=10.0)
 
 
-@pytest.fixture(scope="module", params=[False, True], ids=["unknown starts", "known starts"])
+@pytest.fixture(scope="module", params=[False, *slow(True)], ids=["unknown starts", "known starts"])
 def live_run(request, tmp_path_factory, log, configuration) -> LiveRun:
     return LiveRun(tmp_path_factory.mktemp("live"), log, configuration, request.param)
 
@@ -86,9 +87,8 @@ def test_an_exact_replay_needs_the_recorded_updates(live_run):
     assert not all(same)
 
 
-@pytest.mark.parametrize("live_run", [False], indirect=True, ids=["unknown starts"])
 def test_dgorl_run_writes_the_live_estimates(live_run, dgorl, tmp_path):
-    done = dgorl("run", live_run.path, "--out", tmp_path / "replayed")
+    done = dgorl("run", live_run.path, "--out", tmp_path / "replayed", "--no-report")
     assert done.returncode == 0, done.stderr
     (tmp_path / "live").mkdir()
     records = collect((tick for tick, _ in live_run.ticks), {})

@@ -12,6 +12,7 @@ from dgorl.live.transport.faults import Faults
 from dgorl.protocol.bundles.bundle import Bundle
 from dgorl.protocol.bundles.envelope import Reason
 from dgorl.protocol.bundles.wire import seal
+from tests.support.sweeps import slow
 from tests.support.team_network import CONFIGURATION, TEAM, Disk, Network, Robot
 
 pytestmark = pytest.mark.long
@@ -53,7 +54,7 @@ def test_a_robot_with_its_journal_continues_its_epoch() -> None:
     assert not network.robots["r1"].endings
 
 
-@pytest.mark.parametrize("off", [0.5, 20.0, 400.0])
+@pytest.mark.parametrize("off", [0.5, *slow(20.0, 400.0)])
 def test_a_superseded_journal_starts_a_new_epoch(off: float) -> None:
     network = started(history=60.0)
     first = network.stop("r1").disk()
@@ -71,7 +72,7 @@ def test_a_superseded_journal_starts_a_new_epoch(off: float) -> None:
     assert rejected(network, Reason.ENDED) > 0
 
 
-@pytest.mark.parametrize("copy_age", [2.0, 100.0])
+@pytest.mark.parametrize("copy_age", [2.0, *slow(100.0)])
 def test_an_outdated_journal_copy_starts_a_new_epoch(copy_age: float) -> None:
     network = started(history=30.0)
     older = network.robots["r1"].disk()
@@ -101,7 +102,7 @@ def test_a_long_outdated_journal_copy_starts_a_new_epoch() -> None:
     assert network.robots["r1"].endings == [OUTDATED_JOURNAL]
 
 
-@pytest.mark.parametrize("copied", [False, True])
+@pytest.mark.parametrize("copied", [True, *slow(False)])
 def test_the_team_recovers_from_a_second_machine_with_the_same_name(copied: bool) -> None:
     network = started()
     network.start_twin("r1", network.robots["r1"].disk() if copied else None)
@@ -125,7 +126,7 @@ def test_all_robots_can_restart_with_outdated_journals() -> None:
     together(network)
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", [0, *slow(1)])
 def test_robots_rejoin_at_half_message_loss(seed: int) -> None:
     network = Network(3, Faults(loss=0.5, delay=(0.0, 0.3), seed=seed), signed=True, seed=seed)
     network.start(*network.names)
@@ -153,6 +154,7 @@ STEPS = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(STEPS, st.integers(2, 3))
 @settings(max_examples=4, deadline=None)
 def test_any_sequence_of_restarts_recovers(steps: list[Step], count: int) -> None:

@@ -19,6 +19,9 @@ from tests.support.teams import settings
 
 pytestmark = pytest.mark.long
 
+SECONDS = {"gbp": 8.0, "consensus": 20.0}
+"""The length of a run. Consensus needs many more rounds for one estimate."""
+
 
 def team(folder: Path, method: str, loss: float = 0.0) -> Lab:
     log = simulate(Scenario(robots=3, area=20.0, steps=40))
@@ -41,7 +44,7 @@ def off(lab: Lab, report: Report) -> float:
 @pytest.mark.parametrize(("method", "gap"), [("gbp", 1e-4), ("consensus", 1e-2)])
 def test_the_team_converges_to_the_optimum_despite_message_loss(tmp_path: Path, method: str, gap: float) -> None:
     lab = team(tmp_path, method, loss=0.3)
-    lab.run(20.0)
+    lab.run(SECONDS[method])
     all_reports = [report for reports in lab.reports.values() for report in reports]
     together = [report for report in all_reports if isinstance(report.rounds, Rounds)]
     assert len(together) > len(all_reports) / 2
@@ -84,7 +87,7 @@ def test_invalid_round_messages_keep_the_estimate_consistent(
 
     monkeypatch.setattr(kind, "round", garbled)
     lab = team(tmp_path, method)
-    lab.run(15.0)
+    lab.run(SECONDS[method])
     assert not any(agent.failures for agent in lab.agents.values())
     assert lab.reports["r1"][-1].rejected["malformed"] > 0
     assert all(off(lab, report) < 2.0 for report in lab.reports["r1"] if report.stamp > 1.0)

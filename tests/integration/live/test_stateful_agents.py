@@ -23,6 +23,7 @@ from dgorl.protocol.bundles.bundle import Moved
 from dgorl.protocol.journal.recompute import recompute
 from dgorl.protocol.journal.schema import read_data_column
 from tests.support.live.lab import SETTLE_S, STEP, Lab
+from tests.support.sweeps import slow
 from tests.support.teams import settings as configured
 from tests.support.teams import simulated
 
@@ -172,11 +173,12 @@ class AgentsMachine(RuleBasedStateMachine):
         return self.lab.log.robots[which]
 
 
-def test_agents_agree_after_random_events() -> None:
+@pytest.mark.parametrize("sequences", [2, *slow(8)])
+def test_agents_agree_after_random_events(sequences: int) -> None:
     run_state_machine_as_test(
         AgentsMachine,
         settings=settings(
-            max_examples=4,
+            max_examples=sequences,
             stateful_step_count=12,
             deadline=None,
             derandomize=True,

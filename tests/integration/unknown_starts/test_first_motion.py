@@ -16,6 +16,7 @@ from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Start, start_priors
 from dgorl.replay import replay
 from tests.support.driven import PERIOD, log_of, walks
+from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
 
@@ -47,11 +48,11 @@ def assert_never_wrong(log: Log, exempt: str = "") -> list[PairRecord]:
     return pairs
 
 
+@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
 @pytest.mark.parametrize("others_stop", [True, False])
-@pytest.mark.parametrize(("robots", "index"), [(2, 0), (2, 1), (3, 0)])
-def test_robot_is_not_located_on_a_wrong_path(robots: int, index: int, others_stop: bool) -> None:
-    for seed in range(3):
-        assert_never_wrong(delayed_start_log(seed, robots, index, others_stop))
+@pytest.mark.parametrize(("robots", "index"), [(2, 0), (3, 0), *slow((2, 1))])
+def test_robot_is_not_located_on_a_wrong_path(robots: int, index: int, others_stop: bool, seed: int) -> None:
+    assert_never_wrong(delayed_start_log(seed, robots, index, others_stop))
 
 
 def test_heading_search_starts_with_the_first_step() -> None:
@@ -65,8 +66,8 @@ def test_heading_search_starts_with_the_first_step() -> None:
         assert (bool(result.hypothesis_sets) or may_have_flips(result.merged[0], now)) == searched
 
 
-@pytest.mark.parametrize("index", [0, 2])
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("index", [0, *slow(2)])
+@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
 @pytest.mark.parametrize("second_prior_at", [40.0, 52.0, 82.0])
 def test_late_known_pose_of_a_stationary_robot_does_not_rotate_the_team(
     seed: int, index: int, second_prior_at: float
@@ -93,12 +94,12 @@ def with_jitter(log: Log, seed: int) -> Log:
 
 
 @pytest.mark.parametrize("known", [False, True], ids=["no start known", "the others' starts known"])
-@pytest.mark.parametrize("index", [0, 2])
-def test_stationary_robot_is_located_but_locates_no_peer_until_it_moves(index: int, known: bool) -> None:
-    for seed in range(3):
-        log, name = with_jitter(delayed_start_log(seed, 3, index, others_stop=False), seed), f"r{index + 1}"
-        others = {robot: Start(0.0, tuple(log.truth[robot][0, 1:])) for robot in log.robots if known and robot != name}
-        log = replace(log, measurements=(*start_priors(others), *log.measurements))
-        for pair in assert_never_wrong(log):
-            share = pair.located[(pair.t > 30.0) & (pair.t < MOVES_AT_S)].mean()
-            assert share == 0.0 if pair.ego == name else share > 0.7, (seed, pair.ego, pair.peer)
+@pytest.mark.parametrize("index", [0, *slow(2)])
+@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
+def test_stationary_robot_is_located_but_locates_no_peer_until_it_moves(seed: int, index: int, known: bool) -> None:
+    log, name = with_jitter(delayed_start_log(seed, 3, index, others_stop=False), seed), f"r{index + 1}"
+    others = {robot: Start(0.0, tuple(log.truth[robot][0, 1:])) for robot in log.robots if known and robot != name}
+    log = replace(log, measurements=(*start_priors(others), *log.measurements))
+    for pair in assert_never_wrong(log):
+        share = pair.located[(pair.t > 30.0) & (pair.t < MOVES_AT_S)].mean()
+        assert share == 0.0 if pair.ego == name else share > 0.7, (seed, pair.ego, pair.peer)

@@ -22,6 +22,7 @@ from tests.support.driven import (
     random_walk_log,
     update_times,
 )
+from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
 
@@ -118,7 +119,7 @@ def test_a_gap_has_no_lasting_effect_once_late_odometry_fills_it() -> None:
     )
 
 
-@pytest.mark.parametrize(("step", "seed"), [(4.0, 8), (3.0, 10)])
+@pytest.mark.parametrize(("step", "seed"), [(4.0, 8), *slow((3.0, 10))])
 def test_a_clock_step_in_a_log_does_not_lead_to_wrong_poses(step: float, seed: int) -> None:
     """Odometry that is shifted in time against the ranges fits for a while, but only by distorting the trajectory."""
     log = random_walk_log(CENTERS[:3], 70, seed=seed)

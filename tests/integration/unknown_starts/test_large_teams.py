@@ -107,6 +107,7 @@ def test_searches_stay_bounded_and_all_robots_are_initialized(log, run):
                 assert np.hypot(*error) < max(2.0, 5 * sigma)
 
 
+@pytest.mark.slow
 def test_a_large_team_estimate_does_not_depend_on_measurement_order(log, run):
     order = np.random.default_rng(1).permutation(len(log.measurements))
     one, other = run.state, final_state(log, Team(settings(log)), order)

@@ -187,6 +187,7 @@ def coverage_counts(seed):
     return inside, wrong, located
 
 
+@pytest.mark.slow
 def test_correlated_shadowing_does_not_cause_overconfidence():
     """Shadowing is correlated between link directions and between nearby positions, declared by ρ and thinning."""
     counts = np.array([coverage_counts(seed) for seed in range(10)])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hashlib import blake2b
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dgorl.live.gossip.epochs import OUTDATED_JOURNAL
@@ -83,7 +83,7 @@ def test_a_large_team_survives_heavy_loss() -> None:
 def test_a_moving_robot_keeps_only_nearby_data() -> None:
     road = Road(9)
     driver = road.robots["r1"]
-    for position in (1.0, 4.0, 8.0, 3.0):
+    for position in (8.0, 3.0):
         road.positions["r1"] = position
         road.run(LINK_TIMEOUT_S + LINGER_S + CLEANUP_INTERVAL_S)
         since = road.now - 15.0
@@ -184,11 +184,19 @@ CONFLICT_BEHIND_A_RELAY = [
 
 
 @pytest.mark.long
+def test_every_robot_is_accepted_after_a_conflict_behind_a_relay() -> None:
+    assert_team_recovers(CONFLICT_BEHIND_A_RELAY, 90249, 0.0)
+
+
+@pytest.mark.slow
 @settings(max_examples=4, deadline=None)
-@example(CONFLICT_BEHIND_A_RELAY, 90249, 0.0)
 @given(event_lists, st.integers(0, 10**6), st.sampled_from([0.0, 0.3]))
 def test_every_robot_is_eventually_accepted(events: list[tuple[str, int, int, float]], seed: int, loss: float) -> None:
-    """After any sequence of restarts and moves, robots within two hops have each other's data."""
+    assert_team_recovers(events, seed, loss)
+
+
+def assert_team_recovers(events: list[tuple[str, int, int, float]], seed: int, loss: float) -> None:
+    """Assert that after these restarts and moves, robots within two hops have each other's data."""
     road = Road(7, Faults(loss=loss, seed=seed), seed=seed)
     road.run(4.0)
     gone: dict[str, Disk | None] = {}

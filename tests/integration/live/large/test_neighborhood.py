@@ -8,10 +8,11 @@ from dgorl.logs import formats
 from dgorl.measurements import start_priors
 from dgorl.protocol.journal.recompute import recompute
 from dgorl.replay import replay
+from tests.support.sweeps import slow
 from tests.support.teams import simulated
 
 
-@pytest.mark.parametrize("clock", ["shared", "estimated"])
+@pytest.mark.parametrize("clock", ["shared", *slow("estimated")])
 def test_a_live_neighborhood_estimate_equals_its_replay(lab: type, clock: str) -> None:
     log = simulated(robots=5, steps=44, area=40.0, sensors=("range",), comm_range=25.0, seed=3)
     team = lab(log, Faults(seed=2, loss=0.3), neighbourhood=3, clock=clock)
