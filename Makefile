@@ -34,7 +34,7 @@ ROS2_PACKAGES := "ros-jazzy-rclpy[fastrtps]==7.1.6" \
 MINIMUM_EXTRAS := plot ros2 radios pytest
 # These tests use each dependency of the extras above.
 MINIMUM_TESTS ?= tests/cli/test_completion.py tests/cli/test_run.py tests/integration/test_sensors.py \
-    tests/unit/live/ros2 tests/unit/protocol tests/unit/test_configuration.py
+    tests/unit/live/ros2 tests/unit/logs/bags/test_compressed.py tests/unit/protocol tests/unit/test_configuration.py
 
 SOURCES := pyproject.toml CMakeLists.txt $(shell find src cpp -type f -not -name '*.pyc' -not -name '*.so')
 FORMATTED := $(shell find cpp -name '*.cpp' -o -name '*.hpp')

@@ -126,6 +126,12 @@ class Bearings:
     """Width of the robust kernel, in standard deviations."""
     thinning: float = 0.0
     """Use one bearing per observer and target in this many seconds. Zero uses all bearings."""
+    mirrored: bool | tuple[str, ...] = False
+    """The robots whose sensor reports a peer behind it as if in front, as radios with two antennas do. True is all."""
+
+    def is_mirrored(self, robot: str) -> bool:
+        """Return whether a robot's bearings cannot tell front from back."""
+        return self.mirrored if isinstance(self.mirrored, bool) else robot in self.mirrored
 
 
 @dataclass(frozen=True)
@@ -233,7 +239,7 @@ class Configuration:
     antennas: Mapping[str, Place | Mapping[str, Place]] = field(default_factory=lambda: MappingProxyType({}))
     """Antenna position [x, y, z] of each robot in meters, or {name: [x, y, z]} for several, or a default."""
     beacons: Mapping[str, tuple[float, float] | None] = field(default_factory=lambda: MappingProxyType({}))
-    """Fixed radios or landmarks by name: [x, y] in the world frame in meters, or null if unknown."""
+    """Fixed radios or landmarks by name: [x, y] or [x, y, z] in the world frame in meters, or null if unknown."""
     odometry: Mapping[str, OdometryType] = field(default_factory=lambda: MappingProxyType({}))
     """Odometry type of each robot, which selects its noise model. The key `default` applies to all other robots."""
     maneuvers: Maneuvers = field(default_factory=Maneuvers)
@@ -245,6 +251,12 @@ class Configuration:
         as_mappings = {name: value for name, value in vars(self).items() if isinstance(value, dict)}
         for name, value in typed(Configuration, vars(self)).items():
             object.__setattr__(self, name, value)
+        # The height of a beacon is that of its antenna.
+        heights = {name: (0.0, 0.0, z) for name, at in self.beacons.items() for z in list(at or ())[2:]}
+        if heights:
+            planar = {name: at and at[:2] for name, at in self.beacons.items()}
+            object.__setattr__(self, "antennas", MappingProxyType({**self.antennas, **heights}))
+            object.__setattr__(self, "beacons", MappingProxyType(planar))
         object.__setattr__(self, "supplied", frozenset({*supplied, *_names(as_mappings), *_changed(self)}))
         sensors = [section for section in vars(self).values() if hasattr(section, "thinning")]
         checks = {
@@ -310,6 +322,8 @@ def merge(base: Configuration, changes: Mapping[str, Any], source: str) -> Confi
     }
     sections = {key: getattr(base, str(key), None) for key, value in changes.items() if isinstance(value, Mapping)}
     whole = {key: {**vars(now), **changes[key]} for key, now in sections.items() if dataclasses.is_dataclass(now)}
+    if isinstance(changes.get("antennas"), Mapping) and "beacons" not in changes:  # Beacons keep their heights.
+        whole["antennas"] = {k: v for k, v in base.antennas.items() if k in base.beacons} | dict(changes["antennas"])
     try:
         supplied = supplied_names(base).union(_names(changes))
         return dataclasses.replace(base, **typed(Configuration, {**changes, **whole}), supplied=supplied)
@@ -391,7 +405,7 @@ def _convert(value: Any, hint: Any, name: str) -> Any:
     if name == "antennas" and isinstance(value, Mapping):
         return MappingProxyType({_named(k, name): _antennas(v, f"{name}.{k}") for k, v in value.items()})
     if name == "beacons" and isinstance(value, Mapping):
-        place = tuple[Metres, Metres] | None
+        place = tuple[Metres, Metres] | tuple[Metres, Metres, Metres] | None
         return MappingProxyType({_named(k, name): _convert(v, place, f"{name}.{k}") for k, v in value.items()})
     if name == "odometry" and isinstance(value, Mapping | str):
         types = {"default": value} if isinstance(value, str) else value

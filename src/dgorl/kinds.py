@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields
 from enum import IntEnum
 from functools import cached_property
-from math import atan2, hypot, isfinite, pi, sqrt
+from math import atan2, copysign, hypot, isfinite, pi, remainder, sin, sqrt, tau
 from operator import attrgetter
 from types import MappingProxyType
 from typing import Any, Literal, NamedTuple, Protocol, get_args
@@ -38,6 +38,9 @@ DEFAULT_RANGE_SIGMA = 0.15
 
 DEFAULT_BEARING_SIGMA = 0.05
 """The standard deviation of a bearing in radians if none is stated."""
+
+MIRRORED_WIDENING = 5.0
+"""A bearing that may be mirrored is off in the same way for seconds, so about 5² of them count as one."""
 
 OPTIONAL: Mapping[str, Any] = MappingProxyType(
     {
@@ -175,9 +178,12 @@ def _range(m: Range, configuration: Configuration) -> tuple[float, float]:
 
 def _bearing(m: Bearing, configuration: Configuration) -> tuple[float, float]:
     bearings = configuration.bearings
-    value = m.bearing + bearings.offset
-    sigma = m.sigma if bearings.sigma is None else bearings.sigma
-    return value if -pi < value <= pi else float(se2.wrap(value)), sigma or DEFAULT_BEARING_SIGMA
+    value, sigma = m.bearing, (m.sigma if bearings.sigma is None else bearings.sigma) or DEFAULT_BEARING_SIGMA
+    if bearings.is_mirrored(m.observer):  # The two possible directions are equally far from the sensor's side.
+        side = copysign(pi / 2, sin(value))
+        value, sigma = side, MIRRORED_WIDENING * hypot(sigma, remainder(value - side, tau))
+    value += bearings.offset
+    return value if -pi < value <= pi else float(se2.wrap(value)), sigma
 
 
 KINDS = (

@@ -74,7 +74,10 @@ def _check_interval(robot: str, start: float, end: float, epoch: int) -> None:
     if usual and isinstance(robot, str) and robot and robot != WORLD:
         return
     if not _is_integer(epoch) or not 0 <= epoch < 2**53:
-        raise MeasurementError(f"epoch must be a whole number from 0 to 2^53, got {epoch!r}")
+        raise MeasurementError(
+            f"epoch must be a whole number from 0 to 2^53, got {epoch!r}; leave it out, or "
+            "count how often the robot was moved or its odometry restarted"
+        )
     if not end > start:
         raise MeasurementError(f"odometry must end after it starts, got {start} to {end}")
     if end - start > LONGEST:

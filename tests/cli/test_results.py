@@ -26,6 +26,12 @@ def run(log: Path | str, *options: object) -> int:
     return main(["run", str(log), *QUICK, *map(str, options)])
 
 
+def as_first_release(out: Path) -> None:
+    (out / MANIFEST).unlink()
+    summary = json.loads((out / "summary.json").read_text())
+    (out / "summary.json").write_text(json.dumps(summary | {"versions": {"dgorl": "0.1.0"}}))
+
+
 def contents(folder: Path) -> dict[str, bytes]:
     return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
@@ -65,7 +71,7 @@ def test_a_users_file_in_the_way_is_refused_by_name(
 def test_a_second_run_replaces_only_the_first(small: Path, results: Path, tmp_path: Path, has_manifest: bool) -> None:
     out = Path(shutil.copytree(results, tmp_path / "out"))
     if not has_manifest:
-        (out / MANIFEST).unlink()
+        as_first_release(out)
     user_files = put(out, "figures/photo.png", "figures/error_r2.png", "relative/r2/notes.csv", "live/rover.key")
     assert run(small, "-o", out) == 0
     after = contents(out)
@@ -77,9 +83,18 @@ def test_a_second_run_replaces_only_the_first(small: Path, results: Path, tmp_pa
 
 def test_an_edited_result_of_an_earlier_release_is_kept(small: Path, results: Path, tmp_path: Path) -> None:
     out = Path(shutil.copytree(results, tmp_path / "out"))
-    (out / MANIFEST).unlink()
+    as_first_release(out)
     next_day = (out / "summary.json").stat().st_mtime + 86400
     os.utime(out / "links.csv", (next_day, next_day))
+    before = contents(out)
+    assert run(small, "-o", out) == 1
+    assert contents(out) == before
+
+
+def test_a_copy_without_the_manifest_is_kept(small: Path, results: Path, tmp_path: Path) -> None:
+    out = Path(shutil.copytree(results, tmp_path / "out", ignore=shutil.ignore_patterns(".*")))
+    with (out / "relative/r1/r2.csv").open("a") as file:
+        file.write("my note\n")
     before = contents(out)
     assert run(small, "-o", out) == 1
     assert contents(out) == before

@@ -163,7 +163,7 @@ def test_two_robots_localize_each_other(partner: Partner, team: Team, tmp_path: 
 
     for robot in robots:
         robot.send_signal(signal.SIGINT)
-    assert [robot.wait(60) for robot in robots] == [130, 130]
+    assert [robot.wait(60) for robot in robots] == [0, 0]
     for label, middleware in (("launched", "rclpy"), ("ros2-r-2", "relay")):
         assert f'"middleware":"{middleware}"' in team.log(label)
         assert "Traceback" not in team.log(label)

@@ -38,7 +38,7 @@ def test_out_of_range_sensor_settings_are_refused(section: str, changes: dict[st
         ({"antennas": {"r1": (0.1,)}}, r"`antennas.r1` must be \[x, y, z\] in meters"),
         (
             {"beacons": {"door": "here"}},
-            r"`beacons.door` must be a list of 2 numbers within ±1e\+10 like \[1, 2\] or null, got 'here'",
+            r"`beacons.door` must be a list of 2 numbers within ±1e\+10 like \[1, 2\] or .* 3 .* or null, got 'here'",
         ),
         ({"beacons": {"door": (1e300, 0.0)}}, r"`beacons.door` must be a list of 2 numbers within .* got .*1e\+300"),
         ({"beacons": ["door"]}, "`beacons` must be a mapping"),

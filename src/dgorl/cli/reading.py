@@ -19,11 +19,15 @@ T = TypeVar("T")
 
 
 def read(
-    path: Path | Sequence[Path], bag_map: Path | None = None, msgs: Path | None = None, landmarks: bool = False
+    path: Path | Sequence[Path],
+    bag_map: Path | None = None,
+    msgs: Path | None = None,
+    landmarks: bool = False,
+    config: Path | None = None,
 ) -> Log:
     """Read a log, or several bags as one log, and print the reader's notes to standard error. Raises DgorlError."""
     first = path if isinstance(path, Path) else path[0]
-    log = formats.read(path, bag=bag_options(first, bag_map, msgs), landmarks=landmarks)
+    log = formats.read(path, bag=bag_options(first, bag_map, msgs), landmarks=landmarks, config=config)
     for note in log.notes:
         print_line(terminal(stderr=True), note)
     return log

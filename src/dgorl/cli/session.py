@@ -15,6 +15,7 @@ from dgorl import size_limits
 from dgorl.cli.table import as_sentences, print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.configuration import Configuration, merge
+from dgorl.diagnostics.findings import finding_of
 from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.errors import DgorlError, MissingExtraError
@@ -97,12 +98,13 @@ def describe_input(log: Log, configuration: Configuration, initial: str) -> dict
         "skipped": dict(log.skipped),
         "used": dict(account_of(log).used),
         "unread": dict(log.unread),
+        "faults": [{**vars(fault), "what": fault.what} for fault in log.faults],
     }
 
 
 def print_setup_warnings(log: Log, configuration: Configuration, initial: str, console: Console) -> None:
-    """Warn of settings that name no robot of the log and, if ``initial`` is known, of contradicted initial poses."""
-    findings = list(check_setting_names(log, configuration))
+    """Warn of sensor faults, settings that name no robot and, if ``initial`` is known, contradicted initial poses."""
+    findings = [*map(finding_of, log.faults), *check_setting_names(log, configuration)]
     if initial == "known":
         findings += check_initial_poses(log, configuration)
     for finding in findings:

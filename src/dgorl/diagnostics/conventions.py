@@ -1,6 +1,6 @@
-"""Checks that bearings, gyro samples and ground truth use the same angle conventions as the odometry.
+"""Checks that bearings and ground truth use the same angle conventions as the odometry.
 
-When a robot turns, the bearings that it measures change by the opposite angle. Its gyro and its ground truth show the
+When a robot turns, the bearings that it measures change by the opposite angle. Its ground truth shows the
 same turn as its odometry. These relations hold over a few seconds of any motion, and common errors break them in
 ways that can be told apart.
 """
@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.diagnostics.findings import Finding, problem
-from dgorl.measurements import Bearing, YawRate
+from dgorl.measurements import Bearing
 from dgorl.motion.trajectory import Trajectory
 from dgorl.se2 import Array, wrap
 
@@ -76,30 +76,6 @@ def check_bearings(
             found[diagnosis].append(observer)
     for (what, advice), names in found.items():
         yield problem(AREA, f"the bearings of {', '.join(sorted(names))} {what}", advice)
-
-
-def check_gyros(
-    samples: Sequence[YawRate], trajectories: Mapping[str, Trajectory], angular_scale: float
-) -> Iterator[Finding]:
-    """Report gyros that turn the opposite way from the odometry, or far more than it."""
-    by_robot: dict[str, list[tuple[float, float]]] = defaultdict(list)
-    for m in samples:
-        by_robot[m.robot].append((m.stamp, m.yaw_rate))
-    for robot in sorted(by_robot.keys() & trajectories.keys()):
-        stamps, rates = np.array(sorted(by_robot[robot])).T
-        heading = np.append(0.0, np.cumsum(rates[:-1] * np.diff(stamps)))
-        first, last = _intervals(stamps, trajectories[robot])
-        turn = angular_scale * trajectories[robot].turn_between(stamps[first], stamps[last])
-        turns = np.abs(turn) > _LEAST_TURN_RAD
-        if turns.sum() < _LEAST_INTERVALS:
-            continue
-        ratio = float(np.median((heading[last] - heading[first])[turns] / turn[turns]))
-        if abs(ratio) > 15:
-            what = f"{robot}: the gyro turns {abs(ratio):.0f} times as much as the odometry"
-            yield problem(AREA, what, "record rad/s, or name the column `yaw_rate [deg/s]`")
-        if ratio < -0.2:
-            what = f"{robot}: the gyro turns in the opposite direction to the odometry"
-            yield problem(AREA, what, "yaw rates are positive counterclockwise; check whether the IMU's z axis is up")
 
 
 def check_truth(

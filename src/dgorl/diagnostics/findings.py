@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from dgorl.motion.faults import SensorFault
+
 
 class Level(StrEnum):
     """The severity of a finding of ``dgorl doctor``, in increasing order."""
@@ -43,3 +45,8 @@ def warning(area: str, what: str, advice: str = "") -> Finding:
 def problem(area: str, what: str, advice: str) -> Finding:
     """Return a finding that makes results wrong or incomplete until it is fixed."""
     return Finding(area, Level.PROBLEM, what, advice)
+
+
+def finding_of(fault: SensorFault) -> Finding:
+    """Return a sensor fault as a warning."""
+    return warning("sensors", fault.what, fault.advice)

@@ -12,7 +12,7 @@ from contextlib import closing
 from itertools import pairwise
 from pathlib import Path
 
-from dgorl.diagnostics.findings import Finding, note, ok, problem, warning
+from dgorl.diagnostics.findings import Finding, finding_of, note, ok, problem, warning
 from dgorl.errors import LogError
 from dgorl.protocol.bundles.bundle import Ranges
 from dgorl.protocol.journal.journal import LIMIT
@@ -58,6 +58,7 @@ def _all(path: Path) -> Iterator[Finding]:
     yield ok(AREA, f"{path}: journal of {found.robot} in team {found.team}, {size / 2**20:.1f} MiB, {used}")
     yield from _updates(found)
     yield from _bundles(found)
+    yield from map(finding_of, found.faults)
     if not path.with_name(path.name + "-mark").is_file():
         what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"
         yield warning(AREA, what, "copy it along with the journal")

@@ -13,8 +13,8 @@ from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.beacons import check_beacons, coincident_beacons
 from dgorl.diagnostics.clock_steps import clock_steps
 from dgorl.diagnostics.connectivity import check_connectivity
-from dgorl.diagnostics.conventions import check_bearings, check_gyros, check_truth
-from dgorl.diagnostics.findings import Finding, Level, note, ok, problem, warning
+from dgorl.diagnostics.conventions import check_bearings, check_truth
+from dgorl.diagnostics.findings import Finding, Level, finding_of, note, ok, problem, warning
 from dgorl.diagnostics.heights import check_heights
 from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility
@@ -27,7 +27,7 @@ from dgorl.logs.account import account_of
 from dgorl.logs.log import Log
 from dgorl.logs.names import similar_name
 from dgorl.logs.stamps import Span, active_spans
-from dgorl.measurements import Bearing, Measurement, Movement, Range, YawRate, known_at
+from dgorl.measurements import Bearing, Measurement, Movement, Range, known_at
 from dgorl.motion.trajectory import dead_reckon
 from dgorl.times import MAX_ODOMETRY_GAP_S
 
@@ -116,6 +116,7 @@ def _account(log: Log) -> Iterator[Finding]:
         yield warning("input", f"{count} left out: {reason}")
     for name, reason in account.unread.items():
         yield warning("input", f"{name} is not read: {reason}")
+    yield from map(finding_of, log.faults)
 
 
 def _missing_odometry(robot: str, log: Log, with_odometry: Sequence[str]) -> Finding:
@@ -172,6 +173,7 @@ def _check_against_odometry(
             "the robot's clock was changed during the recording; correct its later timestamps",
         )
     scales = configuration.motion.linear_scale, configuration.motion.angular_scale
-    yield from check_bearings([m for m in log.measurements if isinstance(m, Bearing)], trajectories, scales[1])
-    yield from check_gyros([m for m in log.measurements if isinstance(m, YawRate)], trajectories, scales[1])
+    bearings = [m for m in log.measurements if isinstance(m, Bearing)]
+    bearings = [m for m in bearings if not configuration.bearings.is_mirrored(m.observer)]
+    yield from check_bearings(bearings, trajectories, scales[1])
     yield from check_truth(log.truth, trajectories, scales)

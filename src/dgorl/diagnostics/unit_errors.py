@@ -14,7 +14,7 @@ from math import pi
 import numpy as np
 
 from dgorl.configuration import Configuration
-from dgorl.measurements import Movement, Odometry, Range
+from dgorl.measurements import Displacement, Movement, Odometry, Range
 from dgorl.motion.trajectory import Distance, dead_reckon, range_misfit
 from dgorl.se2 import Array
 
@@ -29,6 +29,8 @@ _BAD_FIT_M, _GOOD_FIT_M, _IMPROVEMENT = 0.25, 0.5, 2.0
 
 A correction explains it if the residual falls below ``_GOOD_FIT_M``, and by more than the factor ``_IMPROVEMENT``.
 """
+_FASTEST_TURN_RATE = 3.0
+"""Turn rates that all stay below this value are in rad/s. In deg/s or rpm, the robot would hardly turn."""
 
 Steps = Sequence[Movement]
 
@@ -63,7 +65,13 @@ _CLOCKWISE = UnitError(
     "turn rates are positive counterclockwise; change their sign for this robot",
     turns=(-1.0, 1.0),
 )
+_FIXED_FRAME = UnitError(
+    "the ranges fit velocities in a fixed frame, not in the robot's body frame",
+    "rotate vx and vy into the body frame, or give the odometry as poses",
+    turns=(0.0, 0.0),
+)
 _CANDIDATES = (
+    _FIXED_FRAME,
     _speed_unit(1 / 3.6, "km/h"),
     _speed_unit(0.44704, "mph"),
     _speed_unit(0.3048, "ft/s"),
@@ -99,6 +107,12 @@ def find_unit_error(
             error: _misfit(odometry[a], odometry[b], distances, error, configuration) or 0.0 for error in _CANDIDATES
         }
         best = min(_CANDIDATES, key=misfits.__getitem__)
+        # Dividing sound turn rates by 57 removes them just as well, so their size must show the unit.
+        rates = [abs(_turn(m)) / (m.end - m.start) for robot in (a, b) for m in odometry[robot]]
+        if 0 < best.turns[0] < 1 and max(rates) * configuration.motion.angular_scale < _FASTEST_TURN_RATE:
+            best = _FIXED_FRAME
+        if best is _FIXED_FRAME and not any(isinstance(m, Displacement) for m in (*odometry[a], *odometry[b])):
+            continue
         if misfits[best] < min(_GOOD_FIT_M, recorded / _IMPROVEMENT):
             votes[best] += 1
             mirrored.update((a, b) if best is _CLOCKWISE else ())
@@ -149,6 +163,10 @@ def _misfit(
         positions.append(trajectory.positions_at(stamps))
     # The misfit is returned in the recorded unit. Otherwise, shrinking the ranges would always seem to help.
     return range_misfit(positions[0], positions[1], error.range * np.array([m.meters for m in distances])) / error.range
+
+
+def _turn(m: Movement) -> float:
+    return m.omega * (m.end - m.start) if isinstance(m, Odometry) else m.dtheta
 
 
 def _scaled(m: Movement, speed: float, turns: float) -> Movement:

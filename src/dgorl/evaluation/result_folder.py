@@ -20,6 +20,8 @@ _TABLE_HEADERS = {
     "links.csv": output.LINKS_HEADER,
 }
 _AGENT_SUFFIXES = ("key", "journal", "journal-mark", "jsonl", "log")
+_RELEASE_WITHOUT_MANIFEST = "0.1.0"
+"""The results of a later release lack their manifest only if they were copied, so they may have been edited."""
 _SIGNATURE_BYTES = 1024
 _MAX_WRITING_TIME_S = 600.0
 """A file that is this much newer than summary.json was not written by the same run, so the user has edited it."""
@@ -64,7 +66,7 @@ def unrecorded_results(folder: Path) -> Iterator[Path]:
     """
     summary = _read_summary(folder)
     try:
-        if "dgorl" not in summary["versions"]:
+        if summary["versions"]["dgorl"] != _RELEASE_WITHOUT_MANIFEST:
             return
         peers = {peer for scores in summary["egos"].values() for peer in scores["peers"]}
         names = planned_files(summary["egos"], {*summary["robots"], *peers})

@@ -11,6 +11,7 @@ from dgorl.kinds import base_class
 from dgorl.logs.log import Log
 from dgorl.logs.text import with_location
 from dgorl.measurements import Bearing, Displacement, Height, Odometry, Range, RelativePose, Rssi, YawRate
+from dgorl.motion.faults import SensorFault
 
 _LABELS: Mapping[type, str] = {
     Odometry: "odometry steps",
@@ -32,6 +33,7 @@ class ReadReport:
 
     def __init__(self) -> None:
         self.unread: dict[str, str] = {}
+        self.faults: list[SensorFault] = []
         self._notes: dict[str, None] = {}
         self._left_out: dict[tuple[str, Path], tuple[int, int]] = {}
 

@@ -77,6 +77,7 @@ class _FolderReader:
             terrain=read_terrain(self._files["terrain"][0].path) if "terrain" in self._files else None,
             notes=report.notes,
             unread=report.unread,
+            faults=tuple(report.faults),
         )
 
     def _odometry(self) -> tuple[list[Movement], Counter[str]]:
@@ -104,7 +105,7 @@ class _FolderReader:
     def _with_epochs(self, robot: str, parts: list[tuple[Path, list[Movement]]]) -> Iterator[Movement]:
         """Yield a robot's odometry steps from all its files, each with its epoch number.
 
-        An epoch is one run of a robot's odometry, between restarts. A new one begins whenever team.yaml says that the
+        A new epoch begins whenever team.yaml says that the
         robot was kidnapped. A step that spans such a time is left out.
         """
         parts.sort(key=lambda part: part[1][0].start)

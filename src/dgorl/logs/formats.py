@@ -11,6 +11,7 @@ from pathlib import Path
 from dgorl.errors import LogError
 from dgorl.logs.bags.bag import is_bag
 from dgorl.logs.bags.read import GUESSED, BagOptions, read_bag
+from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.convert.g2o import read_g2o
 from dgorl.logs.convert.tum import read_tum
 from dgorl.logs.folder import read_folder
@@ -28,6 +29,7 @@ def read(
     kinds: Collection[str] | None = None,
     bag: BagOptions = GUESSED,
     landmarks: bool = False,
+    config: Path | None = None,
 ) -> Log:
     """Read a recording in any supported format.
 
@@ -37,6 +39,7 @@ def read(
         kinds: The kinds of measurements to keep, as in :func:`select`. None keeps all.
         bag: The options for reading a bag.
         landmarks: Whether to read the landmarks of an MRCLAM recording as beacons.
+        config: The file of settings with which the log will be used. The checks of the sensors take it into account.
 
     Raises:
         LogError: The recording cannot be read. The message gives the file and, where possible, the line.
@@ -51,7 +54,9 @@ def read(
     if landmarks and found is not Format.MRCLAM:
         raise LogError(first, None, "this is not an MRCLAM recording, so --landmarks does not apply")
     with gc_paused():
-        log = _read(first, found, bag, landmarks)
+        log = _read(first, found, replace(bag, config=config or bag.config), landmarks)
+        if found is Format.FOLDER:  # No other format has raw gyro samples, except bags, whose reader checks them.
+            log, _ = with_checked_sensors(log, log.settings(config))
     if found is not Format.JOURNAL and (problem := ROBOTS.problem(len(log.robots))):  # Live teams may be larger.
         raise LogError(first, None, f"{problem}; split the recording")
     return log if kinds is None else select(log, kinds)

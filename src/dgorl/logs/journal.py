@@ -42,6 +42,7 @@ def read_journal(path: Path) -> Log:
         configuration=last.settings,
         skipped={"entries dropped by rotation": journal.dropped} if journal.dropped else {},
         live=Live(journal.robot, tuple(step for run in runs for step in _steps(journal.robot, run))),
+        faults=journal.faults,
     )
 
 

@@ -30,6 +30,7 @@ from dgorl.measurements import (
     YawRate,
     known_at,
 )
+from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array
 from dgorl.text import nearest
 
@@ -53,7 +54,7 @@ class LiveStep:
 
     ``admitted`` holds the batches of measurements that the robot accepted since its previous update. ``started`` is
     None unless the agent started at this update with no earlier measurements. It then identifies the robot's clock, by
-    the robot's name and its epoch (one run of a robot's odometry, between restarts).
+    the robot's name and its epoch.
     """
 
     now: float
@@ -88,6 +89,7 @@ class Log:
         terrain: The elevation map for that baseline.
         notes: Sentences on what the reader assumed or detected.
         unread: The reason for each file or topic that was not read.
+        faults: The sensor faults that were found while reading, with what was done about each.
     """
 
     path: Path
@@ -103,6 +105,7 @@ class Log:
     terrain: Terrain | None = None
     notes: tuple[str, ...] = field(default=(), compare=False)
     unread: Mapping[str, str] = field(default_factory=lambda: MappingProxyType({}), compare=False)
+    faults: tuple[SensorFault, ...] = field(default=(), compare=False)
     __eq__ = same
 
     def settings(self, over: str | Path | Mapping[str, Any] | None = None) -> Configuration:

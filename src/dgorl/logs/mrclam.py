@@ -16,19 +16,22 @@ from pathlib import Path
 import numpy as np
 
 from dgorl.errors import LogError
+from dgorl.logs.account import ReadReport
 from dgorl.logs.log import Log, in_order
+from dgorl.logs.odometry import odometry_of
 from dgorl.logs.stamps import LogStamps, Span, check_overlap, odometry_span
 from dgorl.logs.text import (
     Columns,
+    Row,
     TimeOrderCheck,
-    Twist,
     dat_rows,
-    twists_to_odometry,
     with_location,
     without_duplicates,
 )
 from dgorl.logs.truth import first_odometry, fixed_truth, starts_from, unique_by_time
-from dgorl.measurements import Bearing, Measurement, Odometry, Range
+from dgorl.measurements import Bearing, Measurement, Movement, Range
+from dgorl.motion.forms import Form
+from dgorl.motion.steps import Sample, Source
 from dgorl.screening import invalid_value
 from dgorl.se2 import Array
 
@@ -56,12 +59,15 @@ def read_mrclam(path: Path, landmarks: bool = False) -> Log:
         raise LogError(path, None, "holds no RobotN_Odometry.dat; unpack the whole data set into one folder")
     robots = {number: f"r{number}" for number in numbers}
     subjects = _barcodes(path / "Barcodes.dat")
-    odometry: list[Odometry] = []
+    odometry: list[Movement] = []
     skipped, stamps, rows = Counter[str](), LogStamps(), Counter[str]()
     for number, robot in robots.items():
         twists = list(_twists(path / f"Robot{number}_Odometry.dat", stamps, skipped))
         rows[robot] = len(twists)
-        odometry += twists_to_odometry(robot, twists)
+        lines, samples = [row for row, _ in twists], [sample for _, sample in twists]
+        odometry += (
+            odometry_of(Source(robot, Form.TWISTS, True), samples, lines.__getitem__, ReadReport()) if twists else ()
+        )
     beacons = {number: f"L{number}" for number in sorted(set(subjects.values()) - set(numbers)) if landmarks}
     measurements: list[Measurement] = [*odometry]
     for number in robots:
@@ -97,26 +103,26 @@ def _barcodes(path: Path) -> Mapping[int, int]:
     return subjects
 
 
-def _twists(path: Path, stamps: LogStamps, skipped: Counter[str]) -> Iterator[Twist]:
+def _twists(path: Path, stamps: LogStamps, skipped: Counter[str]) -> Iterator[tuple[Row, Sample]]:
     """Yield a robot's twists in the order of time. Of rows with the same timestamp, only the last is used.
 
     The published files have a few rows that are earlier than the row before them. These are left out and counted.
     """
-    last: Twist | None = None
+    last: tuple[Row, Sample] | None = None
     was_late, late_lines = False, list[int]()
     for row in dat_rows(path, _ODOMETRY):
         stamp, v, omega = row.numbers(0, 3)
         stamps.add_row(row, stamp, "odometry", is_twist=True)
-        if last is not None and stamp < last.stamp:
-            if was_late and last.stamp - stamp > _CLOCK_STEP_S:
-                raise row.error(f"time runs backwards: {stamp!r} after {last.stamp!r}; sort the rows by time")
+        if last is not None and stamp < last[1].stamp:
+            if was_late and last[1].stamp - stamp > _CLOCK_STEP_S:
+                raise row.error(f"time runs backwards: {stamp!r} after {last[1].stamp!r}; sort the rows by time")
             was_late = True
             late_lines.append(row.line)
             continue
         was_late = False
-        if last is not None and stamp > last.stamp:
+        if last is not None and stamp > last[1].stamp:
             yield last
-        last = Twist(row, stamp, v, omega)
+        last = row, Sample(stamp, twist=(v, omega))
     if last is not None:
         yield last
     if late_lines:

@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from math import isfinite
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
 from dgorl import se2
+from dgorl.errors import LogError
 from dgorl.logs import layouts
 from dgorl.logs.account import ReadReport
 from dgorl.logs.pose_tables import planar_poses, with_checked_headings
 from dgorl.logs.table import HeaderError, Table, read_table
-from dgorl.logs.text import MAX_TWIST_HOLD_S, Row, Twist, rounding, twists_to_odometry
-from dgorl.measurements import LONGEST, Covariance, Displacement, Movement, Odometry, check_covariance
-from dgorl.screening import PoseScreen, PoseVerdict
+from dgorl.logs.text import Row, rounding
+from dgorl.measurements import LARGEST, LONGEST, Covariance, Displacement, Movement, Odometry, check_covariance
+from dgorl.motion.forms import Form
+from dgorl.motion.steps import MAX_TWIST_HOLD_S, Sample, Source, convert_recording
+from dgorl.se2 import Array
 
 _OVERLAP_S, _OVERLAP_SHARE = 1.5e-3, 0.1
 """The overlap of odometry intervals that rounding to milliseconds can cause, in seconds and as a fraction."""
@@ -24,14 +29,15 @@ _CLOCK_STEP_S = 1.0
 """A backward step of the timestamps that is longer than this may come from a clock that was set."""
 _MOST_CLOCK_STEPS = 10
 """A file whose timestamps step backward more often than this counts as unsorted, not as having a reset clock."""
-_FAST_POSES_S, _THINNED_POSES_S = 1 / 150, 0.05
-"""If poses typically follow each other within 1/150 s, only one pose per 0.05 s is kept, as in bags."""
 _TRUE = frozenset({"1", "1.0", "true", "yes"})
 _FALSE = frozenset({"", "0", "0.0", "false", "no"})
 
 
 def read_odometry_table(path: Path, report: ReadReport, *, may_be_tum: bool) -> Table:
-    """Read an odometry file. If it has both poses and twists, and one of them shows no motion, the other is used."""
+    """Read an odometry file. If it has both poses and twists, the table has the columns of both.
+
+    Its layout is that of the preferred form, unless that form shows no motion.
+    """
     header = layouts.TUM_HEADER if may_be_tum else ()
     trial = ReadReport()
     table = read_table(path, layouts.ODOMETRY, trial, default_header=header)
@@ -40,6 +46,11 @@ def read_odometry_table(path: Path, report: ReadReport, *, may_be_tum: bool) -> 
             others = [layout for layout in layouts.ODOMETRY if layout is not table.layout]
             if _shows_motion(other := read_table(path, others, second_trial := ReadReport())):
                 table, trial = other, second_trial
+    elif table.layout is layouts.HELD_TWISTS or table.layout in layouts.POSES:
+        with suppress(LogError):  # The second form only serves as a check, so its errors do not matter.
+            other = read_table(path, layouts.POSES if "v" in table else [layouts.HELD_TWISTS], ReadReport())
+            if np.array_equal(other.lines, table.lines):
+                table = replace(table, numbers={**other.numbers, **table.numbers}, units={**other.units, **table.units})
     report.include(trial)
     return table
 
@@ -63,14 +74,10 @@ def odometry_steps(robot: str, table: Table, report: ReadReport) -> Iterator[Mov
         table = _one_row_per_instant(robot, table.take(np.argsort(table.numbers["t"], kind="stable")), report)
     else:
         table = table.take(np.argsort(table.numbers["start"], kind="stable"))
-    if table.layout in layouts.POSES:
-        steps: Iterator[Movement] = _from_poses(robot, table, report)
-    elif table.layout is layouts.HELD_TWISTS:
-        steps = _from_held_twists(robot, table)
+    if table.layout in layouts.POSES or table.layout is layouts.HELD_TWISTS:
+        steps = iter(_from_samples(robot, table, report))
     else:
         steps = _from_intervals(robot, _with_intervals(table) if table.layout is layouts.INCREMENTS else table)
-    if "vy" in table and np.nan_to_num(table.numbers["vy"]).any():
-        steps = _with_lateral_speed(steps, table)
     return _with_gyro_flags(steps, table) if "gyro_aided" in table else steps
 
 
@@ -115,11 +122,6 @@ def _rows(table: Table) -> Iterator[Row]:
     return (Row(table.path, line, (), no_fields) for line in table.lines.tolist())
 
 
-def _from_held_twists(robot: str, table: Table) -> Iterator[Odometry]:
-    columns = (table.numbers[name].tolist() for name in ("t", "v", "omega"))
-    return twists_to_odometry(robot, list(map(Twist, _rows(table), *columns)))
-
-
 def _with_intervals(table: Table) -> Table:
     """Add ``start`` and ``end`` times to a table of odometry increments that has one timestamp per row.
 
@@ -134,8 +136,8 @@ def _with_intervals(table: Table) -> Table:
 
 
 def _from_intervals(robot: str, table: Table) -> Iterator[Movement]:
-    names = ("start", "end", "v", "omega") if "v" in table else ("start", "end", "dx", "dy", "dtheta")
-    columns = zip(*(table.numbers[name].tolist() for name in names), strict=True)
+    motions = _twists(table) if "v" in table else np.column_stack([table.numbers[n] for n in ("dx", "dy", "dtheta")])
+    columns = np.column_stack([table.numbers["start"], table.numbers["end"], motions]).tolist()
     covariances = zip(*(table.values(column.name) for column in layouts.COVARIANCE), strict=True)
     last_end = None
     for row, (start, end, *motion), entries in zip(_rows(table), columns, covariances, strict=True):
@@ -148,8 +150,10 @@ def _from_intervals(robot: str, table: Table) -> Iterator[Movement]:
             if end > last_end > start + rounding(last_end):
                 start = last_end  # Only the timestamp is corrected, and the motion is kept in full.
         last_end = end
-        if "v" in table:
+        if len(motion) == 2:
             yield row.make(Odometry, robot, start, end, *motion)
+        elif "v" in table:
+            yield row.make(Displacement, robot, start, end, *se2.exp(np.array(motion) * (end - start)).tolist())
         else:
             yield row.make(Displacement, robot, start, end, *motion, covariance_of(row, entries))
 
@@ -163,43 +167,52 @@ def covariance_of(row: Row, entries: tuple[float | None, ...]) -> Covariance | N
     return xx, xy, xt, yy, yt, tt
 
 
-def _from_poses(robot: str, table: Table, report: ReadReport) -> Iterator[Displacement]:
-    poses = with_checked_headings(table, planar_poses(table), report)
-    stamps, screen = table.numbers["t"].tolist(), PoseScreen()
-    is_fast = len(stamps) > 1 and np.median(np.diff(stamps)) < _FAST_POSES_S
-    starts, ends, previous = list[int](), list[int](), 0
-    for index, pose in enumerate(poses.tolist()):
-        verdict = screen.judge(stamps[index], pose)
-        if screen.skipped:
-            report.leave_out(screen.skipped.popitem()[0], table.path, int(table.lines[index]))
-        elapsed = stamps[index] - stamps[previous]
-        if verdict is PoseVerdict.CONTINUES and elapsed <= LONGEST:
-            if is_fast and elapsed < _THINNED_POSES_S - 1e-6:
-                continue
-            starts.append(previous)
-            ends.append(index)
-        if verdict is not PoseVerdict.INVALID:
-            previous = index
-    for start, end, step in zip(starts, ends, se2.between(poses[starts], poses[ends]).tolist(), strict=True):
-        yield table.row(end).make(Displacement, robot, stamps[start], stamps[end], *step)
+def _from_samples(robot: str, table: Table, report: ReadReport) -> list[Movement]:
+    """Return the odometry of a table with poses, twists that hold until the next row, or both."""
+    form = Form.POSES if table.layout in layouts.POSES else Form.TWISTS
+    poses: list[Any] = [None] * len(table)
+    with suppress(*[LogError] * (form is Form.TWISTS)):  # Poses that only serve as a check may be unusable.
+        poses = with_checked_headings(table, planar_poses(table), report).tolist() if "x" in table else poses
+    twists = map(_finite, _twists(table).tolist()) if "v" in table else [None] * len(table)
+    samples = list(map(Sample, table.numbers["t"].tolist(), map(_finite, poses), twists))
+    has_both = any(sample.pose for sample in samples) and any(sample.twist for sample in samples)
+    return odometry_of(Source(robot, form, not has_both), samples, table.row, report)
+
+
+def odometry_of(
+    source: Source, samples: Sequence[Sample], row: Callable[[int], Row], report: ReadReport
+) -> list[Movement]:
+    """Return the odometry of a robot's samples, which are sorted by time. ``row`` locates a sample by its index."""
+    for index, sample in enumerate(samples):
+        if sample.twist is not None and source.form is Form.TWISTS and sum(map(abs, sample.twist)) > LARGEST:
+            row(index).make(Odometry, source.robot, 0.0, 1.0, max(sample.twist[:-1], key=abs), sample.twist[-1])
+
+    def leave_out(index: int, reason: str, count: int) -> None:
+        report.leave_out(reason, row(index).path, row(index).line, count)
+
+    converted = row(0).make(
+        convert_recording, source, [sample.stamp for sample in samples], samples.__iter__, leave_out
+    )
+    report.faults += converted.faults
+    return converted.steps
+
+
+def _finite(values: list[float] | None) -> list[float] | None:
+    return values if values is not None and isfinite(sum(values)) else None
+
+
+def _twists(table: Table) -> Array:
+    """Return v and omega (N, 2), or v, vy and omega (N, 3) if the robot ever moves sideways."""
+    lateral = np.nan_to_num(table.numbers.get("vy", np.zeros(1)))
+    return np.column_stack([table.numbers["v"], *[lateral] * bool(lateral.any()), table.numbers["omega"]])
 
 
 def _row_of(step: Movement, table: Table) -> int:
     """Return the index of the table row from which an odometry step was made."""
-    if "start" in table or "v" in table:
+    if "start" in table or table.layout is layouts.HELD_TWISTS:
         starts = table.numbers["start" if "start" in table else "t"]
         return int(np.searchsorted(starts, step.start, side="right")) - 1
     return int(np.searchsorted(table.numbers["t"], step.end))
-
-
-def _with_lateral_speed(steps: Iterator[Movement], table: Table) -> Iterator[Movement]:
-    """Combine forward speed and turn rate with the table's sideways speed ``vy``, and yield displacements."""
-    lateral = np.nan_to_num(table.numbers["vy"])
-    for step in steps:
-        assert isinstance(step, Odometry)
-        index = _row_of(step, table)
-        motion = se2.exp(np.array([step.v, lateral[index], step.omega]) * (step.end - step.start))
-        yield table.row(index).make(Displacement, step.robot, step.start, step.end, *motion.tolist())
 
 
 def _with_gyro_flags(steps: Iterator[Movement], table: Table) -> Iterator[Movement]:

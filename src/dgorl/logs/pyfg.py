@@ -27,6 +27,7 @@ from dgorl.logs.cells import is_missing
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.stamps import LogStamps
 from dgorl.logs.text import Columns, Row, TimeOrderCheck, lines_of, without_duplicates
+from dgorl.logs.time_units import unit_of_stamps
 from dgorl.logs.truth import first_odometry, fixed_truth, starts_from, unique_by_time
 from dgorl.measurements import LONGEST, Bearing, Covariance, Displacement, Measurement, Range, RelativePose, Start
 from dgorl.screening import invalid_value, screen
@@ -70,6 +71,7 @@ def read_pyfg(path: Path) -> Log:
     records: dict[str, list[Row]] = defaultdict(list)
     for row in without_duplicates(_rows(path, report), skipped, stamp=1):
         records[row.fields[0]].append(row)
+    _convert_to_seconds(records, report)
     stamps = _checked_stamps(records)
     chains, landmarks = _chains(records["VERTEX_SE2"]), _landmarks(records["VERTEX_XY"])
     if problem := ROBOTS.problem(len(chains)) or BEACONS.problem(len(landmarks)):
@@ -118,6 +120,17 @@ def _rows(path: Path, report: ReadReport) -> Iterator[Row]:
             raise LogError(path, number, f"{kind} needs {len(columns)} fields, found {len(fields)}{missing}")
         else:
             yield Row(path, number, columns, fields)
+
+
+def _convert_to_seconds(records: Mapping[str, Sequence[Row]], report: ReadReport) -> None:
+    """Rewrite the timestamps of all rows in seconds, if those of the first robot's vertices show a smaller unit."""
+    vertices = records.get("VERTEX_SE2", ())
+    stamps = [row.number(1) for row in vertices if _letters(row, 2) == _letters(vertices[0], 2)]
+    ticks, unit = unit_of_stamps(np.array(stamps)) if len(stamps) > 1 else (1, "")
+    if ticks != 1:
+        report.note(f"{vertices[0].path.name}: the timestamps are read as {unit}.")
+        for row in (row for rows in records.values() for row in rows if row.columns[1] == "t"):
+            row.fields[1] = repr(round(row.number(1) * (1e6 / ticks)) / 1e6)
 
 
 def _checked_stamps(records: Mapping[str, Sequence[Row]]) -> list[float]:

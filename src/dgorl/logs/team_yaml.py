@@ -32,7 +32,7 @@ class TeamYaml:
     """The content of a team.yaml. Times are in seconds.
 
     ``robots`` is empty if the file does not list them, and ``start`` is None if it gives no initial poses. ``epochs``
-    holds the times at which each robot was kidnapped (moved without odometry). ``lines`` holds the line of each dotted
+    holds the times at which each robot was kidnapped. ``lines`` holds the line of each dotted
     key.
     """
 
@@ -44,9 +44,9 @@ class TeamYaml:
     lines: Mapping[str, int] = field(default_factory=dict, compare=False)
 
     def epoch(self, robot: str, start: float) -> int:
-        """Return how many times the robot was kidnapped (moved without odometry) up to the time ``start``.
+        """Return how many times the robot was kidnapped up to the time ``start``.
 
-        This number is the epoch (one run of a robot's odometry, between restarts) of a step that begins then.
+        This number is the epoch of a step that begins then.
         """
         return bisect_right(self.epochs.get(robot, ()), start)
 

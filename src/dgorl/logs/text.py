@@ -5,15 +5,12 @@ from __future__ import annotations
 import codecs
 import io
 from collections import Counter
-from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from itertools import pairwise
-from math import ceil, isfinite, nan, ulp
+from collections.abc import Callable, Generator, Iterable, Iterator
+from math import isfinite, nan, ulp
 from pathlib import Path
-from statistics import median
 from typing import NamedTuple, TypeVar
 
 from dgorl.errors import LogError, MeasurementError
-from dgorl.measurements import Odometry
 from dgorl.size_limits import LINE_BYTES
 from dgorl.text import quoted
 
@@ -205,43 +202,3 @@ def without_duplicates(rows: Iterable[Row], skipped: Counter[str], stamp: int = 
 def with_location(reason: str, path: Path, line: int, count: int) -> str:
     """Return a reason for leaving out ``count`` rows, followed by the location of the first one."""
     return f"{reason} ({'first at ' if count > 1 else ''}{path.name}:{line})"
-
-
-MAX_TWIST_HOLD_S = 1.1
-"""A twist (speed and turn rate) applies until the robot's next row if that row follows within this many seconds."""
-MAX_STEP_S = 0.1
-"""A twist that lasts longer than this many seconds is split into steps of at most this length.
-
-A replay receives a step only when it ends, so one long step would deliver the motion late.
-"""
-
-
-class Twist(NamedTuple):
-    """A forward speed in m/s and a turn rate in rad/s that apply from ``stamp`` on."""
-
-    row: Row
-    stamp: float
-    v: float
-    omega: float
-
-
-def twists_to_odometry(
-    robot: str, twists: Sequence[Twist], epoch: Callable[[float], int] = lambda _: 0
-) -> Iterator[Odometry]:
-    """Turn a robot's twists, sorted by time, into odometry intervals. The last twist only ends the one before it.
-
-    If the next twist comes more than 1.1 s later, a twist lasts only as long as the robot's twists usually do, and the
-    rest of the time is a gap. ``epoch`` maps a time to its epoch (one run of a robot's odometry, between restarts).
-    """
-    if len(twists) < 2:
-        return
-    usual = min(max(median(b.stamp - a.stamp for a, b in pairwise(twists)), MAX_STEP_S), MAX_TWIST_HOLD_S)
-    for (row, start, v, omega), (_, following, _, _) in pairwise(twists):
-        end = following if following - start <= MAX_TWIST_HOLD_S else start + usual
-        if end - start <= MAX_STEP_S:
-            yield row.make(Odometry, robot, start, end, v, omega, epoch(start))
-            continue
-        count = max(ceil((end - start - rounding(start)) / MAX_STEP_S), 1)
-        stamps = [start + k * MAX_STEP_S for k in range(count)] + [end]
-        for begin, stop in pairwise(stamps):
-            yield row.make(Odometry, robot, begin, stop, v, omega, epoch(begin))

@@ -141,6 +141,14 @@ def _unix_unit(stamps: Array) -> int | None:
     return next((ticks for ticks in _NAMES if _UNIX_TIME_S[0] < middle / ticks < _UNIX_TIME_S[1]), None)
 
 
+def unit_of_stamps(stamps: Array) -> tuple[int, str]:
+    """Return the number of units per second of one robot's odometry timestamps, and the name of that unit."""
+    unix, spacing = _unix_unit(stamps), typical_spacing(stamps)
+    fitting = (ticks for ticks in _NAMES if spacing / ticks < _SLOWEST_TWISTS_S)
+    ticks = (unix or 1) if spacing / (unix or 1) <= LONGEST else next(fitting, 1)
+    return ticks, _NAMES[ticks]
+
+
 def _odometry_unit(table: Table) -> int:
     robot = max(table.groups("robot").values(), key=len)
     stamps = _stamps(robot)

@@ -62,7 +62,12 @@ def _team(log: Log, path: Path) -> TeamYaml:
         if isinstance(m, Movement) and (
             team.epoch(m.robot, m.start) != m.epoch or team.is_kidnapped_within(m.robot, m.start, m.end)
         ):
-            raise LogError(path, None, f"the epochs of {m.robot} must follow one another in time (see {m.start!r})")
+            raise LogError(
+                path,
+                None,
+                f"the epochs of {m.robot} must follow one another in time (see {m.start!r}); "
+                "renumber them, or add `--drop epochs`",
+            )
     return team
 
 

@@ -195,6 +195,12 @@ class GyroCheck(NamedTuple):
                 causes.append("reports deg/s" if is_degrees else f"reports {1 / abs(scale):.3g} times the turn rate")
             advice = f"publish rad/s, positive counterclockwise, or set `scale: {scale:.6g}` for the IMU in a map"
             return SensorFault(robot, "gyro", since, " and ".join(causes), f"it is multiplied by {scale:.3g}", advice)
+        if ratio > CHECK.wheel_ratios[1]:
+            symptom = f"turns only {1 / ratio:.2g} times as far as the gyro"
+            advice = "check the wheel radius and the track width" + (
+                "" if self.is_witnessed else ", and the IMU's scale"
+            )
+            return SensorFault(robot, "odometry", since, symptom, "the gyro's turns are used", advice)
         if ratio >= 0:
             return None
         wheels = "check for swapped encoders or NED axes (`axes: frd` in a map)"
@@ -254,7 +260,8 @@ def _likeliest_scale(ratio: float, trusted: float, windows: Sequence[Window], co
     for scale in (2.0 ** min(max(-round(log2(abs(ratio))), -4), 4), degrees(1.0)):
         if abs(scale * abs(ratio) - 1) < CHECK.full_scale_tolerance:
             return copysign(scale, ratio)
-    return 0.0
+    # A tilt only shrinks a gyro's turns, whereas a wrong wheel radius can shrink the odometry's by any factor.
+    return trusted if 1 < abs(ratio * trusted) < CHECK.degree_ratios[0] else 0.0
 
 
 def _path(windows: Sequence[Window]) -> Trajectory:

@@ -69,7 +69,7 @@ def test_poses_status_markers_and_transforms_are_published(partner: Partner, tea
     assert (transform.transform.translation.x, transform.transform.translation.y) == pytest.approx((0, 0), abs=0.5)
     for robot in robots:
         robot.send_signal(signal.SIGINT)
-    assert [robot.wait(60) for robot in robots] == [130, 130]
+    assert [robot.wait(60) for robot in robots] == [0, 0]
     assert "Traceback" not in team.log("ros2-r1")
 
 

@@ -9,14 +9,12 @@ import numpy as np
 import pytest
 
 from dgorl.diagnostics import installation
-from dgorl.diagnostics.conventions import check_gyros
 from dgorl.diagnostics.findings import Finding, Level
 from dgorl.diagnostics.journal import check_journal
 from dgorl.diagnostics.log import check_log
 from dgorl.logs import formats
 from dgorl.logs.log import Log
-from dgorl.measurements import Odometry, Range, Rssi, Start, YawRate
-from dgorl.motion.trajectory import dead_reckon
+from dgorl.measurements import Odometry, Range, Rssi, Start
 from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster
 from dgorl.protocol.bundles.wire import seal
@@ -59,15 +57,6 @@ def test_a_pause_of_the_team_is_not_a_clock_jump(pause: float) -> None:
     findings = check_log(log(*ODOMETRY, *RSSI, *(m for robot in ROBOTS for m in odometry(robot, pause, pause + 20))))
     assert texts(findings, Level.PROBLEM) == texts(findings, Level.WARNING) == []
     assert any(line.startswith("the recording has 1 pause") for line in texts(findings, Level.NOTE))
-
-
-@pytest.mark.parametrize(
-    ("rate", "expected"), [(0.3, []), (28.6, ["57 times as much"]), (-0.5, ["the opposite direction"])]
-)
-def test_gyro_units_and_signs(rate: float, expected: list[str]) -> None:
-    trajectories = {"r1": dead_reckon([Odometry("r1", 0.0, 20.0, 0.2, 0.5)])}
-    findings = check_gyros([YawRate("r1", k / 10, rate) for k in range(200)], trajectories, 1.0)
-    assert all(what in finding.what for what, finding in zip(expected, findings, strict=True))
 
 
 def test_a_clean_log_is_only_described() -> None:

@@ -71,8 +71,9 @@ def test_pyfg(tmp_path: Path, factor: float, unit: str) -> None:
                 lines.append((t, f"EDGE_SE2 {t * factor!r} {robot}{k - 1} {robot}{k} 0.1 0 0 0.01 0 0 0.01 0 0.01"))
     file = tmp_path / "log.pyfg"
     file.write_text("\n".join(line for _, line in sorted(lines, key=lambda line: line[0])) + "\n")
-    with pytest.raises(LogError, match=f"are the timestamps in .*{unit}"):
-        formats.read(file)
+    log = formats.read(file)
+    assert [m.end for m in log.measurements if m.robot == "A"] == pytest.approx(list(TIMES[1:]), abs=1e-6)
+    assert "the timestamps are read as" in log.notes[0]
 
 
 @pytest.mark.parametrize(("factor", "unit"), UNITS)

@@ -42,8 +42,11 @@ def main(arguments: Sequence[str]) -> None:
     run_robot(options, start)
 
 
-def run_robot(options: argparse.Namespace, start: Callable[[], None]) -> None:
-    """Call ``start`` with JSON logging on stderr. Log any error and raise SystemExit with the matching code."""
+def run_robot(options: argparse.Namespace, start: Callable[[], None], interrupted: int = INTERRUPTED) -> None:
+    """Call ``start`` with JSON logging on stderr. Log any error and raise SystemExit with the matching code.
+
+    ``interrupted`` is the exit code after Ctrl-C.
+    """
     log_to_stderr(options.robot, options.log_level)
     try:
         start()
@@ -53,7 +56,7 @@ def run_robot(options: argparse.Namespace, start: Callable[[], None]) -> None:
     except Terminated:  # The signal arrived during startup.
         raise
     except KeyboardInterrupt as error:
-        raise SystemExit(INTERRUPTED) from error
+        raise SystemExit(interrupted) from error
 
 
 class _Parser(argparse.ArgumentParser):

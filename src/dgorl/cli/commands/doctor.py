@@ -119,7 +119,7 @@ def examine(options: Options) -> Iterator[Finding]:
 
 def _log(path: Path, options: Options) -> Iterator[Finding]:
     try:
-        log = read((path, *options.more_logs), options.map, options.msgs)
+        log = read((path, *options.more_logs), options.map, options.msgs, config=options.config)
     except LogError as error:
         yield problem("log", str(error), "docs/reference/log-formats.md describes the formats")
         return

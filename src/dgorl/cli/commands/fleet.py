@@ -144,7 +144,7 @@ def _load_log(options: Options) -> Log:
         seed = options.simulation.seed if options.seed is None else options.seed
         log = simulate(dataclasses.replace(options.simulation, seed=seed))
     else:
-        log = read(options.log, options.map, options.msgs, options.landmarks)
+        log = read(options.log, options.map, options.msgs, options.landmarks, options.config)
     log = options.apply_to(log)
     if options.duration is not None:
         end = min(map(known_at, log.measurements), default=0.0) + check_at_least(options.duration, 0.0, "duration")

@@ -8,7 +8,7 @@ Examples:
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated
@@ -19,13 +19,15 @@ from rich.table import Table
 from tyro.conf import Positional, arg
 
 from dgorl.cli.parsing import File, Folder, LogArgument
-from dgorl.cli.reading import with_progress
+from dgorl.cli.reading import bag_options, with_progress
 from dgorl.cli.terminal import plain_text, print_line, terminal
-from dgorl.errors import DgorlError
+from dgorl.errors import DgorlError, LogError
 from dgorl.logs import formats
-from dgorl.logs.bags.bag import open_bag
+from dgorl.logs.bags.bag import Bag, open_bag
 from dgorl.logs.bags.guess import Guess, guess
 from dgorl.logs.bags.mapping import map_text, uses
+from dgorl.logs.bags.read import apply_map, beacons_in
+from dgorl.logs.bags.robot_motion import Account
 from dgorl.logs.contents import Series, contents
 from dgorl.logs.convert.recorded import is_exported_log, topic_uses
 from dgorl.output_files import check_new, new_path
@@ -50,6 +52,8 @@ class Options:
     """Print the contents as one JSON object."""
     more_logs: Positional[Annotated[tuple[Path, ...], arg(metavar="[LOG ...]", help_behavior_hint="")]] = ()
     """Further ROS bags of the same recording, such as one bag per robot."""
+    config: File = None
+    """YAML file of settings whose `beacons` name the anchors of a bag, as for `dgorl run`."""
 
 
 @dataclass(frozen=True)
@@ -77,7 +81,7 @@ def main(options: Options) -> None:
         found = _Contents(contents(log), log.notes, log.unread)
     if options.write is not None and found.guess is not None:
         with new_path(options.write, remedy=NEW_FILE) as file:
-            file.write_text(_commented(found.guess, options.log), encoding="utf-8")
+            file.write_text(_commented(found.guess, options.log, found.notes), encoding="utf-8")
     questions = found.guess.open if found.guess else ()
     if options.json:
         rows = [dataclasses.asdict(one) | {"rate": one.rate} for one in found.series]
@@ -96,7 +100,7 @@ def main(options: Options) -> None:
 def _bag(options: Options) -> _Contents:
     """Count the messages of each topic of a bag, and detect which topics hold which measurements."""
     with open_bag(options.log, options.msgs, options.more_logs) as bag:
-        guessed = guess(bag)
+        guessed = guess(bag, beacons_in(options.config))
         taken = uses(guessed.map, bag.topics)
         if is_exported_log(bag):
             guessed, taken = dataclasses.replace(guessed, open=(), passed_over={}), topic_uses(bag)
@@ -104,13 +108,29 @@ def _bag(options: Options) -> _Contents:
         count = sum(topic.count for topic in bag.topics.values())
         for topic, stamp, _ in with_progress(bag.messages(bag.topics), count, terminal(stderr=True)):
             series[topic].take(stamp * 1e-9)
-        return _Contents(list(series.values()), tuple(bag.notes), {**bag.unread, **guessed.passed_over}, guessed)
+        notes = bag.notes
+        if options.write is not None and not guessed.open and not is_exported_log(bag):
+            guessed, inferences = _with_inferences(bag, guessed, options)
+            notes = [*notes, *inferences]
+        return _Contents(list(series.values()), tuple(notes), {**bag.unread, **guessed.passed_over}, guessed)
 
 
-def _commented(guessed: Guess, path: Path) -> str:
-    """Return a detected topic map as YAML, preceded by comments on the questions that detection could not settle."""
+def _with_inferences(bag: Bag, guessed: Guess, options: Options) -> tuple[Guess, list[str]]:
+    """Read the whole bag, and return the topic map with what that revealed, and notes on it."""
+    reading = dataclasses.replace(bag_options(options.log, None, options.msgs), config=options.config)
+    try:
+        log, inferred = apply_map(bag, guessed.map, Account(), reading)
+    except LogError as error:
+        return dataclasses.replace(guessed, open=(error.what,)), []
+    faults = [f"{fault.what}; {fault.advice}." for fault in log.faults]
+    return dataclasses.replace(guessed, map=inferred), [*log.notes, *faults]
+
+
+def _commented(guessed: Guess, path: Path, notes: Iterable[str]) -> str:
+    """Return a detected topic map as YAML, preceded by comments on what was inferred and what is still open."""
     lines = [
         f"guessed from {path.name}; docs/reference/ros-bags.md lists all keys",
+        *notes,
         *(f"OPEN: {what}" for what in guessed.open),
     ]
     return "".join(f"# {printable(line)}\n" for line in lines) + map_text(guessed.map)

@@ -50,7 +50,8 @@ def main(arguments: Sequence[str]) -> None:
             action.required = False
     options = parser.parse_args(own)
     options.robot = options.robot or ""
-    run_robot(options, lambda: _start(options, ros_arguments))
+    # ROS launch stops its nodes with SIGINT, and reports any other exit code than 0 as a crash.
+    run_robot(options, lambda: _start(options, ros_arguments), interrupted=0)
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -130,6 +131,7 @@ def _apply_parameters(options: argparse.Namespace, node: Node) -> argparse.Names
 def _bridge_settings(options: argparse.Namespace) -> BridgeSettings:
     from dgorl.live.ros2.live_map import ABSOLUTE_NAME, read_live_map, resolve
     from dgorl.live.ros2.settings import BridgeSettings, Frames, check_ros_names
+    from dgorl.radio import antennas_of
 
     if options.local is not None and options.use_sim_time:
         raise ConfigurationError("--use-sim-time needs the agent in this process. Leave out --local.")
@@ -140,9 +142,11 @@ def _bridge_settings(options: argparse.Namespace) -> BridgeSettings:
 
     def read_map() -> BagMap:
         team = team_of(options.team, options.robot)
-        return read_live_map(options.map, options.robot, [*team.robots, *team.configuration.beacons], options.namespace)
+        beacons = team.configuration.beacons
+        return read_live_map(options.map, options.robot, [*team.robots, *beacons], options.namespace, beacons)
 
-    robots = team_of(options.team, options.robot).robots
+    team = team_of(options.team, options.robot)
+    robots = team.robots
     check_ros_names(robots)
     return BridgeSettings(
         robot=options.robot,
@@ -154,6 +158,7 @@ def _bridge_settings(options: argparse.Namespace) -> BridgeSettings:
         tf_topic=options.tf_topic,
         frames=Frames(options.base_frame, options.odom_frame),
         reload_map=read_map,
+        antennas=tuple(antennas_of(team.configuration, options.robot).values()),
     )
 
 

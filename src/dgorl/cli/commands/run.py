@@ -53,7 +53,9 @@ def main(options: Options) -> None:
     ):
         raise ConfigurationError("command line: --distribution works only with --estimator dgorl and --solver native")
     changes = options.settings() | ({} if options.solver is None else {"solver": options.solver})
-    log = read(paths if options.more_logs else options.log, options.map, options.msgs, options.landmarks)
+    log = read(
+        paths if options.more_logs else options.log, options.map, options.msgs, options.landmarks, options.config
+    )
     session = Session(
         options.apply_to(log),
         options.config,

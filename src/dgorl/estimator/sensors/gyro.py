@@ -85,8 +85,34 @@ class GyroState(NamedTuple):
 
     def faults(self, robot: str) -> list[SensorFault]:
         """Return what the checks have found."""
+        if self.first == inf:
+            return []
         stuck = None if self.stuck is None else self.stuck[1].fault(robot, self.stuck[0])
         return [fault for fault in (self.check.fault(robot, self.first), stuck) if fault is not None]
+
+
+@dataclass(frozen=True)
+class GyroMemory:
+    """What an agent keeps about its gyro over a restart. The fields are those of the state and of its check."""
+
+    bias: float = 0.0
+    scale: float = 1.0
+    is_used: bool = True
+    settled: float | None = None
+    is_witnessed: bool = False
+
+    @classmethod
+    def of(cls, state: GyroState) -> GyroMemory:
+        """Return what is worth keeping of a state."""
+        return cls(state.bias, state.scale, state.check.scale != 0, state.check.settled, state.check.is_witnessed)
+
+    def resumed(self) -> GyroState:
+        """Return the state with which to continue. A scale that was not confirmed is checked from the start."""
+        state = GyroState(self.bias / self.scale, GYRO.restart_bias**2 if self.bias else GYRO.turn_on_bias**2)
+        if self.settled is None:
+            return state
+        check = GyroCheck(self.scale * self.is_used, ratio=self.settled, settled=self.settled)
+        return state._replace(bias=self.bias, scale=self.scale, check=check._replace(is_witnessed=self.is_witnessed))
 
 
 class GyroFusion:
@@ -95,8 +121,8 @@ class GyroFusion:
     Add yaw rates as they arrive, and call ``fuse`` on each odometry measurement in time order.
     """
 
-    def __init__(self, context: Context | None = None) -> None:
-        self.state, self._context = GyroState(), context or Context()
+    def __init__(self, context: Context | None = None, memory: GyroMemory | None = None) -> None:
+        self.state, self._context = (memory or GyroMemory()).resumed(), context or Context()
         self._samples: list[tuple[float, float]] = []
 
     def add(self, sample: YawRate) -> None:

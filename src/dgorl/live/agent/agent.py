@@ -14,6 +14,7 @@ from math import ceil, floor, inf
 from dgorl.errors import MeasurementError
 from dgorl.estimate import LinkState
 from dgorl.live.agent.estimator import Estimator, Failure, Override
+from dgorl.live.agent.own_sensors import OwnSensors
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import InvalidValue, read_line
 from dgorl.live.agent.upgrades import UpgradeCheck
@@ -83,7 +84,7 @@ class Agent:
         self._begin_epoch(now, None)
 
     def _begin_epoch(self, now: float, before: Gossip | None) -> None:
-        """Create the estimator and protocol state for an epoch (one run of a robot's odometry, between restarts).
+        """Create the estimator and protocol state for an epoch.
 
         ``before`` is the protocol state of an epoch that has just ended, whose counters continue.
         """
@@ -106,7 +107,15 @@ class Agent:
         self._unsent: deque[Sealed] = deque()
         self._update_stamp: float | None = None
         segment = self._restore(now)
-        self._bundler = Bundler(team.team, *key, sequence=journal.next_sequence, track=segment, substep=team.substep)
+        self._sensors = OwnSensors(self.robot, team.configuration, journal)
+        self._bundler = Bundler(
+            team.team,
+            *key,
+            sequence=journal.next_sequence,
+            track=segment,
+            substep=team.substep,
+            gyro=self._sensors.gyro,
+        )
 
     def take_line(self, line: bytes, now: float, ahead: float = 0.0) -> ErrorLine | None:
         """Accept a JSON line with one of the robot's own measurements, and return None or an error to send back.
@@ -211,7 +220,7 @@ class Agent:
     def step(self, now: float, *, parts: bool = False, max_delay: float = 0.0) -> Report | None:
         """Process received messages. If an update is due, also publish a bundle and return the estimate.
 
-        With ``parts``, at most one checkpoint (the full optimization every 5 s) is computed per call, and None is
+        With ``parts``, at most one checkpoint is computed per call, and None is
         returned until all are done. This keeps the network responsive after a restart or a partition.
 
         If several updates are due, those more than ``max_delay`` seconds old are skipped, which loses no measurements.
@@ -247,7 +256,7 @@ class Agent:
     def use_idle_time(self) -> bool:
         """Do one part of the next update's work in advance, and return whether more parts remain.
 
-        The work is the checkpoint (the full optimization every 5 s). Call this between updates, once the peers' latest
+        The work is the checkpoint. Call this between updates, once the peers' latest
         data has usually arrived. Data that arrives afterward and would change the checkpoint waits for a later call, so
         that the update does not compute it again.
         """
@@ -293,6 +302,7 @@ class Agent:
         for bundle in self._bundler.cut(until, final=final):
             self._upgrades.note_published(bundle)
             self._unsent.append(seal(bundle, self._signer))
+            self._sensors.note(self._unsent[-1], now)
         while self._unsent and self._unsent[0].bundle.cut < until - self.team.configuration.history:
             self._unsent.popleft()
             self._rejected["not committed in time"] += 1
@@ -326,6 +336,7 @@ class Agent:
         self._update_stamp = None
         try:
             self.journal.flush()
+            self._sensors.save()
         except JournalError as error:
             self._note_journal_error(error)
         traffic = self.transport.traffic
@@ -351,6 +362,7 @@ class Agent:
             calibration=sensors,
             losses=self._gossip.losses(now),
             maneuvers={} if self.latest is None else maneuvers_of(self.latest.estimate),
+            faults=self._sensors.faults,
         )
 
     def close(self) -> None:
@@ -386,6 +398,7 @@ class Agent:
         reaction = self._gossip.receive(message.channel, message.sender, message.payload, message.at)
         for sealed in reaction.new:
             self.journal.receive(sealed)
+            self._sensors.note(sealed, message.at)
             self._estimator.offer(sealed)
         self._bundler.add_clock_samples(reaction.clocks)
         self._send(reaction.send)

@@ -143,7 +143,7 @@ class Estimator:
         self.cpu_s, self._cpu_ahead_s = self._cpu_ahead_s + time.process_time() - began, 0.0
 
     def prepare(self, now: float) -> bool:
-        """Compute one checkpoint (the full optimization every 5 s) for ``now``, and return whether more remain."""
+        """Compute one checkpoint for ``now``, and return whether more remain."""
         began, more = time.process_time(), False
         if not self._guard.is_paused(now):
             with self._guarded(now):

@@ -7,7 +7,7 @@ import time
 from collections import Counter
 
 from dgorl.live.agent.agent import BAD_LINE, DISK, Agent
-from dgorl.live.agent.json_logs import log_repeats
+from dgorl.live.agent.json_logs import log_faults, log_repeats
 from dgorl.live.telemetry.report import Report
 from dgorl.protocol.bundles.envelope import Reason
 
@@ -33,6 +33,7 @@ class EventLog:
         self._checked_at = self._summarized_at = time.monotonic()
         self._spent = time.process_time()
         self._rejected: Counter[str] = Counter()
+        self._logged_faults: set[tuple[str, str, str]] = set()
 
     def check(self, agent: Agent) -> None:
         """Log the problems that occurred since the last call."""
@@ -48,10 +49,11 @@ class EventLog:
             log_repeats()
 
     def report(self, report: Report) -> None:
-        """Warn about each reason for which more data was rejected since the previous estimate.
+        """Warn about new sensor faults, and each reason for which more data was rejected since the last estimate.
 
         Reasons that have a detailed log message of their own are skipped.
         """
+        log_faults(log, report.faults, self._logged_faults)
         for reason, count in report.rejected.items():
             if (grown := count - self._rejected[reason]) > 0 and reason.partition(": ")[0] not in DETAILED_REASONS:
                 fields = {"reason": reason, "times": grown}

@@ -37,7 +37,7 @@ ODOMETRY_GAP_S = 1.0
 """A gap in the odometry of more than this many seconds ends a trajectory segment."""
 
 FUTURE_BYTES = 4_000_000
-"""The largest number of bytes with future timestamps that are kept from one run (epoch) of a robot."""
+"""The largest number of bytes with future timestamps that are kept from one epoch of a robot."""
 
 NEAR_FUTURE_S = 1.0
 """Bundles more than this many seconds in the future wait in encoded form, which takes 25 times less memory."""
@@ -51,7 +51,7 @@ class Pacing(Enum):
     BATCHED = auto()
     """When the delayed data is complete or has waited long enough. This suits an agent without idle time."""
     DEFERRED = auto()
-    """Only if the update must run a full optimization anyway. Otherwise the data waits for the next idle time."""
+    """Only if the update must compute a checkpoint anyway. Otherwise the data waits for the next idle time."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -163,7 +163,7 @@ class Feed:
         """Return the bundles to accept in the idle time between the updates at ``previous`` and ``now`` seconds.
 
         Returns None if there is nothing to compute in advance. An empty result means that no bundle is waiting, but the
-        update needs a new checkpoint (the full optimization every 5 s). ``takes_late`` is as in :meth:`due`.
+        update needs a new checkpoint. ``takes_late`` is as in :meth:`due`.
         """
         if not self._shared:
             return self._take_all()
@@ -179,7 +179,7 @@ class Feed:
         return self._take(now, previous, revises=True, stopped=stopped, takes_late=takes_late)
 
     def _needs_checkpoint(self, now: float) -> bool:
-        """Return whether the update at ``now`` seconds needs a full optimization that has not been run yet."""
+        """Return whether the update at ``now`` seconds needs a checkpoint that has not been computed yet."""
         return self._revised == -inf or checkpoint_due(now) > checkpoint_due(self._revised)
 
     def _is_expiring(self, queued: _Queued, now: float) -> bool:
@@ -187,7 +187,7 @@ class Feed:
         return 0.0 <= self._history - (now - min(queued.first, queued.odometry_start)) < CHECKPOINT_INTERVAL
 
     def _is_revision_due(self, now: float, takes_late: bool) -> bool:
-        """Return whether the waiting measurement bundles justify repeating the latest full optimization.
+        """Return whether the waiting measurement bundles justify recomputing the latest checkpoint.
 
         Bundles that only fill a gap do not, because newer data of their robot is already in use.
         """

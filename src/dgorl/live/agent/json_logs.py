@@ -7,11 +7,12 @@ import logging
 import sys
 import threading
 import time
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 from dataclasses import dataclass
 from types import TracebackType
 from typing import Any
 
+from dgorl.motion.faults import SensorFault
 from dgorl.text import printable
 
 SUMMARY_INTERVAL_S = 60.0
@@ -136,3 +137,12 @@ def _unexpected(kind: type[BaseException], error: BaseException | None, trace: T
     """Log an uncaught exception."""
     if error is not None:
         log.critical("an error in the program; please report it", exc_info=(kind, error, trace))
+
+
+def log_faults(log: logging.Logger, faults: Iterable[SensorFault], logged: set[tuple[str, str, str]]) -> None:
+    """Warn of each sensor fault whose kind is not in ``logged`` yet, and add it there."""
+    for fault in faults:
+        if fault.kind not in logged:
+            logged.add(fault.kind)
+            fields = {"sensor": fault.sensor, "since": fault.since, "what": fault.what, "advice": fault.advice}
+            log.warning("a sensor is faulty", extra={"fields": fields, "kind": " ".join(fault.kind)})

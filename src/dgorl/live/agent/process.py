@@ -214,7 +214,8 @@ class _Process:
         self._retired_epochs.add(journal.epoch)
         aside = set_aside(journal.path, "ahead", int(journal.last))
         log.warning(
-            "the journal is ahead of the clock: it was set aside, and a new epoch begins",
+            "the journal is ahead of the clock: it was set aside, and a new epoch begins; "
+            "set the clock before the agent starts",
             extra={"fields": {"by_s": round(journal.last - now, 1), "aside": str(aside)}},
         )
         journal.path.with_name(journal.path.name + "-mark").unlink(missing_ok=True)

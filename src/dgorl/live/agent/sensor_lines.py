@@ -40,7 +40,7 @@ FUTURE_LIMIT_S = 10.0
 
 VALUE_LIMITS = {
     "bearing": (-6.3, 6.3, "rad; is it in degrees?"),
-    "yaw_rate": (-40.0, 40.0, "rad/s; is it in degrees per second?"),
+    "yaw_rate": (-4000.0, 4000.0, "rad/s or deg/s; is it in raw counts?"),
     "range": (0.0, 1e5, "m; is it in mm?"),
     "rssi": (-150.0, 30.0, "dBm"),
 }

@@ -90,13 +90,11 @@ class ClockedTeam:
         return self.clocks.chain.team(key, local_now)
 
     def prepare(self, now: float) -> bool:
-        """Compute one checkpoint (the full optimization every 5 s) for ``now``, and return whether more remain."""
+        """Compute one checkpoint for ``now``, and return whether more remain."""
         return self._team.prepare(self._bring_up_to(now))
 
     def anticipate(self, now: float) -> None:
-        """Do the full optimization that ``update(now)`` will need in advance, with data that just missed the last
-        update.
-        """
+        """Compute the checkpoint for ``update(now)`` in advance, with data that just missed the last update."""
         if now - self._updated <= DELAY and checkpoint_due(now) > checkpoint_due(self._updated):
             self._convert_waiting(self._updated, not_before=checkpoint_due(self._updated))
             self._team.receive(self._updated)

@@ -18,7 +18,7 @@ from dgorl.live.telemetry.report import Report, Rounds
 def exchanges_of(reports: Iterable[Report], method: str) -> tuple[Exchange, ...]:
     """Return one record per distributed optimization, with the worst result among the robots that took part.
 
-    An optimization is identified by its update time and its group of robots. ``method`` is ``gbp`` or ``consensus``.
+    An optimization is identified by its update time and its component. ``method`` is ``gbp`` or ``consensus``.
     """
     found: defaultdict[tuple[float, tuple[str, ...]], dict[str, Rounds]] = defaultdict(dict)
     for report in reports:

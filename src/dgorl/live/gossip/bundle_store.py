@@ -1,6 +1,6 @@
 """Verifies received bundles (signed batches of one robot's measurements) and keeps them for relaying.
 
-An epoch is one run of a robot's odometry, between restarts. Its bundles are held back until the epoch is accepted,
+An epoch's bundles are held back until it is accepted,
 which means that it has passed the check against replayed recordings in ``epochs``.
 """
 
@@ -37,7 +37,7 @@ class _Kept:
 
 
 class EpochStore:
-    """The signed measurement bundles from one epoch (one run of a robot's odometry, between restarts).
+    """The signed measurement bundles from one epoch.
 
     ``received`` holds the sequence numbers that need not be received again, and ``kept`` those that can be relayed.
     Bundles more than ``retention`` seconds older than the newest are dropped.
@@ -270,7 +270,7 @@ class BundleStore:
         self.registry.note_clock_samples(sealed.bundle)
 
     def accept_epochs(self, now: float) -> tuple[list[Sealed], list[Key]]:
-        """Accept the runs of robots (epochs) that are now proven to be live and not replayed recordings.
+        """Accept the epochs that are now proven to be live and not replayed recordings.
 
         Returns their measurement bundles, which were held back until now, and their (robot, epoch) pairs.
         """

@@ -72,7 +72,7 @@ class Candidate:
 class EpochRegistry:
     """Tracks which runs of each robot are proven not to be replayed recordings, and their order in time.
 
-    A run of a robot's odometry, between restarts, is called an epoch. Proven epochs are called accepted. The proof is a
+    Proven epochs are called accepted. The proof is a
     two-way exchange of recent messages with an accepted epoch. A message counts as recent if it was sent at most
     ``fresh`` seconds before its sender's newest known time.
     """
@@ -144,7 +144,7 @@ class EpochRegistry:
         epochs.append(key[1])
 
     def candidate(self, key: Key) -> Candidate:
-        """Return the record of a robot's newly announced run (epoch), and create that record if there is none.
+        """Return the record of a robot's newly announced epoch, and create that record if there is none.
 
         Such a run is not trusted yet, because its messages could be a replay attack. To make room, the least recently
         used record may be dropped.
@@ -242,14 +242,16 @@ RENEWAL_BURST, RENEWAL_INTERVAL_S = 3, 60.0
 EPOCHS = 64
 """The number of this robot's other epochs whose highest sequence number is remembered."""
 
-OUTDATED_JOURNAL = "the journal is an older copy: others hold bundles of this epoch that it does not know"
-SUPERSEDED = "the robot has used a later epoch since: it was last run with a different journal"
+OUTDATED_JOURNAL = (
+    "the journal is an older copy: peers hold bundles that it lacks; do not restore journals from backups"
+)
+SUPERSEDED = "the robot has used a later epoch since: it last ran with another journal; keep one per robot"
 
 
 class OwnEpochMonitor:
     """Detects that this robot was started with an outdated journal, and so must start a new epoch.
 
-    An epoch is one run of a robot's odometry, between restarts. Such a robot would reuse sequence numbers, or continue
+    Such a robot would reuse sequence numbers, or continue
     an epoch that its peers have replaced. A peer's claim is never trusted. The only proof is a measurement bundle that
     carries this robot's signature and is unknown to it. This object outlives epochs, so each proof takes effect only
     once.
@@ -263,7 +265,7 @@ class OwnEpochMonitor:
         self.begin()
 
     def begin(self, born: float = inf, made: int = 0, began: float = -inf) -> None:
-        """Start watching a new or resumed epoch (one run of a robot's odometry, between restarts).
+        """Start watching a new or resumed epoch.
 
         ``born`` is the time at which the epoch began, and ``began`` the time at which this process resumed it, both in
         seconds on the robot's clock. Earlier processes used the sequence numbers below ``made``.

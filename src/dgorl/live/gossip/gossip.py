@@ -86,7 +86,7 @@ class Gossip:
         began: float = -inf,
         before: Gossip | None = None,
     ) -> None:
-        """Create the protocol state for one epoch (one run of a robot's odometry, between restarts).
+        """Create the protocol state for one epoch.
 
         ``configuration`` is the 8-byte hash of the team file. Peers can catch up on the last ``history`` seconds. If
         the team is larger than ``neighbourhood``, only bundles of nearby robots are kept. ``born``, ``made`` and

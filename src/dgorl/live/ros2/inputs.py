@@ -7,23 +7,29 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from math import dist
 from statistics import median
 
 from dgorl.errors import DgorlError, LogError
+from dgorl.live.agent.json_logs import log_faults
 from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
 from dgorl.live.ros2.live_map import TRANSFORMS, expected_topics, is_own_topic, likely_odometry_type
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import OdometryHistory
 from dgorl.live.ros2.sensors import DELAY_SAMPLES, TopicSensor
 from dgorl.live.ros2.settings import BridgeSettings
+from dgorl.logs.bags.antennas import antenna_in
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.transforms import TransformTree
+from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array
 
 MISSING_AFTER_S = 10.0
 """Topics that still have no publisher after this time are reported once."""
 LARGEST_ODOMETRY_DELAY_S, LARGEST_DELAY_S = 0.05, 1.0
 """A longer delay between a timestamp and the message's arrival suggests that the driver uses another clock."""
+ANTENNA_TOLERANCE_M = 0.05
+"""An antenna may be this far from its position in the team file, which is well within the noise of a range."""
 MOST_REASONS = 50
 """The largest number of distinct reasons for skipped input that are counted per topic.
 
@@ -64,8 +70,10 @@ class Inputs:
         self._settings, self._node, self._send_line = settings, node, send_line
         self._subscribe_early = subscribe_early
         self._types = MessageTypes(settings.msgs)
-        self._static_transforms = TransformTree()
+        self._static_transforms = TransformTree(settings.robot)
         self._subscriptions: dict[str, _Subscription] = {}
+        self._sensors: dict[str, TopicSensor] = {}
+        self._logged_faults: set[tuple[str, str, str]] = set()
         self._histories: dict[str, OdometryHistory] = {}
         self._reported: Counter[str] = Counter()
         self._report_missing_at: float | None = time.monotonic() + MISSING_AFTER_S
@@ -101,6 +109,7 @@ class Inputs:
             elif subscription is None and self._subscribe_early and topic in self._expected:
                 self._subscribe(topic, self._expected[topic], logging.DEBUG)
         self._report_skipped()
+        log_faults(log, self.faults(), self._logged_faults)
         if self._report_missing_at is not None and time.monotonic() > self._report_missing_at:
             self._report_missing_at = None
             self._report_missing()
@@ -109,6 +118,19 @@ class Inputs:
         """Return the number of skipped messages and values by reason."""
         return sum((entry.skipped.copy() for entry in list(self._subscriptions.values())), Counter())
 
+    def faults(self) -> list[SensorFault]:
+        """Return the faults of the robot's odometry, and the antennas that the team file has at another position."""
+        robot, sensors = self._settings.robot, list(self._sensors.values())
+        faults = [fault for sensor in sensors for fault in sensor.faults]
+        frames = {frame: since for sensor in sensors for frame, since in list(sensor.antenna_frames.items())}
+        for frame, since in sorted(frames.items()):
+            place = antenna_in(self._static_transforms, frame)
+            if place and all(dist(place, known) > ANTENNA_TOLERANCE_M for known in self._settings.antennas):
+                symptom, action = f"is at {list(place)} m according to TF ({frame})", "the team file's position is used"
+                advice = f"add `antennas: {{{robot}: {list(place)}}}` to the team file of all robots"
+                faults.append(SensorFault(robot, "antenna", since, symptom, action, advice))
+        return faults
+
     def odometry_pose(self, robot: str, stamp: float) -> Array | None:
         """Return a robot's pose in its ``odom`` frame at a time in seconds. It is known only if TF is published."""
         history = self._histories.get(robot)
@@ -116,8 +138,7 @@ class Inputs:
 
     def _expected_topics(self, bag_map: BagMap) -> dict[str, str]:
         settings, topics = self._settings, expected_topics(bag_map, self._settings.robot)
-        if bag_map.robots[settings.robot].imu is not None:
-            topics[settings.static_tf_topic] = TRANSFORMS
+        topics[settings.static_tf_topic] = TRANSFORMS
         if settings.tf:
             sources = (entry.odometry for entry in bag_map.robots.values())
             topics = {source.topic: likely_odometry_type(source) for source in sources if source} | topics
@@ -147,10 +168,12 @@ class Inputs:
         robot, handlers = self._settings.robot, list[Handler]()
         if is_own_topic(self._map, robot, topic):
             sensor = TopicSensor(robot, self._map, topic, message_type, layouts, skipped, self._static_transforms)
+            self._sensors[topic] = sensor
             handlers.append(lambda raw, arrival_ns: self._forward(topic, sensor, raw, arrival_ns))
         for name, entry in self._map.robots.items():
             if self._settings.tf and entry.odometry and entry.odometry.topic == topic and entry.odometry.v is None:
-                self._histories[name] = OdometryHistory(self._map, name, topic, message_type, layouts)
+                tree = self._static_transforms if name == robot else TransformTree(name)
+                self._histories[name] = OdometryHistory(self._map, name, topic, message_type, layouts, tree)
                 handlers.append(self._histories[name].add)
         return handlers
 
@@ -189,7 +212,8 @@ class Inputs:
         source = self._map.robots[self._settings.robot].odometry
         if abs(delay_s) > (LARGEST_ODOMETRY_DELAY_S if source and source.topic == topic else LARGEST_DELAY_S):
             log.warning(
-                "timestamps differ from arrival times; if the driver uses another clock, set `stamps: log` in the map",
+                "timestamps differ from arrival times, and are shifted only if by more than 2 s; "
+                "if the driver uses another clock, set `stamps: log` in the map",
                 extra={"fields": {"topic": topic, "arrives_after_s": round(delay_s, 3)}, "kind": topic},
             )
 

@@ -34,10 +34,13 @@ def resolve(topic: str, namespace: str) -> str:
     return topic if topic.startswith("/") else f"{namespace.rstrip('/')}/{topic}"
 
 
-def read_live_map(path: Path, robot: str, team: Collection[str], namespace: str) -> BagMap:
+def read_live_map(
+    path: Path, robot: str, team: Collection[str], namespace: str, beacons: Collection[str] = ()
+) -> BagMap:
     """Read a topic map, resolve its topics in a namespace, and add the names in ``team`` that it does not list.
 
-    Raises LogError if the topic map is invalid, names a robot outside the team, or has no odometry for ``robot``.
+    ``team`` includes the ``beacons``. Raises LogError if the topic map is invalid, names a robot outside the team,
+    or has no odometry for ``robot``.
     """
     check_namespace(namespace)
     bag_map = read_map(path)
@@ -55,7 +58,7 @@ def read_live_map(path: Path, robot: str, team: Collection[str], namespace: str)
 
     robots = {name: resolved(bag_map.robots.get(name, Robot())) for name in team}
     readings = tuple(replace(rule, topic=resolve(rule.topic, namespace)) for rule in bag_map.readings)
-    return replace(bag_map, robots=robots, readings=readings)
+    return replace(bag_map, robots=robots, readings=readings, beacons=dict.fromkeys(beacons))
 
 
 def is_own_topic(bag_map: BagMap, robot: str, topic: str) -> bool:
@@ -63,7 +66,9 @@ def is_own_topic(bag_map: BagMap, robot: str, topic: str) -> bool:
     entry = bag_map.robots[robot]
     if any(source is not None and source.topic == topic for source in (entry.odometry, entry.imu)):
         return True
-    return any(_measuring_robot(bag_map, rule, topic) in (None, robot) for rule in _rules_of(bag_map, topic))
+    return any(
+        _measuring_robot(bag_map, rule, topic) in (None, robot, *bag_map.beacons) for rule in _rules_of(bag_map, topic)
+    )
 
 
 def expected_topics(bag_map: BagMap, robot: str) -> dict[str, str]:

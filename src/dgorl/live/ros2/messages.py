@@ -5,12 +5,13 @@ Axes and units follow REP 103.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from math import atan2, cos, hypot, log, sin, sqrt
 from typing import Any, NamedTuple
 
 from dgorl.estimate import Status
 from dgorl.live.telemetry.report import Move, Peer, Pose, Report, Upper
+from dgorl.motion.faults import SensorFault
 from dgorl.text import printable
 
 POSE = "geometry_msgs/msg/PoseWithCovarianceStamped"
@@ -73,8 +74,11 @@ def maneuver(stamped: Message, move: Move) -> Message:
     return {"header": stamped, "twist": {"linear": {"x": move.v}, "angular": {"z": move.omega}}}
 
 
-def status(report: Report, skipped: Mapping[str, int]) -> Message:
-    """Return diagnostics for the agent and for each peer. ``skipped`` counts the unused input by reason."""
+def status(report: Report, skipped: Mapping[str, int], faults: Iterable[SensorFault] = ()) -> Message:
+    """Return diagnostics for the agent, each peer and each sensor fault.
+
+    ``skipped`` counts the unused input by reason, and ``faults`` are those that the node found.
+    """
     peers = [
         {
             "level": LEVELS.get(peer.status, WARN),
@@ -105,7 +109,17 @@ def status(report: Report, skipped: Mapping[str, int]) -> Message:
         "hardware_id": report.robot,
         "values": _key_values(tick_ms=f"{report.tick_s * 1e3:.1f}", **own_maneuver, **counts),
     }
-    return {"header": {"stamp": _time(report.stamp)}, "status": [agent, *peers]}
+    sensors = [
+        {
+            "level": WARN,
+            "name": f"dgorl/{report.robot}/sensors/{fault.sensor}",
+            "message": printable(fault.what),
+            "hardware_id": fault.robot,
+            "values": _key_values(since=f"{fault.since:.1f}", action=fault.action, advice=fault.advice),
+        }
+        for fault in (*report.faults, *faults)
+    ]
+    return {"header": {"stamp": _time(report.stamp)}, "status": [agent, *peers, *sensors]}
 
 
 def _maneuver_values(move: Move | None) -> dict[str, str]:

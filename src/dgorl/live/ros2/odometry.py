@@ -1,71 +1,84 @@
-"""Turn a stream of odometry messages into the same steps that ``logs.bags.poses`` computes from a whole bag."""
+"""Converts a live topic's poses and twists as the bag reader does, with what the messages so far reveal."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
 
-import numpy as np
+from dgorl.errors import MeasurementError
+from dgorl.logs.bags.axes import named_convention
+from dgorl.logs.bags.mapping import BagMap, PoseSource
+from dgorl.logs.bags.pose_messages import PoseSample
+from dgorl.logs.bags.trajectory import Geometry, Stamps, Trajectory, TrajectoryError
+from dgorl.logs.bags.transforms import TransformTree, is_base_frame
+from dgorl.measurements import Movement
+from dgorl.motion.faults import SensorFault
+from dgorl.motion.steps import OdometryStream
+from dgorl.se2 import Array
 
-from dgorl.logs.bags.poses import Poses, downsampled_indices, is_fast, steps
-from dgorl.logs.text import Twist, twists_to_odometry
-from dgorl.measurements import Displacement, Odometry
-
-RATE_SAMPLES = 10
-"""The number of poses from which the rate of the odometry is estimated."""
+MOST_SAMPLES = 8192
+"""The axes are inferred again whenever the number of messages has doubled, up to this number."""
+TF_WAIT_NS = 2 * 10**9
+"""Poses of a frame other than the robot's base wait this long for the static transforms."""
 
 
-class PoseSteps:
-    """Computes displacements from consecutive odometry poses.
+class LiveTrajectory:
+    """Keeps the geometry of a robot's odometry up to date as messages and static transforms arrive."""
 
-    High-rate odometry is summed into longer steps, so the first ``RATE_SAMPLES`` poses are held back until the rate is
-    known. ``always_sum`` sums at any rate. It is for poses that get their timestamp on arrival, whose intervals are
-    irregular.
-    """
+    def __init__(self, bag_map: BagMap, robot: str, source: PoseSource, tree: TransformTree) -> None:
+        self.geometry: Geometry | None = None
+        self._map, self._robot, self._source, self._tree = bag_map, robot, source, tree
+        self._trajectory = Trajectory(source, tree)
+        self._passed, self._next_inference, self._links = 0, 1, 0
 
-    def __init__(self, robot: str, skipped: Counter[str], *, always_sum: bool) -> None:
+    def add(self, sample: PoseSample, stamp_ns: int) -> tuple[Stamps, Array] | None:
+        """Return the rows that ``geometry`` can now convert, if any. Raises LogError if the poses are ambiguous."""
+        trajectory, child = self._trajectory, sample.child_frame
+        trajectory.add(sample, stamp_ns)
+        stamps, rows = trajectory.rows(self._passed)
+        is_known = self._source.axes or self._source.v or not child or is_base_frame(child) or named_convention(child)
+        is_young = 0 <= stamp_ns - stamps[0] < TF_WAIT_NS and len(stamps) < MOST_SAMPLES
+        if self.geometry is None and not is_known and not len(self._tree) and is_young:
+            return None
+        if len(trajectory) >= self._next_inference or len(self._tree) != self._links:
+            self._next_inference, self._links = 2 * len(trajectory), len(self._tree)
+            try:
+                trajectory.check_publishers()
+                geometry = trajectory.geometry()
+            except TrajectoryError as error:
+                raise self._map.error(f"robots.{self._robot}.odometry", str(error)) from error
+            if self.geometry is None or not geometry.is_like(self.geometry):
+                self.geometry = geometry
+        trajectory.truncate(MOST_SAMPLES)
+        self._passed = len(trajectory)
+        return stamps, rows
+
+
+class LiveOdometry:
+    """Produces a robot's odometry from its messages. ``skipped`` counts what is left out."""
+
+    def __init__(
+        self, bag_map: BagMap, robot: str, source: PoseSource, tree: TransformTree, skipped: Counter[str]
+    ) -> None:
+        self._trajectory = LiveTrajectory(bag_map, robot, source, tree)
         self._robot, self._skipped = robot, skipped
-        self._is_summed = True if always_sum else None
-        self._pending = Poses()
-        self._last_stamp_ns = -1
+        self._stream: tuple[Geometry, OdometryStream] | None = None
 
-    def consume(self, poses: Poses) -> Iterator[Displacement]:
-        """Empty ``poses`` and yield the steps that they complete. Late and repeated poses are skipped."""
-        for k, stamp_ns in enumerate(poses.stamps):
-            if stamp_ns > self._last_stamp_ns:
-                self._last_stamp_ns = stamp_ns
-                self._pending.stamps.append(stamp_ns)
-                self._pending.values.extend(poses.values[3 * k : 3 * k + 3])
-            else:
-                self._skipped["odometry pose that is not newer than the previous one"] += 1
-        del poses.stamps[:], poses.values[:]
-        stamps = np.array(self._pending.stamps, dtype=np.int64)
-        if self._is_summed is None:
-            if len(stamps) < RATE_SAMPLES:
-                return
-            self._is_summed = is_fast(stamps)
-        values, kept = np.array(self._pending.values).reshape(-1, 3), np.arange(len(stamps))
-        if self._is_summed and len(stamps):  # A NaN pose marks lost tracking, and no sum may skip over it.
-            kept = np.union1d(downsampled_indices(stamps), np.flatnonzero(np.isnan(values[:, 0])))
-        if len(kept) < 2:
+    @property
+    def faults(self) -> list[SensorFault]:
+        """What the comparison of the twists with the poses has found."""
+        return [] if self._stream is None else self._stream[1].faults
+
+    def add(self, sample: PoseSample, stamp_ns: int, *, has_jitter: bool) -> Iterator[Movement]:
+        """Yield the steps that a sample completes. ``has_jitter`` says that its timestamp is the time of arrival."""
+        ready, geometry = self._trajectory.add(sample, stamp_ns), self._trajectory.geometry
+        if ready is None or geometry is None:
             return
-        del self._pending.stamps[: kept[-1]], self._pending.values[: 3 * kept[-1]]
-        yield from steps(self._robot, stamps[kept], values[kept], self._skipped, summed=self._is_summed)
-
-
-class TwistSteps:
-    """Computes odometry from twists. Each twist holds until the next one."""
-
-    def __init__(self, robot: str) -> None:
-        self._robot = robot
-        self._last: Twist | None = None
-
-    def consume(self, twists: list[Twist]) -> Iterator[Odometry]:
-        """Empty ``twists`` and yield the steps that they complete."""
-        for twist in twists:
-            if self._last is not None and twist.stamp <= self._last.stamp:
-                continue
-            if self._last is not None:
-                yield from twists_to_odometry(self._robot, [self._last, twist])
-            self._last = twist
-        twists.clear()
+        if self._stream is None or self._stream[0] is not geometry:
+            source = geometry.stream_source(self._robot, has_jitter=has_jitter)
+            self._stream = geometry, OdometryStream(source, self._skipped)
+        for planar in geometry.samples(*ready):
+            try:
+                yield from self._stream[1].add(planar)
+            except MeasurementError:
+                self._skipped["odometry with impossible values"] += 1

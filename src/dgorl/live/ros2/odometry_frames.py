@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from dgorl import se2
-from dgorl.live.ros2.sensors import TopicReader, rules_for
+from dgorl.live.ros2.odometry import LiveTrajectory
+from dgorl.live.ros2.sensors import TopicReader
 from dgorl.live.telemetry.report import Pose
 from dgorl.logs.bags.mapping import BagMap
+from dgorl.logs.bags.transforms import TransformTree
 from dgorl.se2 import Array
 
 if TYPE_CHECKING:
@@ -26,24 +28,25 @@ LARGEST_GAP_S = 0.5
 class OdometryHistory:
     """One robot's recent poses in its ``odom`` frame. One thread may add messages while another queries poses."""
 
-    def __init__(self, bag_map: BagMap, robot: str, topic: str, message_type: str, layouts: list[Typestore]) -> None:
-        self._reader = TopicReader(replace(rules_for(bag_map, robot, topic), readings=()), topic, message_type, layouts)
-        self._robot = robot
+    def __init__(
+        self, bag_map: BagMap, robot: str, topic: str, message_type: str, layouts: list[Typestore], tree: TransformTree
+    ) -> None:
+        self._reader = TopicReader(replace(bag_map, readings=()), robot, topic, message_type, layouts)
+        assert self._reader.odometry is not None
+        self._trajectory = LiveTrajectory(bag_map, robot, self._reader.odometry, tree)
         self._poses: deque[tuple[float, float, float, float]] = deque(maxlen=HISTORY_LENGTH)
 
     def add(self, raw: bytes, arrival_ns: int) -> None:
         """Add a message. Raises the same errors as :meth:`TopicReader.read`."""
-        self._reader.read(raw, arrival_ns)
-        poses = self._reader.harvest.odometry.get(self._robot)
-        if poses is None:
-            return
-        for k, stamp_ns in enumerate(poses.stamps):
-            x, y, yaw = poses.values[3 * k : 3 * k + 3]
+        for sample, stamp_ns in self._reader.read(raw, arrival_ns)[2]:
+            ready, geometry = self._trajectory.add(sample, stamp_ns), self._trajectory.geometry
+            if ready is None or geometry is None:
+                continue
+            x, y, yaw = geometry.base_poses(ready[1])[-1].tolist()
             if not isfinite(x + y + yaw):  # Tracking was lost, so later poses may be in another frame.
                 self._poses.clear()
             elif not self._poses or stamp_ns * 1e-9 > self._poses[-1][0]:
                 self._poses.append((stamp_ns * 1e-9, x, y, yaw))
-        del poses.stamps[:], poses.values[:]
 
     def pose_at(self, stamp: float) -> Array | None:
         """Return the interpolated pose (x, y, yaw) at a time in seconds, or None if it is unknown."""

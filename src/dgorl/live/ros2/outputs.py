@@ -45,7 +45,9 @@ class Outputs:
         if self._settings.tf and (transforms := self._transforms(report)):
             self._node.publish(self._tf_topic, {"transforms": transforms})
         self._node.publish(self.prefix + "markers", messages.markers(header, report))
-        self._node.publish(self.prefix + "status", messages.status(report, self._inputs.skipped()))
+        self._node.publish(
+            self.prefix + "status", messages.status(report, self._inputs.skipped(), self._inputs.faults())
+        )
 
     def publish_prediction(self, prediction: Prediction) -> None:
         """Publish the predicted pose of each located peer, and the motion that is suggested to this robot."""

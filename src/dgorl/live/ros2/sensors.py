@@ -13,22 +13,27 @@ from dgorl.kinds import robots_of
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.ros2.decoding import UndecodableMessage, decode
 from dgorl.live.ros2.live_map import IMU
-from dgorl.live.ros2.odometry import PoseSteps, TwistSteps
+from dgorl.live.ros2.odometry import LiveOdometry
+from dgorl.logs.bags.antennas import RADIO_SECTIONS, frame_of
 from dgorl.logs.bags.bag import Topic
-from dgorl.logs.bags.fields import Definitions
-from dgorl.logs.bags.harvest import ExtractedData, MessageCallback, message_callbacks
-from dgorl.logs.bags.imu import GyroReader
-from dgorl.logs.bags.mapping import BagMap, Robot
-from dgorl.logs.bags.message_types import TWISTS
-from dgorl.logs.bags.poses import seconds
-from dgorl.logs.bags.stamps import header_stamp
+from dgorl.logs.bags.fields import Definitions, FieldError
+from dgorl.logs.bags.harvest import ExtractedData, MessageCallback, measurement_callbacks
+from dgorl.logs.bags.imu import Averager, GyroReader
+from dgorl.logs.bags.mapping import BagMap
+from dgorl.logs.bags.message_types import TF
+from dgorl.logs.bags.pose_messages import PoseReader, PoseSample, for_type, is_selected, source_reader
+from dgorl.logs.bags.stamps import header_stamp, seconds
 from dgorl.logs.bags.transforms import TransformTree
+from dgorl.measurements import Measurement
+from dgorl.motion.faults import SensorFault
 
 if TYPE_CHECKING:
     from rosbags.typesys.store import Typestore
 
 DELAY_SAMPLES = 50
 """The delay between timestamp and arrival is measured for this many messages of each topic."""
+OTHER_CLOCK_NS = 2 * 10**9
+"""Timestamps that have all been this far from their arrival times come from another clock, and are shifted."""
 
 
 @dataclass(frozen=True)
@@ -41,14 +46,16 @@ class _LiveSource:
 
 
 class TopicReader:
-    """Decodes one topic's messages and applies the topic map to them. It is not thread-safe.
+    """Decodes one topic's messages and applies the topic map to them, for one robot. It is not thread-safe.
 
-    The results accumulate in ``harvest``. ``delays`` holds the delays of the first messages in seconds.
+    The measurements between robots accumulate in ``harvest``. ``delays`` holds the delays of the first messages in
+    seconds.
     """
 
     def __init__(
         self,
         bag_map: BagMap,
+        robot: str,
         topic: str,
         message_type: str,
         layouts: Sequence[Typestore],
@@ -57,23 +64,45 @@ class TopicReader:
         self.harvest = ExtractedData(skipped=Counter() if skipped is None else skipped)
         self.delays: list[float] = []
         self.uses_arrival_time = False
-        self._map, self._topic, self._type, self._layouts = bag_map, topic, message_type, list(layouts)
+        entry = bag_map.robots[robot]
+        self.odometry = (
+            for_type(entry.odometry, message_type) if entry.odometry and entry.odometry.topic == topic else None
+        )
+        self._map = replace(bag_map, readings=tuple(rule for rule in bag_map.readings if rule.pattern.fullmatch(topic)))
+        self._robot, self._topic, self._type, self._layouts = robot, topic, message_type, list(layouts)
+        self._offset_ns = round(entry.time_offset * 1e9)
+        self._may_shift, self._shift_ns = bag_map.stamps is None and not entry.time_offset, 0
         self._layout: Typestore | None = None
         self._takers: list[MessageCallback] = []
+        self._read_poses: PoseReader = lambda _: ()
 
-    def read(self, raw: bytes, arrival_ns: int) -> tuple[Any, int]:
-        """Process a CDR message, and return the decoded message and its timestamp in nanoseconds.
+    def read(self, raw: bytes, arrival_ns: int) -> tuple[Any, int, list[tuple[PoseSample, int]]]:
+        """Process a CDR message. Return it decoded, its timestamp in nanoseconds, and its odometry with timestamps.
 
         A message without a timestamp gets its arrival time. Raises LogError if the topic map does not fit the message
         type, and UndecodableMessage if the bytes fit none of the layouts.
         """
         message = self._decode(raw)
-        stamp_ns = self._stamp_of(message) if self._stamp_of else 0
-        if stamp_ns and len(self.delays) < DELAY_SAMPLES:
-            self.delays.append((arrival_ns - stamp_ns) * 1e-9)
+        stamp_ns = self._timed(self._stamp_of(message) if self._stamp_of else 0, arrival_ns)
         for take in self._takers:
-            take(message, stamp_ns or arrival_ns)
-        return message, stamp_ns or arrival_ns
+            take(message, stamp_ns)
+        poses = [pose for pose in self._read_poses(message) if self.odometry and is_selected(self.odometry, pose)]
+        has_own_stamps = self._type in TF and not self.uses_arrival_time
+        return message, stamp_ns, [(p, self._timed(p.stamp, arrival_ns) if has_own_stamps else stamp_ns) for p in poses]
+
+    def _timed(self, header_ns: int, arrival_ns: int) -> int:
+        """Return the time of a measurement on the team's clock."""
+        if not header_ns:
+            return arrival_ns + self._offset_ns
+        delay = arrival_ns - header_ns - self._offset_ns
+        if len(self.delays) < DELAY_SAMPLES:
+            self.delays.append(min(delay, delay + self._offset_ns, key=abs) * 1e-9)
+        self._may_shift &= abs(delay) > OTHER_CLOCK_NS
+        if not self._may_shift:
+            return header_ns + self._offset_ns
+        if not self._shift_ns or not 0 <= delay - self._shift_ns <= OTHER_CLOCK_NS:  # The least delay is the truest.
+            self._shift_ns = delay
+        return header_ns + self._shift_ns
 
     def _decode(self, raw: bytes) -> Any:
         """Decode a message with the type definition that worked last, or else with any other candidate.
@@ -95,16 +124,23 @@ class TopicReader:
 
     def _bind(self, layout: Typestore) -> None:
         source = _LiveSource(Path(self._topic), {self._topic: Topic(self._topic, self._type, 1)}, layout.fielddefs)
-        self._takers = message_callbacks(source, self._map, self.harvest).get(self._topic, [])
+        self._takers = measurement_callbacks(source, self._map, self.harvest).get(self._topic, [])
+        if self.odometry is not None:
+            try:
+                self._read_poses = source_reader(layout.fielddefs, self._type, self.odometry)
+            except FieldError as error:
+                raise self._map.error(f"robots.{self._robot}.odometry", str(error)) from error
         self._stamp_of = None if self._map.stamps == "log" else header_stamp(source, self._topic)
-        self._layout, self.uses_arrival_time = layout, self._stamp_of is None
+        is_stamped = self._stamp_of is not None or (self._type in TF and self._map.stamps != "log")
+        self._layout, self.uses_arrival_time = layout, not is_stamped
 
 
 class TopicSensor:
     """Produces one robot's JSON lines from one topic.
 
     Measurements that other robots made are left to their agents; ``other_robots`` collects their names. ``skipped``
-    counts invalid input by reason. ``static_transforms`` gives the mounting of the IMU.
+    counts invalid input by reason. ``static_transforms`` gives the mountings of the sensors. ``antenna_frames`` maps
+    the frames of the robot's radio messages to the time of the first.
     """
 
     def __init__(
@@ -117,65 +153,47 @@ class TopicSensor:
         skipped: Counter[str] | None = None,
         static_transforms: TransformTree | None = None,
     ) -> None:
-        rules = _with_twist_fields(rules_for(bag_map, robot, topic), robot, message_type)
-        self.reader = TopicReader(rules, topic, message_type, layouts, skipped)
+        self.reader = TopicReader(bag_map, robot, topic, message_type, layouts, skipped)
         self.skipped = self.reader.harvest.skipped
         self.other_robots: set[str] = set()
+        self.antenna_frames: dict[str, float] = {}
         self._robot, self._topic = robot, topic
-        self._poses: PoseSteps | None = None
-        self._twists = TwistSteps(robot)
-        imu = bag_map.robots[robot].imu
-        self._gyro = GyroReader(robot, imu, static_transforms) if imu and imu.topic == topic else None
-        if self._gyro is not None:
-            if message_type != IMU:
-                raise bag_map.error(f"robots.{robot}.imu", f"{topic} must be a {IMU}, but is a {message_type}")
-            self._gyro.skipped = self.skipped
+        self._tree = tree = TransformTree(robot) if static_transforms is None else static_transforms
+        source, imu = self.reader.odometry, bag_map.robots[robot].imu
+        self._odometry = LiveOdometry(bag_map, robot, source, tree, self.skipped) if source else None
+        self._gyro = GyroReader(robot, imu, tree, self.skipped) if imu and imu.topic == topic else None
+        self._averager = Averager()
+        self._is_radio = any(rule.section in RADIO_SECTIONS and rule.topics([topic]) for rule in bag_map.readings)
+        if self._gyro is not None and message_type != IMU:
+            raise bag_map.error(f"robots.{robot}.imu", f"{topic} must be a {IMU}, but is a {message_type}")
+
+    @property
+    def faults(self) -> list[SensorFault]:
+        """The faults of the odometry on this topic."""
+        return [] if self._odometry is None else self._odometry.faults
 
     def lines(self, raw: bytes, arrival_ns: int) -> Iterator[bytes]:
         """Convert one serialized ROS message to zero or more JSON measurement lines for the agent.
 
         Raises the same errors as :meth:`TopicReader.read`.
         """
-        message, stamp_ns = self.reader.read(raw, arrival_ns)
-        harvest, robot = self.reader.harvest, self._robot
+        message, stamp_ns, poses = self.reader.read(raw, arrival_ns)
+        measurements: list[Measurement] = []
         if self._gyro is not None and (sample := self._gyro.read(message, seconds(stamp_ns))) is not None:
-            yield line_of(sample)
-        if robot in harvest.odometry:
-            self._poses = self._poses or PoseSteps(robot, self.skipped, always_sum=self.reader.uses_arrival_time)
-            yield from map(line_of, self._poses.consume(harvest.odometry[robot]))
-        if robot in harvest.twists:
-            yield from map(line_of, self._twists.consume(harvest.twists[robot]))
-        measurements, harvest.readings[:] = harvest.readings[:], ()
+            measurements += self._averager.add(sample)
+        for pose, pose_ns in poses:
+            assert self._odometry is not None
+            self._tree.odometry_frame = pose.child_frame
+            measurements += self._odometry.add(pose, pose_ns, has_jitter=self.reader.uses_arrival_time)
+        measurements += self.reader.harvest.readings
+        self.reader.harvest.readings.clear()
         for measurement in measurements:
-            if (author := robots_of(measurement)[0]) != robot:
+            if (author := robots_of(measurement)[0]) != self._robot:
                 self.other_robots.add(author)
                 continue
+            if self._is_radio and frame_of(message).lstrip("/") in self._tree:
+                self.antenna_frames.setdefault(frame_of(message), seconds(stamp_ns))
             try:
                 yield line_of(measurement)
             except MeasurementError as error:
                 self.skipped[f"{error}, on {self._topic}"] += 1
-
-
-def _with_twist_fields(bag_map: BagMap, robot: str, message_type: str) -> BagMap:
-    """Return the topic map with the fields ``v`` and ``omega`` filled in if the odometry is a standard twist message.
-
-    The user then does not have to name these fields.
-    """
-    entry = bag_map.robots[robot]
-    if message_type not in TWISTS or entry.odometry is None or entry.odometry.v is not None:
-        return bag_map
-    twist = "twist." * (("Stamped" in message_type) + ("Covariance" in message_type))
-    source = replace(entry.odometry, v=f"{twist}linear.x", omega=f"{twist}angular.z")
-    return replace(bag_map, robots={**bag_map.robots, robot: replace(entry, odometry=source)})
-
-
-def rules_for(bag_map: BagMap, robot: str, topic: str) -> BagMap:
-    """Return the part of a map from topics to sensors that applies to ``topic``, without other robots' odometry."""
-
-    def restrict(name: str, entry: Robot) -> Robot:
-        is_here = name == robot and entry.odometry is not None and entry.odometry.topic == topic
-        return replace(entry, truth=None, imu=None, odometry=entry.odometry if is_here else None)
-
-    robots = {name: restrict(name, entry) for name, entry in bag_map.robots.items()}
-    readings = tuple(rule for rule in bag_map.readings if rule.pattern.fullmatch(topic))
-    return replace(bag_map, robots=robots, readings=readings)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from pathlib import Path
 
+from dgorl.configuration import Place
 from dgorl.errors import ConfigurationError
 from dgorl.live.ros2.live_map import resolve
 from dgorl.logs.bags.mapping import BagMap
@@ -56,10 +57,12 @@ class BridgeSettings:
     """The clock, in seconds, for messages that have no timestamp."""
     reload_map: Callable[[], BagMap] | None = None
     """Reads the team file and the topic map again. It is called when a robot has joined the team."""
+    antennas: Collection[Place] = ((0.0, 0.0, 0.0),)
+    """The positions of the robot's antennas according to the team file."""
 
     @property
     def static_tf_topic(self) -> str:
-        """The topic of the static transforms, which give the mounting of the IMU."""
+        """The topic of the static transforms, which give the mountings of the sensors."""
         return resolve(f"{self.tf_topic}_static", self.namespace)
 
 

@@ -9,6 +9,7 @@ import msgspec
 import numpy as np
 
 from dgorl.estimate import Estimate, LearnedParameter, PeerEstimate, PeerHypothesis, ReasonCode, Status, TeamCalibration
+from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array
 
 Pose = tuple[float, float, float]
@@ -118,8 +119,8 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     ``clock: estimated``. ``rejected`` counts unused data by reason since startup, and ``losses`` gives each neighbor's
     loss rate. ``tick_s`` is the CPU time of the update in seconds.
 
-    ``final`` marks the last line before the agent exits. ``calibration`` is set in the first line after each checkpoint
-    (the full optimization every 5 s), and ``rounds`` only after a distributed optimization.
+    ``final`` marks the last line before the agent exits. ``calibration`` is set in the first line after each
+    checkpoint, and ``rounds`` only after a distributed optimization. ``faults`` are those of the robot's own sensors.
     """
 
     robot: str
@@ -136,6 +137,7 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     losses: dict[str, float] = {}
     rounds: Rounds | msgspec.UnsetType = msgspec.UNSET
     maneuvers: dict[str, Move] = {}
+    faults: tuple[SensorFault, ...] = ()
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""

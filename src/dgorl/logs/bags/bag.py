@@ -118,11 +118,12 @@ class Bag:
     def decode(self, channel: Channel, data: bytes) -> Any:
         """Deserialize a message. Raises LogError if it does not match the definition of its type."""
         types = self._types[channel]
+        # rosbag2 can compress each message by itself. No CDR message starts with these bytes.
+        if channel.encoding != "ros1" and data[:4] == ZSTD_MAGIC:
+            with reporting_damage(self.path):
+                data = zstd().decompress(data)
         try:
-            if channel.encoding == "ros1":
-                return types.deserialize_ros1(data, channel.type)
-            # rosbag2 can compress each message by itself. No CDR message starts with these bytes.
-            return types.deserialize_cdr(zstd().decompress(data) if data[:4] == ZSTD_MAGIC else data, channel.type)
+            return (types.deserialize_ros1 if channel.encoding == "ros1" else types.deserialize_cdr)(data, channel.type)
         except Exception as error:  # The deserializer raises several unrelated exception types.
             remedy = "" if channel.definition else "; give the .msg files that the robot used with --msgs DIR"
             what = f"a message on {channel.topic} is not a valid {channel.type} ({error}){remedy}"

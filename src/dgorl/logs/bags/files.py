@@ -13,7 +13,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from dgorl.errors import DgorlError, LogError
+from dgorl.errors import DgorlError, LogError, MissingExtraError, pip_install
 from dgorl.logs.bags.message_types import EXPORT_TOPIC
 from dgorl.logs.bags.storage import mcap, ros1, sqlite
 from dgorl.logs.bags.storage.base import ZSTD_MAGIC, StorageFile, zstd
@@ -76,6 +76,9 @@ def reporting_damage(path: Path) -> Iterator[None]:
         yield
     except (DgorlError, MemoryError):
         raise
+    except ImportError as error:
+        remedy = pip_install("rosbags>=0.11.7")
+        raise MissingExtraError(f"{path}: its compression needs the module {error.name}: {remedy}") from error
     except OSError as error:
         raise LogError(path, None, f"cannot be read as a ROS bag: {error.strerror or error}") from error
     except Exception as error:

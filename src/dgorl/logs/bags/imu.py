@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from math import radians
+from dataclasses import replace
+from math import inf, radians
+from statistics import fmean
 from typing import Any
 
 import numpy as np
@@ -12,7 +14,8 @@ import numpy as np
 from dgorl.logs.bags.axes import body_of, named_convention
 from dgorl.logs.bags.mapping import ImuSource
 from dgorl.logs.bags.transforms import TransformTree
-from dgorl.measurements import Displacement, Movement, YawRate
+from dgorl.measurements import YawRate
+from dgorl.motion.steps import Period
 from dgorl.se2 import Array
 
 LARGEST_RATE = 1e4
@@ -20,11 +23,7 @@ LARGEST_RATE = 1e4
 GRAVITY_SAMPLES = 200
 """The number of initial IMU messages whose mean acceleration gives the upward direction."""
 AVERAGED_S = 0.02
-"""Recorded samples are averaged over this time, which keeps a long recording of a fast IMU small."""
-COMPARED_S = 1.0
-"""The gyro and the odometry are compared by their turns in windows of this length."""
-LEAST_COMPARED_TURN_RAD = 0.5
-"""The gyro is compared with the odometry only if the odometry turned this far (the norm over all windows)."""
+"""The samples of a fast IMU are averaged over this time, which keeps a long recording small."""
 
 
 class GyroReader:
@@ -35,11 +34,11 @@ class GyroReader:
     used, and is None while the IMU's z axis is merely assumed to point up.
     """
 
-    def __init__(self, robot: str, source: ImuSource, tree: TransformTree | None = None) -> None:
-        self.skipped: Counter[str] = Counter()
+    def __init__(self, robot: str, source: ImuSource, tree: TransformTree, skipped: Counter[str]) -> None:
+        self.skipped = skipped
         self.mounting: str | None = None
-        self._robot, self._source, self._tree = robot, source, tree or TransformTree()
-        self._scale = radians(1.0) if source.unit == "deg" else 1.0
+        self._robot, self._source, self._tree = robot, source, tree
+        self._scale = (radians(1.0) if source.unit == "deg" else 1.0) * (source.scale or 1.0)
         self._up: Sequence[float] = (0.0, 0.0, 1.0)
         self._gravity, self._gravity_samples = np.zeros(3), 0
 
@@ -81,38 +80,25 @@ class GyroReader:
             self._up, self.mounting = (direction / size).tolist(), mounting
 
 
-def averaged(samples: Sequence[YawRate]) -> list[YawRate]:
-    """Sort one robot's gyro samples by time, and average them down to 50 Hz if their rate exceeds about 110 Hz."""
-    stamps, rates = np.array(sorted((m.stamp, m.yaw_rate) for m in samples)).reshape(-1, 2).T
-    if len(stamps) > 1 and np.median(np.diff(stamps)) < 0.45 * AVERAGED_S:
-        _, starts, counts = np.unique((stamps - stamps[0]) // AVERAGED_S, return_index=True, return_counts=True)
-        stamps, rates = stamps[starts], np.add.reduceat(rates, starts) / counts
-    return [YawRate(samples[0].robot, *row) for row in zip(stamps.tolist(), rates.tolist(), strict=True)]
+class Averager:
+    """Averages one robot's gyro samples down to 50 Hz if their rate exceeds about 110 Hz. Add them in time order."""
 
+    def __init__(self) -> None:
+        self._period, self._last = Period(), -inf
+        self._waiting: list[YawRate] = []
 
-def turn_ratio(samples: Sequence[YawRate], odometry: Sequence[Movement]) -> float | None:
-    """Return the ratio of the gyro's turn angle to the odometry's.
-
-    Both inputs must be in time order. The result is 0 if the two are unrelated, and None if the odometry turned too
-    little for a comparison.
-    """
-    if len(samples) < 2 or not odometry:
-        return None
-    stamps, rates = np.array([(m.stamp, m.yaw_rate) for m in samples]).T
-    angle = np.append(0.0, np.cumsum(rates[:-1] * np.diff(stamps)))
-    starts, ends, turns = np.array([(m.start, m.end, _turn(m)) for m in odometry]).T
-    following = np.searchsorted(stamps, ends).clip(1, len(stamps) - 1)
-    is_covered = (starts >= stamps[0]) & (ends <= stamps[-1]) & (stamps[following] - stamps[following - 1] < COMPARED_S)
-    if not is_covered.any():
-        return None
-    _, window = np.unique(starts[is_covered] // COMPARED_S, return_inverse=True)
-    by_gyro = np.bincount(window, (np.interp(ends, stamps, angle) - np.interp(starts, stamps, angle))[is_covered])
-    by_odometry = np.bincount(window, turns[is_covered])
-    size, product = float(np.linalg.norm(by_odometry)), float(by_gyro @ by_odometry)
-    if size < LEAST_COMPARED_TURN_RAD:
-        return None
-    return product / size**2 if abs(product) > 0.5 * size * np.linalg.norm(by_gyro) else 0.0
-
-
-def _turn(step: Movement) -> float:
-    return step.dtheta if isinstance(step, Displacement) else step.omega * (step.end - step.start)
+    def add(self, sample: YawRate) -> list[YawRate]:
+        """Return the samples that are complete."""
+        if -inf < self._last < sample.stamp:
+            self._period.add(sample.stamp - self._last)
+        self._last, waiting = sample.stamp, self._waiting
+        is_fast = self._period.seconds < 0.45 * AVERAGED_S
+        if is_fast and waiting and 0 <= sample.stamp - waiting[0].stamp < AVERAGED_S - 1e-6:
+            waiting.append(sample)
+            return []
+        self._waiting = [sample] if is_fast else []
+        if not waiting:
+            return [] if is_fast else [sample]
+        first = waiting[0]  # Averaging the differences keeps the value of a frozen gyro exactly.
+        mean = replace(first, yaw_rate=first.yaw_rate + fmean(m.yaw_rate - first.yaw_rate for m in waiting))
+        return [mean] if is_fast else [mean, sample]

@@ -7,8 +7,8 @@ from math import isfinite
 from pathlib import Path
 from typing import Any, get_args
 
-from dgorl.configuration import OdometryType
-from dgorl.errors import LogError
+from dgorl.configuration import Configuration, OdometryType, merge
+from dgorl.errors import ConfigurationError, LogError
 from dgorl.logs.bags.axes import DIRECTIONS, is_axes_code
 from dgorl.logs.bags.mapping import (
     HEIGHTS,
@@ -30,10 +30,10 @@ from dgorl.measurements import valid_name
 from dgorl.text import brief, nearest, quoted
 from dgorl.yaml_files import PlainYamlError, key_lines, plain_yaml
 
-KEYS = ("version", "stamps", "robots", *SECTIONS, HEIGHTS, POSES)
+KEYS = ("version", "stamps", "robots", "beacons", *SECTIONS, HEIGHTS, POSES)
 ROBOT = ("odometry", "truth", "tags", "imu", "time_offset")
-SOURCE = ("topic", "pose", "v", "omega", "frame", "child_frame", "publisher", "axes", "type")
-IMU = ("topic", "up", "frame", "unit")
+SOURCE = ("topic", "pose", "v", "omega", "frame", "child_frame", "publisher", "axes", "type", "use", "vertical")
+IMU = ("topic", "up", "frame", "unit", "scale")
 RELATIVE = ("value", "from", "to", "sigma", "variance")
 READING = (*RELATIVE, "unit", "exchange", "valid", "from_role", "to_role")
 KNOWN = {
@@ -86,7 +86,12 @@ class _Reader:
                         f"robots.{name}.tags", f"repeats the ID {quoted(tag)}, which belongs to {tags[tag]}"
                     )
                 tags[tag] = name
-        return BagMap(self.path, robots, tuple(readings), self._stamps(data.get("stamps")), self.lines)
+        beacons = {str(name): place for name, place in self._named("beacons", data).items()}
+        try:
+            merge(Configuration(), {"beacons": beacons}, "")
+        except ConfigurationError as error:
+            raise LogError(self.path, self.lines.get("beacons"), str(error).removeprefix(": ")) from error
+        return BagMap(self.path, robots, tuple(readings), self._stamps(data.get("stamps")), self.lines, beacons)
 
     def _check_version(self, version: Any) -> None:
         if type(version) is not int or version < 1:
@@ -110,7 +115,7 @@ class _Reader:
     def _named(self, key: str, data: Mapping[str, Any]) -> dict[Any, Any]:
         value = data.get(key, {})
         if not isinstance(value, dict):
-            what = "robots" if key == "robots" else "topics"
+            what = key if key in ("robots", "beacons") else "topics"
             raise self._error(key, f"must be a mapping with {what} as keys, got {brief(repr(value))}")
         return value
 
@@ -134,7 +139,10 @@ class _Reader:
     def _source(self, key: str, value: Any) -> PoseSource | None:
         if value is None or isinstance(value, str):
             return None if value is None else PoseSource(value)
-        data = self._texts(key, self._mapping(key, value, SOURCE))
+        data = dict(self._mapping(key, value, SOURCE))
+        vertical = self._direction(f"{key}.vertical", data.pop("vertical")) if "vertical" in data else None
+        data = self._texts(key, data)
+        self._check_choice(f"{key}.use", data.get("use"), ("poses", "twists"))
         if "axes" in data:
             data["axes"] = data["axes"].lower()
             if not is_axes_code(data["axes"]):
@@ -147,7 +155,7 @@ class _Reader:
         self._check_choice(f"{key}.type", data.get("type"), get_args(OdometryType))
         if ("v" in data) != ("omega" in data) or ("v" in data and ("pose" in data or key.endswith(".truth"))):
             raise self._error(key, "takes either `pose` or, for odometry only, both `v` and `omega`")
-        return PoseSource(**data)
+        return PoseSource(vertical=vertical, **data)
 
     def _imu(self, key: str, value: Any) -> ImuSource | None:
         if value is None or isinstance(value, str):
@@ -155,7 +163,10 @@ class _Reader:
         data = dict(self._mapping(key, value, IMU))
         up = self._direction(f"{key}.up", data.pop("up")) if "up" in data else None
         self._check_choice(f"{key}.unit", data.get("unit"), ("rad", "deg"))
-        return ImuSource(up=up, **self._texts(key, data))
+        scale = self._number(f"{key}.scale", data.pop("scale")) if "scale" in data else None
+        if scale == 0:
+            raise self._error(f"{key}.scale", "must not be 0; remove `imu` to do without the gyro")
+        return ImuSource(up=up, scale=scale, **self._texts(key, data))
 
     def _direction(self, key: str, value: Any) -> Vector:
         if isinstance(value, str) and value.lower().lstrip("+") in DIRECTIONS:

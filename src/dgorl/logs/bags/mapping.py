@@ -44,7 +44,8 @@ class PoseSource:
     ``pose`` is the field that holds the pose, and is found automatically if it is None. For odometry, ``v`` and
     ``omega`` may instead name the fields of a twist in m/s and rad/s. ``frame``, ``child_frame`` and ``publisher``
     select one stream from a shared topic. ``axes`` gives the directions of the body's x, y and z axes, such as ``frd``.
-    ``type`` selects the odometry's noise model.
+    ``type`` selects the odometry's noise model. ``use`` fixes whether the poses or the twists are read, and
+    ``vertical`` is the upward direction in a tilted fixed frame.
     """
 
     topic: str
@@ -56,6 +57,8 @@ class PoseSource:
     publisher: str | None = None
     axes: str | None = None
     type: OdometryType | None = None
+    use: str | None = None
+    vertical: Vector | None = None
 
 
 @dataclass(frozen=True)
@@ -63,13 +66,15 @@ class ImuSource:
     """A robot's ``sensor_msgs/Imu`` topic.
 
     ``up`` is the robot's upward direction in the IMU's frame, and is found automatically if it is None. ``frame``
-    selects one robot from a shared topic. ``unit`` is ``deg`` for a driver that reports degrees per second.
+    selects one robot from a shared topic. ``unit`` is ``deg`` for a driver that reports degrees per second, and
+    ``scale`` multiplies the yaw rate.
     """
 
     topic: str
     up: Vector | None = None
     frame: str | None = None
     unit: str | None = None
+    scale: float | None = None
 
 
 @dataclass(frozen=True)
@@ -137,6 +142,7 @@ class BagMap:
 
     ``stamps`` selects header timestamps or recording times. If it is None, the module ``clocks`` decides for each
     topic. ``path`` and ``lines`` locate the keys for error messages. For an inferred topic map, ``path`` is the bag.
+    ``beacons`` is the setting of that name. A beacon is listed in ``robots`` too if it has further radio IDs.
     """
 
     path: Path
@@ -144,6 +150,7 @@ class BagMap:
     readings: tuple[MeasurementRule, ...]
     stamps: Stamps | None = None
     lines: Mapping[str, int] = field(default_factory=dict, compare=False)
+    beacons: Mapping[str, Any] = field(default_factory=dict)
 
     def error(self, key: str, what: str) -> LogError:
         """Return an error that points to the line of a dotted key such as ``robots.r1.odometry``."""
@@ -167,6 +174,8 @@ def map_text(bag: BagMap) -> str:
     """Return the topic map as YAML, from which ``map_file.read_map`` restores it."""
     data: dict[str, Any] = {"version": MAP_VERSION} | ({"stamps": bag.stamps} if bag.stamps else {})
     data["robots"] = {name: _robot(robot) for name, robot in bag.robots.items()}
+    if bag.beacons:
+        data["beacons"] = {name: None if at is None else list(at) for name, at in bag.beacons.items()}
     for reading in bag.readings:
         data.setdefault(reading.section, {})[reading.topic] = _reading(reading)
     return yaml_text(data)

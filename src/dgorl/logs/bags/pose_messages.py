@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
 from math import cos, isfinite, sin
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from dgorl.logs.bags.fields import MESSAGE, Definitions, FieldError, fields_of
+from dgorl.logs.bags.fields import MESSAGE, Definitions, FieldError, fields_of, number
 from dgorl.logs.bags.mapping import PoseSource
-from dgorl.logs.bags.message_types import PX4_LOCAL_POSITION, PX4_ODOMETRY, TF
+from dgorl.logs.bags.message_types import PX4_LOCAL_POSITION, PX4_ODOMETRY, TF, TWISTS
 from dgorl.logs.bags.stamps import stamp_getter
 
 SpatialPose = Sequence[float]
@@ -62,7 +63,20 @@ def source_reader(definitions: Definitions, kind: str, source: PoseSource) -> Po
     """
     if kind in TF and source.child_frame is None:
         raise FieldError("a TF topic needs `child_frame`, as in {topic: /tf, frame: odom, child_frame: base_link}")
-    return pose_reader(definitions, kind, source.pose)
+    if source.v is None:
+        return pose_reader(definitions, kind, source.pose)
+    v, omega = (number(definitions, kind, str(path)).get for path in (source.v, source.omega))
+    stamp = stamp_getter(definitions, kind) or (lambda _: 0)
+    is_shared = source.frame is not None or source.child_frame is not None
+    read = pose_reader(definitions, kind) if is_shared else lambda message: [PoseSample(stamp(message), "", "", None)]
+    return lambda message: [
+        sample._replace(pose=None, twist=(v(message), 0.0, 0.0, 0.0, 0.0, omega(message))) for sample in read(message)
+    ]
+
+
+def for_type(source: PoseSource, kind: str) -> PoseSource:
+    """Return an odometry entry of the topic map that uses the twists if its message type has nothing else."""
+    return replace(source, use="twists") if kind in TWISTS and source.v is None else source
 
 
 def pose_reader(definitions: Definitions, kind: str, path: str | None = None) -> PoseReader:

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from dgorl import size_limits
+from dgorl.configuration import Configuration, load, merge
 from dgorl.errors import LogError
 from dgorl.kinds import robots_of
 from dgorl.logs.bags import message_types
+from dgorl.logs.bags.antennas import with_antennas_from_tf
 from dgorl.logs.bags.bag import Bag, open_bag
 from dgorl.logs.bags.clocks import Clocks, Pairs, StreamTimes, align_clocks
 from dgorl.logs.bags.guess import guess
@@ -21,10 +23,10 @@ from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import Antenna, BagMap, uses
 from dgorl.logs.bags.naming import robot_in_topic
 from dgorl.logs.bags.robot_motion import WRITE_A_MAP, Account, RobotMotion, Stream, whole_messages
+from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.convert.recorded import is_exported_log, read_exported_log
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.truth import first_odometry, starts_from
-from dgorl.measurements import Measurement, Movement
 from dgorl.screening import screen
 
 Watch = Callable[[Iterable[Any], int], Iterable[Any]]
@@ -39,13 +41,15 @@ class BagOptions:
     """Options for reading a bag.
 
     ``map`` is a topic map file; without it, the map is inferred. ``msgs`` is a folder of ``.msg`` files. ``more`` lists
-    further bags of the same experiment, such as those of the other robots.
+    further bags of the same experiment, such as those of the other robots. ``config`` is a file of settings, which may
+    declare anchors as beacons.
     """
 
     map: Path | None = None
     msgs: Path | None = None
     watch: Watch = lambda messages, _: messages
     more: tuple[Path, ...] = ()
+    config: Path | None = None
 
 
 GUESSED = BagOptions()
@@ -61,35 +65,45 @@ def read_bag(path: Path, options: BagOptions = GUESSED) -> Log:
         if bag_map is None and is_exported_log(bag):
             return read_exported_log(bag, options.watch)
         account = Account(unread=dict(bag.unread), notes=list(bag.notes))
+        beacons = beacons_in(options.config)
         if bag_map is None:
-            guessed = guess(bag)
+            guessed = guess(bag, beacons)
             if guessed.open:
                 raise LogError(path, None, f"{guessed.open[0]}. {WRITE_A_MAP}")
             bag_map = guessed.map
             account.notes += _inferences(bag, bag_map)
             account.unread |= _unknown_radios(bag, bag_map) | guessed.passed_over
         size_limits.ROBOTS.check(len(bag_map.robots), bag_map.path, "name fewer robots in a map")
-        return _apply(bag, bag_map, account, options.watch)
+        return apply_map(bag, replace(bag_map, beacons={**bag_map.beacons, **beacons}), account, options)[0]
 
 
-def _apply(bag: Bag, bag_map: BagMap, account: Account, watch: Watch) -> Log:
+def beacons_in(config: Path | None) -> Mapping[str, Any]:
+    """Return the beacons of a file of settings as they are written there. Raises ConfigurationError."""
+    settings = {} if config is None else {"beacons": load(config).get("beacons") or {}}
+    merge(Configuration(), settings, str(config))
+    return dict(settings.get("beacons", {}))
+
+
+def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) -> tuple[Log, BagMap]:
+    """Read an open bag. Also return the topic map with all that the whole recording revealed. Raises LogError."""
     used = uses(bag_map, bag.topics)
     wanted = (t for t in bag.topics.values() if t.name in used or t.type in message_types.TF)
     bag.sample(topic.name for topic in wanted if topic.type in bag.definitions)
     robots = {name: RobotMotion(bag, bag_map, name, account) for name in bag_map.robots}
+    bag_map = with_antennas_from_tf(bag, bag_map, {name: robot.tree for name, robot in robots.items()}, account.notes)
     harvest = ExtractedData(skipped=account.skipped)
     streams = [stream for robot in robots.values() for stream in robot.streams]
     for topic, takers in measurement_callbacks(bag, bag_map, harvest).items():
         sender = robot_in_topic(topic, bag_map.robots)
         streams.append(Stream(topic, topic, sender, whole_messages(bag, topic), _all_of(takers)))
     clocks = _clocks(bag, bag_map, streams, account)
-    _feed(bag, streams, clocks, account, watch)
-    measurements = harvest.readings
-    for robot in robots.values():
-        odometry = robot.odometry(even=any(s.is_odometry and s.name not in clocks.shifts for s in robot.streams))
-        measurements += (*odometry, *robot.yaw_rates(odometry))
+    _feed(bag, streams, clocks, account, options.watch)
+    measurements: list[Any] = harvest.readings
     if offsets := {name: robot.time_offset for name, robot in bag_map.robots.items() if robot.time_offset}:
-        measurements = [_shifted(m, offsets.get(robots_of(m)[0], 0.0)) for m in measurements]
+        measurements = [replace(m, stamp=m.stamp + offsets.get(robots_of(m)[0], 0.0)) for m in measurements]
+    for robot in robots.values():
+        has_jitter = any(s.is_odometry and s.name not in clocks.shifts for s in robot.streams)
+        measurements += (*robot.odometry(has_jitter=has_jitter), *robot.yaw_rates())
     first = first_odometry(measurements)
     if not first:
         raise LogError(bag.path, None, "the bag contains no valid odometry, so the robots' motion is unknown")
@@ -97,10 +111,22 @@ def _apply(bag: Bag, bag_map: BagMap, account: Account, watch: Watch) -> Log:
     if unused := [name for name, topic in bag.topics.items() if topic.count and name not in {*used, *account.unread}]:
         account.notes.append(_unused_note(bag, unused))
     ordered = in_order(screen(measurements, account.skipped))
-    return Log(
-        bag.path, tuple(sorted(bag_map.robots)), ordered, truth, starts_from(truth, first), _settings(bag_map),
-        dict(account.skipped), notes=tuple(dict.fromkeys(account.notes)), unread=account.unread,
+    names = tuple(
+        sorted(name for name, robot in bag_map.robots.items() if robot.odometry or name not in bag_map.beacons)
+    )
+    log = Log(
+        bag.path, names, ordered, truth, starts_from(truth, first), _settings(bag_map), dict(account.skipped),
+        notes=tuple(dict.fromkeys(account.notes)), unread=account.unread, faults=tuple(account.faults),
     )  # fmt: skip
+    assumed = [name for name, robot in robots.items() if robot.gyro is not None and robot.gyro.mounting is None]
+    log, scales = with_checked_sensors(log, log.settings(options.config), assumed)
+    inferred = {}
+    for name, entry in bag_map.robots.items():
+        imu, scale = entry.imu, scales.get(name, 1.0)
+        if imu is not None and scale != 1.0:
+            imu = replace(imu, scale=scale * (imu.scale or 1.0)) if scale else None
+        inferred[name] = replace(entry, odometry=robots[name].robot.odometry, imu=imu)
+    return log, replace(bag_map, robots=inferred)
 
 
 def _all_of(takers: Sequence[MessageCallback]) -> MessageCallback:
@@ -151,20 +177,15 @@ def _feed(bag: Bag, streams: Sequence[Stream], clocks: Clocks, account: Account,
         )
 
 
-def _shifted(m: Measurement, offset: float) -> Measurement:
-    if isinstance(m, Movement):
-        return replace(m, start=m.start + offset, end=m.end + offset)
-    return replace(m, stamp=m.stamp + offset)
-
-
 def _settings(bag_map: BagMap) -> dict[str, Any]:
-    """Return the antenna positions and odometry types that the topic map declares."""
+    """Return the antenna positions, odometry types and beacons that the topic map declares."""
     antennas: dict[str, Antenna | dict[str, Antenna]] = {}
     for name, robot in bag_map.robots.items():
         if places := list(robot.antennas.values()):
             antennas[name] = dict(robot.antennas) if len(set(places)) > 1 else places[0]
     types = {name: r.odometry.type for name, r in bag_map.robots.items() if r.odometry and r.odometry.type}
-    return {key: value for key, value in (("antennas", antennas), ("odometry", types)) if value}
+    beacons = dict(bag_map.beacons)
+    return {key: value for key, value in (("antennas", antennas), ("odometry", types), ("beacons", beacons)) if value}
 
 
 def _inferences(bag: Bag, bag_map: BagMap) -> list[str]:

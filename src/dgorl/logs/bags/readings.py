@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from math import inf, sqrt
 from typing import Any
 
@@ -37,12 +37,19 @@ def is_anchor(role: object) -> bool:
     return str(role).lower() in _ANCHOR_ROLES
 
 
+def beacon_ids(beacons: Iterable[str]) -> dict[str, str]:
+    """Map radio IDs to the names of beacons. An anchor is known by its ID with or without the prefix ``anchor_``."""
+    tags = {name: plain_id(name.removeprefix(f"{ANCHOR}_")) for name in beacons}
+    return {spelling: name for name, tag in tags.items() for spelling in (tag, f"{ANCHOR}_{tag}")}
+
+
 class RadioNames:
     """Finds the robots that own the radio IDs on one topic, and counts the measurements with unknown IDs."""
 
     def __init__(self, bag: BagMap, skipped: Counter[str], topic: str) -> None:
         self._robots = {plain_id(name): name for name in bag.robots}
         self._robots |= {plain_id(tag): name for name, robot in bag.robots.items() for tag in robot.tags}
+        self._robots = beacon_ids(bag.beacons) | self._robots
         several = (robot.antennas for robot in bag.robots.values() if len(set(robot.antennas.values())) > 1)
         self._antennas = {plain_id(tag): tag for antennas in several for tag in antennas if valid_name(tag)}
         self._known: dict[object, str | None] = {}
@@ -135,7 +142,8 @@ def with_role(ids: Field | str, role: Field | str) -> Field:
 
     def get(message: Any) -> Any:
         names = [
-            f"{ANCHOR}_{plain_id(tag)}" if is_anchor(value) and tag != "" else tag for tag, value in pairs(message)
+            f"{ANCHOR}_{plain_id(tag).removeprefix(f'{ANCHOR}_')}" if is_anchor(value) and tag != "" else tag
+            for tag, value in pairs(message)
         ]
         return names if is_listed else names[0]
 
@@ -211,7 +219,7 @@ def _height_converter(rule: MeasurementRule, each: Rows, names: RadioNames, skip
 
 
 def _unknown_id(tag: object, topic: str) -> str:
-    return f"ID {brief(tag) or '(empty)'}, which belongs to no robot, on {topic}"
+    return f"ID {brief(tag) or '(empty)'}, which belongs to no robot, on {topic} (list an anchor under `beacons`)"
 
 
 def _invalid(checks: Sequence[Any], loose: Sequence[bool]) -> str:

@@ -5,29 +5,27 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
-from math import degrees, radians
+from operator import attrgetter
 from typing import Any, NamedTuple
 
-from dgorl.errors import LogError
+from dgorl.errors import LogError, MeasurementError
 from dgorl.logs.bags.bag import Bag
 from dgorl.logs.bags.fields import FieldError
-from dgorl.logs.bags.harvest import require_topic, twist_callback
-from dgorl.logs.bags.imu import GyroReader, averaged, turn_ratio
+from dgorl.logs.bags.harvest import require_topic
+from dgorl.logs.bags.imu import Averager, GyroReader
 from dgorl.logs.bags.mapping import BagMap, ImuSource, PoseSource
 from dgorl.logs.bags.message_types import IMU, TF
 from dgorl.logs.bags.naming import robot_in_topic
-from dgorl.logs.bags.pose_messages import is_selected, source_reader
-from dgorl.logs.bags.poses import seconds
-from dgorl.logs.bags.stamps import header_stamp
+from dgorl.logs.bags.pose_messages import for_type, is_selected, source_reader
+from dgorl.logs.bags.stamps import header_stamp, seconds
 from dgorl.logs.bags.trajectory import Trajectory, TrajectoryError
 from dgorl.logs.bags.transforms import TransformTree, is_odometry_frame
-from dgorl.logs.text import Twist, twists_to_odometry
 from dgorl.measurements import Movement, YawRate
+from dgorl.motion.faults import SensorFault
+from dgorl.motion.steps import convert_recording
 from dgorl.se2 import Array
 
 WRITE_A_MAP = "`dgorl inspect BAG --write map.yaml` writes a map to edit, and `--map map.yaml` applies it"
-PLAUSIBLE_TURN_RATIO = (0.2, 5.0)
-"""The plausible range of the gyro's turn divided by the odometry's. Skidding wheels can report twice the true turn."""
 
 
 class Stream(NamedTuple):
@@ -53,55 +51,61 @@ class Account:
     skipped: Counter[str] = field(default_factory=Counter)
     unread: dict[str, str] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
+    faults: list[SensorFault] = field(default_factory=list)
 
 
-def whole_messages(bag: Bag, topic: str, publisher: str | None = None) -> Callable[[Any, str], list[tuple[int, Any]]]:
-    """Return a filter that accepts every message of a topic, or only those of ``publisher``.
-
-    The filter takes a message and its publisher. It returns [(header timestamp in ns, message)], or an empty list.
-    """
+def whole_messages(bag: Bag, topic: str) -> Callable[[Any, str], list[tuple[int, Any]]]:
+    """Return the ``select`` of a :class:`Stream` that takes every message of a topic."""
     stamp = header_stamp(bag, topic) or (lambda _: 0)
-    return lambda message, sender: [(stamp(message), message)] if not sender or publisher in (None, sender) else []
+    return lambda message, _: [(stamp(message), message)]
 
 
 class RobotMotion:
     """Collects one robot's messages through ``streams``, and converts them once the whole bag has been read.
 
-    Raises LogError if the topic map does not fit the bag.
+    ``robot`` is its entry of the topic map, to which the conversions add what they infer. Raises LogError if the topic
+    map does not fit the bag.
     """
 
     def __init__(self, bag: Bag, bag_map: BagMap, name: str, account: Account) -> None:
         self._bag, self._map, self._name, self._account = bag, bag_map, name, account
-        self._robot = robot = bag_map.robots[name]
-        self._tree = _fixed_transforms(bag, name, bag_map)
+        self.robot = robot = bag_map.robots[name]
+        self.tree = _fixed_transforms(bag, name, bag_map)
+        self.gyro: GyroReader | None = None
         self._trajectories: dict[str, Trajectory] = {}
-        self._twists: list[Twist] = []
         self._yaw_rates: list[YawRate] = []
-        self._gyro: GyroReader | None = None
+        self._offset_ns = round(robot.time_offset * 1e9)
         sources = {"odometry": robot.odometry, "truth": robot.truth}
         self.streams = [self._pose_stream(key, source) for key, source in sources.items() if source is not None]
         if robot.imu is not None:
             self.streams.append(self._imu_stream(robot.imu))
 
-    def odometry(self, *, even: bool) -> list[Movement]:
-        """Return the robot's odometry in time order.
-
-        With ``even``, it is downsampled to at most 20 Hz. Raises LogError.
-        """
-        if (source := self._robot.odometry) is None:
+    def odometry(self, *, has_jitter: bool) -> list[Movement]:
+        """Return the robot's odometry in time order. Raises LogError."""
+        if (source := self.robot.odometry) is None:
             return []
-        trajectory = self._trajectories.get("odometry")
-        if trajectory is None:
-            latest = {twist.stamp: twist for twist in self._twists}
-            steps: list[Movement] = list(twists_to_odometry(self._name, [latest[stamp] for stamp in sorted(latest)]))
-        else:
-            if not len(trajectory) and source != PoseSource(source.topic, type=source.type, axes=source.axes):
-                raise self._error("odometry", f"no message on {source.topic} has the given frames or publisher")
-            try:
-                steps = list(trajectory.odometry(self._name, self._account.skipped, even=even))
-            except TrajectoryError as error:
-                raise self._error("odometry", str(error)) from error
-            self._account.notes += trajectory.notes
+        trajectory, skipped = self._trajectories["odometry"], self._account.skipped
+        if not len(trajectory) and (source.frame or source.child_frame or source.publisher):
+            raise self._error("odometry", f"no message on {source.topic} has the given frames or publisher")
+        stamps, rows = trajectory.in_time_order()
+        if len(stamps) < len(trajectory):
+            skipped[f"odometry with a repeated timestamp on {source.topic}"] += len(trajectory) - len(stamps)
+        try:
+            trajectory.check_publishers()
+            geometry = trajectory.geometry()
+            reading = geometry.stream_source(self._name, has_jitter=has_jitter)
+            steps, form, faults = convert_recording(
+                reading,
+                list(map(seconds, stamps.tolist())),
+                lambda: geometry.samples(stamps, rows),
+                lambda _, reason, count: skipped.update({reason: count}),
+            )
+        except (TrajectoryError, MeasurementError) as error:
+            raise self._error("odometry", str(error)) from error
+        self._account.notes += geometry.notes
+        self._account.faults += faults
+        use = source.use if form is reading.form else str(form)
+        self.robot = replace(self.robot, odometry=replace(geometry.source, use=use))
         if not steps:
             self._account.unread[f"{source.topic} for {self._name}"] = "it has fewer than two valid messages"
         return steps
@@ -111,71 +115,27 @@ class RobotMotion:
 
         Unusable ground truth is reported to the user, and does not stop the run.
         """
-        if (source := self._robot.truth) is None:
+        if (source := self.robot.truth) is None:
             return None
         try:
-            rows = self._trajectories["truth"].truth(self._account.skipped)
+            rows, geometry = self._trajectories["truth"].truth(self._account.skipped)
         except TrajectoryError as error:
             self._account.unread[source.topic] = f"{error} (map key `robots.{self._name}.truth`)"
             return None
-        self._account.notes += self._trajectories["truth"].notes
+        self._account.notes += geometry.notes
         return rows if len(rows) else None
 
-    def yaw_rates(self, odometry: list[Movement]) -> list[YawRate]:
-        """Return the gyro samples, after checking their unit and sign against the odometry. Raises LogError."""
-        source, gyro = self._robot.imu, self._gyro
-        if source is None or gyro is None:
-            return []
-        self._account.skipped += gyro.skipped
-        samples = averaged(self._yaw_rates)
-        if not any(sample.yaw_rate for sample in samples):
-            self._account.unread[source.topic] = "it reports no angular velocity about the vertical axis"
-            return []
-        if gyro.mounting not in (None, "the map"):
-            self._account.notes.append(f"The mounting of {source.topic} was taken from {gyro.mounting}.")
-        ratio, scale = turn_ratio(samples, odometry), 1.0
-        low, high = PLAUSIBLE_TURN_RATIO
-        if ratio is None:
-            return samples
-        if source.unit is None and degrees(low) < abs(ratio) < degrees(high):
-            scale = radians(1.0)
-            self._account.notes.append(
-                f"{source.topic} turns {abs(ratio):.0f} times as far as the odometry, so it is read in deg/s."
-            )
-        if source.up is None:
-            if not low < abs(ratio) * scale < high:
-                self._account.unread[source.topic] = (
-                    f"its turns do not match those of the odometry; to use it anyway, set `robots.{self._name}.imu.up`"
-                )
-                return []
-            if ratio < 0:
-                scale = -scale
-                self._check_reversal(source, gyro)
-        return samples if scale == 1.0 else [replace(m, yaw_rate=scale * m.yaw_rate) for m in samples]
-
-    def _check_reversal(self, source: ImuSource, gyro: GyroReader) -> None:
-        """Handle a gyro that turns opposite to the odometry, by noting that it is read as upside down.
-
-        Raises LogError if the gyro's mounting is known and the odometry's axes are not declared, because the odometry
-        may then be the one that is reversed.
-        """
-        odometry = self._robot.odometry
-        if gyro.mounting is not None and odometry is not None and odometry.axes is None:
-            raise self._error(
-                "odometry",
-                f"{odometry.topic} and {source.topic} turn in opposite directions, so one of them has its z axis "
-                "pointing down. Set the odometry's `axes` to `frd` if it is NED, or to `flu` if it follows REP 103",
-            )
-        self._account.notes.append(f"{source.topic} turns opposite to the odometry, so it is read as upside down.")
+    def yaw_rates(self) -> list[YawRate]:
+        """Return the gyro samples in time order."""
+        if self.robot.imu is not None and self.gyro is not None and self.gyro.mounting not in (None, "the map"):
+            self._account.notes.append(f"The mounting of {self.robot.imu.topic} was taken from {self.gyro.mounting}.")
+        averager = Averager()
+        return [mean for sample in sorted(self._yaw_rates, key=attrgetter("stamp")) for mean in averager.add(sample)]
 
     def _pose_stream(self, key: str, source: PoseSource) -> Stream:
-        bag, topic = self._bag, source.topic
+        bag, topic, is_odometry = self._bag, source.topic, key == "odometry"
         require_topic(bag, self._map, f"robots.{self._name}.{key}", topic)
-        name, robot = f"the {key} of {self._name} ({topic})", self._name if key == "odometry" else None
         try:
-            if source.v is not None:
-                take = twist_callback(bag, source, self._twists, self._account.skipped)
-                return Stream(name, topic, robot, whole_messages(bag, topic, source.publisher), take, is_odometry=True)
             read = source_reader(bag.definitions, bag.topics[topic].type, source)
         except FieldError as error:
             raise self._error(key, str(error)) from error
@@ -183,18 +143,25 @@ class RobotMotion:
         def select(message: Any, publisher: str) -> list[tuple[int, Any]]:
             return [(sample.stamp, sample) for sample in read(message) if is_selected(source, sample, publisher)]
 
-        trajectory = self._trajectories[key] = Trajectory(source, self._tree)
-        return Stream(name, topic, robot, select, trajectory.add, is_odometry=key == "odometry")
+        def take(sample: Any, stamp: int) -> None:
+            trajectory.add(sample, stamp + self._offset_ns * is_odometry)
+
+        if is_odometry:
+            first = (item for message, _, sender in bag.sample([topic])[topic] for _, item in select(message, sender))
+            self.tree.odometry_frame = next((sample.child_frame for sample in first), "")
+        trajectory = self._trajectories[key] = Trajectory(for_type(source, bag.topics[topic].type), self.tree)
+        robot = self._name if is_odometry else None
+        return Stream(f"the {key} of {self._name} ({topic})", topic, robot, select, take, is_odometry)
 
     def _imu_stream(self, source: ImuSource) -> Stream:
         require_topic(self._bag, self._map, f"robots.{self._name}.imu", source.topic)
         if (kind := self._bag.topics[source.topic].type) != IMU:
             raise self._error("imu", f"{source.topic} must have the type {IMU}, but it is a {kind}")
-        gyro = self._gyro = GyroReader(self._name, source, self._tree)
+        gyro = self.gyro = GyroReader(self._name, source, self.tree, self._account.skipped)
         every = whole_messages(self._bag, source.topic)
 
         def take(message: Any, stamp: int) -> None:
-            if (sample := gyro.read(message, seconds(stamp))) is not None:
+            if (sample := gyro.read(message, seconds(stamp + self._offset_ns))) is not None:
                 self._yaw_rates.append(sample)
 
         def select(message: Any, publisher: str) -> list[tuple[int, Any]]:
@@ -211,7 +178,7 @@ def _fixed_transforms(bag: Bag, robot: str, bag_map: BagMap) -> TransformTree:
     """Collect the transforms that never change. ROS 1 nodes often repeat them on ``/tf``, so that is searched too."""
     topics = [name for name, topic in bag.topics.items() if topic.type in TF and topic.type in bag.definitions]
     own = [topic for topic in topics if robot_in_topic(topic, bag_map.robots) in (None, robot)]
-    tree = TransformTree()
+    tree = TransformTree(robot)
     for topic, samples in bag.sample(own).items():
         links: dict[str, list[Any]] = defaultdict(list)
         for link in (link for sample in samples for link in sample.message.transforms):

@@ -14,6 +14,11 @@ Stamp = Callable[[Any], int]
 """A function that returns the timestamp of a message in nanoseconds, which is 0 if the sender left it empty."""
 
 
+def seconds(stamp: int) -> float:
+    """Convert nanoseconds to seconds, rounded to the microsecond that a float resolves in Unix time."""
+    return round(stamp * 1e-9, 6)
+
+
 def header_stamp(bag: Source, topic: str) -> Stamp | None:
     """Return the timestamp getter for a topic, or None if its messages have no timestamp."""
     return stamp_getter(bag.definitions, bag.topics[topic].type)

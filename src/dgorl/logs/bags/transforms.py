@@ -9,7 +9,7 @@ import numpy as np
 
 from dgorl.se2 import Array
 
-_BASE_FRAME = re.compile(r"(^|[/_])base(_link|_footprint)?$")
+_BASE_FRAME = re.compile(r"(^|/)base$|(^|[/_])base_(link|footprint)$")
 
 
 def rotation_rows(x: Any, y: Any, z: Any, w: Any) -> tuple[tuple[Any, Any, Any], ...]:
@@ -28,7 +28,7 @@ def rotations_of(quaternions: Array) -> Array:
 
 
 def is_base_frame(frame: str) -> bool:
-    """Return whether a frame is a robot's body frame by the conventions of REP 105."""
+    """Return whether a frame is named like a robot's body frame in REP 105, with any prefix."""
     return _BASE_FRAME.search(frame) is not None
 
 
@@ -38,10 +38,21 @@ def is_odometry_frame(frame: str) -> bool:
 
 
 class TransformTree:
-    """The fixed transforms of one robot, as published on ``/tf_static``."""
+    """The fixed transforms of one robot, as published on ``/tf_static``.
 
-    def __init__(self) -> None:
+    ``odometry_frame`` is the frame whose pose the robot's odometry reports, once that is known.
+    """
+
+    def __init__(self, robot: str = "") -> None:
+        self.odometry_frame = ""
+        self._base = re.compile(rf"(.*/|{re.escape(robot)}_)?base(_link|_footprint)?")
         self._parents: dict[str, tuple[str, Array]] = {}
+
+    def __len__(self) -> int:
+        return len(self._parents)
+
+    def __contains__(self, frame: str) -> bool:
+        return frame in self._parents
 
     def add(self, message: Any) -> None:
         """Store all transforms of a ``TFMessage``."""
@@ -56,17 +67,28 @@ class TransformTree:
             matrix[:3, :3], matrix[:3, 3] = rotations_of(np.array([[q.x, q.y, q.z, q.w]]))[0], (t.x, t.y, t.z)
             self._parents[link.child_frame_id.lstrip("/")] = link.header.frame_id.lstrip("/"), matrix
 
+    def mounting_of(self, frame: str) -> Array | None:
+        """Return ``T_base_frame`` (4, 4) for a frame whose pose is reported, or None unless another is the base."""
+        return None if self._base_of(frame) in (None, frame) else self.pose_in_base(frame)
+
     def pose_in_base(self, frame: str) -> Array | None:
         """Return ``T_base_frame`` (4, 4) for the base frame that ``frame`` is attached to, or None if there is none."""
-        ancestors = self._ancestors(frame.lstrip("/"))
-        for name, pose in ancestors.items():
-            if is_base_frame(name):
-                return pose
-        root, pose = ancestors.popitem()
-        for base in filter(is_base_frame, self._parents):  # A tracking camera may be the parent of the base.
-            if (base_pose := self._ancestors(base).get(root)) is not None:
-                return np.asarray(np.linalg.inv(base_pose) @ pose)
-        return None
+        if (base := self._base_of(frame.lstrip("/"))) is None:
+            return None
+        (_, pose), (_, base_pose) = (self._ancestors(name).popitem() for name in (frame.lstrip("/"), base))
+        return np.eye(4) if base == frame.lstrip("/") else np.asarray(np.linalg.inv(base_pose) @ pose)
+
+    def _base_of(self, frame: str) -> str | None:
+        """Return the robot's base among the frames that are connected to ``frame``.
+
+        A sensor or an arm may have a base too, so a name with an unknown prefix counts only above the odometry's frame.
+        """
+        ancestors, child = list(self._ancestors(frame)), self.odometry_frame
+        above = [name for name in self._ancestors(child) if is_base_frame(name)] if child else []
+        exact = filter(self._base.fullmatch, (child, *ancestors, *list(self._parents)))  # A camera may be the root.
+        is_upright = not {"optical", "ned", "frd"} & set(re.split(r"[\W_]+", child.lower()))
+        candidates = (*exact, *reversed(above), *([child] if child and is_upright else ()))
+        return next((name for name in candidates if ancestors[-1] in self._ancestors(name)), None)
 
     def _ancestors(self, frame: str) -> dict[str, Array]:
         """Return the pose of a frame in itself and in each of its ancestors, nearest first."""

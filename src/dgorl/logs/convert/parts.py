@@ -173,7 +173,7 @@ def _without_live(log: Log) -> Log:
 
 
 def _renumbered(log: Log) -> Log:
-    """Renumber each robot's epochs (runs of its odometry, between restarts) from 0 in time order, as log folders do.
+    """Renumber each robot's epochs from 0 in time order, as log folders do.
 
     Live robots choose their epoch numbers at random.
     """

@@ -80,7 +80,7 @@ def _beacon_positions(log: Log) -> Mapping[str, Any]:
 
 def _position(log: Log, beacon: str) -> tuple[float, float]:
     truth = log.truth.get(beacon)
-    x, y = truth[0, 1:3] if truth is not None and len(truth) else _beacon_positions(log)[beacon] or (0.0, 0.0)
+    x, y, *_ = truth[0, 1:3] if truth is not None and len(truth) else _beacon_positions(log)[beacon] or (0.0, 0.0)
     return float(x), float(y)
 
 

@@ -139,7 +139,7 @@ def _steps(
     for tick in sorted(ticks, key=lambda tick: int(tick.number)):
         admitted = []
         if len(tick.clocks) != len(tick.epochs):
-            raise LogError(bag.path, None, f"update {tick.number} has different numbers of clocks and epochs")
+            raise LogError(bag.path, None, f"update {tick.number} is damaged; convert the journal again")
         for part, (name, epoch) in enumerate(zip(tick.clocks, tick.epochs.tolist(), strict=True), first):
             restored = parts.get(part, [])
             readings = tuple(m for m in restored if isinstance(m, ClockReading))

@@ -13,7 +13,7 @@ from typing import Any
 
 import numpy as np
 
-from dgorl.logs.bags.poses import downsampled_indices
+from dgorl.logs.bags.trajectory import downsampled_indices
 from dgorl.logs.convert.chains import chains
 from dgorl.logs.convert.messages import MessageFactory, TimedMessage, nanoseconds
 from dgorl.logs.log import Log

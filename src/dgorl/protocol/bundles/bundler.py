@@ -13,6 +13,7 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.errors import MeasurementError
+from dgorl.estimator.sensors.gyro import GyroFusion
 from dgorl.estimator.store.selection import Order, pose_order, sample
 from dgorl.kinds import KINDS, robots_of, values_of
 from dgorl.measurements import (
@@ -64,13 +65,14 @@ class Bundler:
         track: int = 0,
         substep: float = 0.0,
         limits: SizeLimits = LIMITS,
+        gyro: GyroFusion | None = None,
     ) -> None:
         self.team, self.robot, self.epoch = team, robot, epoch
         self.sequence, self.track = sequence, track
         self.dropped: Counter[str] = Counter()
         self._substep, self._limits = substep, limits
         self._waiting: list[Measurement] = []
-        self._gyro = GyroQueue()
+        self._gyro = GyroQueue(gyro or GyroFusion())
         self._moved: list[float] = []
         self._kidnapped_at = -np.inf
         self._clock_samples: dict[tuple[str, int], ClockReading] = {}

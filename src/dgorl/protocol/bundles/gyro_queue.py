@@ -27,10 +27,10 @@ _stamp = attrgetter("stamp")
 class GyroQueue:
     """Stores one robot's gyro samples until the odometry of the same time is bundled."""
 
-    def __init__(self) -> None:
+    def __init__(self, fusion: GyroFusion) -> None:
         self.samples: list[YawRate] = []
         """The samples that have not been used yet, sorted by timestamp."""
-        self._fusion = GyroFusion()
+        self._fusion = fusion
         self._newest = self._second_newest = -inf
 
     def add(self, sample: YawRate) -> None:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import msgspec
 
 from dgorl.protocol.bundles.bundle import Name, Sealed
-from dgorl.protocol.journal.schema import VERSION, Kind, Run, facts_of, hexadecimal
+from dgorl.protocol.journal.schema import VERSION, Kind, Run, SensorRecord, facts_of, hexadecimal, sensors_of
 
 BATCH = 500
 """The largest number of old entries that are deleted at once, so that rotation does not delay an update."""
@@ -23,7 +23,7 @@ class RestoredState(NamedTuple):
     """The state that an agent restores from its journal at startup.
 
     ``last`` is the time of the newest update in seconds. ``known`` holds the recent signed measurement bundles in order
-    of arrival, and ``accepted`` the robots and runs (epochs) of those that the estimator received. All stored bundles
+    of arrival, and ``accepted`` the robots and epochs of those that the estimator received. All stored bundles
     of the robot's own run have sequence numbers below ``written``.
     """
 
@@ -34,6 +34,7 @@ class RestoredState(NamedTuple):
     known: tuple[bytes, ...]
     accepted: frozenset[tuple[str, int]]
     written: int
+    sensors: SensorRecord
 
 
 class Entry(NamedTuple):
@@ -75,8 +76,13 @@ class Entries:
         return None if row is None else Entry(name, bytes(row[0]))
 
     def set_epoch(self, epoch: int) -> None:
-        """Record the epoch (one run of a robot's odometry, between restarts) that this robot is in from now on."""
+        """Record the epoch that this robot is in from now on."""
         self._database.execute("UPDATE facts SET value = ? WHERE name = 'epoch'", (hexadecimal(epoch),))
+
+    def set_sensors(self, sensors: SensorRecord) -> None:
+        """Replace the record of the robot's own sensors."""
+        text = msgspec.json.encode(sensors).decode()
+        self._database.execute("INSERT OR REPLACE INTO facts VALUES ('sensors', ?)", (text,))
 
     def add_tick(self, now: float, accepted: Sequence[Entry]) -> None:
         """Record an update at ``now`` seconds, and the measurement bundles that the estimator received before it."""
@@ -110,7 +116,7 @@ class Entries:
             (facts["robot"], facts["epoch"]),
         ).fetchone()
         written = 0 if largest is None else int(largest) + 1
-        return RestoredState(facts["team"], facts["robot"], epoch, last, known, accepted, written)
+        return RestoredState(facts["team"], facts["robot"], epoch, last, known, accepted, written, sensors_of(facts))
 
     def size(self) -> int:
         """Return the number of bytes in use, not counting the write-ahead log."""
@@ -137,7 +143,7 @@ class Entries:
     def recall(self, since: float) -> tuple[tuple[bytes, ...], frozenset[tuple[str, int]]]:
         """Return the signed bundles stored after the last update up to ``since`` seconds, in order of arrival.
 
-        The second result holds the robots and runs (epochs) of those bundles that the estimator received.
+        The second result holds the robots and epochs of those bundles that the estimator received.
         """
         rows = self._database.execute(
             f"SELECT number, kind, robot, epoch, body FROM entries WHERE number > ? AND kind != {Kind.RUN} "

@@ -25,7 +25,7 @@ from dgorl.protocol.bundles.wire import peek, unwrap_bundle
 from dgorl.protocol.journal.entries import Entries, Entry, RestoredState
 from dgorl.protocol.journal.file import Mark, MarkState, boot, open_journal
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile, PendingUpdate, Record
-from dgorl.protocol.journal.schema import LARGEST_BUNDLE, VERSION, JournalError, Run, hexadecimal
+from dgorl.protocol.journal.schema import LARGEST_BUNDLE, VERSION, JournalError, Run, SensorRecord, hexadecimal
 
 LIMIT = 256 * 2**20
 """Old entries are deleted when a journal exceeds this many bytes, unless the estimator may still need them."""
@@ -68,6 +68,8 @@ class Journal:
     newest: int
     born: float | None
     notices: tuple[str, ...]
+    sensors = SensorRecord()
+    """What the agent last recorded about its own sensors."""
     refused = ""
     """The disk error that prevents journaling. It is only set in :class:`~dgorl.protocol.journal.none.NoJournal`."""
     _run: Run
@@ -92,7 +94,7 @@ class Journal:
             self._database.execute(f"PRAGMA cache_size = -{CACHE}")
             self._entries = Entries(self._database)
             self._now = self.last = memory.last
-            self.known, self.accepted = memory.known, memory.accepted
+            self.known, self.accepted, self.sensors = memory.known, memory.accepted, memory.sensors
             notices = [f"{path}: cannot be read, set aside as {aside.name}"] if aside else []
             self.notices = (*notices, *self._resume(state, memory, roster.team, epoch))
             self.born = self._born(roster)
@@ -197,6 +199,12 @@ class Journal:
             self._entries.set_robots(robots)
         self._run = replace(self._run, robots=robots)
 
+    def set_sensors(self, sensors: SensorRecord) -> None:
+        """Record what is known about the robot's own sensors. Raises JournalError if writing fails."""
+        with self._committed("normal"):
+            self._entries.set_sensors(sensors)
+        self.sensors = sensors
+
     def record_restart(self, since: float) -> tuple[bytes, ...]:
         """Record a restart of the estimator, and return the signed bundles that arrived after ``since`` seconds.
 
@@ -208,7 +216,7 @@ class Journal:
         return known
 
     def renew(self) -> None:
-        """Start a new epoch (one run of a robot's odometry, between restarts), with bundles numbered from 0 again.
+        """Start a new epoch, with bundles numbered from 0 again.
 
         Raises JournalError if writing fails. The current epoch then continues.
         """

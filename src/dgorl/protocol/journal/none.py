@@ -12,7 +12,7 @@ from random import SystemRandom
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.journal.file import make_folder
 from dgorl.protocol.journal.journal import Journal
-from dgorl.protocol.journal.schema import JournalError
+from dgorl.protocol.journal.schema import JournalError, SensorRecord
 
 DISK_ERRORS = {errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO}
 """The operating system errors of a disk that is full, broken, or read-only after a fault."""
@@ -53,6 +53,10 @@ class NoJournal(Journal):
 
     def set_robots(self, robots: tuple[str, ...]) -> None:
         """Do nothing, because the team's robots cannot be recorded without a file."""
+
+    def set_sensors(self, sensors: SensorRecord) -> None:
+        """Keep the record of the robot's sensors in memory only."""
+        self.sensors = sensors
 
     def renew(self) -> None:
         """Raise the disk's JournalError, because the start of a new run of the robot cannot be recorded."""

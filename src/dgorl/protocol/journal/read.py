@@ -12,12 +12,22 @@ import msgspec
 
 from dgorl.errors import LogError
 from dgorl.measurements import valid_name
+from dgorl.motion.faults import SensorFault
 from dgorl.protocol.bundles.bundle import Bundle, Name
 from dgorl.protocol.bundles.envelope import Rejected
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.wire import content, peek, unwrap_bundle
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile
-from dgorl.protocol.journal.schema import LARGEST_BUNDLE, JournalError, Kind, Run, connect, facts_of, read_run
+from dgorl.protocol.journal.schema import (
+    LARGEST_BUNDLE,
+    JournalError,
+    Kind,
+    Run,
+    connect,
+    facts_of,
+    read_run,
+    sensors_of,
+)
 
 
 @dataclass(frozen=True)
@@ -42,6 +52,7 @@ class Contents:
 
     ``runs`` has one item per start of the agent. ``bundles`` holds all measurement bundles, including those that the
     estimator never received. ``dropped`` is the number of old entries that were deleted to save space.
+    ``faults`` are those that the agent found in its own sensors.
     """
 
     path: Path
@@ -50,6 +61,7 @@ class Contents:
     runs: tuple[RecordedRun, ...]
     bundles: Mapping[Name, Bundle]
     dropped: int
+    faults: tuple[SensorFault, ...] = ()
 
 
 def contents(path: str | Path) -> Contents:
@@ -116,7 +128,8 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
             by_name.setdefault(record.entry.name, _decode(record.entry.data, roster))
         except Rejected as error:
             raise LogError(path, None, f"a pending entry cannot be read: {error}") from error
-    return Contents(path, team, robot, tuple(RecordedRun(run, tuple(ticks)) for run, ticks in runs), by_name, dropped)
+    recorded = tuple(RecordedRun(run, tuple(ticks)) for run, ticks in runs)
+    return Contents(path, team, robot, recorded, by_name, dropped, sensors_of(facts).faults)
 
 
 def _decode(data: bytes, roster: Roster) -> Bundle:

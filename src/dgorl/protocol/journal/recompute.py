@@ -17,7 +17,7 @@ from dgorl.times import checkpoint_due
 
 
 def names_by_epoch(names: Iterable[Name]) -> dict[tuple[str, int], Ranges]:
-    """Group the sequence numbers of measurement bundles by robot and epoch (one run of that robot's odometry)."""
+    """Group the sequence numbers of measurement bundles by robot and epoch."""
     found: dict[tuple[str, int], Ranges] = {}
     for robot, epoch, sequence in names:
         found.setdefault((robot, epoch), Ranges()).add(sequence)

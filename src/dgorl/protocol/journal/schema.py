@@ -10,7 +10,8 @@ from __future__ import annotations
 import re
 import sqlite3
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from pathlib import Path
 from typing import Any
@@ -19,7 +20,9 @@ from urllib.parse import quote
 import msgspec
 
 from dgorl.errors import DgorlError
+from dgorl.estimator.sensors.gyro import GyroMemory
 from dgorl.measurements import RelativePose
+from dgorl.motion.faults import SensorFault
 from dgorl.protocol.bundles.bundle import Ranges
 from dgorl.protocol.releases import without_released_defaults
 
@@ -91,6 +94,22 @@ def read_run(body: bytes) -> Run:
     if run.version == 1:
         return replace(run, settings=without_released_defaults(run.settings), version=VERSION)
     return run
+
+
+@dataclass(frozen=True)
+class SensorRecord:
+    """What an agent has found out about its own sensors. The table ``facts`` holds it as JSON under ``sensors``."""
+
+    gyro: GyroMemory = field(default_factory=GyroMemory)
+    faults: tuple[SensorFault, ...] = ()
+
+
+def sensors_of(facts: Mapping[str, str]) -> SensorRecord:
+    """Return the record of the robot's sensors, which is empty if the journal has none or a damaged one."""
+    with suppress(msgspec.MsgspecError, TypeError):
+        record = msgspec.json.decode(facts.get("sensors", "{}"), type=SensorRecord)
+        return record if record.gyro.scale else SensorRecord()
+    return SensorRecord()
 
 
 class JournalError(DgorlError):
@@ -179,7 +198,7 @@ def data_column(accepted: Held) -> str:
 
 
 def read_data_column(data: str) -> dict[tuple[str, int], Ranges]:
-    """Parse a list of measurement bundles into their sequence numbers, grouped by robot and run (epoch).
+    """Parse a list of measurement bundles into their sequence numbers, grouped by robot and epoch.
 
     The list consists of ``robot:epoch.FIRST-LAST`` items. Raises JournalError if it is malformed.
     """

@@ -57,7 +57,7 @@ def test_odometry_can_be_a_twist(tmp_path: Path, kind: str, path: str) -> None:
     sensor = sensor_for(tmp_path, "/r1/odom", kind := f"geometry_msgs/msg/{kind}")
     twist = message(TYPES, kind, {f"{path}.linear.x": 0.5, f"{path}.angular.z": 0.1})
     (step,) = lines(sensor, twist) + lines(sensor, twist, STAMP + 10**8)
-    assert (step["type"], step["v"], step["omega"]) == ("odometry", 0.5, 0.1)
+    assert (step["dx"], step["dy"], step["dtheta"]) == pytest.approx((0.05, 0.00025, 0.01), abs=1e-6)
 
 
 def test_ned_odometry_is_converted(tmp_path: Path) -> None:

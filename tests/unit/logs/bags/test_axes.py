@@ -11,12 +11,7 @@ from scipy.spatial.transform import Rotation
 
 from dgorl import se2
 from dgorl.errors import LogError
-from dgorl.logs.bags.bag import open_bag
-from dgorl.logs.bags.harvest import ExtractedData, message_callbacks
-from dgorl.logs.bags.mapping import BagMap, PoseSource, Robot
-from dgorl.logs.bags.poses import displacements
-from dgorl.logs.log import Log
-from tests.support.bags.team import assert_true_steps, odometry, pose, read, record, spatial, transform, write
+from tests.support.bags.team import assert_true_steps, odometry, pose, read, record, spatial, transform
 
 NED, FRD = [[0, 1, 0], [1, 0, 0], [0, 0, -1]], np.diag([1, -1, -1])
 OPTICAL, LOAM = [[0, 0, 1], [-1, 0, 0], [0, -1, 0]], [[0, 0, 1], [1, 0, 0], [0, 1, 0]]
@@ -70,20 +65,3 @@ def test_ambiguous_ground_truth_is_reported_and_does_not_stop_the_run(tmp_path: 
     log = read(tmp_path, odometry(["ugv1"]) + truth)
     assert not log.truth
     assert "Set `axes`" in log.unread["/mocap/ugv1"]
-
-
-def test_messages_that_arrive_one_at_a_time_are_converted_and_screened(tmp_path: Path) -> None:
-    """The ROS 2 node reads poses this way. Tracking is lost for ten steps and restarts near the origin."""
-
-    def values(k: int) -> dict[str, float]:
-        return {} if 30 <= k < 40 else spatial(pose(k if k < 30 else k - 39.5), FRD, FRD)
-
-    messages, extracted = odometry(["ugv1"], values, frames=("odom_ned", "base_link_frd")), ExtractedData()
-    with open_bag(write(tmp_path / "bag", messages)) as bag:
-        (callback,) = message_callbacks(
-            bag, BagMap(tmp_path, {"ugv1": Robot(PoseSource("/ugv1/odom"))}, ()), extracted
-        )["/ugv1/odom"]
-    for one in messages:
-        callback(one.message, one.log)
-    steps = tuple(displacements("ugv1", extracted.odometry["ugv1"], extracted.skipped, even=False))
-    assert_true_steps(Log(tmp_path, ("ugv1",), steps), count=29 + 19)

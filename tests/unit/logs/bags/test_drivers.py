@@ -73,7 +73,7 @@ def test_nooploop(tmp_path: Path, bag_format: Format) -> None:
     log = read(tmp_path, messages, kinds, bag_format=bag_format)
     assert ranges(log) == [("uav1", "uav2", 2.77, None), ("uav2", "uav1", 2.75, None)]
     assert log.skipped == {
-        "ID 9, which belongs to no robot, on /uav1/nodeframe3": 1,
+        "ID 9, which belongs to no robot, on /uav1/nodeframe3 (list an anchor under `beacons`)": 1,
         "zero range on /uav2/nodeframe3": 1,
     }
     assert any("topics without timestamps: /uav1/nodeframe3, /uav2/nodeframe3" in note for note in log.notes)

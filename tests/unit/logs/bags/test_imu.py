@@ -8,8 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from dgorl.errors import LogError
-from dgorl.logs.bags.imu import averaged
+from dgorl.logs.bags.imu import Averager
 from dgorl.logs.log import Log
 from dgorl.measurements import YawRate
 from tests.support.bags.recorder import Recorded
@@ -57,21 +56,23 @@ def test_the_map_gives_the_mounting_and_the_odometry_type(tmp_path: Path) -> Non
     assert log.settings().odometry == {"ugv1": "skid_steer"}
 
 
-def test_a_gyro_that_contradicts_the_odometry_is_refused_with_the_key_to_set(tmp_path: Path) -> None:
-    with pytest.raises(LogError, match=r"opposite directions.*`axes`"):
-        read(tmp_path, imu("z", -TURN_RATE, 9.8))
+def test_a_gyro_that_contradicts_the_odometry_is_reported_with_the_key_to_set(tmp_path: Path) -> None:
+    (fault,) = read(tmp_path, imu("z", -TURN_RATE, 9.8)).faults
+    assert "opposite direction" in fault.what
+    assert "`axes: frd`" in fault.advice
 
 
 @pytest.mark.parametrize("rate", [0.0, 0.01])
 def test_a_gyro_that_does_not_follow_the_robot_is_reported_and_left_out(tmp_path: Path, rate: float) -> None:
     log = read(tmp_path, imu("z", rate))
     assert not any(isinstance(m, YawRate) for m in log.measurements)
-    assert "/ugv1/imu/data" in log.unread
+    assert [(fault.robot, fault.sensor) for fault in log.faults] == [("ugv1", "gyro")]
 
 
 def test_averaging_a_fast_gyro_preserves_the_integrated_angle() -> None:
     stamps = np.arange(400) / 400
-    samples = averaged([YawRate("r1", t, t) for t in stamps.tolist()])
-    assert len(samples) == 50
-    durations = np.diff([*(m.stamp for m in samples), 1.0])
-    assert durations @ [m.yaw_rate for m in samples] == pytest.approx(stamps.mean())
+    averager = Averager()
+    samples = [mean for t in [*stamps.tolist(), 1.0, 1.0025] for mean in averager.add(YawRate("r1", t, t))]
+    assert len(samples) == 51
+    durations = np.diff([*(m.stamp for m in samples), 1.0025])
+    assert durations @ [m.yaw_rate for m in samples] == pytest.approx(np.arange(401).sum() / 400**2)

@@ -49,7 +49,9 @@ def test_nooploop_anchors_may_share_ids_with_tags(tmp_path: Path) -> None:
             messages.append(Recorded(f"/{robot}/nlink", team.stamp(k), frame))
     log = read(tmp_path, odometry() + messages)
     assert_whole_team(log)
-    assert log.skipped["ID anchor_2, which belongs to no robot, on /ugv1/nlink"] == COUNT
+    assert (
+        log.skipped["ID anchor_2, which belongs to no robot, on /ugv1/nlink (list an anchor under `beacons`)"] == COUNT
+    )
 
 
 def test_anchors_in_topic_names_may_share_ids_with_tags(tmp_path: Path) -> None:

@@ -12,7 +12,7 @@ from dgorl.logs.bags.guess.tags import assign_tags, id_pairs
 from dgorl.logs.bags.mapping import MeasurementRule
 from dgorl.logs.bags.message_types import RANGE
 from dgorl.logs.bags.naming import robot_in_topic, robots_by_number
-from dgorl.logs.bags.readings import ANCHOR, plain_id
+from dgorl.logs.bags.readings import ANCHOR, beacon_ids, plain_id
 
 RADIO = re.compile(r"uwb|dwm|decawave|qorvo|nooploop|linktrack|pozyx|anchor|(?<![a-z])tag", re.IGNORECASE)
 OBSTACLE = re.compile(
@@ -30,6 +30,7 @@ def guess_ranges(
     bag: Bag,
     shapes: Mapping[str, MeasurementRule],
     robots: Sequence[str],
+    beacons: Collection[str],
     questions: list[str],
     passed_over: dict[str, str],
 ) -> tuple[list[MeasurementRule], Mapping[str, tuple[str, ...]]]:
@@ -39,13 +40,14 @@ def guess_ranges(
     are added to ``questions``, and unused topics are added to ``passed_over`` with the reason.
     """
     rules: dict[str, MeasurementRule] = {}
+    members = [*robots, *beacons]
     for topic, shape in shapes.items():
-        rule, sender = replace(shape, topic=topic), robot_in_topic(topic, robots)
+        rule, sender = replace(shape, topic=topic), robot_in_topic(topic, robots) or robot_in_topic(topic, beacons)
         if bag.topics[topic].type == RANGE:
             messages = [sample.message for sample in bag.sample([topic])[topic]]
-            if _is_obstacle_sensor(topic, messages[0], robots):
+            if _is_obstacle_sensor(topic, messages[0], members):
                 continue
-            rule = _with_ends(rule, messages, robots)
+            rule = _with_ends(rule, messages, members)
         elif rule.of is None:
             rule = replace(rule, of=sender)
         if rule.of is None and "{from}" not in rule.topic:
@@ -53,14 +55,15 @@ def guess_ranges(
                 passed_over[topic] = "it is unclear which two robots its ranges connect; give `from` and `to` in a map"
         else:
             rules[topic] = rule
-    rules = _with_anchor_roles(bag, _without_sensor_arrays(rules, robots))
-    tags = assign_tags(bag, rules, robots)
+    rules = _with_anchor_roles(bag, _without_sensor_arrays(rules, robots), beacons)
+    tags = assign_tags(bag, rules, robots, beacons)
     if tags.strangers and tags.robots_without_id:
         questions.append(
             f"it is unclear which robots the radio IDs {', '.join(tags.strangers)} belong to "
-            f"(robots without an ID: {', '.join(tags.robots_without_id)}); list them under `tags`"
+            f"(robots without an ID: {', '.join(tags.robots_without_id)}); list them under `tags`, "
+            "or under `beacons` if they are anchors"
         )
-    known = {*map(plain_id, robots), *(tag for own in tags.robots.values() for tag in own)}
+    known = {*map(plain_id, robots), *beacon_ids(beacons), *(tag for own in tags.robots.values() for tag in own)}
     final: dict[str, MeasurementRule] = {}
     for topic, rule in rules.items():
         # A pattern must not catch other topics, or topics whose radios have other roles.
@@ -127,10 +130,12 @@ def _without_sensor_arrays(rules: Mapping[str, MeasurementRule], robots: Collect
     return {topic: rule for topic, rule in rules.items() if rule.topic not in arrays}
 
 
-def _with_anchor_roles(bag: Bag, rules: Mapping[str, MeasurementRule]) -> dict[str, MeasurementRule]:
+def _with_anchor_roles(
+    bag: Bag, rules: Mapping[str, MeasurementRule], beacons: Collection[str]
+) -> dict[str, MeasurementRule]:
     """Mark which radio is a UWB anchor in each rule for reading ranges, if anchors and mobile radios share ID numbers.
 
-    A range from an ID to the same ID shows that they do.
+    A range from an ID to the same ID shows that they do, and so does a beacon with a name such as ``anchor_1``.
     """
 
     def is_numbered_separately(topic: str, rule: MeasurementRule) -> bool:
@@ -146,4 +151,6 @@ def _with_anchor_roles(bag: Bag, rules: Mapping[str, MeasurementRule]) -> dict[s
         if rule.to_role is None
     }
     marked = {topic: rule for topic, rule in marked.items() if rule != rules[topic]}
-    return {**rules, **(marked if any(is_numbered_separately(topic, rules[topic]) for topic in marked) else {})}
+    has_roles = any(name.startswith(f"{ANCHOR}_") for name in beacons)
+    has_roles = has_roles or any(is_numbered_separately(topic, rules[topic]) for topic in marked)
+    return {**rules, **(marked if has_roles else {})}

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from dgorl.logs.bags.bag import Bag
 from dgorl.logs.bags.fields import Field, field, fields_of
 from dgorl.logs.bags.mapping import MeasurementRule
 from dgorl.logs.bags.naming import robot_in_topic, robots_by_number
-from dgorl.logs.bags.readings import ANCHOR, plain_id, rows, with_role
+from dgorl.logs.bags.readings import ANCHOR, beacon_ids, plain_id, rows, with_role
 
 
 class Tags(NamedTuple):
@@ -21,7 +21,9 @@ class Tags(NamedTuple):
     robots_without_id: tuple[str, ...]
 
 
-def assign_tags(bag: Bag, rules: Mapping[str, MeasurementRule], robots: Sequence[str]) -> Tags:
+def assign_tags(
+    bag: Bag, rules: Mapping[str, MeasurementRule], robots: Sequence[str], beacons: Collection[str]
+) -> Tags:
     """Assign the radio IDs in each topic's measurements to robots, where the bag shows which robot owns an ID."""
     senders: dict[str, set[str]] = defaultdict(set)
     for topic, rule in rules.items():
@@ -29,13 +31,13 @@ def assign_tags(bag: Bag, rules: Mapping[str, MeasurementRule], robots: Sequence
         for of, to in id_pairs(bag, topic, rule):
             senders[of] |= {sender} if sender else set()
             senders[to] |= set()
-    ids = sorted(set(senders) - set(map(plain_id, robots)) - {""}, key=lambda i: (len(i), i))
+    ids = sorted(set(senders) - set(map(plain_id, (*robots, *beacons))) - {""}, key=lambda i: (len(i), i))
     owner = {i: next(iter(senders[i])) for i in ids if len(senders[i]) == 1}
     numbers = robots_by_number(robots)
     owner |= {i: numbers[i] for i in ids if i not in owner and i in numbers and numbers[i] not in owner.values()}
     without_id = [robot for robot in robots if robot not in owner.values()]
-    rest = [i for i in ids if i not in owner]
-    if len(robots) == len(ids) == 2 and len(rest) == len(without_id):
+    rest = [i for i in ids if i not in owner and i not in beacon_ids(beacons)]
+    if len(robots) == len(ids) == 2 and not beacons and len(rest) == len(without_id):
         owner |= dict(zip(rest, without_id, strict=True))  # A range between two robots is the same either way.
         rest, without_id = [], []
     by_robot = {robot: tuple(i for i in ids if owner.get(i) == robot) for robot in robots}

@@ -12,6 +12,8 @@ from types import ModuleType
 from typing import BinaryIO
 
 ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"
+_LONGEST_NUMBER_BYTES = 8
+"""An intact file may end with a number, and so with this many zeros."""
 
 
 @dataclass(eq=False)
@@ -71,8 +73,9 @@ class ChunkedFile(StorageFile):
     def __init__(self, path: Path) -> None:
         super().__init__(path)
         self._chunks: list[Chunk] = []
-        self._size = path.stat().st_size
+        self._file_size = path.stat().st_size
         with path.open("rb") as file:
+            self._size = _written_size(file, self._file_size)
             self._scan(file)
             self._complete_index(file)
 
@@ -107,8 +110,8 @@ class ChunkedFile(StorageFile):
                     for key, time, _ in self._messages(file, chunk):
                         counts[key] = counts.get(key, 0) + 1
                         self._cover(time, time)
-                except Exception:  # Each decompressor has its own exception type.
-                    if not is_last_before_cut:
+                except Exception as error:  # Each decompressor has its own exception type.
+                    if not is_last_before_cut or isinstance(error, ImportError):
                         raise
                 chunk.counts = counts
             for key, count in chunk.counts.items():
@@ -117,11 +120,21 @@ class ChunkedFile(StorageFile):
     def _note_cut(self, offset: int, tool: str) -> None:
         """Record that the file was not closed, and that its readable part ends at ``offset``."""
         self.damage = "the recording was not closed, so it may end early; all complete chunks were read"
-        if offset < self._size:
+        if offset < self._file_size:
             self.damage = (
-                f"the recording is cut off; all complete chunks were read, but the last {self._size - offset:,} bytes "
-                f"were not (`{tool}` may recover some of them)"
+                f"the recording is cut off; all complete chunks were read, but the last {self._file_size - offset:,} "
+                f"bytes were not (`{tool}` may recover some of them)"
             )
+
+
+def _written_size(file: BinaryIO, size: int) -> int:
+    """Return the size of a file without the zeros that stand for data that had not reached the disk at a power cut."""
+    end, content = size, b""
+    while end and not content:
+        start = file.seek(max(end - (1 << 20), 0))
+        content = file.read(end - start).rstrip(b"\0")
+        end = start + len(content)
+    return end if size - end > _LONGEST_NUMBER_BYTES else size
 
 
 def zstd() -> ModuleType:

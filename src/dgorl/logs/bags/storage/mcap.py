@@ -39,7 +39,7 @@ class McapFile(ChunkedFile):
             end = offset + _RECORD.size + size
             if op == _FOOTER:
                 return
-            if not op or end > self._size:  # A loss of power can leave zeros at the end of a file.
+            if not op or end > self._size:
                 break
             if op == _MESSAGE:
                 if block is None or block.size > _BLOCK_BYTES:

@@ -86,6 +86,7 @@ class Report {
     const sensors = (summary.measurements ?? []).join(" + ");
     $("about").textContent = [`${robots.length} robots`, duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
     showFigures(summary);
+    showFaults(summary.faults ?? []);
     showClaims(summary.claims);
     showLosses(summary, losses, robots);
     const { configuration, versions } = summary;

@@ -1,0 +1,70 @@
+"""Checks a live robot's own sensors, and keeps the results in its journal."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator
+from dataclasses import replace
+from math import inf
+
+from dgorl.configuration import Configuration
+from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory
+from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.measurements import Bearing, Measurement
+from dgorl.motion.faults import SensorFault
+from dgorl.motion.gyro_check import Context
+from dgorl.motion.mirrored_bearings import mirrored_bearings
+from dgorl.motion.witness import CollectedData
+from dgorl.protocol.bundles.bundle import Sealed
+from dgorl.protocol.bundles.wire import reopen
+from dgorl.protocol.journal.journal import Journal
+from dgorl.protocol.journal.schema import SensorRecord
+
+KEPT_S, MOST_BUNDLES = 30.0, 4096
+"""The checks look at the bundles of this many seconds, and at no more than this number."""
+BIAS_STEP = 5e-4
+"""The gyro's bias is stored again once it has changed by this many rad/s, which spares the disk."""
+
+
+class OwnSensors:
+    """The checks of one robot's sensors. ``gyro`` continues from what the journal knows."""
+
+    def __init__(self, robot: str, configuration: Configuration, journal: Journal) -> None:
+        self._robot, self._configuration, self._journal = robot, configuration, journal
+        self._bundles: deque[tuple[float, str, bytes]] = deque(maxlen=MOST_BUNDLES)
+        self._bearing_faults: list[SensorFault] = []
+        self._check_bearings_at = inf
+        context = Context(motion_settings(configuration, robot), lambda: CollectedData(configuration, self._recent()))
+        self.gyro = GyroFusion(context, journal.sensors.gyro)
+
+    @property
+    def faults(self) -> tuple[SensorFault, ...]:
+        """The faults that have been found."""
+        return (*self.gyro.state.faults(self._robot), *self._bearing_faults)
+
+    def note(self, sealed: Sealed, now: float) -> None:
+        """Keep a bundle of any robot as evidence. It stays encoded, because it is rarely needed."""
+        self._bundles.append((now, sealed.bundle.robot, sealed.data))
+        while self._bundles[0][0] < now - KEPT_S:
+            self._bundles.popleft()
+        if sealed.bundle.robot != self._robot or self._bearing_faults:
+            return
+        if now >= self._check_bearings_at:
+            self._check_bearings_at, action = inf, "they are used as they are, so the estimates may be wrong"
+            self._bearing_faults += mirrored_bearings(self._recent(self._robot), self._configuration.bearings, action)
+        elif any(isinstance(m, Bearing) for m in sealed.bundle.readings):
+            self._check_bearings_at = min(self._check_bearings_at, now + KEPT_S)
+
+    def save(self) -> None:
+        """Write the gyro's bias and the faults to the journal if they have changed. Raises JournalError."""
+        old, gyro, faults = self._journal.sensors, GyroMemory.of(self.gyro.state), self.faults
+        is_same = abs(gyro.bias - old.gyro.bias) < BIAS_STEP and replace(gyro, bias=old.gyro.bias) == old.gyro
+        known = {fault.kind for fault in old.faults}
+        new = tuple(fault for fault in faults if fault.kind not in known)
+        if new or not is_same:
+            self._journal.set_sensors(SensorRecord(gyro, (*old.faults, *new)))
+
+    def _recent(self, robot: str | None = None) -> Iterator[Measurement]:
+        for _, author, data in self._bundles:
+            if robot in (None, author):
+                yield from reopen(data).bundle.measurements

@@ -1,0 +1,68 @@
+"""Runs the checks of ``dgorl.motion`` ahead over a whole recording, so that a correction applies from its start."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections import Counter
+from collections.abc import Collection
+from dataclasses import replace
+from functools import cache
+from math import inf
+
+from dgorl.configuration import Configuration
+from dgorl.estimator.sensors.gyro import GyroFusion
+from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.logs.log import Log
+from dgorl.measurements import Measurement, Movement, YawRate
+from dgorl.motion.gyro_check import Context
+from dgorl.motion.mirrored_bearings import mirrored_bearings
+from dgorl.motion.witness import CollectedData
+
+
+def with_checked_sensors(
+    log: Log, configuration: Configuration, assumed_mountings: Collection[str] = ()
+) -> tuple[Log, dict[str, float]]:
+    """Return the log with its gyros corrected and its faults listed, and the gyro scales that held for all of it.
+
+    A scale of 0 means that the gyro is not used. ``assumed_mountings`` names the robots for which nothing showed which
+    axis of the gyro points up.
+    """
+    team = cache(lambda: CollectedData(configuration, log.measurements))
+    fusions = {
+        robot: GyroFusion(Context(motion_settings(configuration, robot), team, robot in assumed_mountings))
+        for robot in sorted({m.robot for m in log.measurements if isinstance(m, YawRate)})
+    }
+    scales = {robot: [(-inf, 1.0)] for robot in fusions}
+    for m in log.measurements if fusions else ():
+        if isinstance(m, YawRate):
+            fusions[m.robot].add(m)
+        elif isinstance(m, Movement) and m.robot in fusions:
+            fusions[m.robot].fuse(m)
+            check = fusions[m.robot].state.check
+            if check.scale != scales[m.robot][-1][1]:
+                scales[m.robot] = [
+                    *(old for old in scales[m.robot] if old[0] < check.since),
+                    (check.since, check.scale),
+                ]
+    for robot, fusion in fusions.items():
+        if fusion.state.stuck is not None and not fusion.state.run.changes:
+            scales[robot] = [(-inf, 0.0)]
+    skipped, kept = Counter(log.skipped), list[Measurement]()
+    for m in log.measurements:
+        if isinstance(m, YawRate):
+            scale = scales[m.robot][bisect_right(scales[m.robot], (m.stamp, inf)) - 1][1]
+            if not scale:
+                skipped[f"sample of the faulty gyro of {m.robot}"] += 1
+            else:
+                kept.append(m if scale == 1.0 else replace(m, yaw_rate=scale * m.yaw_rate))
+        else:
+            kept.append(m)
+    faults = [*log.faults, *(fault for robot, fusion in fusions.items() for fault in fusion.state.faults(robot))]
+    settings = dict(log.configuration)
+    if mirrored := list(mirrored_bearings(kept, configuration.bearings, "only their left or right side is used")):
+        declared = configuration.bearings.mirrored
+        names = [*(declared if isinstance(declared, tuple) else ()), *(fault.robot for fault in mirrored)]
+        settings["bearings"] = {**(settings.get("bearings") or {}), "mirrored": names}
+    changes = {"measurements": tuple(kept), "skipped": dict(skipped), "configuration": settings}
+    checked = replace(log, **changes, faults=(*faults, *mirrored)) if faults or mirrored or skipped else log  # type: ignore[arg-type]
+    return checked, {robot: own[0][1] for robot, own in scales.items() if len(own) == 1}
