@@ -85,6 +85,17 @@ void bind_adders(nb::class_<Graph>& graph) {
       .def("add_odometry", &add_odometry, "i"_a, "j"_a, "delta"_a, "information"_a)
       .def("add_ranges", &add_ranges, "i"_a, "j"_a, "at_i"_a, "at_j"_a, "height"_a, "range"_a, "sigma"_a,
            "kernel"_a = none, "width"_a = 1.0)
+      .def(
+          "judge_stretches",
+          [](Graph& self, nb::handle rows) { self.judge_stretches(RowArgument<3>("stretches", rows)); },
+          "stretches"_a)
+      .def(
+          "nlos_probabilities",
+          [](const Graph& self, nb::handle poses, std::size_t group) {
+            return to_numpy(
+                self.nlos_probabilities(group, self.poses(RowArgument<3>("poses", poses), "poses").data()));
+          },
+          "poses"_a, "group"_a)
       .def("add_rssi", &add_rssi, "i"_a, "j"_a, "at_i"_a, "at_j"_a, "height"_a, "rssi"_a, "rssi_at_1m"_a,
            "exponent"_a, "sigma"_a, "kernel"_a = none, "width"_a = 1.0)
       .def("add_bearings", &add_bearings, "observer"_a, "target"_a, "at_observer"_a, "at_target"_a,

@@ -9,6 +9,7 @@
 #include "dgorl/solver/covariance.hpp"
 #include "dgorl/solver/evidence.hpp"
 #include "dgorl/solver/marginalize.hpp"
+#include "dgorl/solver/noise_evidence.hpp"
 #include "dgorl/solver/optimize.hpp"
 #include "dgorl/solver/sides.hpp"
 
@@ -222,6 +223,14 @@ nb::tuple log_dets(const Graph& graph, nb::handle poses, std::int64_t slot) {
   return nb::make_tuple(whole, before);
 }
 
+nb::object noise_evidence(const Graph& graph, nb::handle poses, nb::handle i, nb::handle j,
+                          nb::handle factors) {
+  const RowArgument<3> at("poses", poses, graph.layout().poses());
+  return to_numpy(odometry_noise_evidence(
+      graph, graph.poses(at, "poses").data(), checked_selection(graph.layout(), IndexArgument("i", i), "i"),
+      checked_selection(graph.layout(), IndexArgument("j", j), "j"), RowArgument<3>("factors", factors)));
+}
+
 nb::list residuals(const Graph& graph, nb::handle poses) {
   const RowArgument<3> at("poses", poses, graph.layout().poses());
   nb::list out;
@@ -252,6 +261,7 @@ nb::object chain_poses(nb::handle start, nb::handle deltas) {
 void bind_adders(nb::class_<Graph>& graph);
 void bind_store(nb::module_& m);
 void bind_window(nb::module_& m);
+void bind_tracking(nb::module_& m);
 void bind_candidates(nb::module_& m);
 void bind_poses(nb::module_& m);
 void bind_parameter_sums(nb::module_& m);
@@ -303,6 +313,7 @@ void bind(nb::module_& m) {
       .def("costs", &costs, "poses"_a)
       .def("evidence", &evidence_of, "poses"_a, "select"_a, "soft"_a, "information"_a)
       .def("log_dets", &log_dets, "poses"_a, "slot"_a)
+      .def("odometry_noise_evidence", &noise_evidence, "poses"_a, "i"_a, "j"_a, "factors"_a)
       .def("residuals", &residuals, "poses"_a)
       .def("derivatives", &derivatives, "poses"_a, "group"_a)
       .def("covariance", &covariance, "poses"_a, "select"_a)
@@ -318,6 +329,7 @@ void bind(nb::module_& m) {
   bind_segments(m);
   bind_store(m);
   bind_window(m);
+  bind_tracking(m);
   m.def("chain", &chain_poses, "start"_a, "deltas"_a);
 }
 

@@ -48,11 +48,8 @@ nb::object odometry(const std::vector<SegmentPtr>& segments, const std::vector<s
       throw std::invalid_argument("first, last: must be keyframes of the segment");
     for (std::int64_t at = first[k]; at < last[k]; ++at) {
       const KeyframeInterval& interval = segments[k]->interval(at);
-      const Vector3 motion = calibration.is_none()
-                                 ? interval.delta
-                                 : calibrations[k]
-                                       .with_turn_from(interval.gyro)
-                                       .corrected_motion(interval.delta, 1.0 / kKeyframesPerSecond);
+      const Vector3 motion =
+          calibration.is_none() ? interval.delta : segments[k]->corrected_motion(at, calibrations[k]);
       delta.insert(delta.end(), motion.data(), motion.data() + 3);
       const Matrix3 known = factors.empty() ? interval.information : interval.information_with(factors[k]);
       information.insert(information.end(), known.data(), known.data() + 9);
@@ -101,6 +98,7 @@ void bind_segments(nb::module_& m) {
       .def_ro("begin", &Segment::begin)
       .def_ro("epoch", &Segment::epoch)
       .def_rw("number", &Segment::number)
+      .def_rw("rested_at", &Segment::rested_at)
       .def_prop_ro("first", &Segment::first)
       .def_prop_ro("last", &Segment::last)
       .def_prop_ro("end", &Segment::end)

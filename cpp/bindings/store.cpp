@@ -30,17 +30,19 @@ nb::object name_of(const std::string& bytes) {
   return nb::steal(name);
 }
 
-// Parses a tuple that begins with the timestamp, both robot names, the value, sigma and both antennas.
+// Parses a tuple that begins with the timestamp, both robot names, the value, sigma, both antennas and the
+// probability of NLOS.
 Measurement measurement_of(Table& table, nb::handle row) {
-  if (!nb::isinstance<nb::tuple>(row) || nb::len(row) < 7)
-    throw std::invalid_argument("measurements: must be tuples of at least seven fields");
+  if (!nb::isinstance<nb::tuple>(row) || nb::len(row) < 8)
+    throw std::invalid_argument("measurements: must be tuples of at least eight fields");
   const auto fields = nb::borrow<nb::tuple>(row);
   const auto end = [&](int k) {
     return End{table.number(bytes_of(fields[1 + k])), nb::cast<int>(fields[5 + k])};
   };
-  const Measurement out{nb::cast<double>(fields[0]), nb::cast<double>(fields[3]), nb::cast<double>(fields[4]),
-                        end(0), end(1)};
-  if (!std::isfinite(out.stamp + out.value + out.sigma))
+  const Measurement out{
+      nb::cast<double>(fields[0]), nb::cast<double>(fields[3]), nb::cast<double>(fields[4]), end(0), end(1),
+      nb::cast<double>(fields[7])};
+  if (!std::isfinite(out.stamp + out.value + out.sigma + out.nlos))
     throw std::invalid_argument("measurements: must be finite");
   return out;
 }
@@ -57,7 +59,7 @@ nb::list tuples(const Table& table, double low, double high) {
   for (auto [r, last] = table.between(low, high); r != last; ++r)
     out.append(nb::make_tuple(r->stamp, name_of(table.names()[r->a.robot]),
                               name_of(table.names()[r->b.robot]), r->value, r->sigma, r->a.antenna,
-                              r->b.antenna));
+                              r->b.antenna, r->nlos));
   return out;
 }
 

@@ -1,13 +1,11 @@
-// Bindings of components (sets of robots that are localized together), their sliding windows and their
-// updates.
+// Bindings of components (sets of robots that are localized together), and of their sliding windows.
 #include <nanobind/stl/array.h>
 #include <nanobind/stl/shared_ptr.h>
 #include <nanobind/stl/string.h>
-#include <nanobind/stl/unique_ptr.h>
 #include <nanobind/stl/vector.h>
 
 #include "arguments.hpp"
-#include "dgorl/solver/optimize.hpp"
+#include "builder.hpp"
 #include "dgorl/window/calibration_derivatives.hpp"
 #include "dgorl/window/close_passes.hpp"
 #include "dgorl/window/directions.hpp"
@@ -20,33 +18,30 @@ namespace {
 
 using Triple = std::array<double, 3>;
 
-// Builds a component (see window.hpp). Windows share ownership of it, so it must be complete before the first
-// window is made.
-class Builder {
- public:
-  Builder(bool world, nb::handle motion, std::array<double, 2> radio)
-      : component_(new Component{{}, world, motion_model(motion), radio[0], radio[1]}) {}
+std::vector<Height> heights_of(nb::handle heights) {
+  const RowArgument<3> given("heights", heights);
+  const auto* first = reinterpret_cast<const Height*>(given.data());
+  return {first, first + given.rows()};
+}
 
-  Component& open() {
-    if (component_.use_count() > 1)
-      throw std::invalid_argument("component: must not be changed while a window of it exists");
-    return *component_;
+nb::tuple heights_at(nb::handle heights, nb::handle stamps, double until) {
+  const std::vector<Height> rows = heights_of(heights);
+  const RowArgument<1> at("stamps", stamps);
+  std::vector<double> z, variance;
+  for (nb::ssize_t k = 0; k < at.rows(); ++k) {
+    const Height height = height_at(rows, at.data()[k], until);
+    z.push_back(height.z), variance.push_back(square(height.sigma));
   }
-  Window window(double low, double limit, bool grow) const {
-    if (component_->members.empty()) throw std::invalid_argument("component: must have at least one member");
-    return {component_, low, limit, grow};
-  }
-
- private:
-  std::shared_ptr<Component> component_;
-};
+  return nb::make_tuple(to_numpy(std::move(z)), to_numpy(std::move(variance)));
+}
 
 void add_member(Builder& builder, std::shared_ptr<Segment> segment, std::int64_t first, nb::handle poses,
                 bool is_beacon, nb::handle calibration, const Triple& noise,
-                const std::vector<Triple>& antennas) {
+                const std::vector<Triple>& antennas, nb::handle heights) {
   if (!builder.open().sources.empty())
     throw std::invalid_argument("segment: members must be added before measurements");
-  Member member{std::move(segment), first, {}, is_beacon, {}, {}, {}};
+  Member member{std::move(segment), first, {}, is_beacon, {}, {}, {}, {}};
+  if (!heights.is_none()) member.heights = heights_of(heights);
   const RowArgument<3> given("poses", poses);
   for (nb::ssize_t k = 0; k < given.rows(); ++k) member.poses.emplace_back(given.data() + 3 * k);
   if (!calibration.is_none())
@@ -57,8 +52,8 @@ void add_member(Builder& builder, std::shared_ptr<Segment> segment, std::int64_t
 }
 
 void add_measurements(Builder& builder, std::shared_ptr<Table> table, const std::string& factor, double unit,
-                      int kernel, double width, double scale, nb::handle corrections,
-                      double correlated_share) {
+                      int kernel, double width, double scale, nb::handle corrections, double correlated_share,
+                      double delay) {
   if (factor != "range" && factor != "rssi" && factor != "bearing")
     throw std::invalid_argument("factor: must be range, rssi or bearing");
   const FactorType type = factor == "range"  ? FactorType::kRange
@@ -73,21 +68,48 @@ void add_measurements(Builder& builder, std::shared_ptr<Table> table, const std:
                                     scale,
                                     Square(both.data(), n, n),
                                     Square(both.data() + n * n, n, n),
-                                    correlated_share});
+                                    correlated_share,
+                                    delay});
 }
 
-void add_prior(Builder& builder, std::int64_t keyframe, std::int64_t reference,
-               std::vector<std::int64_t> members, nb::handle relative, nb::handle information,
-               nb::handle gradient) {
-  const auto m = static_cast<nb::ssize_t>(3 * members.size());
-  const Argument<double> z("relative", relative, {m / 3, 3}), h("information", information, {m, m}),
-      g("gradient", gradient, {m});
-  builder.open().priors.push_back({keyframe,
-                                   reference,
-                                   std::move(members),
-                                   {z.data(), z.data() + m},
-                                   {h.data(), h.data() + m * m},
-                                   {g.data(), g.data() + m}});
+void add_link(Builder& builder, std::array<int, 2> members, std::array<double, 2> stamps, const Triple& delta,
+              nb::handle information, bool is_measured) {
+  const auto n = static_cast<int>(builder.open().members.size());
+  if (members[0] < -1 || members[1] < 0 || std::max(members[0], members[1]) >= n)
+    throw std::invalid_argument("members: index out of range");
+  builder.open().links.push_back({members[0], members[1], stamps[0], stamps[1], Vector3(delta.data()),
+                                  Matrix3(Argument<double>("information", information, {3, 3}).data()),
+                                  is_measured});
+}
+
+void leave_out(Builder& builder, nb::handle keys) {
+  const RowArgument<2> given("keys", keys);
+  std::vector<RowKey>& all = builder.open().left_out;
+  for (nb::ssize_t k = 0; k < given.rows(); ++k)
+    all.push_back({given.data()[2 * k], given.data()[2 * k + 1]});
+  if (!std::is_sorted(all.begin(), all.end())) std::sort(all.begin(), all.end());
+}
+
+nb::tuple relative_poses(const Window& window) {
+  const RelativePoses& r = window.relative_poses;
+  if (r.link.empty()) return nb::make_tuple();
+  std::vector<Vector3> delta;
+  std::vector<Matrix3> information;
+  std::vector<std::int64_t> is_measured;
+  for (const std::int64_t k : r.link) {
+    const PoseLink& link = window.component->links[k];
+    delta.push_back(link.delta), information.push_back(link.information),
+        is_measured.push_back(link.is_measured);
+  }
+  return nb::make_tuple(to_numpy(r.i), to_numpy(r.j), to_numpy(r.at_i), to_numpy(r.at_j), to_numpy(delta),
+                        to_numpy(information), to_numpy(std::move(is_measured)));
+}
+
+nb::object reported(const Window& window, std::size_t source) {
+  const Measurements& r = window.measurements.at(source);
+  std::vector<Vector3> out;
+  for (std::size_t k = 0; k < r.key.size(); ++k) out.emplace_back(r.key[k][0], r.key[k][1], r.nlos[k]);
+  return to_numpy(out);
 }
 
 nb::list spans(const Window& window) {
@@ -112,25 +134,45 @@ nb::list discarded(const Window& window, std::size_t source, double since) {
   return out;
 }
 
+nb::tuple count_nlos(const Window& window, std::size_t source) {
+  const Measurements& r = window.measurements.at(source);
+  return nb::make_tuple(r.bursts, r.stamp.size() + r.discarded.size());
+}
+
 nb::tuple bodies(const Window& window, std::size_t source) {
   const Measurements& r = window.measurements.at(source);
   return nb::make_tuple(nb::make_tuple(to_numpy(r.a.body), to_numpy(r.a.twist)),
                         nb::make_tuple(to_numpy(r.b.body), to_numpy(r.b.twist)));
 }
 
-nb::object odometry_derivatives_of(const Window& window, nb::handle errors, nb::handle calibration, int count,
-                                   double step) {
-  const RowArgument<3> rows("errors", errors);
-  const RowArgument<OdometryCalibration::kSize> values("calibration", calibration,
-                                                       static_cast<nb::ssize_t>(window.spans.size()));
-  return to_numpy(odometry_derivatives(window, rows, values, count, step),
-                  {rows.extent(0), 3, static_cast<std::size_t>(count)});
+nb::object odometry_derivatives_of(const Window& window, nb::handle errors) {
+  const std::vector<Member>& members = window.component->members;
+  nb::ssize_t steps = 0;
+  for (std::size_t k = 0; k < members.size(); ++k)
+    steps += members[k].is_beacon ? 0 : window.spans[k].count - 1;
+  const RowArgument<3> rows("errors", errors, steps);
+  const double* error = rows.data();
+  std::vector<double> out;
+  for (std::size_t k = 0; k < members.size(); ++k)
+    for (std::int64_t step = 0; !members[k].is_beacon && step + 1 < window.spans[k].count;
+         ++step, error += 3) {
+      const auto by = motion_derivatives(members[k], window.spans[k].first + step, Vector3(error));
+      for (int axis = 0; axis < 3; ++axis) out.insert(out.end(), by.row(axis).begin(), by.row(axis).end());
+    }
+  return to_numpy(std::move(out), {rows.extent(0), 3, OdometryCalibration::kLag});
 }
 
 nb::object mounting_derivatives_of(const Window& window, std::size_t source, nb::handle jacobians) {
-  const Measurements& measurements = window.measurements.at(source);
-  const RowArgument<6> rows("jacobians", jacobians, static_cast<nb::ssize_t>(measurements.stamp.size()));
-  return to_numpy(mounting_derivatives(window, measurements, rows), {rows.extent(0), 6});
+  const Measurements& r = window.measurements.at(source);
+  const RowArgument<6> rows("jacobians", jacobians, static_cast<nb::ssize_t>(r.stamp.size()));
+  std::vector<double> out;
+  for (std::size_t k = 0; k < r.stamp.size(); ++k)
+    for (int end = 0; end < 2; ++end) {
+      const Vector3 by =
+          mounting_derivatives(window, end ? r.b : r.a, k, Vector3(rows.data() + 6 * k + 3 * end));
+      out.insert(out.end(), by.begin(), by.end());
+    }
+  return to_numpy(std::move(out), {rows.extent(0), 6});
 }
 
 nb::list steps(const Window& window, std::int64_t initial_steps, std::int64_t since) {
@@ -164,37 +206,6 @@ nb::tuple propagate_window(const Window& window, nb::handle optimum, nb::handle 
     subtract_absorbed_noise(window, poses, IndexArgument("external", external), covariance);
   const Team team = propagate_team(window, poses, covariance, now);
   return nb::make_tuple(to_numpy(team.poses), to_numpy(team.covariance));
-}
-
-nb::tuple update(const Builder& builder, double low, double now, nb::handle considered, double tolerance,
-                 int iterations, double since, double sigmas) {
-  const Options options{iterations, tolerance};
-  check(options);
-  Window window = builder.window(low, now, true);
-  std::vector<Pose> poses;
-  Result result;
-  Matrix newest;
-  int outliers;
-  std::unique_ptr<Graph> graph;
-  {
-    const nb::gil_scoped_release unlocked;
-    graph = window.graph();
-    Optimizer optimizer(*graph);
-    poses = graph->poses(rows<3>(window.initial), "poses");
-    result = optimizer.run(poses, options);
-    std::vector<int> select;
-    for (const Window::Span& span : window.spans) select.push_back(static_cast<int>(span.newest()));
-    newest = optimizer.covariance(poses, select);
-    outliers = count_outliers(window, *graph, poses, since, sigmas);
-  }
-  Matrix covariance = newest;
-  add_considered(window, poses, considered, now, covariance);
-  subtract_absorbed_noise(window, poses, {nullptr, 0}, covariance);
-  const Team team = propagate_team(window, poses, covariance, now);
-  return nb::make_tuple(
-      to_numpy(team.poses), to_numpy(team.covariance), std::move(window),
-      nb::make_tuple(to_numpy(poses), result.cost, result.iterations, name(result.reason), to_numpy(newest)),
-      outliers, std::move(graph));
 }
 
 nb::list close_passes_of(const std::vector<std::array<std::int64_t, 3>>& layout, nb::handle poses,
@@ -233,9 +244,12 @@ void bind_window(nb::module_& m) {
                                    to_numpy(w.information));
            })
       .def("measurements", &measurements, "source"_a)
+      .def("relative_poses", &relative_poses)
+      .def("reported", &reported, "source"_a)
       .def("discarded", &discarded, "source"_a, "since"_a)
+      .def("count_nlos", &count_nlos, "source"_a)
       .def("bodies", &bodies, "source"_a)
-      .def("odometry_derivatives", &odometry_derivatives_of, "errors"_a, "calibration"_a, "count"_a, "step"_a)
+      .def("odometry_derivatives", &odometry_derivatives_of, "errors"_a)
       .def("mounting_derivatives", &mounting_derivatives_of, "source"_a, "jacobians"_a)
       .def("steps", &steps, "initial_steps"_a, "since"_a)
       .def("propagate", &propagate_window, "poses"_a, "covariance"_a, "considered"_a.none(),
@@ -243,17 +257,15 @@ void bind_window(nb::module_& m) {
   nb::class_<Builder>(m, "Component")
       .def(nb::init<bool, nb::handle, std::array<double, 2>>(), "world"_a, "motion"_a, "radio"_a)
       .def("add_member", &add_member, "segment"_a, "first"_a, "poses"_a, "is_beacon"_a,
-           "calibration"_a.none(), "noise"_a, "antennas"_a)
+           "calibration"_a.none(), "noise"_a, "antennas"_a, "heights"_a.none() = nb::none())
       .def("add_measurements", &add_measurements, "table"_a, "factor"_a, "unit"_a, "kernel"_a, "width"_a,
-           "scale"_a, "corrections"_a, "correlated_share"_a = 0.0)
-      .def("add_prior", &add_prior, "keyframe"_a, "reference"_a, "members"_a, "relative"_a, "information"_a,
-           "gradient"_a)
+           "scale"_a, "corrections"_a, "correlated_share"_a = 0.0, "delay"_a = 0.0)
+      .def("add_link", &add_link, "members"_a, "stamps"_a, "delta"_a, "information"_a, "is_measured"_a)
+      .def("leave_out", &leave_out, "keys"_a)
       .def(
-          "window",
-          [](const Builder& self, double low, double limit) { return self.window(low, limit, false); },
-          "low"_a, "limit"_a)
-      .def("update", &update, "low"_a, "now"_a, "considered"_a.none(), "tolerance"_a, "iterations"_a,
-           "since"_a, "sigmas"_a);
+          "window", [](const Builder& self, double low, double limit) { return self.window(low, limit); },
+          "low"_a, "limit"_a);
+  m.def("heights_at", &heights_at, "heights"_a, "stamps"_a, "until"_a);
   m.def("find_close_passes", &close_passes_of, "spans"_a, "poses"_a, "oldest"_a, "close"_a);
   m.def("weak_axes", &weak_axes_of, "pose"_a, "covariance"_a, "position"_a, "heading"_a);
 }

@@ -114,6 +114,19 @@ class Graph:
         ``at_i`` and ``at_j`` (M, 2) locate the antennas a and b in the frames of poses i and j. ``height`` (M,) is
         their height difference. ``range`` and ``sigma`` have shape (M,). All values are in meters.
         """
+    def judge_stretches(self, stretches: ArrayLike) -> None:
+        """Replace the kernel of the M ranges that were added last by a hidden Markov model of NLOS.
+
+        Each row of ``stretches`` (M, 3) holds a number for the link, the timestamp and the radio's probability of NLOS.
+        """
+    def nlos_probabilities(self, poses: ArrayLike, group: int) -> _Array:
+        """Return the probability (M,) that each range of a group with stretches is blocked, at ``poses`` (N, 3)."""
+    def odometry_noise_evidence(self, poses: ArrayLike, i: ArrayLike, j: ArrayLike, factors: ArrayLike) -> _Array:
+        """Return the log likelihood (K,) of K noise models of the odometry, with the poses integrated out.
+
+        ``i`` and ``j`` (M,) are the poses of the robots' odometry factors, and ``factors`` (K M, 3) multiplies their
+        variances. Raises Undetermined if the graph does not constrain every pose.
+        """
     def add_rssi(
         self,
         i: ArrayLike,
@@ -315,6 +328,8 @@ class Segment:
     Keyframe k is at k / 2 seconds, and preintegrated odometry connects successive keyframes.
     """
 
+    rested_at: float
+    """The time in seconds at which the robot's gyro first measured its bias at rest, or infinity."""
     number: int
     """The index by which measurement tables and the caller's arrays refer to this trajectory segment."""
     @property
@@ -400,8 +415,8 @@ class Trajectory:
 class Table:
     """The measurements of one kind between robots, such as all ranges, sorted by timestamp.
 
-    Each measurement is a tuple that begins with the timestamp, both robot names, the value, its standard deviation and
-    both antenna indices. The arguments ``low`` and ``high`` are inclusive timestamps in seconds. ``link_model`` selects
+    Each measurement is a tuple that begins with the timestamp, both robot names, the value, its standard deviation,
+    both antenna indices and the probability of NLOS. The arguments ``low`` and ``high`` are inclusive timestamps in seconds. ``link_model`` selects
     the filter for each radio link: 0 for none, 1 for NLOS bursts in ranges, and 2 for correlated RSSI shadowing.
     """
 
@@ -418,8 +433,8 @@ class Table:
         """
     def clear_segments(self, robot: str, since: float) -> None:
         """Undo :meth:`assign_segments` for ``robot`` from ``since`` (seconds) on, because its odometry changed."""
-    def tuples(self, low: float, high: float) -> list[tuple[float, str, str, float, float, int, int]]:
-        """Return the measurements from ``low`` to ``high`` (seconds), as tuples of their first seven fields."""
+    def tuples(self, low: float, high: float) -> list[tuple[float, str, str, float, float, int, int, float]]:
+        """Return the measurements from ``low`` to ``high`` (seconds), as tuples of their first eight fields."""
     def max_counts(self, low: float, high: float) -> tuple[int, int, int]:
         """Count the measurements from ``low`` to ``high`` (seconds), and return the three largest counts.
 
@@ -477,12 +492,16 @@ class Window:
         The result holds one pair of arrays (M, 3) for the first robots of the measurements and one for the second
         robots. Each pair is the pose relative to the preceding keyframe, and the twist (vx, vy, ω).
         """
-    def odometry_derivatives(self, errors: ArrayLike, calibration: ArrayLike, count: int, step: float) -> _Array:
-        """Return the derivatives (M, 3, count) of M odometry errors by each robot's first ``count`` parameters.
+    def relative_poses(self) -> tuple[_Indices, _Indices, _Array, _Array, _Array, _Array, _Indices] | tuple[()]:
+        """Return the fields of ``problem.RelativePoses``, with 0 or 1 for ``measured``, or () if there are none."""
+    def reported(self, source: int) -> _Array:
+        """Return the timestamp, the uncorrected value and the radio's probability of NLOS (M, 3) of measurements."""
+    def count_nlos(self, source: int) -> tuple[int, int]:
+        """Return how many measurements of table ``source`` were left out as NLOS bursts, and how many it has in all."""
+    def odometry_derivatives(self, errors: ArrayLike) -> _Array:
+        """Return the derivatives (M, 3, 10) of M odometry errors by the parameters that change each robot's motion.
 
         ``errors`` (M, 3) holds the error pose of each odometry step of a robot, without the steps of beacons.
-        ``calibration`` (n, 12) holds each trajectory segment's parameters, as in :func:`apply_calibration`. The
-        derivatives are forward differences with the size ``step``.
         """
     def mounting_derivatives(self, source: int, jacobians: ArrayLike) -> _Array:
         """Return the derivatives (M, 6) of the residuals of table ``source`` by the mounting of both robots' sensors.
@@ -535,12 +554,13 @@ class Component:
         calibration: ArrayLike | None,
         noise: Sequence[float],
         antennas: Sequence[Sequence[float]],
+        heights: ArrayLike | None = None,
     ) -> None:
         """Add a trajectory segment, with the initial guess ``poses`` (K, 3) for its keyframes from ``first`` on.
 
-        ``calibration`` (12,) holds the robot's odometry calibration as in :func:`apply_calibration`, and ``noise`` (3,)
+        ``calibration`` (13,) holds the robot's odometry calibration as in :func:`apply_calibration`, and ``noise`` (3,)
         scales its odometry variances in x, y and θ. ``antennas`` lists its antenna positions (x, y, z) in its own
-        frame, in meters. An empty list means one antenna at the origin.
+        frame, in meters. An empty list means one antenna at the origin. ``heights`` is as in :func:`heights_at`.
         """
     def add_measurements(
         self,
@@ -552,46 +572,82 @@ class Component:
         scale: float,
         corrections: ArrayLike,
         correlated_share: float = 0.0,
+        delay: float = 0.0,
     ) -> None:
         """Add a table of measurements, which become factors of the type ``factor``: range, rssi or bearing.
 
         ``corrections`` (2, n + 1, n + 1) holds a bias and a factor on the standard deviation for each pair of the n
         trajectory segments. A value is corrected to ``scale`` · (value − bias), and ``unit`` converts it to the unit of
         the factor. ``correlated_share`` is the fraction of the variance that is spatially correlated shadowing.
+        Each measurement is ``delay`` seconds older than its timestamp.
         """
-    def add_prior(
+    def add_link(
         self,
-        keyframe: int,
-        reference: int,
         members: Sequence[int],
-        relative: ArrayLike,
+        stamps: Sequence[float],
+        delta: Sequence[float],
         information: ArrayLike,
-        gradient: ArrayLike,
+        is_measured: bool,
     ) -> None:
-        """Add a marginalization prior on the poses that several trajectory segments have at one keyframe.
+        """Add the pose ``delta`` of one member relative to another, each at its timestamp, in time order.
 
-        The arguments are as in ``Graph.add_prior``, except that ``reference`` and ``members`` are indices of segments.
-        A reference of −1 is the world frame.
+        ``members`` holds the index of the reference, or −1 for the world, and that of the robot.
         """
+    def leave_out(self, keys: ArrayLike) -> None:
+        """Omit the measurements with these timestamps and uncorrected values (K, 2). A relative pose's value is x."""
     def window(self, low: float, limit: float) -> Window:
         """Build the sliding window with the measurements from ``low`` to ``limit`` (seconds)."""
-    def update(
-        self,
-        low: float,
-        now: float,
-        considered: tuple[_Indices, _Array] | None,
-        tolerance: float,
-        iterations: int,
-        since: float,
-        sigmas: float,
-    ) -> tuple[_Array, _Array, Window, tuple[_Array, float, int, str, _Array], int, Graph]:
-        """Extend the sliding window from ``low`` to ``now`` (seconds), optimize it, and propagate the poses to ``now``.
 
-        Returns the poses and the covariance of ``Window.propagate``, the window, its solution, the number of
-        measurements after ``since`` (seconds) whose residuals exceed ``sigmas`` standard deviations, and the window's
-        factor graph. The solution holds the first five fields of ``problem.Solution``. Raises Undetermined if the graph
-        does not constrain every pose.
+LINK_COLUMNS: int
+"""The number of values in which the tracking filter keeps its test of one link."""
+
+@final
+class TrackingFilter:
+    """The tracking filter of a component of n members, started at the checkpoint at ``stamp`` seconds.
+
+    ``covariance`` (3n, 3n) is that of the members' last poses, given the calibration. The calibration has q independent
+    errors of unit variance, whose effect on these poses is ``sensitivity`` (3n, q) and on the parameters ``root``
+    (p, q). ``odometry`` (n, 13) gives the rows of ``root`` for each member's odometry. ``links`` (L, LINK_COLUMNS) are
+    the tests of an earlier run. ``aside_since`` (n,) is the time since which a member is set aside, or infinity.
+    """
+
+    def __init__(
+        self,
+        stamp: float,
+        covariance: ArrayLike,
+        sensitivity: ArrayLike,
+        root: ArrayLike,
+        odometry: ArrayLike,
+        links: ArrayLike,
+        aside_since: ArrayLike,
+    ) -> None: ...
+    def add_source(self, offsets: ArrayLike, shared: Sequence[int], nlos_share: float, inflation: float) -> None:
+        """Describe the next table of the component.
+
+        ``offsets`` (n, n) gives the row of ``root`` for the offset of each pair, and ``shared`` those of the common
+        offset, gain and delay. ``nlos_share`` is the prior probability of NLOS, or 0 if the table has none.
+        ``inflation`` is the factor by which σ exceeds the scatter of single measurements.
         """
+    def run(
+        self, component: Component, low: float, now: float
+    ) -> tuple[_Array, _Array, Window, _Array, _Array, _Array, _Array, _Array, float, float, bool]:
+        """Filter the measurements from the checkpoint to ``now`` (seconds). The filter itself does not change.
+
+        The results are the poses and covariance of ``Window.propagate``; the window since ``low`` without the rejected
+        measurements, its filtered poses (N, 3) and the covariance of the newest ones; the new ``links`` and
+        ``aside_since``; the timestamp, uncorrected value and both members (K, 4) of each rejected measurement; the χ²
+        statistic of the innovations and its degrees of freedom; and whether the linearization was accurate.
+        """
+
+def find_faults(residuals: ArrayLike, members: int) -> _Array:
+    """Apply the tracking filter's fault tests to residuals, and return each member's onset of a fault, or infinity.
+
+    Each of the rows (M, 8), in time order, holds a source, two members and a pair of antennas, which identify a link,
+    then the timestamp, the whitened excess, its change per meter of distance, and the prior probability of NLOS.
+    """
+
+def heights_at(heights: ArrayLike, stamps: ArrayLike, until: float) -> tuple[_Array, _Array]:
+    """Interpolate sorted rows (K, 3) of timestamp, height and σ up to ``until``, and return heights and variances."""
 
 def find_close_passes(
     spans: Sequence[tuple[int, int, int]], poses: ArrayLike, oldest: int, close: float
@@ -620,7 +676,7 @@ def odometry(
     """Return the preintegrated odometry from keyframe ``first`` to keyframe ``last`` of each of n trajectory segments.
 
     The results are the motions (K, 3) between successive keyframes and their information (K, 3, 3), concatenated over
-    all segments. ``calibration`` (n, 12) is as in :func:`apply_calibration`. ``noise`` (n, 3) scales each segment's
+    all segments. ``calibration`` (n, 13) is as in :func:`apply_calibration`. ``noise`` (n, 3) scales each segment's
     odometry variances in x, y and θ, but not the noise that is added for gaps in the odometry.
     """
 
@@ -676,7 +732,7 @@ def apply_calibration(
     """Correct short motions (M, 3) from odometry for systematic errors, and return the resulting sensor poses (M, 3).
 
     ``duration`` (M,) is in seconds, and ``twist`` (M, 3) is the twist at the end of each motion. ``calibration``
-    (n, 12) holds each robot's parameters in the order of ``sensors.models.ODOMETRY_PARAMETERS``. ``robot`` (M,) selects
+    (n, 13) holds each robot's parameters in the order of ``sensors.models.ODOMETRY_PARAMETERS``. ``robot`` (M,) selects
     the row for each motion, where −1 is the last row.
     """
 

@@ -59,6 +59,8 @@ class ReasonCode(StrEnum):
     HEADING_OUTDATED = "heading_outdated"
     BEACON = "beacon"
     INTERNAL_ERROR = "internal_error"
+    SUSPECTED = "suspected"
+    MODEL_MISMATCH = "model_mismatch"
 
 
 class LinkState(StrEnum):
@@ -238,13 +240,15 @@ class TeamCalibration:
     the robot's center. ``rssi_at_1m`` (dBm) and ``path_loss_exponent`` are absolute values.
 
     ``noise`` holds, for each source, the true standard deviation divided by the assumed one. ``covariance`` (p, p) is
-    that of the parameters, and is None in a live robot's report.
+    that of the parameters, and is None in a live robot's report. ``odometry`` names the odometry type that fits each
+    robot's data. Besides the types that can be declared, there are ``generic``, ``poor`` and ``very_poor``.
     """
 
     stamp: float
     parameters: tuple[LearnedParameter, ...]
     noise: tuple[LearnedParameter, ...]
     covariance: Array | None = None
+    odometry: Mapping[str, str] = field(default_factory=dict)
     __eq__ = same
 
 

@@ -25,7 +25,6 @@ from dgorl.estimate import Estimate
 from dgorl.estimator.arrivals import Arrivals, RecentOdometry
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.checkpoint_cache import CheckpointCache
-from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.output.dead_reckoning import DeadReckoning
 from dgorl.estimator.output.prediction import Predictor
@@ -247,7 +246,7 @@ class Team:
         if due:
             self._recent.keep(now - LATE)
         if due and self.configuration.window != "all":
-            looked_back = max(history, float(self.configuration.window), HEALTH.max_span_s)
+            looked_back = max(history, float(self.configuration.window))
             self.history.forget(measurements_from(now, history, looked_back))
 
 

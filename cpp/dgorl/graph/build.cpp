@@ -173,8 +173,16 @@ void Graph::add_ranges(const Indices& i, const Indices& j, const Rows<2>& at_i, 
   arguments.kernel(kernel, true);
   auto group = empty_group<Range>(i.size(), kernel);
   for (Eigen::Index k = 0; k < i.size(); ++k)
-    group.factors.push_back({at_i.row(k), at_j.row(k), height[k] * height[k], range[k], 1.0 / sigma[k]});
+    group.factors.emplace_back(at_i.row(k), at_j.row(k), height[k], range[k], sigma[k]);
   store(layout_, i, j, std::move(group), groups_);
+}
+
+void Graph::judge_stretches(const Rows<3>& stretches) {
+  auto* group = groups_.empty() ? nullptr : std::get_if<Group<Range>>(&groups_.back());
+  if (group == nullptr) reject("stretches", "must follow ranges");
+  Arguments(layout_, "ranges", static_cast<Eigen::Index>(group->factors.size()))
+      .finite("stretches", stretches);
+  group->stretches = std::make_shared<const Stretches>(stretches);
 }
 
 void Graph::add_rssi(const Indices& i, const Indices& j, const Rows<2>& at_i, const Rows<2>& at_j,
@@ -192,8 +200,8 @@ void Graph::add_rssi(const Indices& i, const Indices& j, const Rows<2>& at_i, co
   arguments.kernel(kernel, true);
   auto group = empty_group<Rssi>(i.size(), kernel);
   for (Eigen::Index k = 0; k < i.size(); ++k)
-    group.factors.push_back({at_i.row(k), at_j.row(k), height[k] * height[k], rssi[k] - rssi_at_1m[k],
-                             10.0 * exponent[k] / std::log(10.0), 1.0 / sigma[k]});
+    group.factors.emplace_back(at_i.row(k), at_j.row(k), height[k], rssi[k], sigma[k], rssi_at_1m[k],
+                               exponent[k]);
   store(layout_, i, j, std::move(group), groups_);
 }
 
@@ -209,8 +217,7 @@ void Graph::add_bearings(const Indices& observer, const Indices& target, const R
   arguments.kernel(kernel, true);
   auto group = empty_group<Bearing>(observer.size(), kernel);
   for (Eigen::Index k = 0; k < observer.size(); ++k)
-    group.factors.push_back(
-        {at_observer.row(k).head<2>(), at_target.row(k), at_observer(k, 2) + bearing[k], 1.0 / sigma[k]});
+    group.factors.emplace_back(at_observer.row(k), at_target.row(k), bearing[k], sigma[k]);
   store(layout_, observer, target, std::move(group), groups_);
 }
 

@@ -104,6 +104,9 @@ struct Range {
   Vector2 at_i, at_j;
   double height_squared, range, weight;
 
+  Range(const Vector2& a, const Vector2& b, double height, double value, double sigma)
+      : at_i(a), at_j(b), height_squared(height * height), range(value), weight(1.0 / sigma) {}
+
   Scalar operator()(const Pose& x_i, const Pose& x_j, Row* jac, Curvature* curvature) const {
     const PointPair pair(x_i, x_j, at_i, at_j);
     const double d = std::sqrt(pair.ab.squaredNorm() + height_squared);
@@ -133,6 +136,15 @@ struct Rssi {
   Vector2 at_i, at_j;
   double height_squared, excess, decay, weight;  // excess = RSSI - A, and decay = 10 eta / ln 10
 
+  Rssi(const Vector2& a, const Vector2& b, double height, double value, double sigma, double at_1m,
+       double exponent)
+      : at_i(a),
+        at_j(b),
+        height_squared(height * height),
+        excess(value - at_1m),
+        decay(10.0 * exponent / std::log(10.0)),
+        weight(1.0 / sigma) {}
+
   Scalar operator()(const Pose& x_i, const Pose& x_j, Row* jac, Curvature* curvature) const {
     const PointPair pair(x_i, x_j, at_i, at_j);
     const double slant = pair.ab.squaredNorm() + height_squared, d2 = std::max(slant, kNearestSquared);
@@ -159,6 +171,9 @@ struct Bearing {
   static constexpr double kNearestSquared = 1e-6;
   Vector2 at_i, at_j;
   double angle, weight;  // angle = heading of B_i + measured bearing
+
+  Bearing(const Vector3& observer, const Vector2& target, double value, double sigma)
+      : at_i(observer.head<2>()), at_j(target), angle(observer.z() + value), weight(1.0 / sigma) {}
 
   Scalar operator()(const Pose& x_i, const Pose& x_j, Row* jac, Curvature* curvature) const {
     const PointPair pair(x_i, x_j, at_i, at_j);

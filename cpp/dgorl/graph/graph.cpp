@@ -24,8 +24,36 @@ namespace {
 // keeps the Hessian nonsingular.
 constexpr double kBeaconHeadingInformation = 1.0 / (kPi * kPi);
 
+DGORL_CLONES std::vector<RangeError> errors_of(const Group<Range>& group, const Pose* poses) {
+  std::vector<RangeError> errors(group.factors.size());
+  for (std::size_t k = 0; k < errors.size(); ++k)
+    errors[k] = {group.factors[k](poses[group.edges[k].i], poses[group.edges[k].j], nullptr, nullptr)[0],
+                 1.0 / group.factors[k].weight};
+  return errors;
+}
+
+// Accumulates ranges into the normal equations, each weighted by the probability of its link's states, and
+// returns their cost.
+DGORL_CLONES double add_stretches(const Group<Range>& group, const Pose* poses, Weighting weighting,
+                                  std::int64_t slot, double* hessian) {
+  std::vector<double> nlos;
+  const std::vector<RangeError> errors = errors_of(group, poses);
+  const double cost = group.stretches->cost(errors, &nlos);
+  for (std::size_t k = 0; k < errors.size(); ++k) {
+    const Edge& edge = group.edges[k];
+    if (edge.first_slot >= slot && slot != kNoSlot) continue;
+    Row jac[1];
+    group.factors[k](poses[edge.i], poses[edge.j], jac, nullptr);
+    const Stretches::Pull pull = group.stretches->pull(k, errors[k], nlos[k], weighting);
+    add_factor<1, false>(edge, jac, Curvature(), Scalar(pull.slope), 1.0, pull.stiffness, hessian);
+  }
+  return cost;
+}
+
 template <class Factor>
 DGORL_CLONES double group_cost(const Group<Factor>& group, const Pose* poses) {
+  if constexpr (std::is_same_v<Factor, Range>)
+    if (group.stretches) return group.stretches->cost(errors_of(group, poses), nullptr);
   KernelSum sum(group.kernel);
   for (std::size_t k = 0; k < group.factors.size(); ++k) {
     const Edge& edge = group.edges[k];
@@ -60,6 +88,12 @@ template <class Factor>
 void linearize_group(const Group<Factor>& group, const Pose* poses, Weighting weighting, std::int64_t slot,
                      NormalEquations& normal) {
   double* hessian = normal.hessian.data();
+  if constexpr (std::is_same_v<Factor, Range>) {
+    if (group.stretches) {
+      normal.cost += add_stretches(group, poses, weighting, slot, hessian);
+      return;
+    }
+  }
   normal.cost += weighting == Weighting::kNewton ? add_factors<true>(group, poses, weighting, slot, hessian)
                                                  : add_factors<false>(group, poses, weighting, slot, hessian);
 }
@@ -119,17 +153,6 @@ int group_derivatives(const Prior&, const Pose*, std::vector<double>&, std::vect
 }
 
 template <class Factor>
-int group_beyond(const Group<Factor>& group, std::size_t first, const Pose* poses, double sigmas) {
-  int count = 0;
-  for (std::size_t k = first; k < group.factors.size(); ++k)
-    count +=
-        group.factors[k](poses[group.edges[k].i], poses[group.edges[k].j], nullptr, nullptr).norm() > sigmas;
-  return count;
-}
-
-int group_beyond(const Prior&, std::size_t, const Pose*, double) { return 0; }
-
-template <class Factor>
 void collect(const Group<Factor>& group, std::int64_t slot, std::vector<int>& out) {
   for (const Edge& edge : group.edges)
     if (edge.first_slot < slot) out.insert(out.end(), {edge.i, edge.j});
@@ -163,9 +186,13 @@ int Graph::derivatives(std::size_t group, const Pose* poses, std::vector<double>
                     groups_[group]);
 }
 
-int Graph::count_beyond(std::size_t group, std::size_t first, const Pose* poses, double sigmas) const {
-  return std::visit([&](const auto& each) { return group_beyond(each, first, poses, sigmas); },
-                    groups_.at(group));
+std::vector<double> Graph::nlos_probabilities(std::size_t group, const Pose* poses) const {
+  const auto* ranges = group < groups_.size() ? std::get_if<Group<Range>>(&groups_[group]) : nullptr;
+  if (ranges == nullptr || !ranges->stretches)
+    throw std::invalid_argument("group: must be ranges with stretches");
+  std::vector<double> nlos;
+  ranges->stretches->cost(errors_of(*ranges, poses), &nlos);
+  return nlos;
 }
 
 void Graph::linearize(const Pose* poses, Weighting weighting, NormalEquations& normal,

@@ -3,12 +3,14 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <variant>
 #include <vector>
 
 #include "dgorl/graph/normal_equations.hpp"
 #include "dgorl/graph/prior.hpp"
+#include "dgorl/links/stretches.hpp"
 
 namespace dgorl {
 
@@ -18,6 +20,7 @@ struct Group {
   std::vector<Factor> factors;
   std::vector<Edge> edges;
   Kernel kernel;
+  std::shared_ptr<const Stretches> stretches = {};  // replaces the kernel of ranges if it is set
 };
 
 using AnyGroup = std::variant<Group<RelativePose>, Group<Range>, Group<Rssi>, Group<Bearing>, Prior>;
@@ -40,6 +43,8 @@ class Graph {
   void add_odometry(const Indices& i, const Indices& j, const Rows<3>& delta, const Rows<9>& information);
   void add_ranges(const Indices& i, const Indices& j, const Rows<2>& at_i, const Rows<2>& at_j,
                   const Column& height, const Column& range, const Column& sigma, Kernel kernel);
+  // Replaces the kernel of the ranges that were added last by the NLOS model of stretches.hpp.
+  void judge_stretches(const Rows<3>& stretches);
   void add_rssi(const Indices& i, const Indices& j, const Rows<2>& at_i, const Rows<2>& at_j,
                 const Column& height, const Column& rssi, const Column& rssi_at_1m, const Column& exponent,
                 const Column& sigma, Kernel kernel);
@@ -59,9 +64,8 @@ class Graph {
   int derivatives(std::size_t group, const Pose* poses, std::vector<double>& residuals,
                   std::vector<double>& jacobians) const;
 
-  // Counts the factors of a group, from index `first` on, whose residuals exceed `sigmas` standard
-  // deviations.
-  int count_beyond(std::size_t group, std::size_t first, const Pose* poses, double sigmas) const;
+  // Returns the probability that each range of a group is NLOS. The group must have stretches.
+  std::vector<double> nlos_probabilities(std::size_t group, const Pose* poses) const;
 
   // Linearizes the factors that involve a pose before `slot`. With kNoSlot it uses all factors, including the
   // cost of those between fixed poses.

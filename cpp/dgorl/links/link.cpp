@@ -30,7 +30,8 @@ double Link::rewind() {
   return invalid_from_ = std::max(first, std::nextafter(state_.stamp, kNever));
 }
 
-LinkResult Link::feed(LinkModel model, double stamp, double value, double sigma, const LinkMotion& motion) {
+LinkResult Link::feed(LinkModel model, double stamp, double value, double sigma, bool is_reversed,
+                      const LinkMotion& motion) {
   if (std::floor(stamp / kSnapshotInterval) > std::floor(state_.stamp / kSnapshotInterval))
     snapshots_.push_back({state_, stamp});
   const double dt = state_.count > 0.0 ? stamp - state_.stamp : 0.0;
@@ -38,7 +39,9 @@ LinkResult Link::feed(LinkModel model, double stamp, double value, double sigma,
   state_.count += 1.0;
   LinkResult result;
   if (model == LinkModel::kBursts) {
-    result.labels = state_.ranges.update(dt, value, sigma, motion);
+    result.asymmetry =
+        static_cast<float>(state_.asymmetry.update(stamp, value, sigma, is_reversed, motion.speed));
+    result.labels = state_.ranges.update(dt, value - result.asymmetry, sigma, motion);
     return result;
   }
   // Whitening a series with correlation rho leaves each value (1 - rho) / (1 + rho) of its information on the

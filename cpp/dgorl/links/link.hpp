@@ -5,6 +5,7 @@
 #include <deque>
 #include <limits>
 
+#include "dgorl/links/asymmetry.hpp"
 #include "dgorl/links/range_filter.hpp"
 
 namespace dgorl {
@@ -16,6 +17,7 @@ enum class LinkModel { kIndependent = 0, kBursts = 1, kShadowing = 2 };
 struct LinkResult {
   LinkLabels labels;
   float correlated = 1.0F;  // number of measurements per independent sample of the shadowing
+  float asymmetry = 0.0F;   // the error of a range that the opposite direction has with the opposite sign [m]
 };
 
 // The filter of one link. Snapshots let it run again from an earlier time when a measurement arrives late.
@@ -28,7 +30,9 @@ class Link {
   double rewind();
   // Returns whether a measurement with this timestamp must be passed to feed() again.
   bool needs(double stamp) const { return stamp >= invalid_from_; }
-  LinkResult feed(LinkModel model, double stamp, double value, double sigma, const LinkMotion& motion);
+  // `is_reversed` tells the two directions of the link apart.
+  LinkResult feed(LinkModel model, double stamp, double value, double sigma, bool is_reversed,
+                  const LinkMotion& motion);
   void finish() { invalid_from_ = kNever; }
   // Drops the snapshots whose following measurements begin before this timestamp.
   void forget(double before);
@@ -39,6 +43,7 @@ class Link {
   struct State {
     double stamp = -kNever;
     RangeFilter ranges;
+    Asymmetry asymmetry;
     double count = 0.0, step = 0.0;  // measurements so far, and the mean distance traveled between two [m]
   };
   struct Snapshot {

@@ -3,16 +3,18 @@
 #include <algorithm>
 #include <cmath>
 
+#include "dgorl/links/nlos.hpp"
+
 namespace dgorl {
 namespace {
 
 // Transition rates of the link state: an NLOS burst begins about every 30 s and lasts about 3 s.
 constexpr double kBurstRate = 1.0 / 30.0, kRecoveryRate = 1.0 / 3.0;  // [1/s]
-// A bias that outlasts this [s] is not a burst. It is left to the robust kernel and to fault detection.
+// Without poses, a bias cannot be told from the distance for longer than this [s]. The tracking filter and
+// the hypotheses judge longer stretches.
 constexpr double kLongestBurst = 8.0;
-// The NLOS bias: mean and standard deviation [m], random walk [m/sqrt(s)], and the smallest bias that counts
-// as NLOS, in standard deviations of the range.
-constexpr double kBias = 0.8, kBiasSigma = 0.6, kBiasWalk = 0.05, kMinBias = 2.0;
+// The NLOS bias: standard deviation [m] and random walk [m/sqrt(s)].
+constexpr double kBiasSigma = 0.6, kBiasWalk = 0.05;
 // Single ranges are wrong in either direction with this probability. The distance itself jumps at this rate
 // [1/s], when a robot is kidnapped or the link starts inside a burst. Both errors spread over kSpread [m].
 constexpr double kOutlierShare = 0.01, kJumpRate = 1e-3, kSpread = 10.0;
@@ -54,7 +56,7 @@ void RangeFilter::Path::clear_bias() {
 
 void RangeFilter::Path::start_burst() {
   clear_bias();
-  bias = kBias;
+  bias = kTypicalExcess;
   bb = square(kBiasSigma);
   burst = 0.0;
 }
@@ -117,7 +119,7 @@ void RangeFilter::branch(double dt, double range, double variance, double densit
     path.correct(range, variance);
     path.nlos = path.nlos << 1U | (path.is_nlos() ? 1U : 0U);
     ++path.age;
-    if (!path.is_nlos() || square(std::max(path.bias, 0.0)) > square(kMinBias) * variance)
+    if (!path.is_nlos() || square(std::max(path.bias, 0.0)) > square(kLeastExcessSigmas) * variance)
       next[size++] = path;
   };
   const double step = std::max(dt, 0.01);

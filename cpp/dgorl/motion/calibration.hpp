@@ -1,13 +1,18 @@
 // The odometry calibration model, which maps reported motion to actual motion.
 #pragma once
 
+#include <array>
+
 #include "dgorl/motion/motion.hpp"
 
 namespace dgorl {
 
+// The sensor that measured a turn. A gyro's bias is unknown until the robot has first been at rest.
+enum class TurnSource { kOdometry, kGyro, kGyroBeforeRest };
+
 // The systematic errors of one robot's odometry. All values are zero for perfect odometry.
 struct OdometryCalibration {
-  static constexpr int kSize = 12;
+  static constexpr int kSize = 13, kLag = 10;
   // A turn with a smaller radius [m] counts as turning in place, where wheels slip differently.
   static constexpr double kInPlaceRadius = 0.1;
 
@@ -18,9 +23,11 @@ struct OdometryCalibration {
   double curvature, yaw_rate_bias;
   double creep;  // fraction of the reported rotation that is spurious when the robot is nearly stationary
   double gyro_scale, gyro_bias;  // replace the turn scales and `yaw_rate_bias` where a gyro measured the turn
+  double gyro_start_bias;        // adds to `gyro_bias` until the robot has first been at rest [rad/s]
   double lag;                    // delay of the actual motion behind the reported motion [s]
   Vector2 lever_arm;             // forward and left offset of the sensors from their configured position [m]
 
+  OdometryCalibration() : OdometryCalibration(std::array<double, kSize>{}.data()) {}
   explicit OdometryCalibration(const double* p)
       : forward(p[0]),
         driving(p[1]),
@@ -31,15 +38,22 @@ struct OdometryCalibration {
         creep(p[6]),
         gyro_scale(p[7]),
         gyro_bias(p[8]),
-        lag(p[9]),
-        lever_arm(p[10], p[11]) {}
+        gyro_start_bias(p[9]),
+        lag(p[kLag]),
+        lever_arm(p[kLag + 1], p[kLag + 2]) {}
 
-  // Returns the parameters that apply to a turn measured by a gyro, or by the wheels if `gyro` is false.
-  OdometryCalibration with_turn_from(bool gyro) const {
+  // Returns the values in the order of the constructor's argument.
+  std::array<double, kSize> values() const {
+    return {forward,    driving,   in_place,        asymmetry, curvature,     yaw_rate_bias, creep,
+            gyro_scale, gyro_bias, gyro_start_bias, lag,       lever_arm.x(), lever_arm.y()};
+  }
+
+  // Returns the parameters that apply to a turn that this sensor measured.
+  OdometryCalibration with_turn_from(TurnSource source) const {
     OdometryCalibration out = *this;
-    if (!gyro) return out;
+    if (source == TurnSource::kOdometry) return out;
     out.driving = out.in_place = gyro_scale;
-    out.yaw_rate_bias = gyro_bias;
+    out.yaw_rate_bias = gyro_bias + (source == TurnSource::kGyroBeforeRest ? gyro_start_bias : 0.0);
     out.asymmetry = out.curvature = out.creep = 0.0;
     return out;
   }

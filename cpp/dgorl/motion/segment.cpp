@@ -50,6 +50,13 @@ bool Segment::uses_gyro(double stamp) const {
   return next != pieces_.begin() && std::prev(next)->step.gyro;
 }
 
+Vector3 Segment::corrected_motion(std::int64_t keyframe, const OdometryCalibration& calibration) const {
+  const KeyframeInterval& step = interval(keyframe);
+  return calibration
+      .with_turn_from(turn_source(step.gyro, static_cast<double>(keyframe + 1) / kKeyframesPerSecond))
+      .corrected_motion(step.delta, 1.0 / kKeyframesPerSecond);
+}
+
 double Segment::covered_until(double stamp) const {
   const auto next = std::lower_bound(pieces_.begin(), pieces_.end(), stamp,
                                      [](const Piece& p, double t) { return p.step.origin < t; });
@@ -114,6 +121,16 @@ Vector3 Segment::recent_twist(double stamp, double duration) const {
   return log({shift.x(), shift.y(), end.theta - from.offset.theta}) / duration;
 }
 
+Pose Segment::earlier_pose(double stamp, double earlier) const {
+  const Location from = locate(earlier), to = locate(stamp);
+  Pose end;
+  for (std::int64_t k = from.keyframe; k < std::min(to.keyframe, last()); ++k)
+    end = end * Pose(interval(k).delta.data());
+  end = end * to.offset;
+  const Vector2 shift = end.unrotate(from.offset.position() - end.position());
+  return {shift.x(), shift.y(), from.offset.theta - end.theta};
+}
+
 UncertainMotion Segment::propagate(double stamp, const MotionModel& model) const {
   const double until = std::max(covered_until(stamp), begin);
   UncertainMotion sum;
@@ -141,8 +158,9 @@ UncertainMotion Segment::propagate(double stamp, const MotionModel& model,
   calibration.lever_arm.setZero();
   const Vector3 twist = recent_twist(until, std::clamp(calibration.lag, 0.1, 1.0 / kKeyframesPerSecond));
   const double duration = end - static_cast<double>(newest(stamp)) / kKeyframesPerSecond;
-  sum.delta =
-      Pose(calibration.with_turn_from(uses_gyro(until)).sensor_pose(reported.vec(), duration, twist).data());
+  sum.delta = Pose(calibration.with_turn_from(turn_source(uses_gyro(until), until))
+                       .sensor_pose(reported.vec(), duration, twist)
+                       .data());
   return sum;
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <memory>
 #include <vector>
 
@@ -37,6 +38,8 @@ class Segment {
   const double begin;
   const std::int64_t epoch;
   std::int64_t number = -1;  // the index by which the caller's arrays refer to this segment
+  // The time at which the robot's gyro first measured its bias at rest, or infinity.
+  double rested_at = -std::numeric_limits<double>::infinity();
 
   bool empty() const { return pieces_.empty(); }
   std::int64_t first() const { return first_; }
@@ -47,6 +50,13 @@ class Segment {
 
   // Whether a gyro measured the turn just before a timestamp.
   bool uses_gyro(double stamp) const;
+  TurnSource turn_source(bool gyro, double stamp) const {
+    return !gyro               ? TurnSource::kOdometry
+           : stamp < rested_at ? TurnSource::kGyroBeforeRest
+                               : TurnSource::kGyro;
+  }
+  // Returns the motion from a keyframe to the next, corrected with an odometry calibration.
+  Vector3 corrected_motion(std::int64_t keyframe, const OdometryCalibration& calibration) const;
   // Returns the time, at most `stamp`, up to which odometry that started before `stamp` covers this segment.
   // Returns -infinity if there is no such odometry.
   double covered_until(double stamp) const;
@@ -65,6 +75,8 @@ class Segment {
   // odometry, the robot has not yet made this motion. `duration` should be near that lag, and at most one
   // keyframe interval.
   Vector3 recent_twist(double stamp, double duration = 0.3) const;
+  // Returns the reported pose at an earlier timestamp, relative to the pose at `stamp`.
+  Pose earlier_pose(double stamp, double earlier) const;
   // Predicts the motion from the end of the available odometry to `stamp`.
   UncertainMotion predict(double stamp, const MotionModel& model) const;
   // Returns the motion from the newest keyframe to `stamp`, using prediction beyond the available odometry.

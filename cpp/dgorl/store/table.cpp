@@ -40,8 +40,8 @@ int Table::number(const std::string& name) {
 
 bool Table::before(const Measurement& one, const Measurement& other) const {
   const auto key = [this](const Measurement& r) {
-    return std::tie(r.stamp, names_[r.a.robot], names_[r.b.robot], r.value, r.sigma, r.a.antenna,
-                    r.b.antenna);
+    return std::tie(r.stamp, names_[r.a.robot], names_[r.b.robot], r.value, r.sigma, r.a.antenna, r.b.antenna,
+                    r.nlos);
   };
   return key(one) < key(other);
 }
@@ -152,7 +152,8 @@ void Table::filter_links() {
   for (const int link : invalid_) since = std::min(since, links_[link].rewind());
   for (std::size_t k = between(since, since).first - rows_.begin(); k < rows_.size(); ++k)
     if (Measurement& row = rows_[k]; row.filtered && links_[row.link].needs(row.stamp))
-      row.result = links_[row.link].feed(model_, row.stamp, row.value, row.sigma, row.motion);
+      row.result = links_[row.link].feed(model_, row.stamp, row.value, row.sigma,
+                                         names_[row.a.robot] > names_[row.b.robot], row.motion);
   for (const int link : invalid_) links_[link].finish();
   invalid_.clear();
 }

@@ -30,6 +30,7 @@ struct End {
 struct Measurement {
   double stamp, value, sigma;
   End a, b;
+  double nlos = 0.5;      // the probability of NLOS that the radio reports
   int link = -1;          // index of its link in the table; -1 where no link model is used
   bool filtered = false;  // whether the link filter has processed it, using `motion`
   LinkMotion motion = {};

@@ -5,17 +5,15 @@
 
 namespace dgorl {
 
-// Returns the derivatives (M, 3, count) of the robots' M odometry errors with respect to the first `count`
-// parameters of OdometryCalibration, as forward differences of size `step`. `errors` holds the error pose of
-// each odometry step, without those of beacons. `calibration` holds the parameters of each member.
-std::vector<double> odometry_derivatives(const Window& window, const Rows<3>& errors,
-                                         const Rows<OdometryCalibration::kSize>& calibration, int count,
-                                         double step);
+// One column for each parameter of OdometryCalibration that changes the motion.
+using MotionDerivatives = Eigen::Matrix<double, 3, OdometryCalibration::kLag>;
 
-// Returns the derivatives (M, 6) of M scalar residuals with respect to the lag and the two lever arm
-// coordinates of their first robot, and then of their second robot. `jacobians` holds the derivatives with
-// respect to the two keyframe poses. A beacon has no lever arm.
-std::vector<double> mounting_derivatives(const Window& window, const Measurements& measurements,
-                                         const Rows<6>& jacobians);
+// Returns the derivatives of `error`, the error pose of a member's odometry step from a keyframe to the next.
+MotionDerivatives motion_derivatives(const Member& member, std::int64_t keyframe, const Vector3& error);
+
+// Returns the derivatives of a scalar residual with respect to the lag and the two lever arm coordinates of
+// the robot at one of its ends. `by_keyframe` is the derivative with respect to that robot's keyframe pose.
+Vector3 mounting_derivatives(const Window& window, const Ends& ends, std::size_t row,
+                             const Vector3& by_keyframe);
 
 }  // namespace dgorl

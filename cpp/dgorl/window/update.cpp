@@ -51,10 +51,8 @@ void subtract_absorbed_noise(const Window& window, const std::vector<Pose>& pose
   // The step's noise is an additive term of the covariance only if no other factor involves a later pose.
   std::vector<bool> touched(poses.size());
   for (Eigen::Index k = 0; k < external.size(); ++k) touched.at(external[k]) = true;
-  for (const MarginalPrior& prior : window.component->priors) {
-    touched[window.index(prior.reference, prior.keyframe)] = true;
-    for (const std::int64_t member : prior.members) touched[window.index(member, prior.keyframe)] = true;
-  }
+  for (const auto* ends : {&window.relative_poses.i, &window.relative_poses.j})
+    for (const std::int64_t pose : *ends) touched[pose] = true;
   for (std::size_t k = 0; k < window.spans.size(); ++k) {
     const Window::Span& span = window.spans[k];
     std::int64_t last = span.newest();
@@ -69,13 +67,12 @@ void subtract_absorbed_noise(const Window& window, const std::vector<Pose>& pose
 Team propagate_team(const Window& window, const std::vector<Pose>& poses, const Matrix& covariance,
                     double now) {
   const Component& component = *window.component;
-  const double exact[OdometryCalibration::kSize] = {};
   std::vector<UncertainMotion> motions;
   Team team;
   for (std::size_t k = 0; k < window.spans.size(); ++k) {
     const Member& member = component.members[k];
-    motions.push_back(member.segment->propagate(now, component.motion,
-                                                member.calibration.value_or(OdometryCalibration(exact))));
+    motions.push_back(
+        member.segment->propagate(now, component.motion, member.calibration.value_or(OdometryCalibration())));
     team.poses.push_back(poses[window.spans[k].newest()] * motions.back().delta);
   }
   if (component.world) team.poses.emplace_back();
@@ -83,17 +80,6 @@ Team propagate_team(const Window& window, const std::vector<Pose>& poses, const 
   team.covariance.topLeftCorner(covariance.rows(), covariance.cols()) =
       propagate_covariance(covariance, motions);
   return team;
-}
-
-int count_outliers(const Window& window, const Graph& graph, const std::vector<Pose>& poses, double since,
-                   double sigmas) {
-  int outliers = 0;
-  for (std::size_t k = 0; k < window.measurements.size(); ++k) {
-    const std::vector<double>& stamps = window.measurements[k].stamp;
-    outliers += graph.count_beyond(
-        1 + k, std::upper_bound(stamps.begin(), stamps.end(), since) - stamps.begin(), poses.data(), sigmas);
-  }
-  return outliers;
 }
 
 }  // namespace dgorl

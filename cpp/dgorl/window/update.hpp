@@ -29,9 +29,4 @@ struct Team {
 Team propagate_team(const Window& window, const std::vector<Pose>& poses, const Matrix& covariance,
                     double now);
 
-// Counts the measurements after `since` whose residuals exceed `sigmas` standard deviations. `graph` must be
-// the window's own graph.
-int count_outliers(const Window& window, const Graph& graph, const std::vector<Pose>& poses, double since,
-                   double sigmas);
-
 }  // namespace dgorl

@@ -6,12 +6,23 @@
 namespace dgorl {
 namespace {
 
+// Within this delay [s] of a measurement, a robot's twist counts as constant.
+constexpr double kShortDelay = 0.1;
+
 // Computes a member's sensor poses at its measurement times. The last body pose is cached, because radios
 // often measure all peers at the same time.
 class Sensors {
  public:
-  Sensors(const Member& member, const Window::Span& span, double limit)
-      : member_(member), span_(span), until_(member.segment->covered_until(limit)) {}
+  Sensors(const Member& member, const Window::Span& span, double limit, double delay)
+      : member_(member),
+        span_(span),
+        until_(member.segment->covered_until(limit)),
+        calibration_(member.calibration),
+        delay_(delay > kShortDelay ? delay : 0.0) {
+    if (delay == delay_) return;
+    if (!calibration_) calibration_.emplace();
+    calibration_->lag += delay;
+  }
 
   bool covers(const End& end, double stamp) const {
     return stamp <= until_ && end.keyframe >= span_.first && end.keyframe < span_.first + span_.count;
@@ -21,14 +32,17 @@ class Sensors {
   double append(const End& end, double stamp, bool antenna, Ends& out) {
     if (stamp != stamp_) {
       const double since = stamp - static_cast<double>(end.keyframe) / kKeyframesPerSecond;
-      body_ = member_.calibration
-                  ? member_.calibration->with_turn_from(end.gyro).sensor_pose(end.offset, since, end.twist)
-                  : end.offset;
+      const TurnSource source = member_.segment->turn_source(end.gyro, stamp);
+      twist_ = delay_ > 0.0 ? member_.segment->recent_twist(stamp - delay_) : end.twist;
+      body_ = calibration_ ? calibration_->with_turn_from(source).sensor_pose(end.offset, since, twist_)
+                           : end.offset;
+      if (delay_ > 0.0)
+        body_ = (Pose(body_.data()) * member_.segment->earlier_pose(stamp, stamp - delay_)).vec();
       stamp_ = stamp;
     }
     out.pose.push_back(span_.offset + end.keyframe - span_.first);
     out.body.push_back(body_);
-    out.twist.push_back(end.twist);
+    out.twist.push_back(twist_);
     out.at.push_back(body_);
     if (!antenna || member_.antennas.empty()) return 0.0;
     const Vector3& position = member_.antennas.at(end.antenna);
@@ -40,7 +54,9 @@ class Sensors {
   const Member& member_;
   Window::Span span_;
   double until_, stamp_ = std::numeric_limits<double>::quiet_NaN();
-  Vector3 body_ = Vector3::Zero();
+  std::optional<OdometryCalibration> calibration_;
+  double delay_;
+  Vector3 body_ = Vector3::Zero(), twist_ = Vector3::Zero();
 };
 
 template <class... Vectors>
@@ -69,32 +85,38 @@ std::vector<LinkLabels> labels_of(const std::vector<const Measurement*>& rows, c
   return labels;
 }
 
-void add_measurements(Graph& graph, const Component& component, const Source& source, const Measurements& r) {
-  const std::size_t count = r.stamp.size();
-  std::vector<Vector2> a(count), b(count);
-  std::vector<double> value(count), sigma(count);
-  for (std::size_t k = 0; k < count; ++k) {
-    a[k] = r.a.at[k].head<2>();
-    b[k] = r.b.at[k].head<2>();
-    value[k] = source.unit * r.value[k];
-    sigma[k] = source.unit * r.sigma[k];
-  }
-  const Indices i = indices(r.a.pose), j = indices(r.b.pose);
-  if (source.type == FactorType::kBearing) {
-    graph.add_bearings(i, j, rows<3>(r.a.at), rows<2>(b), rows<1>(value), rows<1>(sigma), source.kernel);
-  } else if (source.type == FactorType::kRange) {
-    graph.add_ranges(i, j, rows<2>(a), rows<2>(b), rows<1>(r.height), rows<1>(value), rows<1>(sigma),
-                     source.kernel);
-  } else {
-    const std::vector<double> at_1m(count, component.rssi_at_1m), exponent(count, component.exponent);
-    graph.add_rssi(i, j, rows<2>(a), rows<2>(b), rows<1>(r.height), rows<1>(value), rows<1>(at_1m),
-                   rows<1>(exponent), rows<1>(sigma), source.kernel);
-  }
+// Returns by how much an error of one meter in the height difference changes a measurement.
+double height_slope(const Component& component, const Source& source, double value, double height) {
+  const bool is_rssi = source.type == FactorType::kRssi;
+  const double scaled = source.unit * value;
+  const double distance =
+      is_rssi ? std::pow(10.0, (component.rssi_at_1m - scaled) / (10.0 * component.exponent)) : scaled;
+  const double slope = is_rssi ? 10.0 * component.exponent / std::log(10.0) /
+                                     std::max(distance, std::sqrt(Rssi::kNearestSquared))
+                               : 1.0;
+  // A slant distance cannot be less than the height difference.
+  return slope / source.unit * std::min(std::abs(height) / std::max(distance, Range::kNearest), 1.0);
+}
+
+template <class... Vectors>
+void erase_marked(const std::vector<char>& is_marked, Vectors&... vectors) {
+  const auto erase = [&](auto& values) {
+    std::size_t kept = 0;
+    for (std::size_t k = 0; k < values.size(); ++k)
+      if (!is_marked[k]) values[kept++] = values[k];
+    values.resize(kept);
+  };
+  (erase(vectors), ...);
+}
+
+bool is_left_out(const Component& component, const RowKey& key) {
+  return std::binary_search(component.left_out.begin(), component.left_out.end(), key);
 }
 
 }  // namespace
 
-Window::Window(std::shared_ptr<const Component> of, double low, double limit, bool grow)
+Window::Window(std::shared_ptr<const Component> of, double low, double limit,
+               std::optional<double> judged_until)
     : component(std::move(of)) {
   const std::vector<Member>& members = component->members;
   std::vector<std::int64_t> last;
@@ -102,7 +124,7 @@ Window::Window(std::shared_ptr<const Component> of, double low, double limit, bo
   base = std::numeric_limits<std::int64_t>::max();
   for (const Member& member : members) {
     const std::int64_t known = member.first + static_cast<std::int64_t>(member.poses.size()) - 1;
-    last.push_back(grow ? std::max(known, member.segment->newest(limit)) : known);
+    last.push_back(judged_until ? std::max(known, member.segment->newest(limit)) : known);
     if (member.first < member.segment->first() || known < member.first ||
         last.back() > member.segment->last())
       throw std::invalid_argument("poses: must be at keyframes of the segment");
@@ -113,14 +135,18 @@ Window::Window(std::shared_ptr<const Component> of, double low, double limit, bo
   for (std::size_t k = 0; k < members.size(); ++k) add_member(members[k], last[k]);
   if (component->world) {
     slots.push_back(-1);
+    owners_.push_back(-1);
     first_beacon_pose.push_back(-1);
     initial.push_back(Vector3::Zero());
   }
-  for (const Source& source : component->sources) measurements.push_back(read(source, low, limit));
+  for (const Source& source : component->sources)
+    measurements.push_back(read(source, low, limit, judged_until.value_or(limit)));
+  for (std::size_t k = 0; k < component->links.size(); ++k) add_link(k, limit);
 }
 
 void Window::add_member(const Member& member, std::int64_t last) {
   const Span span{static_cast<std::int64_t>(initial.size()), member.first, last - member.first + 1};
+  owners_.insert(owners_.end(), span.count, static_cast<int>(spans.size()));
   spans.push_back(span);
   initial.insert(initial.end(), member.poses.begin(), member.poses.end());
   first_beacon_pose.insert(first_beacon_pose.end(), span.count, member.is_beacon ? span.offset : -1);
@@ -129,17 +155,43 @@ void Window::add_member(const Member& member, std::int64_t last) {
     const KeyframeInterval& step = member.segment->interval(span.first + k - 1);
     from.push_back(span.offset + k - 1);
     to.push_back(span.offset + k);
-    delta.push_back(member.calibration ? member.calibration->with_turn_from(step.gyro).corrected_motion(
-                                             step.delta, 1.0 / kKeyframesPerSecond)
-                                       : step.delta);
+    delta.push_back(member.calibration
+                        ? member.segment->corrected_motion(span.first + k - 1, *member.calibration)
+                        : step.delta);
     information.push_back(member.noise ? step.information_with(*member.noise) : step.information);
     if (k >= static_cast<std::int64_t>(member.poses.size()))
       initial.push_back((Pose(initial.back().data()) * Pose(delta.back().data())).vec());
   }
 }
 
+// Attaches a relative pose to the keyframes of its members, unless the window does not reach its time.
+void Window::add_link(std::size_t number, double limit) {
+  const PoseLink& link = component->links[number];
+  if (link.is_measured && is_left_out(*component, {link.stamp_b, link.delta.x()})) return;
+  const auto locate = [&](int k, double stamp) -> std::pair<std::int64_t, Vector3> {
+    if (k < 0) return {index(k, 0), Vector3::Zero()};
+    const Member& member = component->members.at(k);
+    const Segment& segment = *member.segment;
+    const auto [keyframe, offset] = segment.locate(stamp);
+    if (stamp > limit || keyframe < spans[k].first || keyframe >= spans[k].first + spans[k].count)
+      return {-1, offset.vec()};
+    if (!member.calibration) return {index(k, keyframe), offset.vec()};
+    OdometryCalibration calibration =
+        member.calibration->with_turn_from(segment.turn_source(segment.uses_gyro(stamp), stamp));
+    calibration.lever_arm.setZero();  // A relative pose refers to the body frame.
+    const double since = stamp - static_cast<double>(keyframe) / kKeyframesPerSecond;
+    return {index(k, keyframe), calibration.sensor_pose(offset.vec(), since, segment.twist_at(stamp))};
+  };
+  const auto [i, at_i] = locate(link.a, link.stamp_a);
+  const auto [j, at_j] = locate(link.b, link.stamp_b);
+  if (i < 0 || j < 0) return;
+  relative_poses.link.push_back(static_cast<std::int64_t>(number));
+  relative_poses.i.push_back(i), relative_poses.at_i.push_back(at_i);
+  relative_poses.j.push_back(j), relative_poses.at_j.push_back(at_j);
+}
+
 // Collects the measurements between members at times that the odometry of both covers.
-Measurements Window::read(const Source& source, double low, double limit) const {
+Measurements Window::read(const Source& source, double low, double limit, double judged_until) const {
   Measurements out;
   const auto [first, last] =
       source.table->between(std::max(low, static_cast<double>(base) / kKeyframesPerSecond), limit);
@@ -148,7 +200,7 @@ Measurements Window::read(const Source& source, double low, double limit) const 
   std::vector<int> members;  // maps a segment's number to its member index
   for (std::size_t k = 0; k < spans.size(); ++k) {
     const Member& member = component->members[k];
-    sensors.emplace_back(member, spans[k], limit);
+    sensors.emplace_back(member, spans[k], limit, source.delay);
     if (member.segment->number < 0) continue;
     members.resize(std::max<std::size_t>(members.size(), member.segment->number + 1), -1);
     members[member.segment->number] = static_cast<int>(k);
@@ -163,24 +215,39 @@ Measurements Window::read(const Source& source, double low, double limit) const 
     if (b >= 0 && sensors[a].covers(row->a, row->stamp) && sensors[b].covers(row->b, row->stamp))
       inside.push_back(&*row);
   }
-  reserve(inside.size(), out.stamp, out.value, out.sigma, out.height, out.antennas);
+  reserve(inside.size(), out.stamp, out.value, out.sigma, out.height, out.antennas, out.nlos, out.key,
+          out.is_burst);
   for (Ends* ends : {&out.a, &out.b}) reserve(inside.size(), ends->pose, ends->at, ends->body, ends->twist);
   const bool antennas = source.type != FactorType::kBearing;
   const std::vector<LinkLabels> labels = labels_of(inside, *source.table);
   for (std::size_t k = 0; k < inside.size(); ++k) {
     const Measurement* row = inside[k];
     const int a = member_at(row->a), b = member_at(row->b);
-    if (labels[k].nlos || labels[k].stale) {
+    const RowKey key{row->stamp, row->value};
+    if (labels[k].stale || (labels[k].nlos && row->stamp <= judged_until) || is_left_out(*component, key)) {
       out.discarded.push_back({a, b, row->stamp, labels[k].stale != 0});
+      out.bursts += labels[k].nlos;
       continue;
     }
     const double inflation = std::sqrt(1.0 + source.correlated_share * (row->result.correlated - 1.0));
     out.stamp.push_back(row->stamp);
-    out.value.push_back(source.scale * (row->value - source.offset(a, b)));
+    out.value.push_back(source.scale * (row->value - row->result.asymmetry - source.offset(a, b)));
     out.sigma.push_back(row->sigma * source.noise(a, b) * inflation);
     out.height.push_back(sensors[a].append(row->a, row->stamp, antennas, out.a) -
                          sensors[b].append(row->b, row->stamp, antennas, out.b));
     out.antennas.push_back(std::int64_t{256} * row->a.antenna + row->b.antenna);
+    out.nlos.push_back(row->nlos);
+    out.key.push_back(key);
+    out.is_burst.push_back(static_cast<char>(labels[k].nlos));
+    const std::vector<Height>&heights_a = component->members[a].heights,
+          &heights_b = component->members[b].heights;
+    if (!antennas || (heights_a.empty() && heights_b.empty())) continue;
+    const Height first = height_at(heights_a, row->stamp, limit),
+                 second = height_at(heights_b, row->stamp, limit);
+    out.height.back() += first.z - second.z;
+    const double slope = height_slope(*component, source, out.value.back(), out.height.back());
+    out.sigma.back() =
+        std::sqrt(square(out.sigma.back()) + square(slope) * (square(first.sigma) + square(second.sigma)));
   }
   return out;
 }
@@ -195,40 +262,13 @@ std::int64_t Window::index(std::int64_t member, std::int64_t keyframe) const {
   return span.offset + keyframe - span.first;
 }
 
-std::unique_ptr<Graph> Window::graph() const {
-  const auto size = static_cast<Eigen::Index>(initial.size());
-  Eigen::Matrix<bool, Eigen::Dynamic, 1> fixed = Eigen::Matrix<bool, Eigen::Dynamic, 1>::Zero(size);
-  fixed[component->world ? size - 1 : 0] = true;
-  // List the pose pairs that share a factor. A prior connects all of its poses except the fixed one.
-  std::vector<std::int64_t> linked;
-  const auto link = [&](const std::vector<std::int64_t>& i, const std::vector<std::int64_t>& j) {
-    const std::size_t known = linked.size();
-    linked.resize(known + 2 * i.size());
-    for (std::size_t k = 0; k < i.size(); ++k) linked[known + 2 * k] = i[k], linked[known + 2 * k + 1] = j[k];
-  };
-  link(from, to);
-  for (const Measurements& each : measurements) link(each.a.pose, each.b.pose);
-  std::vector<std::vector<std::int64_t>> prior_poses;
-  for (const MarginalPrior& prior : component->priors) {
-    std::int64_t last = index(prior.reference, prior.keyframe);
-    prior_poses.emplace_back();
-    for (const std::int64_t member : prior.members) {
-      const std::int64_t pose = prior_poses.back().emplace_back(index(member, prior.keyframe));
-      if (!fixed[pose]) linked.insert(linked.end(), {std::exchange(last, pose), pose});
-    }
-  }
-  auto graph = std::make_unique<Graph>(indices(slots), Flags(fixed.data(), size), indices(first_beacon_pose),
-                                       indices(linked));
-  graph->add_odometry(indices(from), indices(to), rows<3>(delta), rows<9>(information));
-  for (std::size_t k = 0; k < measurements.size(); ++k)
-    add_measurements(*graph, *component, component->sources[k], measurements[k]);
-  for (std::size_t k = 0; k < prior_poses.size(); ++k) {
-    const MarginalPrior& prior = component->priors[k];
-    const auto m = static_cast<Eigen::Index>(prior.gradient.size());
-    graph->add_prior(index(prior.reference, prior.keyframe), indices(prior_poses[k]), rows<3>(prior.relative),
-                     Square(prior.information.data(), m, m), rows<1>(prior.gradient));
-  }
-  return graph;
+void Window::discard(std::size_t source, const std::vector<char>& is_left_out) {
+  Measurements& r = measurements[source];
+  for (std::size_t k = 0; k < r.stamp.size(); ++k)
+    if (is_left_out[k])
+      r.discarded.push_back({member_of(r.a.pose[k]), member_of(r.b.pose[k]), r.stamp[k], false});
+  erase_marked(is_left_out, r.stamp, r.value, r.sigma, r.height, r.antennas, r.nlos, r.key, r.is_burst);
+  for (Ends* ends : {&r.a, &r.b}) erase_marked(is_left_out, ends->pose, ends->at, ends->body, ends->twist);
 }
 
 }  // namespace dgorl

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "dgorl/graph/graph.hpp"
+#include "dgorl/store/heights.hpp"
 #include "dgorl/store/table.hpp"
 
 namespace dgorl {
@@ -19,6 +20,7 @@ struct Member {
   std::optional<OdometryCalibration> calibration;
   std::optional<Vector3> noise;   // scales the odometry standard deviations in x, y and heading
   std::vector<Vector3> antennas;  // positions in the body frame [m]; empty means one at the origin
+  std::vector<Height> heights;
 };
 
 enum class FactorType { kRange, kRssi, kBearing };
@@ -34,15 +36,20 @@ struct Source {
   double scale;
   Matrix offset, noise;
   double correlated_share = 0.0;  // share of the variance that is spatially correlated shadowing
+  double delay = 0.0;             // by how much a measurement is older than its timestamp [s]
 };
 
-// A marginalization prior on the members' poses at one keyframe. The reference is a member, or -1 for the
-// world. The arrays are row-major.
-struct MarginalPrior {
-  std::int64_t keyframe, reference;
-  std::vector<std::int64_t> members;
-  std::vector<double> relative, information, gradient;
+// A known or measured pose of member b relative to member a, which is -1 for the world.
+struct PoseLink {
+  int a, b;
+  double stamp_a, stamp_b;
+  Vector3 delta;
+  Matrix3 information;
+  bool is_measured;
 };
+
+// Identifies a measurement by its timestamp and its reported value, which is x for a relative pose.
+using RowKey = std::array<double, 2>;
 
 // The inputs of a sliding window. `world` is true if the component is also localized in the world frame.
 // `rssi_at_1m` [dBm] and `exponent` are the path-loss model.
@@ -52,7 +59,8 @@ struct Component {
   MotionModel motion;
   double rssi_at_1m, exponent;
   std::vector<Source> sources = {};
-  std::vector<MarginalPrior> priors = {};
+  std::vector<PoseLink> links = {};
+  std::vector<RowKey> left_out = {};  // sorted measurements that tests have rejected
 };
 
 // One end of each measurement: the index of its keyframe pose, the sensor and body poses in that keyframe's
@@ -62,20 +70,30 @@ struct Ends {
   std::vector<Vector3> at, body, twist;
 };
 
-// A range that the link filter labeled as NLOS or stale, and that is therefore left out of the graph.
+// A measurement that is left out of the graph.
 struct Discarded {
   int a, b;  // member indices
   double stamp;
-  bool stale;  // True for a stale (repeated) range, and false for an NLOS range.
+  bool stale;  // whether it is a repeated range
 };
 
 // The corrected measurements of one source within a window, with one entry per measurement in each array.
 // `height` is the height difference of the two antennas [m].
 struct Measurements {
   std::vector<Discarded> discarded;
+  std::size_t bursts = 0;  // how many of these the link filters, which use no poses, have labeled as NLOS
   std::vector<double> stamp, value, sigma, height;
   std::vector<std::int64_t> antennas;  // identifies each measurement's pair of antennas
+  std::vector<double> nlos;            // the probability of NLOS that the radio reports
+  std::vector<RowKey> key;
+  std::vector<char> is_burst;  // whether the link filter labeled it as NLOS; see `judged_until`
   Ends a, b;
+};
+
+// The relative poses within a window. `link` indexes Component::links.
+struct RelativePoses {
+  std::vector<std::int64_t> link, i, j;
+  std::vector<Vector3> at_i, at_j;
 };
 
 // The poses and measurements of one sliding window. Poses are grouped by member, which is one robot's
@@ -87,16 +105,19 @@ struct Window {
     std::int64_t newest() const { return offset + count - 1; }
   };
 
-  // Builds the window with the measurements from `low` to `limit` [s]. With `grow`, odometry extends each
-  // member up to `limit`. Throws std::invalid_argument if a member has poses outside its segment's keyframes.
-  Window(std::shared_ptr<const Component> component, double low, double limit, bool grow);
+  // Builds the window with the measurements from `low` to `limit` [s]. If `judged_until` [s] is given,
+  // odometry extends each member up to `limit`, and the NLOS bursts after that time are kept for the tracking
+  // filter. Throws std::invalid_argument if a member has poses outside its segment's keyframes.
+  Window(std::shared_ptr<const Component> component, double low, double limit,
+         std::optional<double> judged_until = {});
 
   // Returns the index of a member's pose at a keyframe, or that of the world for member -1. Throws
   // std::invalid_argument if there is no such pose.
   std::int64_t index(std::int64_t member, std::int64_t keyframe) const;
-  // Builds the factor graph. The world is fixed, or the first pose if there is no world. The groups of
-  // factors are, in order, the odometry, each measurement source and the priors.
-  std::unique_ptr<Graph> graph() const;
+  // Returns the member that a pose belongs to, or -1 for the world.
+  int member_of(std::int64_t pose) const { return owners_[pose]; }
+  // Leaves out the marked measurements of one source.
+  void discard(std::size_t source, const std::vector<char>& is_left_out);
 
   std::shared_ptr<const Component> component;
   std::vector<Span> spans;
@@ -107,10 +128,14 @@ struct Window {
   std::vector<Vector3> delta;
   std::vector<Matrix3> information;
   std::vector<Measurements> measurements;  // one entry per source
+  RelativePoses relative_poses;
 
  private:
   void add_member(const Member& member, std::int64_t last);
-  Measurements read(const Source& source, double low, double limit) const;
+  Measurements read(const Source& source, double low, double limit, double judged_until) const;
+  void add_link(std::size_t number, double limit);
+
+  std::vector<int> owners_;
 };
 
 }  // namespace dgorl

@@ -1,19 +1,23 @@
-"""The state of the team's estimate at a checkpoint (the full optimization every 5 s)."""
+"""The state of the team's estimate at a checkpoint."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from math import sqrt
 
 from dgorl.configuration import Configuration
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.calibration.noise import NoiseLevel
+from dgorl.estimator.calibration.odometry_types import OdometryFit
 from dgorl.estimator.calibration.screening import SolvedEvidence
 from dgorl.estimator.calibration.shadowing import Shadowing, rssi_noise
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.health.state import Health
+from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration, Sensors, Source
+from dgorl.estimator.tracking_filter import FilterMemory
 
 
 @dataclass(frozen=True)
@@ -31,7 +35,7 @@ class Checkpoint:
     formation: TeamFormation | None = None
     """The measurement graph of the team and its observability."""
     noise: Mapping[Source, NoiseLevel] = field(default_factory=dict)
-    """The estimated noise level of each source, such as one robot's odometry or one kind of measurement."""
+    """The estimated noise level of each kind of measurement between each pair of robots."""
     calibration: Calibration = field(default_factory=Calibration)
     """The estimated calibration parameters of the sensors."""
     members: frozenset[str] | None = None
@@ -42,6 +46,11 @@ class Checkpoint:
     """For each pair of robots, how often its relative pose has changed discontinuously (see ``count_jumps``)."""
     solved_evidence: SolvedEvidence | None = None
     """The evidence from which ``calibration`` was solved, or None if the next checkpoint must solve for it again."""
+    left_out: LeftOut = field(default_factory=LeftOut)
+    """The measurements of the sliding window that failed their tests."""
+    odometry: Mapping[str, OdometryFit] = field(default_factory=dict)
+    """The noise model that fits the odometry of each robot."""
+    memory: FilterMemory = field(default_factory=FilterMemory)
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
 
     @property
@@ -63,16 +72,11 @@ class Checkpoint:
                 noise = {source: variance for source, variance in noise.items() if source[0] != "rssi"}
                 noise["rssi",] = (fading + shadowing) / configuration.radio.sigma_db**2
                 share = shadowing / (fading + shadowing)
-            self._sensors.append(Sensors(self.calibration, noise, share))
+            # Single ranges are at least as noisy as stated, or as the scatter of successive ones shows.
+            ratios = [
+                level.variance / max(level.least, 1.0) for source, level in self.noise.items() if source[0] == "range"
+            ]
+            inflation = {"range": sqrt(max(min(ratios, default=1.0), 1.0))}
+            factors = {robot: fit.factors for robot, fit in self.odometry.items()}
+            self._sensors.append(Sensors(self.calibration, noise, share, self.left_out, factors, inflation))
         return self._sensors[0]
-
-    def sensors_for_fault_tests(self, configuration: Configuration) -> Sensors:
-        """Return the calibration and noise levels with which robots are tested for faults.
-
-        They equal :meth:`sensors`, except that the range noise is capped at its stated level or at the scatter of
-        successive ranges. A faulty robot inflates the estimated noise level, which would hide its fault.
-        """
-        sensors = self.sensors(configuration)
-        ranges = {source: level for source, level in self.noise.items() if source[0] == "range"}
-        limited = {source: min(level.variance, max(level.least, 1.0)) for source, level in ranges.items()}
-        return Sensors(self.calibration, {**sensors.noise, **limited}, sensors.correlated_share)

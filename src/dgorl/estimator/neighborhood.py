@@ -96,10 +96,6 @@ def restrict_checkpoint(checkpoint: Checkpoint, members: frozenset[str]) -> Chec
             for c in checkpoint.hypothesis_sets
             if sum(k.robot in members for k in c.segments) > 1
         ),
-        health=replace(
-            checkpoint.health,
-            suspects={k: seen for k, seen in checkpoint.health.suspects.items() if k.robot in members},
-        ),
         noise={source: level for source, level in checkpoint.noise.items() if members.issuperset(source[1:])},
     )
 

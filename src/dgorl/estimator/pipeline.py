@@ -1,4 +1,4 @@
-"""Algorithm 3 of the paper, which computes each checkpoint (the full optimization every 5 s) from the previous one.
+"""Algorithm 3 of the paper, which computes each checkpoint from the previous one.
 
 A checkpoint depends only on the previous one and on the measurements up to its own time. It can therefore be dropped
 and computed again with the same result. Optimization comes before expansion, because expansion searches for the poses
@@ -12,18 +12,17 @@ from dataclasses import replace
 from dgorl.estimator.calibration.update import calibrate
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.formation.formation import form_graph
-from dgorl.estimator.health.exclusion import Expansion
-from dgorl.estimator.health.state import assess_health
+from dgorl.estimator.health.exclusion import locate
 from dgorl.estimator.jumps import count_jumps
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.tracking import optimize_merged
+from dgorl.estimator.tracking import track
 from dgorl.resources import EXPANSION, FORMATION, stage
 from dgorl.times import CHECKPOINT_INTERVAL, window_start
 
 
 def advance(previous: Checkpoint, store: MeasurementStore, ego: str | None = None) -> Checkpoint:
-    """Compute the next checkpoint (the full optimization every 5 s) from the previous one, by the paper's Algorithm 3.
+    """Compute the next checkpoint from the previous one, by the paper's Algorithm 3.
 
     In a large team, only the robots near the robot ``ego`` are estimated.
     """
@@ -31,26 +30,27 @@ def advance(previous: Checkpoint, store: MeasurementStore, ego: str | None = Non
     low = window_start(previous.stamp, configuration.window)
     if ego is not None and store.exceeds_neighborhood:
         previous, store = restrict_to_neighborhood(previous, store, ego, g)
-    strict = store.with_calibration(previous.sensors_for_fault_tests(configuration))
     store = store.with_calibration(previous.sensors(configuration))
 
     with stage(FORMATION):  # stage 1: Algorithms 1 and 2
         formation = form_graph(store, low, g)
-    tracked = optimize_merged(previous, store)  # stage 3 for the merged components
+    tracked = track(previous, store)  # stage 3 for the merged components
     with stage(EXPANSION):  # stages 2 and 3 for the robots that are not merged yet
-        expanded = Expansion(store, strict, g, low).locate(tracked.components, tracked.hypothesis_sets, tracked.health)
+        expanded = locate(tracked.store, tracked.components, tracked.hypothesis_sets, tracked.health, g)
 
     merged = tuple(component for component in expanded.components if len(component.sequences) > 1)
-    members = {key for component in merged for key in component.segments}
-    health = assess_health(tracked.health, expanded.health, members, store.horizon(g))
+    health = tracked.health.after_search(expanded.hypothesis_sets, {key for c in merged for key in c.segments}, g)
     new = replace(
         previous,
         stamp=g,
         components=merged,
-        hypothesis_sets=expanded.hypothesis_sets,
+        hypothesis_sets=tuple(expanded.hypothesis_sets),
         health=health,
         formation=formation,
         noise=tracked.noise,
+        odometry=tracked.odometry,
+        left_out=expanded.store.sensors.left_out.since(low),
+        memory=tracked.memory,
     )
     jumps = count_jumps(previous.jumps, previous.best_components, new.best_components, configuration.status)
-    return calibrate(replace(new, jumps=jumps), expanded, store, tracked.health)
+    return calibrate(replace(new, jumps=jumps), expanded.components, expanded.store)

@@ -1,99 +1,130 @@
-"""Optimizes the robots that are already localized, and tests them for flip ambiguities and faults."""
+"""Advances the merged components by one checkpoint: predict, test, then optimize."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from math import inf, nextafter
 from typing import NamedTuple
 
 from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.noise import NoiseLevel, estimate_noise
+from dgorl.estimator.calibration.odometry_types import OdometryFit, fit_odometry_types
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.coarse_graph import smooth
 from dgorl.estimator.expansion.flips import resolve_flips, resolve_nearest_flip
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Component, Step, single_component
+from dgorl.estimator.graph.component import Component, Link, Step, find_links, single_component
 from dgorl.estimator.graph.growth import grow
-from dgorl.estimator.graph.marginalization import optimize_and_marginalize
+from dgorl.estimator.graph.marginalization import excerpt, optimize_and_marginalize
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.health.detection import Suspect, find_suspects
-from dgorl.estimator.health.isolation import isolate_fault
-from dgorl.estimator.health.residuals import Residuals
-from dgorl.estimator.health.state import Health
+from dgorl.estimator.health.state import Health, HealthState
 from dgorl.estimator.sensors.models import Source
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
+from dgorl.estimator.tracking_filter import FilterMemory, TrackingFilter, combine_memories, find_blocked_in_hindsight
+from dgorl.times import CHECKPOINT_INTERVAL, window_start
 
 
 class Tracked(NamedTuple):
-    """The result of optimizing and testing the groups of jointly estimated robots (components) at one time.
+    """The optimized components, in which a robot that is not merged is a component of its own.
 
-    A robot that belongs to no such group is a component of its own.
+    ``store`` leaves out the measurements that failed their tests.
     """
 
     components: list[Component]
     hypothesis_sets: list[HypothesisSet]
     health: Health
     noise: Mapping[Source, NoiseLevel]
+    odometry: Mapping[str, OdometryFit]
+    memory: FilterMemory
+    store: MeasurementStore
 
 
-def optimize_merged(previous: Checkpoint, store: MeasurementStore) -> Tracked:
-    """Advance every group of jointly estimated robots (component) by 5 s from the estimate ``previous``.
+def start_filters(checkpoint: Checkpoint, store: MeasurementStore) -> Iterator[TrackingFilter]:
+    """Yield the tracking filter of each component of a checkpoint, unless it has an undetermined pose."""
+    suspects = checkpoint.health.in_state(HealthState.SUSPECTED)
+    for component in checkpoint.components:
+        with suppress(Undetermined):
+            yield TrackingFilter(store, component, checkpoint.stamp, checkpoint.memory, suspects)
 
-    Each component is propagated by odometry and optimized, its robots are tested for faults, and its poses before the
-    sliding window are marginalized.
-    """
-    tracker = _Tracker(previous, store)
-    for component in grow(store, previous.components, tracker.step.low, tracker.step.g, tracker.valid_from):
+
+def start_late_filters(
+    checkpoint: Checkpoint, store: MeasurementStore, links: Iterable[Link]
+) -> Iterator[TrackingFilter]:
+    """Yield a tracking filter for each component that the known poses in ``links`` have formed since a checkpoint."""
+    merged = {key for component in checkpoint.components for key in component.segments}
+    stamps = [link.stamp_robot for link in links if link.pose.prior and link.robot not in merged]
+    if not stamps:
+        return
+    # Odometry covers a time only once it has begun before it.
+    stamp, low = nextafter(max(stamps), inf), window_start(checkpoint.stamp, store.configuration.window)
+    for component in grow(store, checkpoint.components, low, stamp, checkpoint.health.valid_from):
+        if len(component.sequences) > 1 and merged.isdisjoint(component.segments):
+            with suppress(Undetermined):
+                yield TrackingFilter(store, component, stamp, checkpoint.memory, {})
+
+
+def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
+    """Test the measurements since the checkpoint ``previous``, and optimize each component with those that pass."""
+    now, segments = previous.stamp + CHECKPOINT_INTERVAL, {segment.key: segment for segment in store.segments}
+    links = find_links(store, segments, previous.stamp, now)
+    filters = *start_filters(previous, store), *start_late_filters(previous, store, links)
+    filtered = [each.run(store, links, now) for each in filters]
+    health = previous.health.after_filter({key: at for f in filtered for key, at in f.aside.items()}, segments, now)
+    # A robot is relocalized from its newer data alone, which must then be judged afresh.
+    removed = health.valid_from.keys() & previous.health.in_state(HealthState.SUSPECTED).keys()
+    memory, low = combine_memories(filtered), window_start(previous.stamp, store.configuration.window)
+    hindsight = find_blocked_in_hindsight(store, memory, low, previous.stamp - CHECKPOINT_INTERVAL)
+    left_out = store.sensors.left_out.adding(hindsight, *(each.rejected for each in filtered))
+    store = store.leaving_out(left_out.without_segments([segments[key].core.number for key in removed]))
+    kept = (excerpt(each, [key for key in each.segments if key not in removed]) for each in previous.components)
+
+    tracker = _Tracker(previous, Step(store, segments, now, health.valid_from))
+    for component in grow(store, [c for c in kept if len(c.sequences) > 1], low, now, health.valid_from):
         tracker.add(component)
-    hypothesis_sets = [*tracker.reopened, *(c for c in previous.hypothesis_sets if not c.segments & tracker.removed)]
-    health = replace(
-        tracker.health, suspects=tracker.suspects, without_suspect=tracker.without, valid_from=tracker.valid_from
+    # Hypotheses that rest on data from before a fault are dropped.
+    restarted = {key for key, since in health.valid_from.items() if since >= previous.stamp - CHECKPOINT_INTERVAL}
+    outdated = tracker.separated | restarted
+    sets = [*tracker.reopened, *(each for each in previous.hypothesis_sets if outdated.isdisjoint(each.segments))]
+    return Tracked(
+        tracker.components,
+        sets,
+        health,
+        tracker.noise,
+        tracker.odometry,
+        memory,
+        tracker.step.store,
     )
-    return Tracked(tracker.components, hypothesis_sets, health, tracker.noise)
 
 
 class _Tracker:
-    """Optimizes and tests each group of jointly estimated robots, and collects the results."""
+    """Optimizes each component, and collects the results."""
 
-    def __init__(self, previous: Checkpoint, store: MeasurementStore) -> None:
-        segments = {segment.key: segment for segment in store.segments}
-        self.health = previous.health.of_segments(segments)
-        self.valid_from = dict(self.health.valid_from)
-        self.step = Step(store, segments, previous.stamp + CHECKPOINT_INTERVAL, self.valid_from)
+    def __init__(self, previous: Checkpoint, step: Step) -> None:
+        self.step, self._previous = step, previous
         self.components: list[Component] = []
         self.reopened: list[HypothesisSet] = []
-        self.removed: set[SegmentKey] = set()
-        self.suspects: dict[SegmentKey, Suspect] = {}
-        self.without: dict[SegmentKey, Component] = {}
-        self.noise = dict(previous.noise)
-        self._previous_noise = previous.noise
-        for hypothesis_set in previous.hypothesis_sets:
-            for suspect in hypothesis_set.misfits.suspects.values():
-                if suspect.is_confirmed:
-                    self._remove([suspect])
+        self.separated: set[SegmentKey] = set()
+        self.noise, self.odometry = dict(previous.noise), dict(previous.odometry)
 
     def add(self, component: Component) -> None:
-        """Optimize and test one group of jointly estimated robots, whose poses were already extended by odometry.
-
-        If its factor graph leaves a pose undetermined, the group is split into single robots.
-        """
+        """Optimize a component that odometry has extended. If a pose is undetermined, split it into single robots."""
         try:
             resolved = self._resolve_flips(component)
             if resolved is not None and len(resolved.sequences) > 1:
-                self._optimize_and_test(resolved)
+                self._optimize(resolved)
             elif resolved is not None and resolved.segments:
                 self.components.append(resolved)
         except Undetermined:
             done = {key for each in self.components for key in each.segments}
-            self._separate((key for key in component.segments if key not in done), self.step.low)
+            self._separate(key for key in component.segments if key not in done)
 
     def _resolve_flips(self, component: Component) -> Component | None:
-        """Check a group of jointly estimated robots for flip ambiguities, and return its best solution.
+        """Check a component for flip ambiguities, and return its best solution.
 
-        Returns None if the group is ambiguous again. Its candidate solutions are then added to ``reopened``.
+        Returns None if it is ambiguous again. Its hypotheses are then added to ``reopened``.
         """
         step, since = self.step, self.step.g - SEARCH.close_pass_memory_s
         if len(component.segments) > GRAPH.max_joint_segments:
@@ -104,47 +135,25 @@ class _Tracker:
         # With known initial poses, the component stays merged and loses only robots with an ambiguous heading.
         reopens = hypothesis_set is not None and not component.has_world
         apart = [key for key in component.segments if reopens or key not in kept.sequences]
-        for key in apart:
-            self._separate([key], max(step.low, self.valid_from.get(key, step.low)))
+        self._separate(apart)
         if hypothesis_set is not None and reopens:
-            suspects = {key: suspect for key, suspect in self.health.suspects.items() if key in hypothesis_set.segments}
-            self.reopened.append(replace(hypothesis_set, misfits=replace(hypothesis_set.misfits, suspects=suspects)))
+            self.reopened.append(hypothesis_set)
             return None
-        self.removed.update(apart)
+        self.separated.update(apart)
         return kept
 
-    def _optimize_and_test(self, component: Component) -> None:
-        """Optimize a group of jointly estimated robots, test it for faults, and estimate its sensor noise.
-
-        A robot that is suspected of a fault stays in the group, and is removed if it is suspected again 5 s later.
-        """
-        step, store, before = self.step, self.step.store, self.health.suspects
+    def _optimize(self, component: Component) -> None:
+        """Optimize a component, marginalize its past, and estimate its sensor noise."""
+        step, store = self.step, self.step.store
         done = optimize_and_marginalize(store, component, step.low, step.g, step.boundary)
-        detected = (
-            find_suspects(Residuals.of(done.window, done.poses), step.g, before) if store.is_path_loss_known else []
-        )
-        if not detected and store.configuration.calibration is True:
-            self.noise |= estimate_noise(store.configuration, done.window, done.poses, step.g, self._previous_noise)
-        suspects, rest = isolate_fault(step, component, detected, before) if detected else ((), None)
-        if rest is not None and suspects[0].is_confirmed:
-            since = self._remove(suspects)
-            self.components.append(rest)
-            self._separate((key for key in component.segments if key not in rest.sequences), since)
-            return
+        if store.configuration.calibration is True:
+            self.noise |= estimate_noise(store.configuration, done.window, done.poses, step.g, self._previous.noise)
+            self.odometry |= fit_odometry_types(store, done.window, done.poses, step.g, self._previous.odometry)
         self.components += [done.component] if done.component.segments else []
-        self.suspects |= {suspect.key: suspect for suspect in suspects}
-        if rest is not None and len(rest.segments) > 1:
-            self.without[suspects[0].key] = rest
 
-    def _remove(self, suspects: Sequence[Suspect]) -> float:
-        """Mark suspected robots for relocalization, and return the time in seconds at which their fault began.
-
-        Only their measurements after that time are used to relocalize them.
-        """
-        since, keys = suspects[0].from_keyframe / KEYFRAMES_PER_SECOND, [suspect.key for suspect in suspects]
-        self.removed.update(keys)
-        self.valid_from.update({key: since for key in keys if key in self.step.segments})
-        return since
-
-    def _separate(self, keys: Iterable[SegmentKey], since: float) -> None:
-        self.components += [single_component(self.step.segments[key], since, self.step.g) for key in keys]
+    def _separate(self, keys: Iterable[SegmentKey]) -> None:
+        step = self.step
+        self.components += [
+            single_component(step.segments[key], max(step.low, step.valid_from.get(key, step.low)), step.g)
+            for key in keys
+        ]

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, Displacement, Height, Localizer, Range
-from dgorl.estimator.sensors.height import CLIMB, HEIGHT_SIGMA, Heights
+from dgorl.estimator.sensors.height import HEIGHT_SIGMA, Heights
 from dgorl.evaluation.records import collect
 from dgorl.measurements import START_SIGMA, WORLD, Measurement, RelativePose
 from dgorl.replay import replay
@@ -78,7 +78,7 @@ def test_heights_are_interpolated_between_measurements_and_held_afterwards() -> 
     z, variance = heights.at(np.array([0.0, 2.0, 3.0, 4.0, 8.0]), 4.0)
     assert z == pytest.approx([1.0, 1.0, 2.0, 3.0, 3.0])
     sigmas = np.array([HEIGHT_SIGMA, HEIGHT_SIGMA, (HEIGHT_SIGMA + 0.2) / 2, 0.2, 0.2])
-    assert variance == pytest.approx(sigmas**2 + CLIMB**2 * np.array([2.0, 0.0, 0.5, 0.0, 4.0]))
+    assert variance == pytest.approx(sigmas**2 + 0.3**2 * np.array([2.0, 0.0, 0.5, 0.0, 4.0]))
     assert heights.at(np.array([3.0]), 3.9)[0] == pytest.approx([1.0])  # future measurements are not used
     assert heights.at(np.array([3.0]), 1.0) == (0.0, 0.0)  # on the ground
 

@@ -9,13 +9,11 @@ import pytest
 
 from dgorl import Configuration, Range, Status, se2
 from dgorl.configuration import merge
-from dgorl.estimator.graph.marginalization import optimize_and_marginalize, remove_robot
 from dgorl.localizer import Team
 from dgorl.replay import known_starts
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
-from dgorl.times import window_start
-from tests.support.driven import LOCATED, estimates_of, localizers, position_error, random_walk_log, update_times
+from tests.support.driven import LOCATED, estimates_of, position_error, random_walk_log, update_times
 from tests.support.teams import simulated
 
 pytestmark = pytest.mark.long
@@ -85,20 +83,6 @@ def test_kidnapped_robot_in_a_team_of_two_is_not_located_at_its_old_pose(area, a
     estimates = estimates_of(log, update_times(1.0, at + 58))
     errors = [position_error(log, e, "r2") for e in estimates if e.stamp > at + 11 and e["r2"].status in LOCATED]
     assert not [error for error in errors if error[0] > max(2.0, 5 * error[2])]
-
-
-def test_two_robots_linked_only_to_each_other_are_both_suspected():
-    """The measurements cannot show whether r2 or r4 was kidnapped, so both must be excluded.
-
-    Their only link becomes 1.5 m longer, which counts as NLOS until it has outlasted a burst.
-    """
-    log = simulate(Scenario(steps=150, sensors=("range",), teleport="r2@50:10", seed=5))
-    team = Team(merge(Configuration(), log.configuration, "log"))
-    for measurement in log.measurements:
-        team.add(measurement)
-    team.update(72.0)
-    assert {key.robot for key in team._cache.checkpoint(65.0).health.suspects} == {"r2", "r4"}
-    assert [{key.robot for key in c.segments} for c in team._cache.checkpoint(70.0).components] == [{"r1", "r3", "r5"}]
 
 
 EXCLUDED_AT = KIDNAPPED_AT + 11.0
@@ -203,48 +187,6 @@ def test_robot_with_biased_ranges_is_identified(faulty, seed):
     assert "wait" in first[faulty].resolve_by
     blamed = {p.reason.split()[1] for p in first.values() if "inconsistent" in p.reason}
     assert blamed == {faulty}
-
-
-# ---- removing a robot from its component ----
-
-
-def test_removing_a_robot_preserves_the_poses_and_marginal_prior_of_the_others():
-    log = random_walk_log(SQUARE, 60.0)
-    team, _ = localizers(log)
-    for measurement in log.measurements:
-        team.add(measurement)
-    team.update(61.0)
-    (component,) = team._cache.checkpoint(55.0).components
-    low, keyframe = window_start(55.0, team.configuration.window), 100
-    removed = component.segments[1]
-    remaining = remove_robot(team.history, component, removed, low, keyframe)
-    assert removed not in remaining.sequences
-    assert set(remaining.segments) == set(component.segments) - {removed}
-    assert all(removed not in (p.reference, *p.members) for p in remaining.priors)
-    # The same window with the robot, up to the same keyframe.
-    truncated = replace(
-        component,
-        sequences={k: s._replace(poses=s.poses[: keyframe - s.first + 1]) for k, s in component.sequences.items()},
-    )
-    complete = optimize_and_marginalize(team.history, truncated, low, keyframe / 2, keyframe / 2).component
-    at = {key: complete.sequences[key].poses[keyframe - complete.sequences[key].first] for key in complete.segments}
-    reference = remaining.segments[0]
-    for key in remaining.segments:
-        remaining_poses = {
-            k: remaining.sequences[k].poses[keyframe - remaining.sequences[k].first] for k in (reference, key)
-        }
-        np.testing.assert_allclose(
-            se2.between(remaining_poses[reference], remaining_poses[key]),
-            se2.between(at[reference], at[key]),
-            atol=1e-6,
-        )
-    # The prior on the remaining robots is the marginal of the complete prior.
-    (reduced,), (full,) = remaining.priors, complete.priors
-    assert full.reference == reduced.reference
-    rows = [3 * full.members.index(key) + k for key in reduced.members for k in range(3)]
-    expected = np.linalg.inv(full.information[: len(rows) + 3, : len(rows) + 3])[np.ix_(rows, rows)]
-    result = np.linalg.inv(reduced.information[: len(rows), : len(rows)])  # conditional on the calibration
-    np.testing.assert_allclose(result, expected, rtol=1e-3, atol=1e-9)
 
 
 def test_first_checkpoint_handles_a_window_that_has_just_begun():

@@ -107,7 +107,7 @@ def test_a_timestamp_maps_to_a_keyframe_and_an_offset(stamp: float) -> None:
     traveled = se2.compose(se2.exp(np.array([0.25, 0, 0.15]) * keyframe), offset)
     np.testing.assert_allclose(traveled, se2.exp(np.array([0.5, 0, 0.3]) * stamp), atol=1e-9)
     table = _core.Table()
-    table.insert([(stamp, "r1", "r2", 1.0, 0.1, 0, 0)])
+    table.insert([(stamp, "r1", "r2", 1.0, 0.1, 0, 0, 0.5)])
     table.assign_segments({"r1": trajectory_of([Odometry("r1", 0, 4, 0.5, 0.3)])})
     rows = Rows(*table.between(0.0, 4.0, None, True))
     assert rows.keyframe_a[0] == keyframe
@@ -194,8 +194,8 @@ SEGMENT = trajectory_of([Odometry("r1", 0, 2, 0.5, 0.2)]).segments[0]
         (lambda: _core.Trajectory(np.full(15, np.nan)), "motion: must be finite"),
         (lambda: _core.Trajectory(np.ones(15)).add([[np.inf] * 13]), "rows: must be finite"),
         (lambda: _core.Trajectory(np.ones(15)).add([[0.0] * 13]), "rows: must end after they start"),
-        (lambda: _core.Table().insert([(0.0, "a", "b")]), "measurements: must be tuples of at least seven"),
-        (lambda: _core.Table().insert([(np.nan, "a", "b", 1.0, 0.1, 0, 0)]), "measurements: must be finite"),
+        (lambda: _core.Table().insert([(0.0, "a", "b")]), "measurements: must be tuples of at least eight"),
+        (lambda: _core.Table().insert([(np.nan, "a", "b", 1.0, 0.1, 0, 0, 0.5)]), "measurements: must be finite"),
         (lambda: _core.odometry([SEGMENT], [0], [5]), "first, last: must be keyframes of the segment"),
         (lambda: _core.odometry([SEGMENT], [3], [2]), "first, last: must be keyframes of the segment"),
         (lambda: _core.odometry([SEGMENT], [], [1]), "first, last: must have one entry per segment"),

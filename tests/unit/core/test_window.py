@@ -22,7 +22,9 @@ ROWS = st.tuples(
     VALUES,
     st.integers(0, 1),
     st.just(0),
+    st.sampled_from([0.5, 0.9]),
 )
+NO_LINKS = np.zeros((0, _core.LINK_COLUMNS))
 NO_CORRECTIONS = np.stack([np.zeros((3, 3)), np.ones((3, 3))])
 
 
@@ -59,27 +61,31 @@ def test_close_passes_are_local_minima_of_the_distance(seed: int) -> None:
 
 
 def side_by_side(first: int = 0, count: int = 1) -> _core.Component:
-    """Return two robots that drive for 2 s, 3 m apart according to their prior and 4 m according to a precise range."""
+    """Return two robots that drive for 2 s, 3 m apart according to their poses and 3.1 m according to a precise range."""
     store = MeasurementStore(Configuration())
-    for m in (Odometry("a", 0.0, 2.0, 0.5, 0.0), Odometry("b", 0.0, 2.0, 0.5, 0.0), Range("a", "b", 2.0, 4.0, 1e-3)):
+    for m in (Odometry("a", 0.0, 2.0, 0.5, 0.0), Odometry("b", 0.0, 2.0, 0.5, 0.0), Range("a", "b", 2.0, 3.1, 1e-3)):
         store.add(m)
     store.accept(2.0, checkpoint_due=True)
     component = _core.Component(False, store.motion, (-40.0, 3.0))
     for segment, y in zip(store.segments, (0.0, 3.0), strict=True):
         component.add_member(segment.core, first, np.tile([0.0, y, 0.0], (count, 1)), False, None, (1.0, 1.0, 1.0), [])
     component.add_measurements(store.tables["range"].core, "range", 1.0, _core.NONE, 1.0, 1.0, NO_CORRECTIONS)
-    component.add_prior(0, 0, [1], [[0.0, 3.0, 0.0]], np.diag([1e4, 1.0, 1e4]), np.zeros(3))
     return component
 
 
-def update(component: _core.Component, considered=None):
-    return component.update(0.0, 2.0, considered, 1e-6, 50, 0.0, 5.0)
+def update(component: _core.Component, odometry=0, links=NO_LINKS, sources=1):
+    covariance, nothing = np.diag([0.0, 0.0, 0.0, 1e-4, 0.04, 1e-4]), np.zeros((6, 0))
+    start = _core.TrackingFilter(0.0, covariance, nothing, nothing[:1], np.full((2, 13), odometry), links, [inf, inf])
+    for _ in range(sources):
+        start.add_source(np.zeros((2, 2), int), [0, 0, 0], 0.0, 1.0)
+    return start.run(component, 0.0, 2.0)
 
 
-def test_an_update_extends_the_component_and_uses_its_measurements() -> None:
-    poses, _, window, _, outliers, _ = update(side_by_side())
-    np.testing.assert_allclose(poses, [[1.0, 0.0, 0.0], [1.0, 4.0, 0.0]], atol=0.02)
-    assert (window.spans, outliers) == ([(0, 0, 5), (5, 0, 5)], 0)
+def test_the_filter_extends_the_component_and_uses_its_measurements() -> None:
+    poses, _, window, *_ = update(side_by_side())
+    assert np.hypot(*(poses[1] - poses[0])[:2]) == pytest.approx(3.1, abs=0.005)
+    np.testing.assert_allclose(poses, [[1.0, 0.0, 0.0], [1.0, 3.1, 0.0]], atol=0.02)
+    assert window.spans == [(0, 0, 5), (5, 0, 5)]
 
 
 @pytest.mark.parametrize(
@@ -88,9 +94,11 @@ def test_an_update_extends_the_component_and_uses_its_measurements() -> None:
         (lambda: update(side_by_side(first=-1)), "must be at keyframes"),
         (lambda: update(side_by_side(count=6)), "must be at keyframes"),
         (lambda: update(side_by_side(count=0)), "must be at keyframes"),
-        (lambda: update(side_by_side(first=1)), "keyframe: must be inside the sliding window"),
-        (lambda: update(side_by_side(), ([0, 9], np.eye(8))), "keyframe: must be inside the sliding window"),
-        (lambda: update(side_by_side(), ([0, 0], np.eye(6))), "must have shape"),
+        (lambda: update(side_by_side(), odometry=1), "must be rows of root"),
+        (lambda: update(side_by_side(), links=np.full((1, _core.LINK_COLUMNS), 2.0)), "links: index out of range"),
+        (lambda: update(side_by_side(), sources=2), "must have the members and sources of the filter"),
+        (lambda: side_by_side().add_link((0, 2), (0.0, 0.0), (1.0, 0.0, 0.0), np.eye(3), True), "index out of range"),
+        (lambda: _core.find_faults(np.full((1, 8), 2.0), 2), "links: index out of range"),
         (lambda: update(_core.Component(True, np.ones(15), (0.0, 1.0))), "must have at least one member"),
         (
             lambda: side_by_side().add_measurements(_core.Table(), "feet", 1.0, 0, 1.0, 1.0, NO_CORRECTIONS),
@@ -100,14 +108,7 @@ def test_an_update_extends_the_component_and_uses_its_measurements() -> None:
             lambda: side_by_side().window(0.0, 2.0).propagate(np.zeros((9, 3)), np.eye(6), None, None, 2.0),
             "must have shape",
         ),
-        (
-            lambda: update(side_by_side())[2].odometry_derivatives(np.zeros((7, 3)), np.zeros((2, 12)), 9, 1e-4),
-            "one row per step",
-        ),
-        (
-            lambda: update(side_by_side())[2].odometry_derivatives(np.zeros((8, 3)), np.zeros((2, 12)), 13, 1e-4),
-            "count: must be",
-        ),
+        (lambda: update(side_by_side())[2].odometry_derivatives(np.zeros((7, 3))), "must have shape"),
         (lambda: update(side_by_side())[2].mounting_derivatives(0, np.zeros((2, 6))), "must have shape"),
         (lambda: _core.invert_3x3(np.eye(4)), "must be matrices"),
         (lambda: _core.find_close_passes([(1, 0, 2)], np.zeros((2, 3)), 0, 1.0), "index out of range"),

@@ -33,7 +33,7 @@ from dgorl.estimator.sensors.models import (
     ParameterEvidence,
     remove_scale_evidence,
 )
-from dgorl.estimator.sensors.range import RANGE_SCALE
+from dgorl.estimator.sensors.range import RANGE_DELAY, RANGE_SCALE
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.kinds import BY_NAME
@@ -212,9 +212,8 @@ def _odometry(store: MeasurementStore, window: Window, poses: Array, index: dict
     assert window.core is not None
     i, j, delta, information = window.problem.robot_odometry
     names = MOTION_PARAMETERS if _uses_gyro(store, window) else MOTION_PARAMETERS[: -len(GYRO_PARAMETERS)]
-    known = store.sensors.odometry_parameters_of(tuple(key.robot for key in window.layout))[:-1]
     error, root = se2.between(delta, se2.between(poses[i], poses[j])), np.linalg.cholesky(information).swapaxes(1, 2)
-    derivative = window.core.odometry_derivatives(error, known, len(names), CALIBRATION.derivative_step)
+    derivative = window.core.odometry_derivatives(error)[..., : len(names)]
     which = _numbers(window, names, index)[window.owner[i]]
     if _has_surveyed_beacons(window) and any(s.kind == "range" for s in window.problem.scalars):
         # Odometry noise scales with the ranges. Otherwise a smaller team would always fit better.
@@ -245,6 +244,9 @@ def _add_mounting_derivatives(f: Factors, window: Window, number: int, index: di
     source, owners = list(BY_NAME).index(window.problem.scalars[number].kind), window.owner[f.poses]
     derivative = window.core.mounting_derivatives(source, f.jacobian[:, 0])[:, None]
     which = np.column_stack([f.which, _numbers(window, MOUNTING_PARAMETERS, index)[owners].reshape(len(owners), -1)])
+    if window.problem.scalars[number].kind == "range":  # A late range is like a lag of both robots.
+        derivative = np.dstack([derivative, derivative[..., 0] + derivative[..., len(MOUNTING_PARAMETERS)]])
+        which = np.column_stack([which, np.full(len(which), index.setdefault(RANGE_DELAY, len(index)))])
     return f._replace(derivative=np.dstack([f.derivative, derivative]), which=which)
 
 

@@ -1,12 +1,11 @@
-"""Online estimation of the noise of odometry and measurements (variance component estimation).
+"""Online estimation of the noise of measurements (variance component estimation).
 
 A whitened residual u has E[u²] = κ f, where κ is the ratio of the true to the assumed variance and f is the redundancy
 that the fit leaves. Correlated errors do not show in single residuals, but they do in sums: n independent residuals sum
 to n times the variance of one, and n equal ones to n² times. The estimate averages over seconds, so it needs the noise
 of such sums.
 
-A source is one robot's position or heading odometry, or one pair's measurements of one kind. At each checkpoint (the
-full optimization every 5 s):
+A source is one pair's measurements of one kind. At each checkpoint:
 
 1. The residuals of each source are summed in blocks of 5 s. Each block counts once, in statistics that fade with time.
 2. The level κ of each source follows from its blocks, and is drawn toward the level of all sources of its kind.
@@ -32,21 +31,11 @@ from dgorl.estimator.optimization.residuals import weights
 from dgorl.estimator.sensors.models import Source
 from dgorl.kinds import BY_NAME
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
-
-ODOMETRY = ("position", "position", "heading")
-"""The kind of noise level that applies to each entry (x, y, heading) of an odometry residual."""
-
-
-ODOMETRY_VARIANCE_RATIOS, ODOMETRY_RATIO_PROBABILITIES = np.array([1.0, 0.1, 0.01]), np.array([0.8, 0.1, 0.1])
-"""The possible variances of a team's odometry relative to the assumed one, and their prior probabilities.
-
-Encoders and gyros differ far more between teams than between the robots of one team.
-"""
+from dgorl.times import CHECKPOINT_INTERVAL
 
 
 class NoiseLevel(NamedTuple):
-    """The statistics of one noise source, such as a robot's heading odometry or a pair's ranges.
+    """The statistics of one noise source, such as a pair's ranges.
 
     Residuals are summed in blocks of 5 s. ``squares`` totals the squares of these sums, ``freedom`` their degrees of
     freedom, and ``last_block`` numbers the newest one. ``variance`` is the estimated ratio of true to assumed variance,
@@ -68,7 +57,8 @@ class Blocks(NamedTuple):
 
     The residuals are grouped into blocks, each of which covers one noise source for 5 s. ``names`` lists each block's
     interval number and source, and ``block`` (M,) gives each residual's index in that list. ``loss`` is the robust
-    kernel behind the weights, or None for odometry.
+    kernel behind the weights. A bias is not noise, so the mean of each source is subtracted, which leaves each block the
+    share ``spare`` of its variance.
     """
 
     names: list[tuple[int, Source]]
@@ -78,7 +68,8 @@ class Blocks(NamedTuple):
     residual: Array
     jacobian: Array
     weight: Array
-    loss: Loss | None = None
+    loss: Loss
+    spare: Array
 
 
 def estimate_noise(
@@ -89,18 +80,11 @@ def estimate_noise(
     ``poses`` (N, 3) is the window's optimum, and ``before`` holds the previous estimates. Raises Undetermined if a pose
     is undetermined.
     """
-    later = (
-        CALIBRATION.odometry_evaluation_delay_s
-        if configuration.window == "all"
-        else min(CALIBRATION.odometry_evaluation_delay_s, configuration.window / 2)
-    )
-    of_odometry, measurement_end = int((g - later) // CHECKPOINT_INTERVAL), int(g // CHECKPOINT_INTERVAL)
 
     def due(number: int, source: Source) -> bool:
-        ended = of_odometry if source[0] in ODOMETRY else measurement_end
-        return before.get(source, NO_EVIDENCE).last_block < number < ended
+        return before.get(source, NO_EVIDENCE).last_block < number < g // CHECKPOINT_INTERVAL
 
-    parts = list(_blocks(configuration, window, poses))
+    parts = list(_blocks(window, poses))
     waiting = [(*name, p, b) for p, part in enumerate(parts) for b, name in enumerate(part.names) if due(*name)]
     chosen = sorted(waiting)[: CALIBRATION.max_noise_blocks]
     fade = float(np.exp(-CHECKPOINT_INTERVAL / CALIBRATION.noise_memory_s))
@@ -167,45 +151,39 @@ def _evaluate_blocks(
         rows = np.flatnonzero(place[part.block] >= 0)
         at, weight = place[part.block[rows]], part.weight[rows]
         number = np.bincount(at, minlength=count)
-        total += np.bincount(at, weight * part.residual[rows], count) ** 2 / kernel_variance_factor(part.loss or Loss())
+        total += np.bincount(at, weight * part.residual[rows], count) ** 2 / kernel_variance_factor(part.loss)
         size += np.bincount(at, weight**2, count)
-        pull += number > 0 if part.loss is None else np.bincount(at, weight, count) / np.maximum(number, 1)
+        pull += np.bincount(at, weight, count) / np.maximum(number, 1)
         variables = 3 * np.column_stack([part.i[rows], part.j[rows]])[..., None] + np.arange(3)
         cells = variables.reshape(-1, 6) * count + at[:, None]  # Flat indices are much faster in np.add.at.
         np.add.at(columns.reshape(-1), cells.ravel(), (weight[:, None] * part.jacobian[rows]).ravel())
     # This is the part of each sum's variance that the fit absorbs.
     taken = np.diag(native.response(window.problem, poses, columns, np.zeros(0, np.int64))[0])
     return [
-        (square / whole, min(max(1.0 - fitted / whole, 0.0), 1.0)) if whole > 0.0 else (0.0, 0.0)
-        for square, whole, fitted in zip(total.tolist(), size.tolist(), (pull * taken).tolist(), strict=True)
+        (square / whole, min(max(1.0 - fitted / whole, 0.0), parts[p].spare[b])) if whole > 0.0 else (0.0, 0.0)
+        for (p, b), square, whole, fitted in zip(
+            chosen, total.tolist(), size.tolist(), (pull * taken).tolist(), strict=True
+        )
     ]
 
 
-def _blocks(configuration: Configuration, window: Window, poses: Array) -> Iterator[Blocks]:
-    """Yield a window's residuals, grouped by noise source (such as one robot's heading odometry) and 5 s interval."""
+def _blocks(window: Window, poses: Array) -> Iterator[Blocks]:
+    """Yield a window's residuals, grouped by noise source and 5 s interval."""
     names, robots = [key.robot for key in window.layout], window.owner
-    i, j, step, information = window.problem.robot_odometry
-    sources: list[tuple[int, Source]]
-    if configuration.motion.learned_noise and len(i):
-        residual, jacobian = native.odometry_residuals(window.problem, poses)
-        # Stationary steps get no weight. The others are weighted so that their unwhitened errors are summed.
-        moves = (np.hypot(step[:, 0], step[:, 1]) > CALIBRATION.min_informative_step) | (
-            np.abs(step[:, 2]) > CALIBRATION.min_informative_step
-        )
-        spread = moves[:, None] / np.diagonal(np.linalg.cholesky(information), axis1=1, axis2=2)
-        keyframe = window.base + window.problem.slots[i]
-        block, codes = _groups(keyframe // int(CHECKPOINT_INTERVAL * KEYFRAMES_PER_SECOND), robots[i], len(names))
-        for axis, name in enumerate(ODOMETRY):
-            sources = [(number, (name, names[robot])) for number, robot in codes]
-            yield Blocks(sources, block, i, j, residual[:, axis], jacobian[:, axis], spread[:, axis])
     for k, (s, stamps) in enumerate(zip(window.problem.scalars, window.stamps, strict=True)):
         residual, jacobian = native.measurement_residuals(window.problem, poses, k)
         a, b, n = robots[s.i], robots[s.j], len(names)
         if not BY_NAME[s.kind].directed:
             a, b = np.minimum(a, b), np.maximum(a, b)
         block, codes = _groups(np.ceil(stamps / CHECKPOINT_INTERVAL).astype(np.int64) - 1, a * n + b, n * n)
-        sources = [(number, (s.kind, names[pair // n], names[pair % n])) for number, pair in codes]
-        yield Blocks(sources, block, s.i, s.j, residual, jacobian, weights(residual, s.loss), s.loss)
+        sources: list[tuple[int, Source]] = [
+            (number, (s.kind, names[pair // n], names[pair % n])) for number, pair in codes
+        ]
+        weight, pair = weights(residual, s.loss), a * n + b
+        total = np.bincount(pair, weight)[pair]
+        spare = np.asarray(1.0 - np.bincount(block, weight / total), float)
+        residual = residual - np.bincount(pair, weight * residual)[pair] / total
+        yield Blocks(sources, block, s.i, s.j, residual, jacobian, weight, s.loss, spare)
 
 
 @cache
@@ -235,13 +213,14 @@ def _levels(configuration: Configuration, sums: Mapping[Source, list[float]]) ->
         total = team.setdefault(source[0], [0.0, 0.0])
         total[0] += squares
         total[1] += freedom
-    usual = {kind: _common_level(kind, *total) for kind, total in team.items()}
+    prior = CALIBRATION.noise_prior_dof
+    usual = {kind: (prior + squares) / (prior + freedom) for kind, (squares, freedom) in team.items()}
     least = {kind: minimum_level(configuration, kind) for kind in team}
     found = {
         source: max(_variance_ratio(squares, freedom, usual[source[0]], team[source[0]][1]), least[source[0]])
         for source, (squares, freedom, _) in sums.items()
     }
-    for kind in team.keys() - set(ODOMETRY):
+    for kind in team:
         # Errors that most pairs share are noise. Errors of only a few pairs are evidence of a fault.
         common = shared_level(variance for source, variance in found.items() if source[0] == kind)
         found |= {source: common for source in found if source[0] == kind}
@@ -254,25 +233,8 @@ def shared_level(variances: Iterable[float]) -> float:
     return levels[(len(levels) - 1) // CALIBRATION.shared_quantile_divisor]
 
 
-def _common_level(kind: str, squares: float, freedom: float) -> float:
-    """Return the ratio κ of true to assumed variance for one kind of sensor, pooled over the whole team.
-
-    ``squares`` and ``freedom`` are the team's summed squared residuals and degrees of freedom. For odometry, the result
-    is the posterior mean under a mixture prior with the scales ``ODOMETRY_VARIANCE_RATIOS``.
-    """
-    scales, odds = (
-        (ODOMETRY_VARIANCE_RATIOS, ODOMETRY_RATIO_PROBABILITIES)
-        if kind in ODOMETRY
-        else (ODOMETRY_VARIANCE_RATIOS[:1], ODOMETRY_RATIO_PROBABILITIES[:1])
-    )
-    total, count = CALIBRATION.noise_prior_dof * scales + squares, CALIBRATION.noise_prior_dof + freedom
-    evidence = np.log(odds) + CALIBRATION.noise_prior_dof / 2 * np.log(scales) - count / 2 * np.log(total)
-    weight = np.exp(evidence - evidence.max())
-    return float(weight @ total / weight.sum()) / count
-
-
 def _variance_ratio(squares: float, freedom: float, team_ratio: float, team_freedom: float) -> float:
-    """Estimate the ratio of true to assumed variance of one noise source, such as one robot's heading odometry.
+    """Estimate the ratio of true to assumed variance of one noise source.
 
     ``squares`` and ``freedom`` are its summed squared residuals and degrees of freedom. The estimate is drawn toward
     ``team_ratio``, the ratio for all sensors of this kind. A result below 1 is raised by its own uncertainty.
@@ -299,7 +261,5 @@ def degrees_of_freedom(own: float, team: float) -> float:
 def minimum_level(configuration: Configuration, kind: str) -> float:
     """Return the smallest allowed ratio of estimated to assumed variance: 1 if the user supplied the noise, else 0."""
     supplied = supplied_names(configuration)
-    if kind in ODOMETRY:
-        return float(any(name.startswith("motion.") and "_per_" in name for name in supplied))
     section = BY_NAME[kind].section
     return float(not supplied.isdisjoint((f"{section}.sigma", f"{section}.sigma_db")))

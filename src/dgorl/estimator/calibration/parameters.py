@@ -162,9 +162,8 @@ def estimate_parameters(
     mean, covariance = mixture_moments(axes * known @ axes.T, axes @ drawn, groups, cases)
     mean = np.clip(root @ mean, -CALIBRATION.max_value_sigmas * sigma, CALIBRATION.max_value_sigmas * sigma)
     at = np.where(np.isnan(at), mean, at)
-    values = np.clip(
-        mean, at - CALIBRATION.max_step_sigmas * sigma, at + CALIBRATION.max_step_sigmas * sigma
-    )  # the remainder widens the covariance
+    longest = CALIBRATION.max_step_sigmas * sigma * [PARAMETERS[parameter.name].tail for parameter in parameters]
+    values = np.clip(mean, at - longest, at + longest)  # the remainder widens the covariance
     if EXPONENT in named:  # the next checkpoint must linearize at the exponent that it really uses
         k = parameters.index(EXPONENT)
         values[k] = max(values[k], LEAST_EXPONENT - configuration.radio.path_loss_exponent)
@@ -211,6 +210,13 @@ def _groups(parameters: Sequence[Parameter], configuration: Configuration, prove
         shares = provenance.shares if usual < inf else np.ones(len(SHARES))
         if name == "path_loss" and name not in measured:  # the defaults describe no particular radio
             odds[:, :-1] *= NEGLIGIBLE
+        if (model := PARAMETERS[first.name]).tail > 1.0:
+            rare = (
+                np.array([NEGLIGIBLE, *model.tail_odds])
+                * odds.sum(axis=1)
+                * (SUPPLIED_ODDS[-1] if name in measured else 1.0)
+            )
+            shares, odds = np.append(shares, model.tail), np.column_stack([odds, rare])
         yield Group(slice(begin, begin + 1 + len(more)), shares, odds / odds.sum(axis=1, keepdims=True))
         begin += 1 + len(more)
 

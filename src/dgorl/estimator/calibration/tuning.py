@@ -9,8 +9,6 @@ from dataclasses import dataclass
 class CalibrationTuning:
     """Values that are the same for every team. Settings that users choose are in ``Configuration``."""
 
-    derivative_step: float = 1e-4
-    """The step size of the numerical derivatives with respect to the odometry parameters."""
     volume_tolerance: float = 1e-3
     """The step tolerance, in meters and radians, when finding how a parameter changes the posterior's volume."""
     volume_iterations: int = 50
@@ -50,23 +48,13 @@ class CalibrationTuning:
     noise_prior_dof: float = 2.0
     """The weight of the prior of a noise level, in degrees of freedom."""
     max_block_square: float = 9.0
-    """The upper limit (3σ, squared) on the square of the sum of whitened residuals over 5 s.
-
-    This keeps a kidnapped robot from inflating the estimate of its odometry noise.
-    """
+    """The upper limit (3σ, squared) on the square of the sum of whitened residuals over 5 s."""
     noise_memory_s: float = 100.0
     """The time constant with which the statistics of the sensor noise fade, because floors and loads change."""
     noise_confidence_sigmas: float = 1.64
     """A noise level is lowered only if it is below the assumed one by this many standard deviations."""
     shared_quantile_divisor: int = 3
     """All robot pairs share the noise level at the quantile 1 / this number, so that one bad link does not raise it."""
-    odometry_evaluation_delay_s: float = 15.0
-    """Odometry residuals are evaluated only after this many seconds, or after half a window if that is shorter.
-
-    A heading error becomes visible only in the motion that follows it.
-    """
-    min_informative_step: float = 0.02
-    """Steps smaller than this, in meters and radians, have no error and so say nothing about the noise."""
     min_scatter_differences: int = 20
     """The minimum number of differences between successive residuals that is needed to estimate their scatter."""
     scatter_clip_rms: float = 2.2
@@ -75,6 +63,27 @@ class CalibrationTuning:
     """The share of their variance that Gaussian errors keep when they are clipped at ``scatter_clip_rms``."""
     max_noise_blocks: int = 100
     """The largest number of 5 s blocks of residuals that one checkpoint evaluates for noise levels, oldest first."""
+
+    declared_type_probability: float = 0.9
+    """The prior probability that a robot's odometry is as good as its declared type."""
+    odd_robot_probability: float = 0.05
+    """The prior probability that a robot's odometry differs from that of the robots that are declared alike."""
+    odometry_fading: float = 0.85
+    """The factor by which the log likelihood of an odometry model fades from one test to the next."""
+    overlapping_window_weight: float = 0.4
+    """The weight of a window's log likelihood if most of its data was in the previous test too."""
+    max_odometry_evidence: float = 20.0
+    """One window counts for at most this log likelihood against a model, so that a mishap is forgotten."""
+    odometry_noise_quantile: float = 0.9
+    """The quantile of the posterior that is used as the noise of a robot's odometry."""
+    overruling_variance_factor: float = 2.0
+    """A declared odometry type loses its narrow priors if the odometry's variance is this many times too large."""
+    typical_seconds_per_metre: float = 2.0
+    """The noise of odometry models is compared for a drive at this pace."""
+    typical_turn_per_metre: float = 0.4
+    """The noise of odometry models is compared for a drive with this many radians of turning per meter."""
+    large_team_turns: int = 6
+    """A large component compares its odometry models only once in this many checkpoints."""
 
     typical_fading_db: float = 3.0
     """The standard deviation of fast fading that is typical of WiFi and BLE indoors."""

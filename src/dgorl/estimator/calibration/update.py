@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Sequence
 from contextlib import suppress
+from copy import copy
 from dataclasses import replace
 from math import inf, sqrt
 
+from dgorl.configuration import Configuration
 from dgorl.errors import Undetermined
-from dgorl.estimator.calibration.noise import NO_EVIDENCE, NoiseLevel, estimate_noise, shared_level
+from dgorl.estimator.calibration.noise import NO_EVIDENCE, estimate_noise, shared_level
+from dgorl.estimator.calibration.odometry_types import fit_odometry_types
 from dgorl.estimator.calibration.parameters import Provenance, estimate_parameters
 from dgorl.estimator.calibration.path_loss import initial_path_loss
 from dgorl.estimator.calibration.screening import is_significant, summarize_evidence
@@ -17,14 +20,12 @@ from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component, Step, with_links
+from dgorl.estimator.graph.stretches import with_stretches, without_blocked
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
-from dgorl.estimator.health.exclusion import ExpansionResult
-from dgorl.estimator.health.state import Health, HealthState
 from dgorl.estimator.sensors.models import (
     CALIBRATION_GROUPS,
     ParameterEvidence,
-    Source,
     hold_odometry_parameters,
     supplied_groups,
 )
@@ -32,45 +33,43 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.kinds import DEFAULT_BEARING_SIGMA, DEFAULT_RANGE_SIGMA
 
 
-def calibrate(checkpoint: Checkpoint, expanded: ExpansionResult, store: MeasurementStore, tested: Health) -> Checkpoint:
-    """Return a checkpoint (the full optimization every 5 s) with updated sensor parameters and noise levels.
-
-    ``tested`` is the result of fault detection. A robot that is suspected of a fault may have distorted the solution,
-    so nothing is estimated while there is one. Noise levels that a newly excluded robot may have affected are
-    discarded.
-    """
-    configuration, health = store.given, expanded.health
-    affected = {key.robot for f in tested.fault_hypotheses if f.faulty in health.excluded for key in f.segments}
-    noise = {source: level for source, level in checkpoint.noise.items() if affected.isdisjoint(source[1:])}
-    checkpoint = replace(checkpoint, noise=noise)
-    if tested.suspects or any(fault.faulty is not None for fault in health.fault_hypotheses):
-        return checkpoint
+def calibrate(checkpoint: Checkpoint, components: Sequence[Component], store: MeasurementStore) -> Checkpoint:
+    """Return a checkpoint with updated sensor parameters and noise levels. ``components`` includes single robots."""
+    configuration = store.given
     provenance, has_shadowing = _provenance(store, checkpoint.stamp)
     if configuration.calibration is True:
-        checkpoint = replace(checkpoint, noise=_noise_of_misfits(checkpoint, store))
+        checkpoint = _with_noise_of_misfits(checkpoint, store)
         checkpoint = _with_shadowing(checkpoint, store) if has_shadowing else checkpoint
-    initial = _initial_path_loss(checkpoint, expanded, store) if configuration.calibration else None
+    initial = _initial_path_loss(checkpoint, store) if configuration.calibration else None
     # Uncalibrated sensors may be so far off that no hypothesis is accepted before they are calibrated.
     with_hypotheses = provenance is Provenance.UNKNOWN or not store.is_path_loss_known
-    evidence = _evidence(expanded, with_hypotheses) if initial is None else [initial]
-    covers_odometry = any(parameter.name == "speed_scale" for each in evidence for parameter in each.parameters)
-    if not evidence or (
-        not covers_odometry and any(p.name == "speed_scale" for p in checkpoint.calibration.parameters)
-    ):
-        return checkpoint  # Keep the earlier calibration: two remaining robots give no evidence on odometry.
+    evidence = _evidence(checkpoint, with_hypotheses) if initial is None else [initial]
+    if not evidence:
+        return checkpoint
     if not is_significant(
         summarize_evidence(evidence, checkpoint.calibration, checkpoint.stamp), checkpoint.solved_evidence
     ):
         return checkpoint
-    robots = {key.robot for component in expanded.components for key in component.segments if not key.beacon}
+    robots = {key.robot for component in components for key in component.segments if not key.beacon}
     calibration = estimate_parameters(
-        evidence, configuration, robots if len(robots) <= GRAPH.max_joint_segments else (), provenance
+        evidence,
+        _without_overruled_types(configuration, checkpoint),
+        robots if len(robots) <= GRAPH.max_joint_segments else (),
+        provenance,
     )
     # After a large step, the evidence is linearized elsewhere, and the step itself may have been limited.
     step = calibration.values - checkpoint.calibration.values_of(calibration.parameters)
     has_converged = (step**2 <= calibration.covariance.diagonal()).all()
     solved = summarize_evidence(evidence, calibration, checkpoint.stamp) if has_converged else None
     return replace(checkpoint, calibration=calibration, solved_evidence=solved)
+
+
+def _without_overruled_types(configuration: Configuration, checkpoint: Checkpoint) -> Configuration:
+    """Return the configuration without the odometry types that promise too much, which would narrow the priors."""
+    overruled = [robot for robot, fit in checkpoint.odometry.items() if fit.is_overruled]
+    fitted = copy(configuration)  # ``replace`` would validate all settings again.
+    vars(fitted)["odometry"] = {**configuration.odometry, **dict.fromkeys(overruled)}
+    return fitted
 
 
 def _provenance(store: MeasurementStore, g: float) -> tuple[Provenance, bool]:
@@ -88,14 +87,12 @@ def _provenance(store: MeasurementStore, g: float) -> tuple[Provenance, bool]:
     return Provenance.DECLARED if is_declared else Provenance.NOISE_STATED, False
 
 
-def _initial_path_loss(
-    checkpoint: Checkpoint, expanded: ExpansionResult, store: MeasurementStore
-) -> ParameterEvidence | None:
+def _initial_path_loss(checkpoint: Checkpoint, store: MeasurementStore) -> ParameterEvidence | None:
     """Return a first estimate of the path-loss model, from the RSSI to beacons at known positions.
 
     The result is None if the user supplied the model, if a robot is already localized, or if there is no such RSSI.
     """
-    merged = any(len(c.sequences) > 1 and not all(key.beacon for key in c.segments) for c in expanded.components)
+    merged = any(not key.beacon for component in checkpoint.components for key in component.segments)
     if merged or "path_loss" in supplied_groups(store.given) or not len(store.tables["rssi"]):
         return None
     radio = store.given.radio
@@ -103,16 +100,16 @@ def _initial_path_loss(
     return initial_path_loss(store, (radio.rssi_at_1m_dbm, radio.path_loss_exponent), checkpoint.stamp, sigma)
 
 
-def _evidence(expanded: ExpansionResult, with_hypotheses: bool) -> list[ParameterEvidence]:
+def _evidence(checkpoint: Checkpoint, with_hypotheses: bool) -> list[ParameterEvidence]:
     """Collect the likelihoods of the calibration parameters from all groups of robots that are localized together.
 
     ``with_hypotheses`` adds the likely pose hypotheses of robots that are not localized yet. Teams with RSSI need them,
     because they cannot be localized before their path-loss model is known. A group of only two robots may have
-    converged to the mirror image of the truth, so it is not used to calibrate odometry. Faulty and relocalizing robots
+    converged to the mirror image of the truth, so it calibrates only the scales of its odometry. Faulty and relocalizing robots
     are not used at all.
     """
-    unreliable = expanded.health.in_state(HealthState.EXCLUDED, HealthState.RELOCALIZING)
-    sets = expanded.hypothesis_sets if with_hypotheses else ()
+    unreliable = checkpoint.health.valid_from.keys()
+    sets = checkpoint.hypothesis_sets if with_hypotheses else ()
     best = [
         each.hypotheses[0]
         for each in sets
@@ -125,7 +122,7 @@ def _evidence(expanded: ExpansionResult, with_hypotheses: bool) -> list[Paramete
         and len(h.recent.sequences) >= CALIBRATION.min_members_for_odometry
     ]
     covered = {key for component in sources if component.evidence is not None for key in component.segments}
-    sources += [component for component in expanded.components if not covered & set(component.segments)]
+    sources += [component for component in checkpoint.components if not covered & set(component.segments)]
     evidence = [(c.evidence, len(c.sequences)) for c in sources if c.evidence is not None]
     return [
         each if members >= CALIBRATION.min_members_for_odometry else hold_odometry_parameters(each)
@@ -134,30 +131,32 @@ def _evidence(expanded: ExpansionResult, with_hypotheses: bool) -> list[Paramete
     ]
 
 
-def _noise_of_misfits(checkpoint: Checkpoint, store: MeasurementStore) -> Mapping[Source, NoiseLevel]:
-    """Return the noise levels, updated from groups of robots that are not localized because their residuals are large.
+def _with_noise_of_misfits(checkpoint: Checkpoint, store: MeasurementStore) -> Checkpoint:
+    """Return a checkpoint whose noise levels are raised if robots are not merged because their residuals are large.
 
-    If all sensors are noisier than stated, no robot would otherwise ever be localized. Only the level that most robots
-    and pairs share is used, so that a faulty robot is not mistaken for a noisy one.
+    If all sensors are noisier than stated, no robot would otherwise ever be located. Only the level that most pairs
+    share is used, so that a faulty radio is not mistaken for a noisy one.
     """
-    noise = dict(checkpoint.noise)
+    noise, odometry, now = dict(checkpoint.noise), dict(checkpoint.odometry), checkpoint.stamp
     merged = {key for component in checkpoint.components for key in component.segments if not key.beacon}
     for each in checkpoint.hypothesis_sets:
-        if (
-            not (each.misfits.unfit or each.misfits.suspects)
-            or len(each.segments) < CALIBRATION.min_members_for_odometry
-            or each.segments & merged
-        ):
+        if not each.misfits.unfit or each.segments & merged:
             continue
-        window = _window(store, each.hypotheses[0].component, checkpoint.stamp)
-        robots = {key.robot for key in each.segments}
+        window = with_stretches(store, _window(store, each.hypotheses[0].component, now))
+        poses, robots = window.problem.initial, {key.robot for key in each.segments}
+        window = without_blocked(window, poses)
         before = {source: level for source, level in noise.items() if robots.issuperset(source[1:])}
         with suppress(Undetermined):  # residuals mean nothing while a pose is undetermined
-            levels = estimate_noise(store.configuration, window, window.problem.initial, checkpoint.stamp, before)
+            for robot, fit in fit_odometry_types(store, window, poses, now, odometry).items():
+                x, y, heading = map(max, fit.factors, store.sensors.odometry_noise(robot))
+                odometry[robot] = fit._replace(factors=(x, y, heading))
+            if len(each.segments) < CALIBRATION.min_members_for_odometry:
+                continue
+            levels = estimate_noise(store.configuration, window, poses, now, before)
             for source, level in levels.items():
                 shared = shared_level(other.variance for name, other in levels.items() if name[0] == source[0])
                 noise[source] = level._replace(variance=max(shared, 1.0))
-    return noise
+    return replace(checkpoint, noise=noise, odometry=odometry)
 
 
 def _with_shadowing(checkpoint: Checkpoint, store: MeasurementStore) -> Checkpoint:

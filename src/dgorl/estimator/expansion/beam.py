@@ -6,7 +6,6 @@ It propagates the previous hypotheses, searches for new ones, and computes the p
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from itertools import combinations
 from math import floor
 
@@ -42,8 +41,8 @@ from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.relative_motion import Connectivity, find_connectivity
 from dgorl.estimator.graph.component import Component, Group, Step, with_links
 from dgorl.estimator.graph.marginalization import marginalize, split_poses
-from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.health.fit import Misfits, add_common_suspect, assess_fit, find_contradicted
+from dgorl.estimator.graph.stretches import without_blocked
+from dgorl.estimator.health.fit import Misfits, assess_fit, find_contradicted
 from dgorl.estimator.health.residuals import Residuals
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.se2 import Array
@@ -55,14 +54,13 @@ def expand(
     before: HypothesisSet | None,
     components: Sequence[Component],
     since: float,
-    sweeps: int = SEARCH.max_search_rounds,
     *,
     part: bool = False,
 ) -> HypothesisSet:
     """Search for the relative poses of several groups of merged robots, and return the plausible arrangements.
 
     ``before`` is the result of the previous search, 5 s earlier, if there was one. ``since`` is the timestamp in
-    seconds of the first measurement between the groups. ``sweeps`` limits the search rounds around the best hypothesis.
+    seconds of the first measurement between the groups.
     ``part`` marks a subset of a large team, which gets less computing time. Raises Undetermined if the graph leaves a
     pose undetermined.
     """
@@ -91,20 +89,15 @@ def expand(
     if optima is None:
         optima = _search(graph, coarse, None, starts)
         starts = starts[:0]
-    optima = _search_near_best(step, graph, coarse, optima, starts, sweeps=sweeps // 2 if part else sweeps)
+    optima = _search_near_best(
+        step, graph, coarse, optima, starts, sweeps=SEARCH.max_search_rounds // (2 if part else 1)
+    )
     # Wherever two robots passed close to each other, try the flipped solution as another initial guess.
     other = flipped_guesses(graph, optima.poses[0], close_passes_in(graph.window, optima.poses[0], base))
     optima = distinct(concatenate_optima(optima, graph.optimize(other))) if len(other) else optima
-    found = build_hypothesis_set(
+    return build_hypothesis_set(
         step, graph, optima, union, base, before, collect_evidence=not (part and store.is_path_loss_known)
     )
-    if not store.is_path_loss_known or len(found.segments) > GRAPH.max_joint_segments:
-        return found
-    plausible, earlier = (
-        optima.poses[probabilities(optima.mass) > 1 - SEARCH.acceptance_probability],
-        before.misfits if before else Misfits(),
-    )
-    return replace(found, misfits=add_common_suspect(found.misfits, graph.window, plausible, g, graph.bodies, earlier))
 
 
 def _choose_first_keyframe(step: Step, before: HypothesisSet | None, since: float) -> int:
@@ -193,7 +186,9 @@ def build_hypothesis_set(
         motion = ReasonCode.NO_RELATIVE_MOTION
     misfits = Misfits()
     if step.store.is_path_loss_known:
-        misfits = assess_fit(best, step.g, graph.bodies, misfits if before is None else before.misfits)
+        misfits = assess_fit(
+            graph.window, optima.poses[0], step.g, graph.bodies, misfits if before is None else before.misfits
+        )
     close_pass = None if before is None else before.close_pass
     if close_pass is not None and not set(close_pass) <= set(graph.keys):
         close_pass = None
@@ -251,7 +246,8 @@ def _shorten_hypothesis(step: Step, graph: HypothesisGraph, component: Component
 
     If ``likely`` is true, the result also carries evidence for the sensor calibration.
     """
-    window, poses = graph.window, graph.start(component)
+    poses = graph.start(component)
+    window = without_blocked(graph.window, poses)
     unknowns = linearize_parameters(step.store, window, component.priors, poses, pin) if likely else None
     if pin > window.base:
         priors = marginalize(window, component.priors, poses, pin, parameters=unknowns)

@@ -115,7 +115,7 @@ def smooth(step: Step, component: Component) -> Component:
     undetermined.
     """
     linked = with_links(step, component)
-    graph = hypothesis_graph_of(step.store, linked, [tuple(linked.sequences)], step.g)
+    graph = hypothesis_graph_of(step.store, linked, [tuple(linked.sequences)], step.g, is_merged=True)
     start = graph.start(linked)
     coarse = coarsen(graph, start)
     found = coarse.graph.optimize(

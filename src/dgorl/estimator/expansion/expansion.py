@@ -31,6 +31,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import inf
+from typing import NamedTuple
 
 from dgorl.errors import Undetermined
 from dgorl.estimator.expansion.beam import expand
@@ -68,6 +69,17 @@ class _Set:
     """
 
 
+class Expanded(NamedTuple):
+    """The components after a search, including single robots, and the hypotheses about those that remain ambiguous.
+
+    ``store`` also leaves out the ranges that were blocked before their robots were merged.
+    """
+
+    components: list[Component]
+    hypothesis_sets: list[HypothesisSet]
+    store: MeasurementStore
+
+
 def expand_linked(
     store: MeasurementStore,
     previous: Sequence[HypothesisSet],
@@ -75,19 +87,16 @@ def expand_linked(
     valid_from: Mapping[SegmentKey, float],
     g: float,
     held: frozenset[SegmentKey] = frozenset(),
-) -> tuple[list[Component], list[HypothesisSet]]:
+) -> Expanded:
     """Merge the groups of robots whose relative poses are confirmed at time ``g``, and keep hypotheses about the rest.
 
     ``previous`` holds the hypotheses of 5 s earlier. All times are in seconds.
 
     For each trajectory segment that must be relocalized, ``valid_from`` gives the time from which its data is used.
-    Such a segment is located, but it stays unmerged for the duration of the setting ``history``, so that it cannot
-    distort the others. The segments in ``held`` stay unmerged too, because one of them may be faulty.
+    The segments in ``held`` are located but not merged, because they may be faulty.
     """
     if len(components) < 2:
-        return list(components), []
-    # A possibly faulty robot is located but not merged.
-    suspected = held | {key for key, stamp in valid_from.items() if g - stamp < store.configuration.history}
+        return Expanded(list(components), [], store)
     members = {key: k for k, component in enumerate(components) for key in component.segments}
     step = Step(store, {t.key: t for t in store.segments if t.key in members}, g, valid_from)
     with stage(FORMATION):
@@ -104,9 +113,7 @@ def expand_linked(
         found.append(
             (
                 each,
-                Agreement(
-                    hypothesis_set, [pair for pair in hypothesis_set.accepted_pairs if not suspected & set(pair)]
-                ),
+                Agreement(hypothesis_set, [pair for pair in hypothesis_set.accepted_pairs if not held & set(pair)]),
             )
         )
     # Pairs accepted in different sets may merge several components at once.
@@ -116,9 +123,10 @@ def expand_linked(
     for group in groups:
         mine = [agreement for _, agreement in found if any(members[a] in group for a, _ in agreement.pairs)]
         try:
-            merged.append(merge_accepted(step, mine, [components[k] for k in sorted(group)]))
+            component, store = merge_accepted(replace(step, store=store), mine, [components[k] for k in sorted(group)])
         except Undetermined:
             continue
+        merged.append(component)
         done |= group
     # A hypothesis set continues as long as it has more than one component.
     hypothesis_sets = [
@@ -126,7 +134,7 @@ def expand_linked(
         for each, agreement in found
         if len(set(each.linked) - done) + sum(bool(group & set(each.linked)) for group in groups) > 1
     ]
-    return [*(component for k, component in enumerate(components) if k not in done), *merged], hypothesis_sets
+    return Expanded([*(each for k, each in enumerate(components) if k not in done), *merged], hypothesis_sets, store)
 
 
 def _find_sets(

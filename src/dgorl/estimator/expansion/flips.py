@@ -29,6 +29,7 @@ from dgorl.estimator.graph.marginalization import excerpt, heading_information, 
 from dgorl.estimator.graph.propagation import TeamState
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window
+from dgorl.estimator.optimization import native
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.se2 import Array
 from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
@@ -46,7 +47,7 @@ def resolve_flips(
     """
     groups = [(key,) for key in component.segments]
     base = min(component.sequences[key].first for key in component.segments)
-    graph = hypothesis_graph_of(step.store, component, groups, step.g)
+    graph = hypothesis_graph_of(step.store, component, groups, step.g, is_merged=True)
     known = graph.start(component)
     # Robots with a known world pose have no flip ambiguity.
     close_passes = [] if component.has_world else find_open_passes(graph.window, graph.graph, known, since)
@@ -202,6 +203,14 @@ def _other_headings(poses: Array, rows: slice) -> Iterator[Array]:
         yield start
 
 
+def has_close_pass(state: TeamState, since: float) -> bool:
+    """Return whether two robots without a known world pose have come close to each other since ``since`` seconds."""
+    oldest, poses = floor(since * KEYFRAMES_PER_SECOND), state.solution.poses
+    return WORLD_KEY not in state.members and bool(
+        _core.find_close_passes(state.core.spans, poses, oldest, SEARCH.close_pass_distance_m)
+    )
+
+
 def may_have_flips(state: TeamState, since: float) -> bool:
     """Return whether a flip ambiguity may have arisen among localized robots since ``since`` seconds.
 
@@ -213,8 +222,6 @@ def may_have_flips(state: TeamState, since: float) -> bool:
         _find_ambiguous_headings(state.window, since)
     ):
         return True
-    if WORLD_KEY in state.members or not _core.find_close_passes(
-        core.spans, poses, floor(since * KEYFRAMES_PER_SECOND), SEARCH.close_pass_distance_m
-    ):
+    if not has_close_pass(state, since):
         return False
-    return bool(find_open_passes(state.window, state.graph, poses, since))
+    return bool(find_open_passes(state.window, native.graph(state.window.problem), poses, since))

@@ -18,6 +18,7 @@ from dgorl import _core, se2
 from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, Drift, bin_measurements, drift
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
+from dgorl.estimator.graph.stretches import with_stretches
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
@@ -128,15 +129,22 @@ class HypothesisGraph:
 
 
 def hypothesis_graph_of(
-    store: MeasurementStore, component: Component, groups: Sequence[tuple[SegmentKey, ...]], limit: float
+    store: MeasurementStore,
+    component: Component,
+    groups: Sequence[tuple[SegmentKey, ...]],
+    limit: float,
+    *,
+    is_merged: bool = False,
 ) -> HypothesisGraph:
     """Build the factor graph in which the relative poses of groups of robots are searched, up to ``limit`` seconds.
 
     ``groups`` lists the trajectory segments of each group. The graph includes every measurement for which it has poses,
     even from before the groups first measured each other. Only these measurements constrain a group between its last
-    marginalization and that time.
+    marginalization and that time. Unless the component ``is_merged``, each optimum decides which links are blocked.
     """
     window = assemble(store, component, component.start, limit, None)
+    if not is_merged:
+        window = with_stretches(store, window)
     body = np.zeros(len(window.problem.initial), np.int64)
     newest: list[int] = []
     soft: dict[int, tuple[int, int]] = {}

@@ -50,9 +50,7 @@ def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Grou
     optima = graph.optimize(graph.start(best)[None], GRAPH.update_tolerance)
     best, mass = Component(split_poses(graph.window, optima.poses[0], None)), float(optima.mass[0])
     hypothesis = Hypothesis(best, mass, 1.0, best, mass)
-    return replace(
-        before, base=base, hypotheses=(hypothesis,), misfits=replace(before.misfits, suspects={}), is_idle=True
-    )
+    return replace(before, base=base, hypotheses=(hypothesis,), is_idle=True)
 
 
 def has_no_motion(segment: Segment, since: float, now: float) -> bool:

@@ -12,10 +12,12 @@ from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.graph.component import Component, Prior, Step, restrict, with_links
 from dgorl.estimator.graph.marginalization import excerpt, optimize_and_marginalize
 from dgorl.estimator.graph.merging import Alignment, align, merge_components
+from dgorl.estimator.graph.stretches import leave_out_blocked
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.health.fit import find_contradicted
 from dgorl.estimator.health.residuals import Residuals
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.store import MeasurementStore
 
 
 @dataclass(frozen=True)
@@ -31,12 +33,14 @@ class Agreement:
         return self.hypothesis_set.hypotheses[0].component
 
 
-def merge_accepted(step: Step, agreements: Sequence[Agreement], components: Sequence[Component]) -> Component:
+def merge_accepted(
+    step: Step, agreements: Sequence[Agreement], components: Sequence[Component]
+) -> tuple[Component, MeasurementStore]:
     """Merge groups of robots at the poses of their best hypotheses, then optimize the result and marginalize its past.
 
     A group that a hypothesis covers completely takes its trajectories from that hypothesis. A large group, of which a
-    hypothesis covers only some robots, is moved rigidly. Raises Undetermined if the accepted pairs do not connect all
-    groups, or if the measurements contradict the result.
+    hypothesis covers only some robots, is moved rigidly. The returned store leaves out the blocked ranges. Raises
+    Undetermined if the accepted pairs do not connect all groups, or if the measurements contradict the result.
     """
     parts, waiting, priors = list[Component](), list(components), list[Prior]()
     for agreement in agreements:
@@ -58,11 +62,12 @@ def merge_accepted(step: Step, agreements: Sequence[Agreement], components: Sequ
         len(whole.segments) > GRAPH.max_joint_segments
     ):  # A large component needs fewer iterations from the optimum of its coarse graph.
         whole = smooth(step, whole)
-    found = optimize_and_marginalize(step.store, whole, whole.start, step.g, step.boundary)
+    store = leave_out_blocked(step.store, whole, whole.start, step.g)
+    found = optimize_and_marginalize(store, whole, whole.start, step.g, step.boundary)
     # The search tested each part of a large set on its own, so test the measurements between parts now.
     if find_contradicted(Residuals.of(found.window, found.poses), [tuple(part.sequences) for part in parts]):
         raise Undetermined("the measurements contradict the accepted relative poses")
-    return found.component
+    return found.component, store
 
 
 def _alignments(agreement: Agreement, part_of: Mapping[SegmentKey, Component]) -> Iterator[Alignment]:

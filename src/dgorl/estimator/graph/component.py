@@ -113,6 +113,10 @@ class Component:
     links: tuple[Link, ...] = ()
     evidence: ParameterEvidence | None = None
     moved: Mapping[SegmentKey, tuple[int, Array]] = field(default_factory=dict)
+    covariance: Array | None = None
+    """The joint covariance (3n, 3n) of the newest poses, if the component has not changed since its optimization."""
+    nlos_share: float = GRAPH.typical_nlos_share
+    """The probability that one of its ranges is blocked."""
 
     @cached_property
     def segments(self) -> tuple[SegmentKey, ...]:
@@ -156,7 +160,7 @@ def extend(component: Component, segments: Mapping[SegmentKey, Segment], limit: 
             sequence, steps, delta = sequences[key], delta[: newest - last], delta[newest - last :]
             more = _core.chain(sequence.poses[-1], steps)
             sequences[key] = PoseSequence(sequence.first, np.concatenate([sequence.poses, more[1:]]))
-    return Component(sequences, component.priors, evidence=component.evidence, moved=component.moved)
+    return replace(component, sequences=sequences, links=(), covariance=None)
 
 
 def single_component(segment: Segment, low: float, limit: float) -> Component:

@@ -13,6 +13,7 @@ from dgorl.estimator.calibration.joint import ParameterLinearization, linearize_
 from dgorl.estimator.calibration.parameters import apply_drift
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence, Prior
 from dgorl.estimator.graph.constrained import Linearization, constrain
+from dgorl.estimator.graph.stretches import nlos_share
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
@@ -64,7 +65,9 @@ def optimize_and_marginalize(
     parameters = linearize_parameters(store, *linear, pin)
     if pin is not None and pin > window.base:
         priors = marginalize(linear.window, priors, linear.poses, pin, parameters=parameters)
-    result = Component(split_poses(window, poses, pin), priors)
+    result = Component(split_poses(window, poses, pin), priors, nlos_share=nlos_share(window, component.nlos_share))
+    newest = window.newest[[key in result.sequences for key in window.layout]]
+    result = replace(result, covariance=native.covariance(linear.window.problem, linear.poses, newest))
     result = with_evidence(result, linear.window, linear.poses, parameters, is_optimum=linear.window is window)
     return OptimizedComponent(result, window, solution.poses, solution.cost)
 
@@ -89,35 +92,6 @@ def shorten_for_updates(store: MeasurementStore, component: Component, low: floa
     return replace(short, evidence=component.evidence, moved=component.moved)
 
 
-def remove_robot(
-    store: MeasurementStore, component: Component, robot: SegmentKey, low: float, keyframe: int
-) -> Component:
-    """Remove ``robot`` from a jointly optimized group at ``keyframe``, and keep all earlier information as a prior.
-
-    The prior includes what ``robot`` contributed until then. ``component`` is the component before the removal, and it
-    must contain the keyframe. Raises Undetermined if a pose is undetermined.
-    """
-    cut = {
-        key: sequence
-        if key == WORLD_KEY
-        else PoseSequence(sequence.first, sequence.poses[: keyframe - sequence.first + 1])
-        for key, sequence in component.sequences.items()
-        if key == WORLD_KEY or sequence.first < keyframe
-    }
-    priors = tuple(p for p in component.priors if p.keyframe <= keyframe and {p.reference, *p.members} <= cut.keys())
-    limit = keyframe / KEYFRAMES_PER_SECOND
-    inside = tuple(
-        link for link in component.links
-        if {link.reference, link.robot} <= cut.keys() and max(link.stamp_reference, link.stamp_robot) < limit
-    )  # fmt: skip
-    window = assemble(store, Component(cut, priors, inside), low, limit, keyframe)
-    solution = optimize_window(store.configuration, window, np.zeros(0, np.int64), GRAPH.checkpoint_tolerance)
-    parameters = linearize_parameters(store, window, priors, solution.poses, keyframe)
-    priors = marginalize(window, priors, solution.poses, keyframe, robot, parameters)
-    found = {key: s for key, s in split_poses(window, solution.poses, keyframe).items() if key != robot}
-    return Component(found, priors)
-
-
 def split_poses(window: Window, poses: Array, first: int | None) -> Mapping[SegmentKey, PoseSequence]:
     """Split a solution's poses (N, 3) by trajectory, from keyframe ``first`` on. Those that end earlier are omitted."""
     found: dict[SegmentKey, PoseSequence] = {}
@@ -135,26 +109,20 @@ def marginalize(
     priors: Sequence[Prior],
     poses: Array,
     boundary: int,
-    leave_out: SegmentKey | None = None,
     parameters: ParameterLinearization | None = None,
 ) -> tuple[Prior, ...]:
     """Marginalize the poses before the keyframe ``boundary``, and return the priors that replace them.
 
     The new prior is relative to the world, or else to a robot that has a pose at the boundary. ``priors`` are the
-    current priors, of which those on later poses are kept. ``poses`` (N, 3) is the optimum of the window. The
-    trajectory segment ``leave_out`` is marginalized completely, and its information about the others enters the prior.
+    current priors, of which those on later poses are kept. ``poses`` (N, 3) is the optimum of the window.
     Raises Undetermined if a pose before the boundary is undetermined.
     """
     at_boundary = {
         window.index(key, boundary): key
         for key, (_, first, count) in window.layout.items()
-        if first < boundary < first + count and key != leave_out
+        if first < boundary < first + count
     }
-    others = {*window.layout, WORLD_KEY} - {leave_out}
-    later = [
-        prior if leave_out is None else _restrict_prior(prior, others) for prior in priors if prior.keyframe >= boundary
-    ]
-    staying = tuple(prior for prior in later if prior is not None)
+    staying = tuple(prior for prior in priors if prior.keyframe >= boundary)
     if not at_boundary:
         return staying
     # A prior on relative poses does not depend on the component's frame. The world is the reference if it is known,
@@ -177,7 +145,7 @@ def marginalize(
     ended = {offset: member for member, (offset, _, _) in window.layout.items() if member.beacon}
     keys = tuple(names.get(int(member)) or ended[int(member)] for member in members)
     prior = Prior(boundary, key, keys, relative, information, gradient, linearized.parameters, linearized.at)
-    removed = {member for member in keys if member == leave_out or member not in names.values()}
+    removed = {member for member in keys if member not in names.values()}
     prior = _leave_out(prior, removed) if removed else prior
     return (_use_moving_reference(prior, window, priors), *staying) if prior.members else staying
 

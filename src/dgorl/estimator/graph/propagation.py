@@ -11,20 +11,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from functools import cached_property, partial
+from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
 
 from dgorl import _core
-from dgorl.configuration import Configuration, Limits
+from dgorl.configuration import Configuration
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.marginalization import optimize_window
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.graph.window import Window, assemble, load_into_core, window_of
-from dgorl.estimator.optimization import native
+from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization.problem import Indices, Solution
-from dgorl.estimator.optimization.tuning import OPTIMIZATION
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.se2 import Array
@@ -74,8 +72,7 @@ class TeamState:
     """The poses (n, 3) of jointly optimized robots at ``stamp`` seconds, with their joint covariance (3n, 3n).
 
     The covariance refers to right perturbations. The world, if known, is the last pose and has no uncertainty. ``core``
-    is the sliding window in the C++ core, and ``solution`` is its optimum. ``outliers`` is the number of new
-    measurements with a large residual, or None if they were not counted.
+    is the sliding window in the C++ core, and ``solution`` is its optimum.
     """
 
     stamp: float
@@ -85,9 +82,8 @@ class TeamState:
     core: _core.Window
     solution: Solution
     make_window: Callable[[], Window]
-    outliers: int | None = None
-    built_graph: _core.Graph | None = None
-    """The factor graph of the window, if the optimization has left one that can be reused."""
+    widening: float = 1.0
+    """The factor by which the covariance was widened, because the innovations contradicted it."""
 
     @cached_property
     def window(self) -> Window:
@@ -97,51 +93,10 @@ class TeamState:
         """
         return self.make_window()
 
-    @property
-    def graph(self) -> _core.Graph:
-        """The factor graph of the sliding window in the C++ core."""
-        return self.built_graph or native.graph(self.window.problem)
-
     def relative(self, ego: SegmentKey) -> Mapping[SegmentKey, Relative]:
         """Return the pose and covariances of every other trajectory segment, and of a known world, in the ego frame."""
         seen = relative_to(self.poses, self.covariance, self.members.index(ego))
         return {key: one for key, one in zip(self.members, seen, strict=True) if key != ego}
-
-
-def core_suffices(store: MeasurementStore) -> bool:
-    """Return whether the settings and data allow the fast update that runs entirely in the C++ core.
-
-    If so, it can replace :func:`team_state` for robots between which no relative pose is known or measured.
-    """
-    c = store.configuration
-    return c.solver == "native" and c.distribution == "gossip" and c.limits == _UNLIMITED and not store.heights
-
-
-_UNLIMITED = Limits()
-
-
-class LoadedComponent:
-    """A group of robots' trajectories, loaded into the C++ core for repeated updates.
-
-    It is valid until the measurement store rebuilds its trajectory segments.
-    """
-
-    def __init__(self, store: MeasurementStore, component: Component) -> None:
-        self.component, self._store = component, store
-        self._core, self._considered = load_into_core(store, component), consider_covariance(store, component)
-        self._members = component.segments + (WORLD_KEY,) * component.has_world
-
-    def update(self, low: float, now: float, since: float, sigmas: float) -> TeamState:
-        """Optimize the window from ``low`` to ``now`` seconds, and return the poses at ``now``, in a single C++ call.
-
-        The result also counts the measurements after ``since`` seconds whose residual exceeds ``sigmas`` standard
-        deviations.
-        """
-        poses, covariance, core, best, outliers, graph = self._core.update(
-            low, now, self._considered, GRAPH.update_tolerance, OPTIMIZATION.max_iterations, since, sigmas
-        )
-        window = partial(window_of, self._store, self.component, core)
-        return TeamState(now, self._members, poses, covariance, core, Solution(*best), window, outliers, graph)
 
 
 def team_state(store: MeasurementStore, component: Component, low: float, now: float) -> TeamState:
@@ -199,8 +154,7 @@ def propagate_team(
     covariance, and no correction is made for it.
     """
     assert window.core is not None
-    seen = window.problem.relative_poses
-    linked = np.zeros(0, np.int64) if seen is None else np.append(seen.i, seen.j)
+    linked = np.array([k for prior in window.problem.priors for k in (prior.reference, *prior.members)], np.int64)
     poses, covariance = window.core.propagate(
         solution.poses, solution.covariance, considered, None if held else linked, now
     )

@@ -34,6 +34,17 @@ class GraphTuning:
     exceed 5σ.
     """
 
+    obstructed_share: float = 0.01
+    """A site has obstacles if at least this share of its ranges is evidently NLOS."""
+    typical_nlos_share: float = 0.1
+    """The share of blocked ranges that is expected before a site is known."""
+    least_nlos_share: float = 0.003
+    """The share of blocked ranges that is expected even where none has been seen."""
+    blocked_per_burst: float = 2.0
+    """For each range in an evident burst, about this many are blocked, because long stretches are not evident."""
+    nlos_memory_ranges: int = 1000
+    """The weight of the earlier estimate of the blocked share, as a number of ranges."""
+
     max_joint_segments: int = 24
     """The largest number of trajectory segments that are processed together. Larger sets are split into parts."""
     max_part_segments: int = 12

@@ -16,27 +16,22 @@ from math import floor
 import numpy as np
 from numpy.typing import NDArray
 
-from dgorl.configuration import Kernel
+from dgorl import _core
 from dgorl.errors import Undetermined
+from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Group
-from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.graph.stretches import nlos_share
 from dgorl.estimator.graph.window import Window
-from dgorl.estimator.health.detection import Suspect, find_suspects
-from dgorl.estimator.health.odometry_steps import STEP_COUNT, compute_step_statistics
 from dgorl.estimator.health.residuals import Residuals, chi2_limit
 from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.optimization import native
-from dgorl.estimator.optimization.problem import Indices, Loss
-from dgorl.estimator.optimization.tuning import OPTIMIZATION
+from dgorl.estimator.optimization.problem import Indices, Problem
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.se2 import Array
 from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 Keys = frozenset[SegmentKey]
 Mask = NDArray[np.bool_]
-
-CONVEX_KERNELS: Mapping[str, Kernel] = {"cauchy": "huber", "cauchy_negative": "huber_negative"}
-"""The convex kernel that replaces each redescending kernel in the fit tests."""
 
 
 @dataclass(frozen=True)
@@ -52,24 +47,26 @@ class Misfits:
     """The segments that fit so badly that NLOS ranges cannot be the cause. They may be reported as faulty."""
     checkpoints: int = 0
     """The number of consecutive checkpoints at which some segment did not fit even under the configured kernels."""
-    suspects: Mapping[SegmentKey, Suspect] = field(default_factory=dict)
-    """The segments that have a change point in every plausible hypothesis."""
 
     @property
     def is_recent(self) -> bool:
         """Whether a robot stopped fitting so recently that the search may have missed the optimum in which all fit."""
-        return 0 < self.checkpoints < HEALTH.misfit_wait_checkpoints
+        return 0 < self.checkpoints < HEALTH.exclusion_checkpoints
 
 
-def assess_fit(best: Residuals, g: float, bodies: Sequence[Group], before: Misfits) -> Misfits:
-    """Return the robots whose data the best hypothesis does not explain at the time ``g`` in seconds.
+def assess_fit(window: Window, poses: Array, g: float, bodies: Sequence[Group], before: Misfits) -> Misfits:
+    """Return the robots whose data the best hypothesis, at ``poses`` (N, 3), does not explain at ``g`` seconds.
 
     ``bodies`` lists the trajectory segments of each group of merged robots, and ``before`` is the result of 5 s
     earlier. A redescending kernel can explain away any contradiction, so the test is repeated with a convex kernel.
     NLOS fails that test too, so a robot that fails only there is not localized, but not blamed either.
     """
+    best = Residuals.of(window, poses)
     convex = _with_convex_kernels(best)
-    rejected, distorted = find_misfits(best, g, bodies), find_distorted(best, g, bodies)
+    rejected, distorted = (
+        find_misfits(best, g, bodies) | find_faults(window, poses, g, bodies),
+        find_distorted(best, g, bodies),
+    )
     unfit, blamed = rejected | distorted, rejected | distorted
     if convex is not best:
         distorted_if_convex = find_distorted(convex, g, bodies)
@@ -78,31 +75,23 @@ def assess_fit(best: Residuals, g: float, bodies: Sequence[Group], before: Misfi
     return Misfits(_count(unfit, before.unfit), _count(blamed, before.blamed), checkpoints)
 
 
-def add_common_suspect(
-    misfits: Misfits, window: Window, plausible: Array, g: float, bodies: Sequence[Group], before: Misfits
-) -> Misfits:
-    """Add to ``misfits`` the robot, if any, whose data suddenly stops fitting in all ``plausible`` optima (B, N, 3).
+def find_faults(window: Window, poses: Array, g: float, bodies: Sequence[Group]) -> Keys:
+    """Return the robots whose recent residuals at ``poses`` (N, 3) the tracking filter would not accept.
 
-    If a robot is kidnapped, every hypothesis connects its poses before and after with one path, and later measurements
-    can make one of these wrong hypotheses look certain. If two robots measure only each other, it does not matter which
-    one is blamed, because removing either discards everything that links them.
+    A hypothesis may declare any long range blocked, but an obstacle's excess begins abruptly and then varies slowly.
     """
-    single, suspects = {keys[0] for keys in bodies if len(keys) == 1}, dict[SegmentKey, Suspect]()
-    for poses in plausible if single else ():
-        try:  # The odometry test is sensitive to the error that the search's tolerance leaves, so converge fully.
-            optimum = native.graph(window.problem).solve(
-                poses, np.zeros(0, np.int64), OPTIMIZATION.max_iterations, GRAPH.checkpoint_tolerance
-            )
-        except Undetermined:
-            return misfits
-        residuals = Residuals.of(window, optimum.poses[0])
-        worst = next((each for each in find_suspects(residuals, g, before.suspects) if each.key in single), None)
-        if worst is None:
-            return misfits
-        if not suspects:
-            suspects = {worst.key: worst.after(before.suspects.get(worst.key))}
-            misfits = replace(misfits, unfit={worst.key: suspects[worst.key].checkpoints, **misfits.unfit})
-    return replace(misfits, suspects=suspects)
+    body = np.array([next(k for k, keys in enumerate(bodies) if key in keys) for key in window.layout])
+    rows = [np.zeros((0, 8))]
+    for k, (s, stamps) in enumerate(zip(window.problem.scalars, window.stamps, strict=True)):
+        residual, jacobian = native.measurement_residuals(window.problem, poses, k)
+        a, b, antennas = window.links(s)
+        share = nlos_share(window) if s.kind == "range" else 0.0
+        columns = np.broadcast_arrays(k, a, b, antennas, stamps, -residual, np.hypot(*jacobian[:, 3:5].T), share)
+        rows.append(np.column_stack(columns)[(body[a] != body[b]) & (stamps > g - HEALTH.lookback_s)])
+    series = np.concatenate(rows)
+    onsets = _core.find_faults(series[np.argsort(series[:, 4], kind="stable")], len(body))
+    faulty = [bodies[k] for k in body[np.isfinite(onsets)]]
+    return frozenset(key for keys in faulty if len(keys) == min(map(len, faulty)) for key in keys)
 
 
 def find_misfits(residuals: Residuals, g: float, bodies: Sequence[Group]) -> Keys:
@@ -166,20 +155,28 @@ def find_distorted(residuals: Residuals, g: float, bodies: Sequence[Group]) -> K
     square = (native.odometry_residuals(window.problem, residuals.poses)[0] ** 2).sum(
         axis=1
     ) / residuals.outlier_inflation
-    recent = window.base + window.problem.slots[first] >= floor(g * KEYFRAMES_PER_SECOND) - STEP_COUNT
+    recent = window.base + window.problem.slots[first] >= floor((g - HEALTH.lookback_s) * KEYFRAMES_PER_SECOND)
     steps = {key: np.flatnonzero(recent & (window.owner[first] == k)) for k, key in enumerate(window.layout)}
     # The expected sum of squares needs covariances, so test against the lowest possible threshold first.
     steps = {key: rows for key, rows in steps.items() if (key,) in bodies and square[rows].sum() > chi2_limit(1, tail)}
     if not steps:
         return frozenset()
     sampled = [rows[:: max(len(rows) // HEALTH.sampled_steps, 1)] for rows in steps.values()]
-    redundancy = compute_step_statistics(window.problem, residuals.poses, np.concatenate(sampled)).redundancy
+    redundancy = _redundancy(window.problem, residuals.poses, np.concatenate(sampled))
     parts = np.split(redundancy, np.cumsum([len(rows) for rows in sampled])[:-1])
     return frozenset(
         key
         for (key, rows), part in zip(steps.items(), parts, strict=True)
         if square[rows].sum() > chi2_limit(max(round(float(part.mean()) * len(rows), 1), 1), tail)
     )
+
+
+def _redundancy(problem: Problem, poses: Array, rows: Indices) -> Array:
+    """Return how well the rest of the graph determines each of the odometry steps ``rows`` (K,), from 0 to 3."""
+    i, j = problem.robot_odometry[:2]
+    jacobian = native.odometry_residuals(problem, poses)[1][rows]
+    joint = native.pair_covariances(problem, poses, i[rows], j[rows])
+    return np.asarray(3.0 - np.einsum("kab,kbc,kac->k", jacobian, joint, jacobian))
 
 
 def _remove_worst(bodies: Sequence[Group], excess: Callable[[Mask], Array]) -> Keys:
@@ -203,14 +200,12 @@ def _bodies_of(residuals: Residuals, bodies: Sequence[Group]) -> tuple[Indices, 
 def _with_convex_kernels(residuals: Residuals) -> Residuals:
     """Return the residuals at the nearest optimum under Huber kernels, or the same if no kernel is redescending."""
     window, problem = residuals.window, residuals.window.problem
-    if not any(s.loss.kernel in CONVEX_KERNELS for s in problem.scalars):
+    if all(s.loss.convex == s.loss for s in problem.scalars):
         return residuals
-    scalars = tuple(
-        replace(s, loss=Loss(CONVEX_KERNELS.get(s.loss.kernel, s.loss.kernel), s.loss.width)) for s in problem.scalars
-    )
+    scalars = tuple(replace(s, loss=s.loss.convex) for s in problem.scalars)
     problem = replace(problem, initial=residuals.poses, scalars=scalars)
     with suppress(Undetermined):
-        found = native.solve(problem, np.zeros(0, np.int64), HEALTH.test_tolerance, HEALTH.test_iterations)
+        found = native.solve(problem, np.zeros(0, np.int64), SEARCH.hypothesis_tolerance, SEARCH.hypothesis_iterations)
         return Residuals.of(replace(window, problem=problem), found.poses)
     return residuals
 

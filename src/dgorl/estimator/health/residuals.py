@@ -10,6 +10,7 @@ from statistics import NormalDist
 import numpy as np
 from numpy.typing import NDArray
 
+from dgorl.estimator.graph.stretches import without_blocked
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.optimization import native
@@ -37,8 +38,8 @@ class Residuals:
 
     @classmethod
     def of(cls, window: Window, poses: Array) -> Residuals:
-        """Evaluate the measurements of a window at the poses (N, 3)."""
-        none = np.zeros(0, np.int64)
+        """Evaluate the measurements of a window at the poses (N, 3). Blocked ranges count as fitting."""
+        window, none = without_blocked(window, poses), np.zeros(0, np.int64)
         columns = [(np.zeros(0), np.zeros(0), np.zeros(0), none, none, np.zeros(0, bool))]
         for number, (s, stamps) in enumerate(zip(window.problem.scalars, window.stamps, strict=True)):
             value, _ = native.measurement_residuals(window.problem, poses, number)
@@ -61,11 +62,6 @@ class Residuals:
         if not (self.weight < 1).any():
             return 1.0
         return max(float(np.mean((self.weight * self.value) ** 2) / np.mean(self.weight) ** 2), 1.0)
-
-    def sum_by_member(self, values: Array | NDArray[np.bool_]) -> Array:
-        """Add the value (M,) of each measurement to both of its robots, and return the sum (n,) per trajectory."""
-        size = len(self.window.layout)
-        return np.asarray(np.bincount(self.i, values, size) + np.bincount(self.j, values, size))
 
 
 @cache

@@ -1,95 +1,104 @@
-"""The health state machine of the robots. It receives the evidence of all fault tests.
+"""The health state machine of the robots.
 
-    HEALTHY ──misfit──▶ SUSPECTED ──second checkpoint: discontinuity──▶ RELOCALIZING ──merged again──▶ HEALTHY
-                            └──second checkpoint: faulty from the start──▶ EXCLUDED ──fits again──▶ RELOCALIZING
+    HEALTHY ──the filter sets it aside──▶ SUSPECTED ──still aside at the next checkpoint──▶ RELOCALIZING
+       │  ◀──its links fit again──────────────┘                                               │   ▲
+       │  ◀──merged again─────────────────────────────────────────────────────────────────────┤   │ it fits
+       └──no hypothesis fits it──▶ EXCLUDED ◀──no hypothesis fits it──────────────────────────┘   │
+                                      └───────────────────────────────────────────────────────────┘
 
-A suspected robot whose next checkpoint fits is healthy again. Measurements that the link model has discarded are no
-evidence, so an NLOS burst never makes a robot suspected.
+Whenever a robot does not fit, its older data is dropped. It is therefore located again as soon as its recent data is
+good. Blocked links are no evidence of a fault.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field, replace
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
 from enum import Enum, auto
+from typing import NamedTuple
 
-from dgorl.estimator.graph.component import Component
-from dgorl.estimator.health.detection import Suspect
-from dgorl.estimator.health.leave_one_out import FaultHypothesis
+from dgorl.estimator.expansion.hypotheses import HypothesisSet
+from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.times import CHECKPOINT_INTERVAL
 
 
 class HealthState(Enum):
-    """Whether a robot's trajectory segment is healthy, suspected of a fault, excluded or being relocalized."""
+    """The states of a segment that is not healthy."""
 
-    HEALTHY = auto()
-    """Its measurements fit those of the team."""
     SUSPECTED = auto()
-    """It does not fit at this checkpoint. It is reported as inconsistent, and the others are estimated without it."""
-    EXCLUDED = auto()
-    """Its measurements are persistently wrong. It is located relative to its peers, but never influences them."""
+    """It is still merged, but its measurements are only tested and not used."""
     RELOCALIZING = auto()
-    """It was removed from its component, and only its measurements after the fault are used to find it again."""
+    """It was removed from its component, and is searched for like a new robot."""
+    EXCLUDED = auto()
+    """Its recent data does not fit either. It is searched for relative to the others, and never influences them."""
+
+
+class Condition(NamedTuple):
+    """The state of a segment. ``since`` is the onset of a suspected fault, or else the start of its valid data (s)."""
+
+    state: HealthState
+    since: float
 
 
 @dataclass(frozen=True)
 class Health:
-    """The results of the fault tests that run every 5 s, from which each robot's health state follows.
+    """The condition of every segment that is not healthy."""
 
-    All times are in seconds.
-    """
+    conditions: Mapping[SegmentKey, Condition] = field(default_factory=dict)
 
-    suspects: Mapping[SegmentKey, Suspect] = field(default_factory=dict)
-    """The members of merged components that failed a consistency test."""
-    fault_hypotheses: tuple[FaultHypothesis, ...] = ()
-    """The results of the leave-one-out test, for the groups of robots that do not fit together."""
-    without_suspect: Mapping[SegmentKey, Component] = field(default_factory=dict)
-    """For each suspected robot, the estimate of its component with that robot left out."""
-    excluded: Mapping[SegmentKey, float] = field(default_factory=dict)
-    """For each excluded robot, the time at which it last failed to fit."""
-    valid_from: Mapping[SegmentKey, float] = field(default_factory=dict)
-    """For each robot that a fault removed from its component, the time from which its data is used to relocalize it."""
+    def in_state(self, *states: HealthState) -> dict[SegmentKey, float]:
+        """Return the segments in these states, each with the time ``since`` of its condition."""
+        return {key: since for key, (state, since) in self.conditions.items() if state in states}
 
-    def state(self, key: SegmentKey) -> HealthState:
-        """Return whether a trajectory segment is healthy, suspected of a fault, excluded or being relocalized."""
-        if key in self.excluded:
-            return HealthState.EXCLUDED
-        if key in self.suspects or any(fault.faulty == key for fault in self.fault_hypotheses):
-            return HealthState.SUSPECTED
-        return HealthState.RELOCALIZING if key in self.valid_from else HealthState.HEALTHY
-
-    def in_state(self, *states: HealthState) -> frozenset[SegmentKey]:
-        """Return the trajectory segments that are in one of these states, none of which may be ``HEALTHY``."""
-        named = {*self.suspects, *self.excluded, *self.valid_from, *(fault.faulty for fault in self.fault_hypotheses)}
-        return frozenset(key for key in named if key is not None and self.state(key) in states)
+    @property
+    def valid_from(self) -> dict[SegmentKey, float]:
+        """For each segment that must be relocalized, the time in seconds from which its data is used."""
+        return self.in_state(HealthState.RELOCALIZING, HealthState.EXCLUDED)
 
     @property
     def inconsistent(self) -> frozenset[SegmentKey]:
-        """The trajectory segments that are suspected of a fault or excluded, which estimates report as inconsistent."""
-        return self.in_state(HealthState.SUSPECTED, HealthState.EXCLUDED)
+        """The segments that are suspected or excluded."""
+        return frozenset(self.in_state(HealthState.SUSPECTED, HealthState.EXCLUDED))
 
-    def of_segments(self, keys: Collection[SegmentKey]) -> Health:
-        """Return a copy that keeps exclusions and relocalization times only for the trajectory segments ``keys``."""
-        excluded, valid_from = (
-            {key: stamp for key, stamp in stamps.items() if key in keys} for stamps in (self.excluded, self.valid_from)
-        )
-        return replace(self, excluded=excluded, valid_from=valid_from)
+    def on_probation(self, now: float) -> frozenset[SegmentKey]:
+        """Return the segments that may be located at ``now`` seconds, but must not be merged yet."""
+        recent = (key for key, since in self.valid_from.items() if now - since < HEALTH.probation_s)
+        return frozenset((*recent, *self.in_state(HealthState.EXCLUDED)))
 
+    def after_filter(self, aside: Mapping[SegmentKey, float], present: Collection[SegmentKey], now: float) -> Health:
+        """Return the health at the checkpoint at ``now`` seconds, given the segments that the filter has set aside.
 
-def assess_health(tested: Health, searched: Health, merged: Collection[SegmentKey], horizon: float) -> Health:
-    """Combine the fault tests of the localized robots with those made during the search for the other robots' poses.
+        ``aside`` holds the onset of each one's fault. Segments that are not ``present`` are forgotten.
+        """
+        suspects = self.in_state(HealthState.SUSPECTED)
+        conditions = {key: each for key, each in self.conditions.items() if key in present and key not in suspects}
+        for key, onset in aside.items():
+            is_confirmed = suspects.get(key) == onset
+            conditions[key] = (
+                Condition(HealthState.RELOCALIZING, now - CHECKPOINT_INTERVAL)
+                if is_confirmed
+                else Condition(HealthState.SUSPECTED, onset)
+            )
+        return Health(conditions)
 
-    ``tested`` holds the former results and ``searched`` the latter. Suspects are kept only if their trajectory segment
-    is in ``merged``. A relocalized robot is healthy once it is merged again and its fault lies before the time
-    ``horizon``, in seconds.
-    """
-    without = dict(tested.without_suspect)
-    for fault in searched.fault_hypotheses:
-        if fault.faulty is not None and fault.others is not None and not fault.segments & tested.suspects.keys():
-            without[fault.faulty] = fault.others
-    return replace(
-        searched,
-        valid_from={key: since for key, since in searched.valid_from.items() if key not in merged or since >= horizon},
-        suspects={key: suspect for key, suspect in tested.suspects.items() if key in merged},
-        without_suspect={key: component for key, component in without.items() if key in merged},
-    )
+    def after_search(self, sets: Iterable[HypothesisSet], merged: Collection[SegmentKey], now: float) -> Health:
+        """Return the health after the search at ``now`` seconds, which left the hypothesis ``sets``."""
+        conditions = {
+            key: each
+            for key, each in self.conditions.items()
+            if (each.state is HealthState.SUSPECTED) == (key in merged)
+        }
+        for hypothesis_set in sets:
+            misfits, fitting = hypothesis_set.misfits, {key for pair in hypothesis_set.accepted_pairs for key in pair}
+            for key in hypothesis_set.segments.difference(merged):
+                before = conditions.get(key)
+                if misfits.blamed.get(key, 0) >= (HEALTH.exclusion_checkpoints if before is None else 1):
+                    conditions[key] = Condition(HealthState.EXCLUDED, now - CHECKPOINT_INTERVAL)
+                elif before is not None and key in fitting:
+                    conditions[key] = Condition(HealthState.RELOCALIZING, before.since)
+        # An excluded robot may be the one without which the others cannot be located.
+        for key, (state, since) in conditions.items():
+            if state is HealthState.EXCLUDED and now - since >= HEALTH.probation_s:
+                conditions[key] = Condition(HealthState.RELOCALIZING, since)
+        return Health(conditions)

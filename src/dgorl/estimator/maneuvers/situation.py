@@ -200,7 +200,7 @@ class Situation:
     @cached_property
     def faulty(self) -> frozenset[SegmentKey]:
         """The robots whose measurements are inconsistent, as trajectory segments. No motion helps to localize them."""
-        return self._team.suspects.union(*(each.unfit for each in self._team.hypothesis_sets))
+        return self._team.suspects.union(self._team.excluded, *(each.unfit for each in self._team.hypothesis_sets))
 
     def uncertainty(self, a: SegmentKey, b: SegmentKey) -> float:
         """Return the uncertainty of two robots' relative pose, divided by the largest that counts as tracked.

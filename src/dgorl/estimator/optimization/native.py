@@ -125,6 +125,8 @@ def add_measurements(g: _core.Graph, s: Scalars, radio: tuple[float, float]) -> 
     ends, value, sigma = (s.i, s.j, point_i, point_j, s.height), model.unit * s.value, model.unit * s.sigma
     if model.factor == "range":
         g.add_ranges(*ends, value, sigma, *robust)
+        if s.stretches is not None and s.loss.kernel == "cauchy":
+            g.judge_stretches(s.stretches)
     else:
         g.add_rssi(*ends, value, np.full(len(value), radio[0]), np.full(len(value), radio[1]), sigma, *robust)
 

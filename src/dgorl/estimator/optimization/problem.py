@@ -77,6 +77,11 @@ class Scalars:
     sigma: Array
     loss: Loss
     antennas: Indices | None = None
+    stretches: Array | None = None
+    """For ranges whose links may be blocked, the rows (M, 3) of ``_core.Graph.judge_stretches``.
+
+    That model of NLOS then replaces the Cauchy kernel. Only the native solver supports it.
+    """
 
 
 @dataclass(frozen=True)

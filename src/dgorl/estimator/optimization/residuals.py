@@ -111,17 +111,6 @@ def slopes(kind: str, distance: Array, path_loss: PathLoss) -> Array:
     return np.full_like(distance, 1.0 / TYPICAL_DISTANCE) if model is None else model.slope(distance, path_loss)
 
 
-def widen_sigma(kind: str, value: Array, sigma: Array, height: Array, variance: Array, path_loss: PathLoss) -> Array:
-    """Inflate the standard deviations (M,) of measurements by the uncertainty of the antenna heights.
-
-    ``height`` (M,) is the height difference h in meters, and ``variance`` (M,) is its variance. An error in h changes
-    the slant distance D by the factor h/D. The factor is capped at 1 because D cannot be less than h.
-    """
-    distance = distances(kind, value, path_loss)
-    share = np.minimum(np.abs(height) / np.maximum(distance, NEAREST), 1.0)
-    return np.asarray(np.sqrt(sigma**2 + (slopes(kind, distance, path_loss) * share) ** 2 * variance))
-
-
 def errors(
     kind: str, value: Array, ends: tuple[Array, Array], height: Array, path_loss: PathLoss, nearest: float = 0.0
 ) -> Array:

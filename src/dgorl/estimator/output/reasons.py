@@ -58,7 +58,15 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ReasonCode.UNCONFIRMED: ("one pose fits the measurements, but it is not confirmed yet", ""),
     ReasonCode.INCONSISTENT: (
         "inconsistent: {robot} does not move as its odometry reports, or its measurements are wrong",
-        "wait: {robot} is relocalized if this continues",
+        "check the odometry and the radio of {robot}; it is located again once its recent data fits",
+    ),
+    ReasonCode.SUSPECTED: (
+        "inconsistent: {robot} is set aside, because its latest measurements contradict its odometry",
+        "wait: {robot} is used again if they fit within seconds, and is relocalized otherwise",
+    ),
+    ReasonCode.MODEL_MISMATCH: (
+        "the measurements contradict the sensor models, so σ is widened {factor:.1f} times",
+        "check the sensors with `dgorl doctor`",
     ),
     ReasonCode.POSITION_UNCERTAIN: (
         "position 1σ {sigma:.2f} m exceeds {limit:.2f} m; the least certain part is {directions}",

@@ -22,6 +22,7 @@ from dgorl.estimate import (
     TeamFormation,
 )
 from dgorl.estimator.calibration.noise import NoiseLevel, degrees_of_freedom
+from dgorl.estimator.calibration.odometry_types import MODEL_SPACING, OdometryFit
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
@@ -60,8 +61,8 @@ class TeamNow:
     merged: tuple[TeamState, ...]
     hypothesis_sets: tuple[HypothesisSetNow, ...]
     suspects: frozenset[SegmentKey] = frozenset()
-    without_suspects: tuple[TeamState, ...] = ()
-    """For each component with a suspected robot, the state of the remaining robots, estimated without the suspect."""
+    """The merged robots that the tracking filter has set aside."""
+    excluded: frozenset[SegmentKey] = frozenset()
     clocks: Mapping[str, ClockState] = field(default_factory=lambda: MappingProxyType({}))
     """The state of each synchronized robot clock, if clocks are estimated."""
     unsynchronized: frozenset[str] = frozenset()
@@ -120,7 +121,17 @@ def calibration_of(checkpoint: Checkpoint, radio: Radio) -> TeamCalibration | No
             estimated, values.tolist(), np.sqrt(np.diag(covariance)).tolist(), strict=True
         )
     )
-    return TeamCalibration(checkpoint.stamp, tuple(parameters), tuple(_noise(checkpoint.noise)), covariance)
+    noise = *_odometry_noise(checkpoint.odometry), *_noise(checkpoint.noise)
+    types = {robot: fit.model.name for robot, fit in sorted(checkpoint.odometry.items())}
+    return TeamCalibration(checkpoint.stamp, tuple(parameters), noise, covariance, types)
+
+
+def _odometry_noise(fits: Mapping[str, OdometryFit]) -> Iterator[LearnedParameter]:
+    """Yield the heading and position noise of each robot's odometry, as factors on the configured σ."""
+    for name, axis in (("heading_noise", 2), ("position_noise", 0)):
+        for robot, fit in sorted(fits.items()):
+            factor, spread = sqrt(fit.factors[axis]), fit.spread[axis]
+            yield LearnedParameter(name, (robot,), factor, factor * spread, spread < 2 * MODEL_SPACING)
 
 
 def _noise(levels: Mapping[Source, NoiseLevel]) -> Iterator[LearnedParameter]:

@@ -29,6 +29,8 @@ class OutputTuning:
 
     In simulation, that held for up to 0.6% of updates.
     """
+    reported_widening: float = 2.0
+    """A peer's reason names a covariance that the innovations have widened by more than this factor."""
     edge_age_s: float = 5.0
     """The published graph lists only measurements that are at most this many seconds old."""
     chain_lever_arm_m: float = 20.0

@@ -22,6 +22,7 @@ from dgorl.estimator.output.prediction import Twist, calibrated_twist, relative_
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import classify, is_heading_outdated, own_prediction_noise, without_own_noise
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
+from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import WORLD
@@ -57,10 +58,7 @@ class View:
         self._own_noise = own_prediction_noise(store, self._own, now) if self._own is not None else None
         self._twist = calibrated_twist(self._own, team.parameters, now) if self._own is not None else _AT_REST
         self._state = next((state for state in team.merged if own in state.members), None)
-        relative: dict[SegmentKey, Relative] = {}
-        for state in (self._state, *team.without_suspects):
-            if state is not None and own is not None and own in state.members:
-                relative |= state.relative(own)
+        relative = self._state.relative(own) if self._state is not None and own is not None else {}
         self._relative: Peers = {key: limit_to_uniform_heading(seen) for key, seen in relative.items()}
         self._hypothesis_set = next(
             (c for c in team.hypothesis_sets if any(own in state.members for _, state in c.hypotheses)), None
@@ -140,7 +138,9 @@ class View:
         if age > store.configuration.status.age:
             fault = rejected_odometry(store, name, segment.end) or clock_mismatch(store, self._robot, name)
             return self._without_pose(name, fault or because(ReasonCode.ODOMETRY_TIMEOUT, robot=name, seconds=age), age)
-        fault = self._inconsistency(segment, self._team.suspects)
+        fault = self._fault(segment, self._team.excluded) or self._fault(
+            segment, self._team.suspects, ReasonCode.SUSPECTED
+        )
         if (seen := self._relative.get(segment.key)) is not None:
             if fault is not None:
                 return self._with_pose(segment, seen, Status.UNOBSERVABLE, fault, age)
@@ -177,7 +177,7 @@ class View:
         seen = Relative(best.pose, best.covariance, best.tangent_covariance)
         if any({own.key, segment.key} == set(pair) for pair in hypothesis_set.accepted_pairs):
             return self._located(own, segment, seen, age)
-        reason = self._inconsistency(segment, hypothesis_set.unfit) or self._ambiguity(
+        reason = self._fault(segment, hypothesis_set.unfit | self._team.excluded) or self._ambiguity(
             hypothesis_set, own, segment, len(modes)
         )
         if not reason.remedy:
@@ -208,6 +208,10 @@ class View:
     def _located(self, own: Segment, segment: Segment, seen: Relative, age: float) -> PeerEstimate:
         """Return the estimate of a peer with the unambiguous pose ``seen``. Its covariance decides the status."""
         status, reason = self._classify(seen)
+        if self._state is not None and self._state.widening > OUTPUT.reported_widening:
+            status = Status.POSITION if segment.key.beacon and status is Status.TRACKED else status
+            reason = because(ReasonCode.MODEL_MISMATCH, factor=sqrt(self._state.widening))
+            return self._with_pose(segment, seen, status, reason, age)
         if segment.key.beacon and status is not Status.UNOBSERVABLE:
             return self._with_pose(segment, seen, Status.POSITION, Reason(ReasonCode.BEACON), age)
         if status is Status.TRACKED:
@@ -264,10 +268,12 @@ class View:
             covariance = with_second_order(seen.pose, linear)
         return classify(self._robot, seen.pose, covariance, self._store.configuration, linear)
 
-    def _inconsistency(self, segment: Segment, faulty: frozenset[SegmentKey]) -> Reason | None:
+    def _fault(
+        self, segment: Segment, faulty: frozenset[SegmentKey], code: ReasonCode = ReasonCode.INCONSISTENT
+    ) -> Reason | None:
         """Return the reason to report if the peer's or the observer's trajectory segment is in ``faulty``, or None."""
         robot = next((t.key.robot for t in (segment, self._own) if t is not None and t.key in faulty), None)
-        return None if robot is None else because(ReasonCode.INCONSISTENT, robot=robot)
+        return None if robot is None else because(code, robot=robot)
 
     @cached_property
     def _in_contact(self) -> tuple[tuple[SegmentKey, ...], ...]:

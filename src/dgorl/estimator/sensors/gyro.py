@@ -55,6 +55,7 @@ GYRO = GyroModel()
 PARAMETERS = {
     "gyro_scale": ParameterModel(own=0.02, odds=10.0),
     "gyro_bias": ParameterModel(own=0.002),  # the part that remains after the estimate at standstill
+    "gyro_start_bias": ParameterModel(own=GYRO.turn_on_bias, odds=1e3),  # the rest, until the first standstill
 }
 
 

@@ -2,24 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from math import inf
 
 import numpy as np
-from numpy.typing import NDArray
 
-from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.selection import second, select_excess
+from dgorl import _core
+from dgorl.estimator.store.selection import UNREPORTED, second, select_excess
 from dgorl.estimator.store.tuning import STORE
 from dgorl.measurements import Height, Measurement
 from dgorl.se2 import Array
 
 HEIGHT_SIGMA = 0.1
 """Standard deviation of a height that does not state one, in meters."""
-
-
-CLIMB = 0.3
-"""Random walk of a height between its measurements, in m/√s."""
 
 
 class Heights:
@@ -44,7 +39,7 @@ class Heights:
             first, last = np.searchsorted(self._rows[:, 0], (number - 1, number), "right")
             if last - first > STORE.max_rate_per_pair:
                 rows = enumerate(self._rows[first:last].tolist(), int(first))
-                orders = {(t, self._robot, self._robot, z, sigma, 0, 0): k for k, (t, z, sigma) in rows}
+                orders = {(t, self._robot, self._robot, z, sigma, 0, 0, UNREPORTED): k for k, (t, z, sigma) in rows}
                 self._rows = np.delete(self._rows, [orders[order] for order in select_excess(orders)], axis=0)
         return float(np.nextafter(min(touched) - 1, inf))
 
@@ -54,19 +49,15 @@ class Heights:
         Heights are interpolated linearly. An altimeter's error persists, so several measurements do not reduce the
         variance. A robot that has not reported a height is on the ground.
         """
-        rows = self._rows[: np.searchsorted(self._rows[:, 0], until, "right")]
-        if not len(rows):
-            return np.zeros(len(stamps)), np.zeros(len(stamps))
-        after = np.searchsorted(rows[:, 0], stamps, "left")
-        first, last = rows[np.clip(after - 1, 0, None)], rows[np.clip(after, None, len(rows) - 1)]
-        gap, since = last[:, 0] - first[:, 0], stamps - first[:, 0]
-        share = np.divide(since, gap, out=np.zeros(len(stamps)), where=gap > 0)
-        _, z, sigma = (first + share[:, None] * (last - first)).T
-        return z, sigma**2 + CLIMB**2 * np.abs(since) * (1 - share)
+        return _core.heights_at(self._rows, stamps, until)
+
+    def since(self, stamp: float) -> Array:
+        """Return the rows (K, 3) that determine the heights from ``stamp`` seconds on."""
+        return self._rows[max(int(np.searchsorted(self._rows[:, 0], stamp, "left")) - 1, 0) :]
 
     def forget(self, before: float) -> None:
         """Drop the measurements before this time, except the last one."""
-        self._rows = self._rows[max(int(np.searchsorted(self._rows[:, 0], before, "left")) - 1, 0) :]
+        self._rows = self.since(before)
 
     def rewind(self, since: float) -> None:
         """Drop the measurements after this time."""
@@ -83,30 +74,6 @@ def heights_of(measurements: Iterable[Measurement]) -> dict[str, Heights]:
     for robot, own in by_robot.items():
         found[robot].add(own)
     return found
-
-
-def rise(
-    heights: Mapping[str, Heights],
-    numbers: Mapping[SegmentKey, int],
-    stamps: Array,
-    ends: Sequence[NDArray[np.int64]],
-    until: float,
-) -> tuple[Array, Array]:
-    """Return how much higher the first robot of each measurement is than the second (M,), and the variance (M,).
-
-    ``ends`` holds the indices (M,) of both robots' trajectory segments, and ``numbers`` maps each segment to its index.
-    Only heights measured up to ``until`` are used.
-    """
-    difference, variance = np.zeros(len(stamps)), np.zeros(len(stamps))
-    for key, number in numbers.items():
-        if key.robot not in heights:
-            continue
-        for segment, sign in zip(ends, (1.0, -1.0), strict=True):
-            mine = segment == number
-            z, uncertainty = heights[key.robot].at(stamps[mine], until)
-            difference[mine] += sign * z
-            variance[mine] += uncertainty
-    return difference, variance
 
 
 def _height_row(m: Height) -> tuple[float, float, float]:

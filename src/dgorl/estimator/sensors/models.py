@@ -19,6 +19,7 @@ import numpy as np
 from dgorl.configuration import Configuration, Priors, Radio, supplied_names
 from dgorl.estimator.sensors import bearing, gyro, odometry, rssi
 from dgorl.estimator.sensors import range as ranging
+from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 from dgorl.estimator.sensors.parameter import Parameter as Parameter
 from dgorl.kinds import BY_NAME
@@ -35,6 +36,12 @@ CALIBRATION_GROUPS: Mapping[str, str] = {"range": "range_bias", "rssi": "path_lo
 OFFSETS: Mapping[str, Offset] = {"range": ranging.OFFSET, "rssi": rssi.OFFSET, "bearing": bearing.OFFSET}
 """The offset parameter of each kind of measurement."""
 
+SHARED: Mapping[str, tuple[str, str, str]] = {
+    "range": ("", "range_scale", "range_delay"),
+    "rssi": ("rssi_at_1m", "path_loss_exponent", ""),
+}
+"""The parameters that all measurements of one kind share, where they exist: an offset, a gain and a delay."""
+
 GYRO_PARAMETERS = tuple(gyro.PARAMETERS)
 MOTION_PARAMETERS = (*odometry.MOTION_PARAMETERS, *GYRO_PARAMETERS)
 MOUNTING_PARAMETERS = odometry.MOUNTING_PARAMETERS
@@ -44,19 +51,18 @@ ODOMETRY_PARAMETERS = (*MOTION_PARAMETERS, *MOUNTING_PARAMETERS)
 Those that change its motion come first, followed by those that shift its sensors' position.
 """
 
+_HELD_IN_PAIRS = frozenset(ODOMETRY_PARAMETERS) - {"speed_scale", "turn_scale", "spot_turn_scale", *GYRO_PARAMETERS}
+"""Two robots cannot calibrate these parameters, which could make the mirror image of their poses fit."""
+
 NOMINAL_ODOMETRY = np.zeros(len(ODOMETRY_PARAMETERS))
 """The parameters of odometry that behaves as configured."""
 
 Source = tuple[str, ...]
-"""The key of a noise level, such as ``("heading", "r1")``, ``("range", "r1", "r2")`` or ``("rssi",)``.
-
-It is ``position`` or ``heading`` with the robot whose odometry it describes, or a kind of measurement with a pair of
-robots. A kind alone applies to all pairs.
-"""
+"""The key of a noise level: a kind of measurement, with a pair of robots unless the level applies to all pairs."""
 
 
 def with_gyro_turn(parameters: Array) -> Array:
-    """Return a robot's odometry calibration (12,) with the turn errors replaced by the gyro's scale and bias."""
+    """Return a robot's odometry calibration (13,) with the turn errors replaced by the gyro's scale and bias."""
     own = dict(zip(ODOMETRY_PARAMETERS, parameters.tolist(), strict=True))
     own |= dict.fromkeys(("turn_scale", "spot_turn_scale"), own["gyro_scale"])
     own |= {"yaw_rate_bias": own["gyro_bias"], "turn_asymmetry": 0.0, "curvature": 0.0, "creep": 0.0}
@@ -77,15 +83,11 @@ class ParameterEvidence(NamedTuple):
 
 
 def hold_odometry_parameters(evidence: ParameterEvidence) -> ParameterEvidence:
-    """Return a likelihood of calibration parameters with the odometry parameters held fixed, so that it omits them.
-
-    Only ``creep``, which describes heading drift at standstill, stays free.
-    """
-    held = set(ODOMETRY_PARAMETERS) - {"creep"}
-    rows = np.array([k for k, parameter in enumerate(evidence.parameters) if parameter.name not in held], np.int64)
-    parameters = tuple(evidence.parameters[k] for k in rows)
-    information = evidence.information[np.ix_(rows, rows)]
-    return ParameterEvidence(parameters, evidence.at[rows], information, evidence.gradient[rows])
+    """Return a likelihood without the evidence that two robots cannot give. Those parameters keep their prior."""
+    is_free = np.array([parameter.name not in _HELD_IN_PAIRS for parameter in evidence.parameters])
+    return evidence._replace(
+        information=evidence.information * np.outer(is_free, is_free), gradient=evidence.gradient * is_free
+    )
 
 
 def remove_scale_evidence(evidence: ParameterEvidence, exponent: float) -> ParameterEvidence:
@@ -132,6 +134,9 @@ def prior_covariance(parameters: Sequence[Parameter], configuration: Configurati
         belongs = np.array([[robot in parameters[k].robots for robot in robots] for k in own], dtype=float)
         variance = model.common**2 + model.robot**2 * belongs @ belongs.T + model.own**2 * np.eye(len(own))
         covariance[np.ix_(own, own)] = scales.get(model.scaled_by or name, 1.0) ** 2 * variance
+    if (driving := rows.get("turn_scale")) and (spot := rows.get("spot_turn_scale")):
+        shared = PARAMETERS["turn_scale"].common * PARAMETERS["spot_turn_scale"].common * scales["turn_scale"] ** 2
+        covariance[np.ix_(driving, spot)] = covariance[np.ix_(spot, driving)] = odometry.TURN_SCALE_CORRELATION * shared
     if rssi.REFERENCE_POWER in parameters and rssi.EXPONENT in parameters:
         a, b = parameters.index(rssi.REFERENCE_POWER), parameters.index(rssi.EXPONENT)
         covariance[a, b] = covariance[b, a] = rssi.PATH_LOSS_CORRELATION * sqrt(covariance[a, a] * covariance[b, b])
@@ -197,6 +202,19 @@ class Calibration:
         )
 
 
+def expected_covariance(parameters: Sequence[Parameter], known: Calibration, configuration: Configuration) -> Array:
+    """Return the covariance (p, p) of parameters, with the prior for those that ``known`` has not estimated."""
+    covariance = known.covariance_of(parameters)
+    new = np.flatnonzero(covariance.diagonal() == 0.0)
+    if len(new):
+        missing = [parameters[k] for k in new.tolist()]
+        usual = np.sqrt([min(PARAMETERS[parameter.name].odds, 1.0) for parameter in missing])
+        covariance[np.ix_(new, new)] = (
+            known.drift_share * np.outer(usual, usual) * prior_covariance(missing, configuration)
+        )
+    return covariance
+
+
 @dataclass(frozen=True)
 class Sensors:
     """The estimated calibration parameters, and the factor on the assumed variance of each noise source."""
@@ -205,6 +223,10 @@ class Sensors:
     noise: Mapping[Source, float] = field(default_factory=dict)
     correlated_share: float = 0.0
     """The share of the RSSI variance that is spatially correlated shadowing."""
+    left_out: LeftOut = field(default_factory=LeftOut)
+    odometry_factors: Mapping[str, tuple[float, float, float]] = field(default_factory=dict)
+    inflation: Mapping[str, float] = field(default_factory=dict)
+    """For each kind of measurement, the factor by which its σ exceeds the scatter of single measurements."""
     _tables: dict[tuple[str, tuple[str, ...]], Array] = field(default_factory=dict, repr=False, compare=False)
     _applied: list[Configuration] = field(default_factory=list, repr=False, compare=False)
 
@@ -218,15 +240,14 @@ class Sensors:
 
     @cached_property
     def odometry_parameters(self) -> Mapping[str, Array]:
-        """The odometry parameters (12,) of every robot for which any is estimated."""
+        """The odometry parameters (13,) of every robot for which any is estimated."""
         known = self.calibration
         robots = {robot for name, ends in known.parameters if name in ODOMETRY_PARAMETERS for robot in ends}
         return {robot: np.array([known.value(name, robot) for name in ODOMETRY_PARAMETERS]) for robot in sorted(robots)}
 
     def odometry_noise(self, robot: str) -> tuple[float, float, float]:
         """Return the factors on the variances of a robot's odometry in x, y and heading."""
-        position = self.noise.get(("position", robot), 1.0)
-        return position, position, self.noise.get(("heading", robot), 1.0)
+        return self.odometry_factors.get(robot, (1.0, 1.0, 1.0))
 
     def corrections(self, kind: str, robots: tuple[str, ...]) -> Array:
         """Return a table of the offset and the σ factor for measurements between each pair of n trajectory segments.
@@ -260,7 +281,7 @@ class Sensors:
         return table
 
     def odometry_parameters_of(self, robots: tuple[str, ...]) -> Array:
-        """Return the odometry parameters (n + 1, 12) of these robots, followed by a row of zeros."""
+        """Return the odometry parameters (n + 1, 13) of these robots, followed by a row of zeros."""
         if ("", robots) not in self._tables:
             self._tables["", robots] = np.array(
                 [*(self.odometry_parameters.get(robot, NOMINAL_ODOMETRY) for robot in robots), NOMINAL_ODOMETRY]

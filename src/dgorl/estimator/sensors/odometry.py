@@ -10,12 +10,17 @@ from typing import Any
 from dgorl.configuration import Configuration, Motion, OdometryType, supplied_names
 from dgorl.estimator.sensors.parameter import ParameterModel
 
-_TURN = ParameterModel(scaled_by="turn_scale", settings=("motion.angular_scale",))
+# Wheels that skid report far more than the true turn, both while driving and on the spot.
+_TURN = ParameterModel(
+    scaled_by="turn_scale", group="turn_scale", settings=("motion.angular_scale",), tail=3.0, tail_odds=(0.05, 0.05)
+)
+TURN_SCALE_CORRELATION = 0.8
+"""The prior correlation of the parts of the two turn scales that all robots share."""
 
 PARAMETERS = {
-    "speed_scale": ParameterModel(0.05, own=0.05, settings=("motion.linear_scale",)),
+    "speed_scale": ParameterModel(0.05, own=0.05, settings=("motion.linear_scale",), tail=4.0),
     "turn_scale": _TURN._replace(common=0.15, own=0.05),
-    "spot_turn_scale": _TURN._replace(common=0.05, own=0.05),
+    "spot_turn_scale": _TURN._replace(common=0.12, own=0.05),
     "turn_asymmetry": ParameterModel(0.05, own=0.03, odds=0.1, scaled_by="turn_scale"),
     "curvature": ParameterModel(0.03, own=0.03, odds=0.3, scaled_by="yaw_rate_bias"),
     "yaw_rate_bias": ParameterModel(own=0.01, odds=0.05),
@@ -56,7 +61,7 @@ def _noise(*, heading: tuple[float, float, float], forward: float, lateral: floa
 _ENCODERS = {"speed_scale": 0.6, "turn_asymmetry": 0.3, "curvature": 0.25, "yaw_rate_bias": 0.02, "creep": 0.02}
 # A gyro or a camera measures turns to about 1 %, whatever the wheels do.
 _INERTIAL = {
-    **{"speed_scale": 0.6, "turn_scale": 0.08, "spot_turn_scale": 0.2, "turn_asymmetry": 0.03},
+    **{"speed_scale": 0.6, "turn_scale": 0.08, "spot_turn_scale": 0.1, "turn_asymmetry": 0.03},
     **{"curvature": 0.005, "yaw_rate_bias": 0.05, "creep": 0.1},
 }
 
@@ -64,7 +69,7 @@ ODOMETRY_MODELS: Mapping[OdometryType | None, OdometryModel] = {
     None: OdometryModel(),
     "differential": OdometryModel(
         _noise(heading=(0.001, 0.03, 0.012), forward=0.02, lateral=0.01),
-        {**_ENCODERS, "turn_scale": 0.4, "spot_turn_scale": 0.7},
+        {**_ENCODERS, "turn_scale": 0.4, "spot_turn_scale": 0.4},
     ),
     # A skid-steer robot turns 0.45 to 0.70 of what its wheels report, depending on the ground.
     "skid_steer": OdometryModel(
@@ -73,7 +78,7 @@ ODOMETRY_MODELS: Mapping[OdometryType | None, OdometryModel] = {
     ),
     "omnidirectional": OdometryModel(
         _noise(heading=(0.001, 0.04, 0.016), forward=0.035, lateral=0.05),
-        {**_ENCODERS, "speed_scale": 0.8, "turn_scale": 0.5},
+        {**_ENCODERS, "speed_scale": 0.8, "turn_scale": 0.5, "spot_turn_scale": 0.5},
     ),
     "gyro_aided": OdometryModel(_noise(heading=(0.0005, 0.005, 0.0), forward=0.03, lateral=0.025), _INERTIAL),
     "visual_inertial": OdometryModel(
@@ -82,9 +87,14 @@ ODOMETRY_MODELS: Mapping[OdometryType | None, OdometryModel] = {
 }
 
 
+def declared_type(configuration: Configuration, robot: str) -> OdometryType | None:
+    """Return the odometry type that the configuration declares for a robot, if any."""
+    return configuration.odometry.get(robot, configuration.odometry.get("default"))
+
+
 def odometry_model(configuration: Configuration, robot: str) -> OdometryModel:
-    """Return the model of the odometry type that the configuration declares for a robot."""
-    return ODOMETRY_MODELS[configuration.odometry.get(robot, configuration.odometry.get("default"))]
+    """Return the model of a robot's declared odometry type."""
+    return ODOMETRY_MODELS[declared_type(configuration, robot)]
 
 
 def motion_settings(configuration: Configuration, robot: str) -> Motion:

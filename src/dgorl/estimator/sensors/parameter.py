@@ -35,6 +35,10 @@ class ParameterModel(NamedTuple):
     """The group of parameters that can only be calibrated together, if there is one."""
     settings: tuple[str, ...] = ()
     """The settings with which a user can supply the parameter's value."""
+    tail: float = 1.0
+    """The factor on the standard deviations for the rare sensor that is far outside its usual errors."""
+    tail_odds: tuple[float, float] = (0.001, 0.02)
+    """The odds of such a sensor in a team that somebody has calibrated, and in one that nobody has."""
 
 
 class Offset(NamedTuple):

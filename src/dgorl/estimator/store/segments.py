@@ -61,7 +61,7 @@ class SegmentKey(_Key):
 class Segment(NamedTuple):
     """One continuous part of a robot's trajectory: its key, and its keyframes and odometry in the C++ core.
 
-    ``calibration`` (12,) holds the robot's estimated odometry calibration parameters, or None if there are none.
+    ``calibration`` (13,) holds the robot's estimated odometry calibration parameters, or None if there are none.
     """
 
     key: SegmentKey
@@ -84,7 +84,7 @@ def odometry(segments: Sequence[Segment], first: Sequence[int], last: Sequence[i
 
 
 def odometry_calibration_of(segments: Sequence[Segment]) -> Array | None:
-    """Return the odometry calibration (n, 12) of n trajectory segments, or None if none of them has one."""
+    """Return the odometry calibration (n, 13) of n trajectory segments, or None if none of them has one."""
     if all(segment.calibration is None for segment in segments):
         return None
     return np.array([NOMINAL_ODOMETRY if segment.calibration is None else segment.calibration for segment in segments])

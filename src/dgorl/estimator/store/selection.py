@@ -22,8 +22,11 @@ from zlib import crc32
 from dgorl.estimator.store.tuning import STORE
 from dgorl.measurements import RelativePose
 
-Order = tuple[float, str, str, float, float, int, int]
-"""The sort key of a measurement: its timestamp in seconds, both robots, its value, its σ and both antenna indices."""
+Order = tuple[float, str, str, float, float, int, int, float]
+"""The sort key of a measurement: the fields of ``ScalarMeasurement`` before ``exchange``."""
+
+UNREPORTED = 0.5
+"""The probability of NLOS of a measurement whose sensor reports none. It is no evidence either way."""
 
 T = TypeVar("T")
 
@@ -72,7 +75,7 @@ def _rank(order: Order) -> tuple[int, Order]:
 
 def pose_order(pose: RelativePose) -> Order:
     """Return the sort key of a relative pose, in the same form as that of a scalar measurement."""
-    return pose.stamp, pose.reference, pose.robot, pose.x, pose.y, 0, 0
+    return pose.stamp, pose.reference, pose.robot, pose.x, pose.y, 0, 0, UNREPORTED
 
 
 class ScalarMeasurement(NamedTuple):
@@ -89,12 +92,13 @@ class ScalarMeasurement(NamedTuple):
     sigma: float
     antenna_a: int = 0
     antenna_b: int = 0
+    nlos_probability: float = UNREPORTED
     exchange: int | None = None
 
     @property
     def order(self) -> Order:
         """The sort key of this measurement."""
-        return self[:7]
+        return self[:8]
 
 
 Slot = tuple[object, ...]

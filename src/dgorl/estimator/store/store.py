@@ -8,6 +8,8 @@ from __future__ import annotations
 import bisect
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from copy import copy
+from dataclasses import replace
 from math import exp, inf, nextafter
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
@@ -16,12 +18,13 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.configuration import Configuration, Motion, Place
+from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.store.gyro import GyroRecord, StoredData
 from dgorl.estimator.store.pending import PendingQueue
 from dgorl.estimator.store.segments import Segment, SegmentKey, Trajectory, find_pose_segments, motion_values
-from dgorl.estimator.store.selection import ScalarMeasurement
+from dgorl.estimator.store.selection import UNREPORTED, ScalarMeasurement
 from dgorl.estimator.store.tables import Rows, Table
 from dgorl.kinds import BY_CLASS, KINDS, OPTIONAL, Kind, base_class
 from dgorl.measurements import (
@@ -89,6 +92,12 @@ class MeasurementStore:
         vars(known).update(vars(self))
         known.sensors, known.configuration = sensors, sensors.applied_to(self.configuration)
         return known
+
+    def leaving_out(self, rows: LeftOut) -> MeasurementStore:
+        """Return a view of the same measurements whose factor graphs omit these rows, instead of the present ones."""
+        view = copy(self)
+        view.sensors = replace(self.sensors, left_out=rows)
+        return view
 
     def add(self, measurement: Measurement) -> None:
         """Queue a local or received measurement. Measurements may arrive in any order, and duplicates are harmless."""
@@ -160,6 +169,7 @@ class MeasurementStore:
             for robot in before:
                 table.core.clear_segments(robot, -inf)
             table.core.assign_segments(self._cores)
+        self._mark_gyro_rests()
 
     def _number_segments(self, trajectory: Trajectory) -> None:
         for segment in trajectory.segments:
@@ -214,6 +224,10 @@ class MeasurementStore:
             offset_a=_core.apply_calibration(rows.offset_a, since, rows.twist_a, rows.segment_a, calibrations),
             offset_b=_core.apply_calibration(rows.offset_b, since, rows.twist_b, rows.segment_b, calibrations),
         )
+
+    def core_of(self, key: SegmentKey) -> _core.Segment:
+        """Return the keyframes and odometry of a segment."""
+        return next(each.core for each in self.trajectories[key.robot].segments if each.key == key)
 
     def next_odometry(self, after: float) -> float:
         """Return the first time from ``after`` seconds on at which a robot has new odometry, or infinity."""
@@ -274,7 +288,7 @@ class MeasurementStore:
         """Yield measurements of one kind with their configured calibration applied, skipping unknown antennas."""
         values, calibrated, padding = kind.values, kind.calibrated, (None,) * (len(OPTIONAL) - len(kind.optional))
         for m in measured:
-            first, second, stamp, _, _, exchange, one, other, _ = values(m) + padding
+            first, second, stamp, _, _, exchange, one, other, nlos = values(m) + padding
             value, sigma = calibrated(m, self.configuration)
             a = b = 0
             if one or other:
@@ -282,7 +296,9 @@ class MeasurementStore:
                     a, b = list(self.mounted(first)).index(one or ""), list(self.mounted(second)).index(other or "")
                 except ValueError:
                     continue
-            yield ScalarMeasurement(stamp, first, second, value, sigma, a, b, exchange)
+            yield ScalarMeasurement(
+                stamp, first, second, value, sigma, a, b, UNREPORTED if nlos is None else nlos, exchange
+            )
 
     def _take(self, fresh: list[Measurement]) -> float:
         """Store new measurements, and return the earliest time in seconds that changed."""
@@ -312,7 +328,14 @@ class MeasurementStore:
                 self.named.setdefault(robot, (inf, -inf))
         for table in self.tables.values():
             table.core.assign_segments(self._cores)
+        self._mark_gyro_rests()
         return min(earliest_change)
+
+    def _mark_gyro_rests(self) -> None:
+        """Tell the segments until when their gyro's bias was unknown. Gyro-aided odometry counts as corrected."""
+        for robot, gyro in self._gyros.items():
+            for segment in self.trajectories[robot].segments if robot in self.trajectories else ():
+                segment.core.rested_at = gyro.state.rested_at
 
     def _take_scalars(self, kind: Kind, measured: Sequence[Measurement]) -> float:
         scalars = list(self._calibrate(kind, measured))
@@ -350,13 +373,6 @@ class MeasurementStore:
 
     def _team_data(self) -> StoredData:
         return StoredData(self.given, self.tables["range"].core.tuples, self.trajectories, self._gyros)
-
-    def gyro_rested_at(self, robot: str) -> float:
-        """Return the time in seconds at which a robot's gyro first measured its bias at standstill, or infinity.
-
-        It is also infinity for a robot that fuses its gyro itself and sends only gyro-aided odometry.
-        """
-        return self._gyros[robot].state.rested_at if robot in self._gyros else inf
 
     def sensor_faults(self) -> list[SensorFault]:
         """Return what the checks of the robots' gyros have found."""

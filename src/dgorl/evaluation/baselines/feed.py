@@ -11,10 +11,10 @@ from math import ceil
 
 import numpy as np
 
-from dgorl.estimator.graph.window import ends_of
 from dgorl.estimator.optimization.problem import Loss
 from dgorl.estimator.store.segments import Segment
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.evaluation.baselines.ends import ends_of
 from dgorl.kinds import BY_NAME
 from dgorl.se2 import Array
 from dgorl.times import LATE

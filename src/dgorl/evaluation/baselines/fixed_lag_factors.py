@@ -15,12 +15,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import se2
-from dgorl.estimator.graph.window import ends_of
 from dgorl.estimator.optimization.linearization import linearizers
 from dgorl.estimator.optimization.problem import Loss, Problem, Scalars
 from dgorl.estimator.optimization.residuals import MODELS, measures_distance
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tables import Rows, Table
+from dgorl.evaluation.baselines.ends import ends_of
 from dgorl.evaluation.baselines.fixed_lag_graph import KeyframeRef, SmootherInput
 from dgorl.kinds import BY_NAME, KINDS
 from dgorl.radio import MINIMUM_DISTANCE

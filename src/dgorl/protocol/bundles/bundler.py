@@ -14,7 +14,7 @@ import numpy as np
 from dgorl import se2
 from dgorl.errors import MeasurementError
 from dgorl.estimator.sensors.gyro import GyroFusion
-from dgorl.estimator.store.selection import Order, pose_order, sample
+from dgorl.estimator.store.selection import UNREPORTED, Order, pose_order, sample
 from dgorl.kinds import KINDS, robots_of, values_of
 from dgorl.measurements import (
     ClockReading,
@@ -300,11 +300,11 @@ def _composed(rows: Sequence[OdometryRow]) -> Displacement:
 def _order(row: Scalar) -> Order:
     """Return the sort key of a range, RSSI or bearing measurement."""
     values = values_of(row)
-    return values.stamp, values.first, values.second, values.value, values.sigma or 0.0, 0, 0
+    return values.stamp, values.first, values.second, values.value, values.sigma or 0.0, 0, 0, UNREPORTED
 
 
 def _height_order(row: Height) -> Order:
-    return row.stamp, row.robot, row.robot, row.z, row.sigma or 0.0, 0, 0
+    return row.stamp, row.robot, row.robot, row.z, row.sigma or 0.0, 0, 0, UNREPORTED
 
 
 def _delta(row: OdometryRow) -> tuple[float, float, float]:

@@ -158,7 +158,7 @@ def test_the_jump_counter_rises_only_for_the_robot_that_is_relocalized():
 
 @pytest.mark.parametrize("code", ReasonCode)
 def test_every_reason_code_has_a_text_and_is_documented(code):
-    numbers = dict.fromkeys(("seconds", "speed", "turn", "sigma", "limit"), 1.0)
+    numbers = dict.fromkeys(("seconds", "speed", "turn", "sigma", "limit", "factor"), 1.0)
     reason = because(code, robot="r1", other="r2", directions="its heading", **numbers)
     assert bool(reason.text) is (code is not ReasonCode.NONE)
     assert f"`{code}`" in (Path(__file__).parents[4] / "docs/reference/statuses.md").read_text("utf-8")

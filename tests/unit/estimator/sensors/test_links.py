@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, LinkState, Localizer, Odometry, Range, Ranging, Rssi, Team
+from dgorl.estimator.graph.window import assemble
 from dgorl.measurements import Start, start_priors
 
 STAMPS = np.arange(1, 101) / 5
@@ -34,8 +35,11 @@ def ranges(errors=0.0, noise=0.1, speed=0.5):
 
 def unused(team):
     """Return the timestamps of the ranges between 6 s and 20 s that are not in the graph."""
-    (state,) = team.update(20.0).merged
-    return [t for t in STAMPS.tolist() if t > 6 and t not in state.window.stamps[0]]
+    team.update(21.0)
+    checkpoint = team._cache.checkpoint(20.0)
+    store = team.history.with_calibration(checkpoint.sensors(team.configuration))
+    used = assemble(store, checkpoint.components[0], 0.0, 20.0, None).stamps[0]
+    return [t for t in STAMPS.tolist() if t > 6 and t not in used]
 
 
 def burst(size):

@@ -31,7 +31,7 @@ def dense_measurements(
         a, b = random.sample(range(robots), 2) if random.random() < 0.3 else (0, 1)
         number = random.randrange(numbers) if numbers and random.random() < 0.5 else None
         stamp = round(random.uniform(0.001, span), 3)
-        measurement = ScalarMeasurement(stamp, NAMES[a], NAMES[b], random.uniform(1, 9), 0.1, 0, 0, number)
+        measurement = ScalarMeasurement(stamp, NAMES[a], NAMES[b], random.uniform(1, 9), 0.1, exchange=number)
         by_order[measurement.order] = measurement
     return list(by_order.values())
 

@@ -15,7 +15,6 @@ from hypothesis import strategies as st
 
 from dgorl import Bearing, Configuration, Displacement, Height, Odometry, Range, RelativePose, Rssi
 from dgorl.configuration import merge
-from dgorl.estimator.sensors.height import rise
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import Measurement
@@ -66,7 +65,7 @@ def contents(store: MeasurementStore) -> list[object]:
         ends = [[names[number] for number in column.tolist()] for column in (columns.segment_a, columns.segment_b)]
         values = [columns.stamp, columns.value, columns.sigma, columns.keyframe_a, columns.offset_a, columns.offset_b]
         values += [
-            *rise(store.heights, store.numbers, columns.stamp, (columns.segment_a, columns.segment_b), 2.0),
+            *(own.at(columns.stamp, 2.0) for _, own in sorted(store.heights.items())),
             *store.antennas(columns),
         ]
         rows.append((kind, ends, [np.asarray(value).tobytes() for value in values]))

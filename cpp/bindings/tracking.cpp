@@ -1,0 +1,127 @@
+// Bindings of the tracking filter.
+#include "dgorl/tracking/tracking.hpp"
+
+#include <nanobind/stl/array.h>
+
+#include <cstring>
+
+#include "builder.hpp"
+#include "dgorl/tracking/blame.hpp"
+#include "dgorl/window/update.hpp"
+
+using namespace nb::literals;
+
+namespace dgorl::bindings {
+namespace {
+
+// Python stores the test of a link as one row of numbers, which begins with its key.
+constexpr std::size_t kLinkColumns = std::tuple_size_v<LinkKey> + sizeof(LinkTest) / sizeof(double);
+
+std::vector<std::int64_t> checked_rows(const TrackingStart& start, const std::int64_t* first,
+                                       std::size_t count) {
+  if (std::any_of(first, first + count, [&](std::int64_t k) { return k < 0 || k >= start.root.rows(); }))
+    throw std::invalid_argument("parameters: must be rows of root");
+  return {first, first + count};
+}
+
+LinkKey link_key(const double* row, nb::ssize_t members) {
+  LinkKey key;
+  for (std::size_t k = 0; k < key.size(); ++k) {
+    if (!(row[k] >= 0.0 && row[k] < (k == 1 || k == 2 ? static_cast<double>(members) : 1e9)))
+      throw std::invalid_argument("links: index out of range");
+    key[k] = static_cast<std::int64_t>(row[k]);
+  }
+  return key;
+}
+
+nb::object faults_of(nb::handle residuals, std::size_t members) {
+  const Argument<double> rows("residuals", residuals, {kAny, 8});
+  std::vector<std::pair<LinkKey, Innovation>> series;
+  for (const double* row = rows.data(); row != rows.data() + 8 * rows.rows(); row += 8)
+    series.emplace_back(link_key(row, static_cast<nb::ssize_t>(members)),
+                        Innovation{row[4], row[5], 0.0, row[6], row[7], 0.0, false});
+  return to_numpy(find_faults(series, members));
+}
+
+void make_start(TrackingStart* self, double stamp, nb::handle covariance, nb::handle sensitivity,
+                nb::handle root, nb::handle odometry, nb::handle links, nb::handle aside_since) {
+  const RowArgument<1> aside("aside_since", aside_since);
+  const nb::ssize_t n = aside.rows();
+  const Argument<double> errors("root", root, {kAny, kAny});
+  const auto p = static_cast<nb::ssize_t>(errors.extent(1));
+  const Argument<double> moved("sensitivity", sensitivity, {3 * n, p});
+  const Argument<std::int64_t> parameters("odometry", odometry, {n, OdometryCalibration::kSize});
+  const Argument<double> tests("links", links, {kAny, kLinkColumns});
+  TrackingStart start{stamp,
+                      joint_covariance(covariance, n),
+                      Square(moved.data(), 3 * n, p),
+                      Square(errors.data(), errors.rows(), p),
+                      {}};
+  start.odometry = checked_rows(start, parameters.data(), n * OdometryCalibration::kSize);
+  start.aside_since.assign(aside.data(), aside.data() + n);
+  for (const double* row = tests.data(); row != tests.data() + tests.rows() * kLinkColumns;
+       row += kLinkColumns) {
+    const LinkKey key = link_key(row, n);
+    std::memcpy(static_cast<void*>(&start.links[key]), row + key.size(), sizeof(LinkTest));
+  }
+  new (self) TrackingStart(std::move(start));
+}
+
+void add_source(TrackingStart& start, nb::handle offsets, std::array<std::int64_t, 3> shared,
+                double nlos_share, double inflation) {
+  const auto n = static_cast<nb::ssize_t>(start.aside_since.size());
+  checked_rows(start, shared.data(), shared.size());
+  start.sources.push_back(
+      {checked_rows(start, Argument<std::int64_t>("offsets", offsets, {n, n}).data(), n * n), shared[0],
+       shared[1], shared[2], nlos_share, inflation});
+}
+
+nb::object rows_of(const LinkTests& links) {
+  std::vector<double> out;
+  for (const auto& [key, test] : links) {
+    out.insert(out.end(), key.begin(), key.end());
+    const auto* values = reinterpret_cast<const double*>(&test);
+    out.insert(out.end(), values, values + kLinkColumns - key.size());
+  }
+  return to_numpy(std::move(out), {links.size(), kLinkColumns});
+}
+
+nb::object rows_of(const std::vector<Rejection>& rejected) {
+  std::vector<double> out;
+  for (const Rejection& each : rejected)
+    out.insert(out.end(),
+               {each.key[0], each.key[1], static_cast<double>(each.a), static_cast<double>(each.b)});
+  return to_numpy(std::move(out), {rejected.size(), 4});
+}
+
+nb::tuple run(const TrackingStart& start, const Builder& builder, double low, double now) {
+  Window window = builder.window(low, now, start.stamp);
+  if (window.spans.size() != start.aside_since.size() || window.measurements.size() != start.sources.size())
+    throw std::invalid_argument("component: must have the members and sources of the filter");
+  TrackingResult result = track(window, start, now);
+  Matrix covariance = result.covariance + result.considered;
+  std::vector<std::int64_t> first;  // The start constrains these poses, as a prior would.
+  for (std::size_t k = 0; k < window.spans.size(); ++k)
+    first.push_back(window.spans[k].offset +
+                    static_cast<std::int64_t>(window.component->members[k].poses.size()) - 1);
+  subtract_absorbed_noise(window, result.poses, indices(first), covariance);
+  const Team team = propagate_team(window, result.poses, covariance, now);
+  return nb::make_tuple(to_numpy(team.poses), to_numpy(team.covariance), std::move(window),
+                        to_numpy(result.poses), to_numpy(result.covariance), rows_of(result.links),
+                        to_numpy(std::move(result.aside_since)), rows_of(result.rejected), result.misfit,
+                        result.freedom, result.is_linear);
+}
+
+}  // namespace
+
+void bind_tracking(nb::module_& m) {
+  m.attr("LINK_COLUMNS") = kLinkColumns;
+  m.def("find_faults", &faults_of, "residuals"_a, "members"_a);
+  nb::class_<TrackingStart>(m, "TrackingFilter")
+      .def("__init__", &make_start, "stamp"_a, "covariance"_a, "sensitivity"_a, "root"_a, "odometry"_a,
+           "links"_a, "aside_since"_a)
+      .def("add_source", &add_source, "offsets"_a, "shared"_a, "nlos_share"_a, "inflation"_a)
+      .def("run", &run, "component"_a, "low"_a, "now"_a);
+}
+
+}  // namespace dgorl::bindings

@@ -1,0 +1,69 @@
+// The tracking filter, which tests each measurement after a checkpoint against its prediction before using
+// it.
+#pragma once
+
+#include <map>
+
+#include "dgorl/tracking/link_test.hpp"
+#include "dgorl/tracking/team_filter.hpp"
+#include "dgorl/window/window.hpp"
+
+namespace dgorl {
+
+// Identifies a link: its source, both members and its pair of antennas. Relative poses come after the last
+// source, with one link for each axis.
+using LinkKey = std::array<std::int64_t, 4>;
+using LinkTests = std::map<LinkKey, LinkTest>;
+
+// The calibration parameters of one source, as rows of TrackingStart::root.
+struct SourceParameters {
+  std::vector<std::int64_t> offsets;  // n x n, for each pair of members
+  // For all pairs: the RSSI at 1 m, the range scale or path-loss exponent, and the delay.
+  std::int64_t shift, gain, delay;
+  double nlos_share;  // see Innovation
+  // The standard deviations are raised by this factor, because successive errors are correlated. A single
+  // measurement is tested without it.
+  double inflation;
+};
+
+// The state of a component at a checkpoint. Its members' last poses are those from which the filter starts.
+struct TrackingStart {
+  double stamp;
+  Matrix covariance;      // see TeamFilter
+  RowMatrix sensitivity;  // see TeamFilter
+  RowMatrix root;         // the derivatives of the calibration parameters by the same independent errors
+  std::vector<std::int64_t> odometry;  // n x OdometryCalibration::kSize rows of `root`
+  std::vector<SourceParameters> sources = {};
+  LinkTests links = {};
+  // For each member, the time [s] since which it is set aside, or infinity.
+  std::vector<double> aside_since = {};
+};
+
+// A measurement between members a and b that the next checkpoint must not use.
+struct Rejection {
+  RowKey key;
+  int a, b;
+};
+
+struct TrackingResult {
+  std::vector<Pose>
+      poses;          // for each pose of the window, the estimate from the measurements up to its interval
+  Matrix covariance;  // of the newest poses, given the calibration
+  Matrix considered;  // what the calibration's uncertainty adds at the current time
+  LinkTests links;
+  std::vector<double> aside_since;
+  std::vector<Rejection> rejected;
+  // The sum over the links of the squared, normalized sum of their innovations, and the number of these
+  // links.
+  double misfit = 0.0, freedom = 0.0;
+  bool is_linear = true;  // whether one linearization per measurement was accurate enough
+};
+
+// Runs the filter over the measurements of a window after the start, and discards the rejected ones from it.
+//
+// A member whose links suggest a fault is set aside from the fault's onset on, and the filter runs again. Its
+// measurements are then only tested, until they fit again. Members that cannot be told apart are all set
+// aside.
+TrackingResult track(Window& window, const TrackingStart& start, double now);
+
+}  // namespace dgorl

@@ -1,0 +1,93 @@
+"""Long NLOS where no tracking filter has judged it: each solution decides which stretches of a link are blocked."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import numpy as np
+from numpy.typing import NDArray
+
+from dgorl.estimator.graph.component import Component
+from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.graph.window import ANTENNAS, Window, assemble
+from dgorl.estimator.optimization import native
+from dgorl.estimator.optimization.problem import OUTLIERS
+from dgorl.estimator.store.selection import UNREPORTED
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.kinds import BY_NAME
+from dgorl.se2 import Array
+
+RANGES = list(BY_NAME).index("range")
+"""The number of the ranges among the sources of a window in the core."""
+
+IGNORED_SIGMA_FACTOR = 1e3
+"""A range has no influence if its σ is multiplied by this factor."""
+
+
+def with_stretches(store: MeasurementStore, window: Window) -> Window:
+    """Return the window with the model of long NLOS for its ranges, if its site has obstacles.
+
+    It has obstacles if links have jumped, or if radios report NLOS. Elsewhere, a range that is always too long has a
+    bias. The model replaces the default kernel, so it does not apply if the user has chosen another.
+    """
+    assert window.core is not None
+    scalars = list(window.problem.scalars)
+    for k, s in enumerate(scalars):
+        if s.kind != "range" or s.loss != OUTLIERS or not store.configuration.ranging.link_model:
+            continue
+        stamp, _, reported = window.core.reported(RANGES).T
+        bursts, total = window.core.count_nlos(RANGES)
+        if bursts + np.count_nonzero(reported > UNREPORTED) < GRAPH.obstructed_share * total:
+            break
+        a, b, antennas = window.links(s)
+        link = (a * len(window.layout) + b) * ANTENNAS**2 + antennas
+        scalars[k] = replace(s, stretches=np.column_stack([link, stamp, reported]))
+        return replace(window, problem=replace(window.problem, scalars=tuple(scalars)))
+    return window
+
+
+def _find_blocked(window: Window, poses: Array) -> tuple[int, NDArray[np.bool_]] | None:
+    """Return the index of the ranges in ``problem.scalars`` and which of them (M,) are blocked, if they may be."""
+    for k, s in enumerate(window.problem.scalars):
+        if s.stretches is not None:
+            return k, native.graph(window.problem).nlos_probabilities(poses, 1 + k) > 0.5
+    return None
+
+
+def without_blocked(window: Window, poses: Array) -> Window:
+    """Return the window with ordinary kernels, and without influence of the ranges that are blocked at ``poses``."""
+    if (found := _find_blocked(window, poses)) is None:
+        return window
+    (k, is_blocked), scalars = found, list(window.problem.scalars)
+    sigma = scalars[k].sigma * np.where(is_blocked, IGNORED_SIGMA_FACTOR, 1.0)
+    scalars[k] = replace(scalars[k], sigma=sigma, stretches=None)
+    return replace(window, problem=replace(window.problem, scalars=tuple(scalars)))
+
+
+def leave_out_blocked(store: MeasurementStore, component: Component, low: float, limit: float) -> MeasurementStore:
+    """Return a view of the store without a component's blocked ranges from ``low`` to ``limit`` seconds.
+
+    They are judged at the optimum nearest to its poses. Raises Undetermined if the graph leaves a pose undetermined.
+    """
+    plain = assemble(store, component, low, limit, None)
+    if (window := with_stretches(store, plain)) is plain:
+        return store
+    found = _find_blocked(window, native.solve(window.problem, np.zeros(0, np.int64), GRAPH.update_tolerance).poses)
+    assert found is not None
+    assert window.core is not None
+    s, numbers = window.problem.scalars[found[0]], np.array([store.core_of(key).number for key in window.layout])
+    rows = np.column_stack(
+        [window.core.reported(RANGES)[:, :2], numbers[window.owner[s.i]], numbers[window.owner[s.j]]]
+    )
+    return store.leaving_out(store.sensors.left_out.adding(rows[found[1]]))
+
+
+def nlos_share(window: Window, before: float = GRAPH.typical_nlos_share) -> float:
+    """Return the probability that a range is blocked, given a window and the earlier estimate ``before``.
+
+    Only bursts count, which are found without poses. Otherwise a wrong estimate would confirm itself.
+    """
+    assert window.core is not None
+    bursts, total = window.core.count_nlos(RANGES)
+    share = (GRAPH.blocked_per_burst * bursts + GRAPH.nlos_memory_ranges * before) / (total + GRAPH.nlos_memory_ranges)
+    return min(max(share, GRAPH.least_nlos_share), 0.5)

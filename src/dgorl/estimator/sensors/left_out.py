@@ -1,0 +1,36 @@
+"""The measurements that tests have rejected, and that factor graphs therefore omit."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+import numpy as np
+
+from dgorl.se2 import Array
+
+
+@dataclass(frozen=True, eq=False)
+class LeftOut:
+    """Blocked ranges, and the measurements of robots that were set aside.
+
+    Each of the sorted ``rows`` (K, 4) holds a measurement's timestamp and reported value, which identify it, and the
+    numbers of its two segments.
+    """
+
+    rows: Array = field(default_factory=lambda: np.zeros((0, 4)))
+
+    def adding(self, *more: Array) -> LeftOut:
+        """Return these measurements together with further rows (K, 4)."""
+        if not any(map(len, more)):
+            return self
+        rows = np.concatenate([self.rows, *more])
+        return LeftOut(rows[np.lexsort((rows[:, 1], rows[:, 0]))])
+
+    def since(self, stamp: float) -> LeftOut:
+        """Return the measurements from ``stamp`` seconds on."""
+        return LeftOut(self.rows[np.searchsorted(self.rows[:, 0], stamp) :])
+
+    def without_segments(self, numbers: Sequence[int]) -> LeftOut:
+        """Return the measurements that involve none of the segments with these numbers."""
+        return LeftOut(self.rows[~np.isin(self.rows[:, 2:], numbers).any(axis=1)]) if numbers else self

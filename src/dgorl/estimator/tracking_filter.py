@@ -1,0 +1,217 @@
+"""The tracking filter, which runs ahead of a checkpoint and tests each measurement before it is used.
+
+It starts from a component's newest poses, their covariance and the uncertainty of the calibration. Its state is the
+ordinary update, and its decisions select what enters the next checkpoint's graph. The core does the work. This module
+prepares its inputs, and keeps what one checkpoint passes to the next.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from math import floor, inf, nextafter, sqrt
+
+import numpy as np
+
+from dgorl import _core
+from dgorl.estimator.graph.component import Component, Link, PoseSequence, Step, links_within, with_links
+from dgorl.estimator.graph.marginalization import optimize_and_marginalize
+from dgorl.estimator.graph.propagation import TeamState
+from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.graph.window import ANTENNAS, load_into_core, window_of
+from dgorl.estimator.health.tuning import HEALTH
+from dgorl.estimator.optimization.problem import Indices, Solution
+from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.sensors.models import ODOMETRY_PARAMETERS, OFFSETS, SHARED, Parameter, expected_covariance
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.tables import Rows
+from dgorl.kinds import KINDS, LinkModel
+from dgorl.se2 import Array
+from dgorl.times import KEYFRAMES_PER_SECOND
+
+
+@dataclass(frozen=True, eq=False)
+class FilterMemory:
+    """What the tracking filter has learned before a checkpoint, apart from the poses."""
+
+    links: Array = field(default_factory=lambda: np.zeros((0, _core.LINK_COLUMNS)))
+    """The core's test of each link.
+
+    The first columns are its source, the numbers of its two segments, its pair of antennas, and the times between which
+    it last turned out to be blocked.
+    """
+    misfits: Mapping[SegmentKey, tuple[float, float]] = field(default_factory=dict)
+    """For each segment, the fading χ² statistic of its component's innovations, and its degrees of freedom."""
+
+
+@dataclass(frozen=True)
+class Filtered:
+    """The result of the tracking filter for one component."""
+
+    state: TeamState
+    is_linear: bool
+    """Whether ``state`` is as accurate as an optimization of the graph would be."""
+    aside: Mapping[SegmentKey, float]
+    """The segments that are set aside as faulty, with the time in seconds at which the fault began."""
+    rejected: Array
+    """The rows of ``LeftOut`` for the measurements that the graph must not use."""
+    memory: FilterMemory
+
+    @property
+    def widening(self) -> float:
+        """The factor by which the innovations certainly exceed their predicted variance, and at least 1."""
+        misfit, freedom = max(self.memory.misfits.values())
+        return max(misfit / (freedom + HEALTH.widening_sigmas * sqrt(2 * freedom) + HEALTH.widening_sigmas**2), 1.0)
+
+
+def find_blocked_in_hindsight(store: MeasurementStore, memory: FilterMemory, low: float, since: float) -> Array:
+    """Return the rows of ``LeftOut`` from ``low`` seconds on for the stretches that a drop after ``since`` has ended.
+
+    No obstacle shortens a range, so a link whose ranges drop for good was blocked until then.
+    """
+    found = [np.zeros((0, 4))]
+    for _, a, b, antennas, begin, end in memory.links[memory.links[:, 5] > since, :6].tolist():
+        rows = Rows(*store.tables["range"].core.between(max(begin, low), nextafter(end, -inf), None, True))
+        is_forward = (
+            (rows.segment_a == a) & (rows.segment_b == b) & (ANTENNAS * rows.antenna_a + rows.antenna_b == antennas)
+        )
+        is_back = (
+            (rows.segment_b == a) & (rows.segment_a == b) & (ANTENNAS * rows.antenna_b + rows.antenna_a == antennas)
+        )
+        found.append(np.column_stack([rows.stamp, rows.value, rows.segment_a, rows.segment_b])[is_forward | is_back])
+    return np.concatenate(found)
+
+
+def combine_memories(results: Sequence[Filtered]) -> FilterMemory:
+    """Return what the filters of all components pass to the next checkpoint."""
+    links = np.concatenate([FilterMemory().links, *(each.memory.links for each in results)])
+    return FilterMemory(links, {key: misfit for each in results for key, misfit in each.memory.misfits.items()})
+
+
+class TrackingFilter:
+    """Filters the measurements of a component after the checkpoint at ``stamp`` seconds.
+
+    ``aside`` holds the segments that are suspected already, with the onset of their fault. Raises Undetermined if the
+    checkpoint leaves a pose undetermined.
+    """
+
+    def __init__(
+        self,
+        store: MeasurementStore,
+        component: Component,
+        stamp: float,
+        memory: FilterMemory,
+        aside: Mapping[SegmentKey, float],
+    ) -> None:
+        if component.covariance is None:
+            step = Step(store, {segment.key: segment for segment in store.segments}, stamp)
+            component = optimize_and_marginalize(
+                store, with_links(step, component), component.start, stamp, -inf
+            ).component
+        assert component.covariance is not None
+        keys, self._stamp = component.segments, stamp
+        # The window keeps a few seconds before the checkpoint, whose residuals an estimate's graph shows.
+        first = floor((stamp - OUTPUT.edge_age_s) * KEYFRAMES_PER_SECOND)
+        self._component = Component({key: _from_keyframe(s, first) for key, s in component.sequences.items()})
+        self._members = keys + (WORLD_KEY,) * component.has_world
+        self._numbers = np.array([store.core_of(key).number for key in keys])
+        self._misfit = max(memory.misfits.get(key, (0.0, 0.0)) for key in keys)
+        self._loaded: tuple[list[_core.Segment], _core.Component] | None = None
+
+        errors = _CalibrationErrors(store, component)
+        since = [aside.get(key, inf) for key in keys]
+        odometry = errors.rows([[Parameter(name, (key.robot,)) for name in ODOMETRY_PARAMETERS] for key in keys])
+        self._core = _core.TrackingFilter(
+            stamp, component.covariance, errors.of_poses, errors.root, odometry, self._own_links(memory.links), since
+        )
+        for kind in KINDS:
+            may_be_blocked = kind.link_model(store.configuration) is LinkModel.BURSTS
+            shared = errors.rows([[Parameter(name, ()) for name in SHARED.get(kind.name, ("", "", ""))]])[0].tolist()
+            self._core.add_source(
+                errors.rows(_offsets(kind.name, keys)),
+                shared,
+                may_be_blocked * component.nlos_share,
+                store.sensors.inflation.get(kind.name, 1.0),
+            )
+
+    def run(self, store: MeasurementStore, links: Sequence[Link], now: float) -> Filtered:
+        """Filter the measurements up to ``now`` seconds. ``links`` holds the relative poses since the checkpoint."""
+        component, keys = self._component, self._component.segments
+        segments = [store.core_of(key) for key in keys]
+        if links or store.heights or self._loaded is None or self._loaded[0] != segments:
+            component = replace(component, links=links_within(component, links))
+            self._loaded = [] if links else segments, load_into_core(store, component)
+        poses, covariance, core, filtered, newest, tests, since, rejected, *misfit, is_linear = self._core.run(
+            self._loaded[1], self._stamp - OUTPUT.edge_age_s, now
+        )
+        solution = Solution(filtered, 0.0, 0, "filtered", newest)
+        state = TeamState(
+            now, self._members, poses, covariance, core, solution, partial(window_of, store, component, core)
+        )
+        tests[:, 1:3], rejected[:, 2:] = (
+            self._numbers[tests[:, 1:3].astype(int)],
+            self._numbers[rejected[:, 2:].astype(int)],
+        )
+        total = HEALTH.misfit_fading * self._misfit[0] + misfit[0], HEALTH.misfit_fading * self._misfit[1] + misfit[1]
+        aside = {key: onset for key, onset in zip(keys, since.tolist(), strict=True) if onset < inf}
+        return Filtered(state, is_linear, aside, rejected, FilterMemory(tests, dict.fromkeys(keys, total)))
+
+    def _own_links(self, links: Array) -> Array:
+        """Return the tests of the links within the component, with member indices in place of segment numbers."""
+        is_member = links[:, 1:3, None] == self._numbers
+        inside = is_member.any(axis=2).all(axis=1)
+        own = links[inside]
+        own[:, 1:3] = is_member[inside].argmax(axis=2)
+        return np.asarray(own)
+
+
+class _CalibrationErrors:
+    """The uncertain calibration of a component, as the effect of q independent errors with unit variance.
+
+    ``root`` (p + 1, q) is their effect on its p parameters, and its last row is zero. ``of_poses`` (3n, q) is their
+    effect on its newest poses.
+    """
+
+    def __init__(self, store: MeasurementStore, component: Component) -> None:
+        keys, evidence = component.segments, component.evidence
+        parameters = list(evidence.parameters if evidence else ())
+        known = len(parameters)
+        # The next measurements may involve parameters that none has involved so far.
+        if store.configuration.calibration and len(keys) <= GRAPH.max_joint_segments:
+            parameters += [
+                Parameter(name, (key.robot,)) for key in keys if not key.beacon for name in ODOMETRY_PARAMETERS
+            ]
+            names = {parameter.name for parameter in parameters}
+            for kind in [kind for kind, offset in OFFSETS.items() if offset.name in names] or OFFSETS:
+                parameters += [Parameter(name, ()) for name in SHARED.get(kind, ()) if name]
+                parameters += [each for a, row in enumerate(_offsets(kind, keys)) for each in row[:a] + row[a + 1 :]]
+        self._index = {parameter: k for k, parameter in enumerate(dict.fromkeys(parameters))}
+        covariance = expected_covariance(tuple(self._index), store.sensors.calibration, store.configuration)
+        self.root = np.pad(_square_root(covariance), ((0, 1), (0, 0)))
+        moved = [component.moved[key][1] if known else np.zeros((3, 0)) for key in keys]
+        self.of_poses = np.concatenate(moved) @ self.root[:known]
+
+    def rows(self, parameters: Sequence[Sequence[Parameter]]) -> Indices:
+        """Return the row of ``root`` for each entry in a table of parameters."""
+        return np.array([[self._index.get(each, len(self._index)) for each in row] for row in parameters])
+
+
+def _square_root(covariance: Array) -> Array:
+    """Return L with L Lᵀ = ``covariance``, whose correlation matrix may be singular."""
+    sigma = np.sqrt(covariance.diagonal())
+    correlation = covariance / np.outer(sigma, sigma)
+    return np.asarray(sigma[:, None] * np.linalg.cholesky(correlation + 1e-6 * np.eye(len(sigma))))
+
+
+def _offsets(kind: str, keys: Sequence[SegmentKey]) -> list[list[Parameter]]:
+    """Return the offset parameter of this kind of measurement for each ordered pair of segments."""
+    name, of_pair = OFFSETS.get(kind, ("", False))
+    return [[Parameter(name, tuple(sorted((a.robot, b.robot))) if of_pair else (a.robot,)) for b in keys] for a in keys]
+
+
+def _from_keyframe(sequence: PoseSequence, first: int) -> PoseSequence:
+    """Return the poses from the keyframe ``first`` on, and at least the newest."""
+    skip = min(max(first - sequence.first, 0), len(sequence.poses) - 1)
+    return PoseSequence(sequence.first + skip, sequence.poses[skip:])

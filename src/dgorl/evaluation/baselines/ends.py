@@ -1,0 +1,51 @@
+"""The sensor positions of measurements, for the baselines, which do not use the estimator's sliding window."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import numpy as np
+
+from dgorl import se2
+from dgorl.estimator.optimization.residuals import NEAREST, distances, measures_distance, slopes
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.tables import Rows
+from dgorl.se2 import Array
+
+
+class Ends(NamedTuple):
+    """The positions of the two sensors between which each of M measurements was taken.
+
+    ``at_a`` and ``at_b`` (M, 3) are poses relative to each robot's keyframe. ``height`` (M,) is the height of the first
+    sensor above the second in meters. ``sigma`` (M,) is the measurement's σ, including the uncertainty of that height.
+    """
+
+    at_a: Array
+    at_b: Array
+    height: Array
+    sigma: Array
+
+
+def ends_of(store: MeasurementStore, kind: str, rows: Rows, until: float) -> Ends:
+    """Return the end points of measurements: the antennas for distances, and the body frames for bearings.
+
+    The heights are those that were measured up to ``until`` seconds.
+    """
+    at_a, at_b = np.array(rows.offset_a), np.array(rows.offset_b)
+    height, variance = np.zeros((2, len(rows.stamp)))
+    if not measures_distance(kind):
+        return Ends(at_a, at_b, height, rows.sigma)
+    if store.configuration.antennas:
+        a, b = store.antennas(rows)
+        at_a[:, :2], at_b[:, :2] = se2.transform(at_a, a[:, :2]), se2.transform(at_b, b[:, :2])
+        height += a[:, 2] - b[:, 2]
+    for key, number in store.numbers.items():
+        for segment, sign in ((rows.segment_a, 1.0), (rows.segment_b, -1.0)) if key.robot in store.heights else ():
+            z, uncertainty = store.heights[key.robot].at(rows.stamp[segment == number], until)
+            height[segment == number] += sign * z
+            variance[segment == number] += uncertainty
+    # An error in the height h changes the slant distance D by the factor h/D, which cannot exceed 1.
+    path_loss = store.configuration.radio.rssi_at_1m_dbm, store.configuration.radio.path_loss_exponent
+    distance = distances(kind, rows.value, path_loss)
+    slope = slopes(kind, distance, path_loss) * np.minimum(np.abs(height) / np.maximum(distance, NEAREST), 1.0)
+    return Ends(at_a, at_b, height, np.sqrt(rows.sigma**2 + slope**2 * variance))
