@@ -71,6 +71,7 @@ nav:
       - how-to/prepare-sensor-data.md
       - how-to/python.md
       - how-to/connect-radios.md
+      - how-to/smooth.md
       - how-to/calibrate.md
       - how-to/convert.md
       - how-to/troubleshoot.md

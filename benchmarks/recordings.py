@@ -60,13 +60,14 @@ def measure(options: Options) -> str:
 
 
 def _row(recording: Recording, options: Options) -> list[str]:
-    log = _load(recording, options)
+    log = load(recording, options)
     records = run(log, recording.initial, egos=recording.egos)
     pairs = [pair for pair in records.between_robots() if pair.peer in (recording.peers or log.robots)]
     return [recording.title, recording.sensors, recording.initial, *score(pairs).cells(), median_first_fix(pairs)]
 
 
-def _load(recording: Recording, options: Options) -> Log:
+def load(recording: Recording, options: Options) -> Log:
+    """Read a recording, with its ground truth and without the omitted measurements."""
     assert options.data is not None
     log = dgorl.open(options.data / recording.path)
     truth = read_truth(options.data / recording.truth, log.members) if recording.truth else log.truth

@@ -16,7 +16,7 @@ from math import inf
 from pathlib import Path
 
 import dgorl
-from benchmarks import active, faults, live, paper, reading, recordings, speed, teams
+from benchmarks import active, faults, live, paper, reading, recordings, smoothing, speed, teams
 from benchmarks.scoring import Options
 from dgorl.output_files import atomic_file
 
@@ -24,6 +24,7 @@ PAGE = Path(__file__).parents[1] / "docs" / "results.md"
 SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "recordings": recordings.measure,
     "teams": teams.measure,
+    "smoothing": smoothing.measure,
     "paper": paper.measure,
     "faults": faults.measure,
     "active": active.measure,
@@ -33,7 +34,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "fleet": live.measure_fleet,
     "reading": reading.measure,
 }
-NEEDS_DATA = {"recordings", "fleet", "reading"}
+NEEDS_DATA = {"recordings", "smoothing", "fleet", "reading"}
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
@@ -49,7 +50,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     if (given.seeds is not None and given.seeds < 1) or given.first_seed < 0 or not given.seconds >= 6:
         parser.error("--seeds must be at least 1, --first-seed at least 0, and --seconds at least 6")
     if given.data is None and NEEDS_DATA.intersection(given.only or ()):
-        parser.error("the sections `recordings`, `fleet` and `reading` need --data")
+        parser.error("the sections `recordings`, `smoothing`, `fleet` and `reading` need --data")
     options = Options(given.data, given.seeds, given.first_seed, given.seconds)
     try:
         for name in given.only or SECTIONS:

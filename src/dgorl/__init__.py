@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from dgorl.simulation.closed_loop import ClosedLoop, LoopStep
     from dgorl.simulation.recording import simulate
     from dgorl.simulation.scenario import Scenario
+    from dgorl.smoothing.smoother import Smoothed, smooth
 
 __version__ = "0.3.0"
 __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python's
@@ -103,6 +104,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Replay",
     "Rssi",
     "Scenario",
+    "Smoothed",
     "Status",
     "StatusLimits",
     "Team",
@@ -118,6 +120,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "relative_position",
     "se2",
     "simulate",
+    "smooth",
 ]
 
 _MODULES = {
@@ -139,6 +142,7 @@ _MODULES = {
     "simulation.closed_loop": ("ClosedLoop", "LoopStep"),
     "simulation.recording": ("simulate",),
     "simulation.scenario": ("Scenario",),
+    "smoothing.smoother": ("Smoothed", "smooth"),
     "estimator.output.chain": ("chain",),
 }
 _ELSEWHERE = {name: module for module, names in _MODULES.items() for name in names}

@@ -182,13 +182,18 @@ class Team:
         """Return the estimate in the frame of one robot."""
         return View(self._among(state.members), state, robot, now).estimate()
 
+    @property
+    def checkpoint(self) -> Checkpoint | None:
+        """The checkpoint from which the latest update started, or None before the first update."""
+        return None if self._updates is None else self._updates.checkpoint
+
     def predictor(self, estimate: Estimate, recent: RecentOdometry | None = None) -> Predictor:
         """Return the predictor for an estimate of the latest update.
 
         It uses the odometry that is added to this team, or that in ``recent``, which is on each robot's own clock.
         """
-        assert self._updates is not None
-        checkpoint = self._updates.checkpoint
+        checkpoint = self.checkpoint
+        assert checkpoint is not None
         store, sensors = self._among(checkpoint.members), checkpoint.sensors(self.configuration)
         offsets = {robot: clock.offset for robot, clock in estimate.clocks.items()} if recent else {}
         reckoning = DeadReckoning(store, sensors, estimate.stamp, recent or self._recent, offsets)

@@ -14,6 +14,7 @@ from dgorl import size_limits
 from dgorl.configuration import Configuration
 from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_leader
 from dgorl.estimate import Estimate
+from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.evaluation.baselines import estimators
@@ -91,6 +92,12 @@ class Replay:
         for group in groups:
             first = self._teams[0][0] if self._teams else None
             self._teams.append((self._make(configuration, group[0] if is_local else None, first), group))
+
+    @property
+    def checkpoint(self) -> Checkpoint | None:
+        """The checkpoint behind the first ego's latest update, or None for a baseline or for estimated clocks."""
+        team = self._teams[0][0]
+        return team.checkpoint if isinstance(team, Team) else None
 
     def __reduce__(self) -> NoReturn:
         raise TypeError("a replay cannot be copied or pickled; copy its log instead, or its updates as list(ticks)")

@@ -16,8 +16,8 @@ ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "src" / "dgorl"
 
 LAYERS = """
-    estimator localizer live.clocks protocol logs recording simulation evaluation.baselines replay evaluation
-    calibration live.transport live.gossip live live.telemetry live.agent live.ros2 live.fleet
+    estimator localizer live.clocks protocol logs recording simulation evaluation.baselines replay smoothing
+    evaluation calibration live.transport live.gossip live live.telemetry live.agent live.ros2 live.fleet
     diagnostics plotting cli __main__ evaluation.theory
 """.split()  # noqa: SIM905
 LAYERS.insert(0, "")
@@ -27,7 +27,7 @@ NOT_IN_AN_AGENT = tuple(
     f"dgorl.{name}"
     for name in (
         *("estimator.optimization.distributed", "evaluation", "plotting", "simulation", "diagnostics", "replay"),
-        *("logs", "calibration", "live.fleet", "live.ros2"),
+        *("logs", "smoothing", "calibration", "live.fleet", "live.ros2"),
     )
 )
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +22,8 @@ from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.evaluation import output
 from dgorl.evaluation.links import count_recorded, describe_left_out
 from dgorl.evaluation.records import Records, collect
-from dgorl.evaluation.result_folder import REPORT, RESULTS, planned_files, unrecorded_results
+from dgorl.evaluation.result_folder import REPORT, RESULTS, planned_files, smoothed_files, unrecorded_results
+from dgorl.evaluation.smoothed import compare_trajectories, summarize_smoothing, write_trajectories
 from dgorl.logs.account import account_of
 from dgorl.logs.log import Log, measured_in
 from dgorl.output_files import output_folder
@@ -30,6 +31,7 @@ from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import Losses
 from dgorl.plotting.page.html import write_report
 from dgorl.replay import Replay, Tick, replay
+from dgorl.smoothing.smoother import Smoothed, Smoother
 from dgorl.text import json_line
 
 
@@ -54,6 +56,8 @@ class Session:
     """The paths that the log was read from, if it was combined from several bags."""
     title: str | None = None
     """The heading of the report. By default it is the log's name."""
+    is_smoothed: bool = False
+    """Whether the results come from smoothing the whole log instead of from its replay."""
 
     def configuration(self) -> Configuration:
         """Return the defaults, overridden by the log's settings, then the YAML file, then the command line."""
@@ -161,17 +165,33 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
     if session.estimator != "dgorl" and session.initial == "unknown":
         about["starts"] = "the first poses that dgorl tracked"
     planned = planned_files(ticks.egos, log.members, with_report=session.with_report)
+    smoother = Smoother(log, configuration, session.initial) if session.is_smoothed else None
+    planned += smoothed_files(log.robots) if smoother else []
     figures: list[Path] = []
     # The journals that a fleet left in live/ are recordings, and may even be the input of this run.
     writing = output_folder(session.out, RESULTS, planned=planned, earlier=unrecorded_results, retain=["live/*"])
     with writing as folder, _with_live_view(ticks, session) as shown:
-        records = collect(_with_progress(shown, len(ticks), errors), log.truth)
+        updates = _with_progress(shown, len(ticks), errors)
+        if smoother is None:
+            records = collect(updates, log.truth)
+        else:
+            live = list(smoother.follow(ticks, updates))
+            with show_activity("smoothing", errors):
+                records, about["smoothed"] = _record_smoothed(smoother.smooth(live), log, folder)
         with show_activity("writing results", errors):
             summary = output.write(records, configuration, about, folder, count_recorded(log.measurements))
             if session.with_report:
                 figures = draw_figures(records, folder, errors)
                 write_html_report(records, {**summary, "title": session.title}, folder, errors)
     return summary, [session.out / figure.relative_to(folder) for figure in figures]
+
+
+def _record_smoothed(smoothed: Smoothed, log: Log, folder: Path) -> tuple[Records, dict[str, Any]]:
+    """Write the files that only smoothing gives, and return its records and its entry in the summary."""
+    live = collect(smoothed.live, log.truth)
+    write_trajectories(smoothed, log.truth, folder)
+    records = replace(collect(smoothed, log.truth), trajectories=compare_trajectories(smoothed, live))
+    return records, summarize_smoothing(smoothed, live)
 
 
 def _check_result_size(log: Log, ticks: Replay) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from rich import box
@@ -25,10 +25,11 @@ COLUMNS = ("position\nRMSE [m]", "heading\nRMSE [°]", "located\n[%]", "in 95 %\
 def print_summary(summary: Mapping[str, Any], console: Console) -> None:
     """Print the scores of each ego robot and of the team, followed by any problems that the run found."""
     robots, egos = summary["robots"], summary["egos"]
-    if len(robots) < 2:
+    if len(robots) < 2 and not any(scores["peers"] for scores in egos.values()):
         console.print(plain_text(f"{robots[0]} is alone in this log, so there is no peer to localize."))
         return
-    title = f"{len(robots)} robots, {summary['ticks']} updates"
+    title = f"{len(robots)} robots" if len(robots) > 1 else "1 robot"
+    title += f", {summary['ticks']} updates" + ", smoothed" * ("smoothed" in summary)
     padding = (0, 1) if console.width >= WIDE_TERMINAL else (0, 1, 0, 0)
     table = Table(box=box.SIMPLE_HEAD, title=title, title_justify="left", padding=padding)
     table.add_column("ego", overflow="fold")
@@ -41,6 +42,8 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         table.add_row("team", *_row(summary["team"], None), style="bold")
     console.print(table)
     _print_unlocated(egos, console)
+    for line in _describe_smoothing(summary["smoothed"], robots) if "smoothed" in summary else ():
+        print_line(console, line)
     unscored = [ego for ego, scores in egos.items() if not scores["truth_fraction"]]
     if unscored:
         subject = "this log" if len(unscored) == len(egos) else ", ".join(unscored)
@@ -67,6 +70,20 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
 def as_sentences(*clauses: str) -> str:
     """Join clauses that begin with an ordinary word into sentences, each with a capital letter and end punctuation."""
     return " ".join(f"{clause[0].upper()}{clause[1:]}{'' if clause.endswith('?') else '.'}" for clause in clauses)
+
+
+def _describe_smoothing(smoothed: Mapping[str, Any], robots: Sequence[str]) -> Iterator[str]:
+    """Yield sentences on the live estimate for comparison, and on the trajectories in the common frame."""
+    live = smoothed["live"]
+    if live["tracked_fraction"] is not None:
+        error = "" if live["position_rmse_m"] is None else f", with an RMSE of {live['position_rmse_m']:.2f} m"
+        yield f"Without smoothing, {100 * live['tracked_fraction']:.1f} % were located{error}."
+    if smoothed["trajectory_rmse_m"] is not None:
+        yield f"After one rigid alignment, the trajectories have an RMSE of {smoothed['trajectory_rmse_m']:.2f} m."
+    if smoothed["frame"] is None:
+        yield "No robot was ever located, so nothing was smoothed and the results are those of the replay."
+    elif missing := [robot for robot in robots if robot not in smoothed["robots"]]:
+        yield f"There is no trajectory of {', '.join(missing)}, which could not be located in the common frame."
 
 
 def _describe_distribution(statistics: Mapping[str, Any]) -> str:

@@ -55,26 +55,26 @@ def write(
     the number of measurements that the log has for each link. Raises DgorlError if a robot's name is not a valid file
     name.
     """
-    _folder(directory)
+    make_folder(directory)
     heights = any(record.height is not None for record in records.pairs.values())
     for (ego, peer), record in records.pairs.items():
-        folder = _folder(directory / "relative" / _filename(ego))
-        name = _filename(peer)
-        _write(folder / f"{name}.csv", csv_lines(record, heights))
-        _write(folder / f"{name}.tum", tum_lines(record.t[record.located], record.pose[record.located]))
+        folder = make_folder(directory / "relative" / file_name(ego))
+        name = file_name(peer)
+        write_lines(folder / f"{name}.csv", csv_lines(record, heights))
+        write_lines(folder / f"{name}.tum", tum_lines(record.t[record.located], record.pose[record.located]))
         known = np.isfinite(record.truth).all(axis=1)
         if known.any():
-            _write(folder / f"{name}.truth.tum", tum_lines(record.t[known], record.truth[known]))
+            write_lines(folder / f"{name}.truth.tum", tum_lines(record.t[known], record.truth[known]))
         if record.hypotheses:
-            folder = _folder(directory / "hypotheses" / _filename(ego))
-            _write(folder / f"{name}.csv", hypotheses_lines(record))
+            folder = make_folder(directory / "hypotheses" / file_name(ego))
+            write_lines(folder / f"{name}.csv", hypotheses_lines(record))
     if records.formations:
-        _write(directory / "formation.csv", formation_lines(records.formations))
+        write_lines(directory / "formation.csv", formation_lines(records.formations))
     if records.calibrations:
-        _write(directory / "calibration.csv", calibration_lines(records.calibrations))
+        write_lines(directory / "calibration.csv", calibration_lines(records.calibrations))
     link_rows = links(records.readings, records.left_out, recorded)
     if link_rows:
-        _write(directory / "links.csv", links_lines(link_rows))
+        write_lines(directory / "links.csv", links_lines(link_rows))
     summary = {
         **about,
         **summarize(records),
@@ -86,7 +86,7 @@ def write(
         "versions": versions(),
     }
     text = json.dumps(summary, indent=2, ensure_ascii=False, allow_nan=False)
-    _write(directory / "summary.json", [text])
+    write_lines(directory / "summary.json", [text])
     return summary
 
 
@@ -113,7 +113,7 @@ def csv_lines(record: PairRecord, heights: bool = False) -> Iterator[str]:
     for k, row in enumerate(numbers.tolist()):
         fields = ["" if isnan(value) else repr(value) for value in row]
         fields += [str(record.status[k]), _number(record.probability[k]), _number(record.age[k])]
-        fields += [_quote(record.reason[k]), _quote(record.resolve_by[k])]
+        fields += [quote(record.reason[k]), quote(record.resolve_by[k])]
         fields += [] if record.data is None else [record.data[k]]
         fields += _upper(None if record.tangent is None else record.tangent[k])
         if heights:
@@ -141,7 +141,7 @@ def formation_lines(formations: Iterable[TeamFormation]) -> Iterator[str]:
     for formation in formations:
         verdict = [str(formation.components), str(formation.rank), str(formation.needed_rank)]
         for edge in formation.edges:
-            robots = [_quote(edge.a), _quote(edge.b)]
+            robots = [quote(edge.a), quote(edge.b)]
             yield ",".join([_number(formation.stamp), *robots, _number(edge.weight), str(int(edge.kept)), *verdict])
 
 
@@ -150,7 +150,7 @@ def calibration_lines(calibrations: Iterable[TeamCalibration]) -> Iterator[str]:
     yield CALIBRATION_HEADER
     for calibration in calibrations:
         for row in as_rows(calibration):
-            names = [_quote(row["robot"]), _quote(row["peer"]), row["parameter"]]
+            names = [quote(row["robot"]), quote(row["peer"]), row["parameter"]]
             numbers = [_number(row["value"]), _number(row["sigma"]), str(int(row["released"]))]
             yield ",".join([_number(calibration.stamp), *names, *numbers])
 
@@ -159,7 +159,7 @@ def links_lines(rows: Iterable[Mapping[str, Any]]) -> Iterator[str]:
     """Yield the lines of ``links.csv``: residual statistics for each pair of robots and kind of measurement."""
     yield f"{LINKS_HEADER},{LINK_COUNTS_HEADER}"
     for row in rows:
-        fields = [_quote(row["robot"]), _quote(row["peer"]), row["kind"], str(row["readings"])]
+        fields = [quote(row["robot"]), quote(row["peer"]), row["kind"], str(row["readings"])]
         numbers = (row[name] for name in ("unfit", "unfit_error", "error", "sigma"))
         fields += ("" if number is None else _number(number) for number in numbers)
         fields += ("" if row[name] is None else str(row[name]) for name in LINK_COUNTS_HEADER.split(","))
@@ -173,12 +173,14 @@ def tum_lines(t: Array, pose: Array) -> Iterator[str]:
         yield " ".join([_number(stamp), _number(x), _number(y), "0", "0", "0", _number(qz), _number(qw)])
 
 
-def _folder(path: Path) -> Path:
+def make_folder(path: Path) -> Path:
+    """Create a folder unless it exists, and return it."""
     path.mkdir(parents=True, exist_ok=True)
     return path
 
 
-def _write(path: Path, lines: Iterable[str]) -> None:
+def write_lines(path: Path, lines: Iterable[str]) -> None:
+    """Write a text file with Unix line endings."""
     with path.open("w", encoding="utf-8", newline="\n") as file:
         file.writelines(f"{line}\n" for line in lines)
 
@@ -194,14 +196,15 @@ def _upper(covariance: Array | None) -> list[str]:
     return list(map(repr, values)) if values and all(map(isfinite, values)) else [""] * 6
 
 
-def _quote(text: str) -> str:
+def quote(text: str) -> str:
     """Return text as a CSV field. A leading apostrophe stops spreadsheets from evaluating it as a formula."""
     if text.startswith(("=", "+", "-", "@", "\t", "\r")):
         text = f"'{text}"
     return '"' + text.replace('"', '""') + '"' if any(c in text for c in ',"\r\n') else text
 
 
-def _filename(robot: str) -> str:
+def file_name(robot: str) -> str:
+    """Return a robot's name for use in a path. Raises DgorlError if it would leave the folder."""
     if robot in (".", "..") or any(c in robot for c in "/\\\0"):
         raise DgorlError(f"robot {robot!r}: this name cannot be used as a file name; rename the robot in the log")
     return robot

@@ -98,6 +98,7 @@ class Records:
         exchanges: The message statistics of each distributed optimization.
         link_states: For each entry of ``formations``, the state of each ranging link by the sorted names of its robots.
         left_out: The ranges that were not used, each as its timestamp, both robots, and ``nlos`` or ``stale``.
+        trajectories: For a smoothed log, the positions (T, 2) of each robot in one frame, by method and robot.
     """
 
     egos: tuple[str, ...]
@@ -113,6 +114,7 @@ class Records:
     exchanges: tuple[Exchange, ...] = ()
     link_states: tuple[Mapping[tuple[str, str], LinkState], ...] = ()
     left_out: tuple[tuple[float, str, str, LinkState], ...] = ()
+    trajectories: Mapping[str, Mapping[str, Array]] = field(default_factory=dict)
 
     def of(self, ego: str) -> dict[str, PairRecord]:
         """Return the records of one ego robot by peer name, without ``world``."""

@@ -41,6 +41,11 @@ def planned_files(egos: Iterable[str], members: Iterable[str], *, with_report: b
     return files
 
 
+def smoothed_files(robots: Iterable[str]) -> list[str]:
+    """Return the relative paths that ``--smooth`` may write in addition to :func:`planned_files`."""
+    return ["beacons.csv", *(f"trajectories/{robot}.{suffix}" for robot in robots for suffix in ("tum", "truth.tum"))]
+
+
 def fleet_files(robots: Iterable[str]) -> list[str]:
     """Return the relative paths that ``dgorl fleet`` may write in addition to :func:`planned_files`."""
     agents = [f"live/{robot}.{suffix}" for robot in robots for suffix in _AGENT_SUFFIXES]

@@ -4,6 +4,7 @@ covariances, error statistics, figures and an HTML report.
 Examples:
   dgorl run logs/lab
   dgorl run logs/lab -o out/lab --measurements range --no-report
+  dgorl run logs/lab --smooth
 """
 
 from __future__ import annotations
@@ -39,6 +40,8 @@ class Options(EstimationOptions):
     """Write only the estimates of this robot. By default, those of all robots are written."""
     solver: Annotated[Solver | None, arg(metavar="{native,g2o,gtsam}", help_behavior_hint="")] = None
     """Factor graph solver. g2o and gtsam reach the same optimum more slowly. (default: native)"""
+    smooth: bool = False
+    """Estimate every pose from the whole log, including later measurements. Also write trajectories in one frame."""
     estimator: Annotated[str, one_of(NAMES)] = "dgorl"
     """Use dgorl or a baseline: dead-reckoning, naive, ci, split-ci, trn or gtsam-fixed-lag. If the initial poses are
     unknown, a baseline starts from the first poses that DGORL tracks."""
@@ -52,6 +55,8 @@ def main(options: Options) -> None:
         options.solver not in (None, "native") or options.estimator != "dgorl"
     ):
         raise ConfigurationError("command line: --distribution works only with --estimator dgorl and --solver native")
+    if options.smooth and options.estimator != "dgorl":
+        raise ConfigurationError("command line: --smooth works only with --estimator dgorl")
     changes = options.settings() | ({} if options.solver is None else {"solver": options.solver})
     log = read(
         paths if options.more_logs else options.log, options.map, options.msgs, options.landmarks, options.config
@@ -67,5 +72,6 @@ def main(options: Options) -> None:
         live=options.host if options.live else None,
         with_report=not options.no_report,
         paths=paths,
+        is_smoothed=options.smooth,
     )
     run_session(session, as_json=options.json)

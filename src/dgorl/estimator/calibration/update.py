@@ -36,7 +36,7 @@ from dgorl.kinds import DEFAULT_BEARING_SIGMA, DEFAULT_RANGE_SIGMA
 def calibrate(checkpoint: Checkpoint, components: Sequence[Component], store: MeasurementStore) -> Checkpoint:
     """Return a checkpoint with updated sensor parameters and noise levels. ``components`` includes single robots."""
     configuration = store.given
-    provenance, has_shadowing = _provenance(store, checkpoint.stamp)
+    provenance, has_shadowing = find_provenance(store, checkpoint.stamp)
     if configuration.calibration is True:
         checkpoint = _with_noise_of_misfits(checkpoint, store)
         checkpoint = _with_shadowing(checkpoint, store) if has_shadowing else checkpoint
@@ -53,7 +53,7 @@ def calibrate(checkpoint: Checkpoint, components: Sequence[Component], store: Me
     robots = {key.robot for component in components for key in component.segments if not key.beacon}
     calibration = estimate_parameters(
         evidence,
-        _without_overruled_types(configuration, checkpoint),
+        without_overruled_types(configuration, checkpoint),
         robots if len(robots) <= GRAPH.max_joint_segments else (),
         provenance,
     )
@@ -64,7 +64,7 @@ def calibrate(checkpoint: Checkpoint, components: Sequence[Component], store: Me
     return replace(checkpoint, calibration=calibration, solved_evidence=solved)
 
 
-def _without_overruled_types(configuration: Configuration, checkpoint: Checkpoint) -> Configuration:
+def without_overruled_types(configuration: Configuration, checkpoint: Checkpoint) -> Configuration:
     """Return the configuration without the odometry types that promise too much, which would narrow the priors."""
     overruled = [robot for robot, fit in checkpoint.odometry.items() if fit.is_overruled]
     fitted = copy(configuration)  # ``replace`` would validate all settings again.
@@ -72,7 +72,7 @@ def _without_overruled_types(configuration: Configuration, checkpoint: Checkpoin
     return fitted
 
 
-def _provenance(store: MeasurementStore, g: float) -> tuple[Provenance, bool]:
+def find_provenance(store: MeasurementStore, g: float) -> tuple[Provenance, bool]:
     """Return how well calibrated the sensors appear from the supplied values, and whether to estimate shadowing."""
     sigmas = {kind: table.between(store.horizon(g), g, ends=False).sigma for kind, table in store.tables.items()}
     has_rssi = len(sigmas["rssi"]) > 0

@@ -63,6 +63,10 @@ def contents(records: Records, summary: Mapping[str, Any], losses: Losses = ()) 
         "t": column(t - start),
         "truth": {robot: _columns(truth_at(records.truth, robot, t)) for robot in records.truth},
         "views": {ego: _encode_view(replace(records, stamps=stamps[ego]), ego, rows[ego]) for ego in records.egos},
+        "trajectories": {
+            method: {robot: _columns(positions[::stride]) for robot, positions in each.items()}
+            for method, each in records.trajectories.items()
+        },
         "pairs": {
             ego: {peer: _encode_pair(record, rows[ego], messages) for peer, record in peers.items()}
             for ego, peers in pairs.items()

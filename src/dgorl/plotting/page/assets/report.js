@@ -81,12 +81,14 @@ class Report {
     const name = path.slice(path.at(-1) === "log" ? -2 : -1).join("/"); // A folder called "log" needs its parent's name.
     $("title").textContent = summary.title ?? name;
     document.title = `${$("title").textContent} – DGORL report`;
-    $("kind").textContent = `DGORL report${summary.traffic ? " · live team" : ""}`;
+    $("kind").textContent = `DGORL report${summary.traffic ? " · live team" : ""}${summary.smoothed ? " · smoothed" : ""}`;
     const duration = this.end >= 120 ? `${(this.end / 60).toFixed(1)} min` : `${this.end.toFixed(0)} s`;
     const sensors = (summary.measurements ?? []).join(" + ");
     $("about").textContent = [`${robots.length} robots`, duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
     showFigures(summary);
     showFaults(summary.faults ?? []);
+    showTrajectories(this.data.trajectories, this.data.colors);
+    onThemeChange(() => showTrajectories(this.data.trajectories, this.data.colors));
     showClaims(summary.claims);
     showLosses(summary, losses, robots);
     const { configuration, versions } = summary;

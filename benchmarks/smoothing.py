@@ -1,0 +1,75 @@
+"""Smoothing beside the live estimate, on recordings and simulated teams, and its cost on long logs."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import dgorl
+from benchmarks import recordings, teams
+from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, number, score, table
+from dgorl import Log, Scenario, simulate
+from dgorl.evaluation.records import PairRecord, collect
+from dgorl.logs.writer import write_folder
+
+SEEDS = 3
+RECORDINGS = (*recordings.RECORDINGS, recordings.Recording("MILUV", "miluv", "UWB and heights"))
+TEAMS = tuple(row for row in teams.ROWS if row[0] in ("Warehouse", "Warehouse with racks", "Convoy"))
+LONG = Scenario(robots=5, area=15.0, speed=0.15, sensors=("range",), range_bias=0.07)
+DURATIONS_S = (890.0, 8900.0)
+"""The length of MRCLAM 6, and ten times that."""
+
+
+def measure(options: Options) -> str:
+    """Return the table of accuracy, followed by the time and memory that a run takes with and without smoothing."""
+    seeds = options.seed_range(SEEDS)
+    rows = [*_recording_rows(options)]
+    for title, sensors, initial, scenario in TEAMS:
+        logs = [simulate(options.scenario(scenario, seed)) for seed in seeds]
+        rows.append([f"Simulated: {title.lower()}", sensors, initial, *_cells(logs, initial)])
+    header = ("Log", "Sensors", "Initial poses", *SCORE_COLUMNS, "Live: located (%)", "Live: RMSE, all (m)")
+    return f"{table(header, rows)}\n\nSimulated teams: {describe_seeds(seeds)} {_describe_cost(options)}"
+
+
+def _recording_rows(options: Options) -> Iterator[list[str]]:
+    for row in RECORDINGS:
+        if options.data is not None and (options.data / row.path).exists():
+            cells = _cells([recordings.load(row, options)], row.initial, row.egos, row.peers)
+            yield [row.title, row.sensors, row.initial, *cells]
+
+
+def _cells(
+    logs: Sequence[Log], initial: str, egos: Sequence[str] | None = None, peers: Sequence[str] | None = None
+) -> list[str]:
+    smoothed: list[PairRecord] = []
+    live: list[PairRecord] = []
+    for log in logs:
+        result = dgorl.smooth(log, initial="known" if initial == "known" else "unknown", egos=egos)
+        for pairs, ticks in ((smoothed, result), (live, result.live)):
+            pairs += (pair for pair in collect(ticks, log.truth).between_robots() if pair.peer in (peers or log.robots))
+    causal = score(live)
+    return [*score(smoothed).cells(), number(100 * causal.located, 1), number(causal.all_rmse_m)]
+
+
+def _describe_cost(options: Options) -> str:
+    """Run the command in new processes, because a process remembers only its largest use of memory."""
+    clauses = []
+    for duration_s in DURATIONS_S:
+        scenario = options.scenario(replace(LONG, steps=round(duration_s / LONG.period)), options.first_seed)
+        with TemporaryDirectory() as folder:
+            write_folder(simulate(scenario), Path(folder, "log"))
+            plain, smoothed = (_run(Path(folder), *flags) for flags in ((), ("--smooth",)))
+        clauses.append(f"from {plain} to {smoothed} for a log of {scenario.steps * scenario.period:,.0f} s")
+    subject = f"With {LONG.robots} simulated robots, `--smooth` raises the CPU time and peak memory of `dgorl run`"
+    return f"{subject} {', and '.join(clauses)}."
+
+
+def _run(folder: Path, *flags: str) -> str:
+    command = [sys.executable, "-m", "dgorl", "run", "log", "--out", "out", "--no-report", "--json", *flags]
+    used = json.loads(subprocess.run(command, cwd=folder, capture_output=True, check=True).stdout)["process"]
+    return f"{used['cpu_s']:.0f} s and {used['peak_rss_mb']:,.0f} MB"

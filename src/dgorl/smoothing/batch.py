@@ -1,0 +1,124 @@
+"""Optimizes the poses of all groups together with the calibration and the noise levels, which are constant in time.
+
+Each round optimizes the poses, eliminates them by a Schur complement, and takes a Gauss–Newton step of the parameters.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from math import sqrt
+from typing import NamedTuple
+
+import numpy as np
+
+from dgorl.configuration import Configuration
+from dgorl.errors import Undetermined
+from dgorl.estimator.calibration.joint import ParameterLinearization, linearize_parameters, with_evidence
+from dgorl.estimator.calibration.odometry_types import fit_odometry_types
+from dgorl.estimator.calibration.parameters import Provenance, estimate_parameters
+from dgorl.estimator.graph.component import Component
+from dgorl.estimator.graph.constrained import Linearization, constrain
+from dgorl.estimator.sensors.models import Calibration, Sensors, Source
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.smoothing.causal import BLOCK, Paths
+from dgorl.smoothing.graph import Fit, Graph, GraphBuilder
+from dgorl.smoothing.noise import Level, collect_evidence, current_level, estimate_levels, with_levels
+from dgorl.smoothing.tuning import SMOOTHING
+from dgorl.times import CHECKPOINT_INTERVAL
+
+
+class Priors(NamedTuple):
+    """What the calibration is expected to be: the settings without overruled odometry types, and their provenance."""
+
+    configuration: Configuration
+    provenance: Provenance
+
+
+@dataclass(frozen=True)
+class Solution:
+    """The estimate of one group. Its covariances come from ``linear``, which keeps a formation's rotation unknown."""
+
+    builder: GraphBuilder
+    graph: Graph
+    fit: Fit
+    linear: Linearization
+    parameters: ParameterLinearization | None
+
+    @property
+    def paths(self) -> Paths:
+        """The estimated poses of each piece."""
+        return self.graph.split(self.fit.poses)
+
+
+@dataclass(frozen=True)
+class Batch:
+    """The solution of each group, with the calibration and noise levels at which it was found."""
+
+    solutions: Sequence[Solution]
+    sensors: Sensors
+    levels: Mapping[Source, Level]
+
+
+def optimize_batch(
+    store: MeasurementStore, sensors: Sensors, priors: Priors, guesses: Sequence[tuple[GraphBuilder, Paths]]
+) -> Batch:
+    """Optimize the groups from their initial guesses and the calibration ``sensors``.
+
+    A group whose graph leaves a pose undetermined is left out.
+    """
+    configuration, levels, is_final = store.configuration, dict[Source, Level](), False
+    for rounds_left in reversed(range(SMOOTHING.max_rounds)):
+        solutions = []
+        for builder, paths in guesses:
+            with suppress(Undetermined):
+                solutions.append(_solve(store.with_calibration(sensors), builder, paths, levels))
+        if is_final or not rounds_left or not solutions or not configuration.calibration:
+            break
+        guesses = [(solution.builder, solution.paths) for solution in solutions]
+        calibration = _calibrate(solutions, priors) or sensors.calibration
+        if configuration.calibration is True:
+            found = [e for each in solutions for e in collect_evidence(configuration, each.fit, each.graph.is_trusted)]
+            levels = estimate_levels(configuration, found, sensors)
+        is_final = _largest_change(sensors, calibration, levels) < SMOOTHING.converged_sigmas
+        sensors = with_levels(sensors, calibration, levels)
+    return Batch(solutions, sensors, levels)
+
+
+def _solve(store: MeasurementStore, builder: GraphBuilder, paths: Paths, levels: Mapping[Source, Level]) -> Solution:
+    spreads = (sqrt(level.white / level.variance) for source, level in levels.items() if source[0] == "range")
+    graph = replace(builder.build(store, paths), spread=next(spreads, 1.0))
+    fit = graph.fit(is_rough=not levels)
+    poses, linear = constrain(Linearization(fit.window, graph.priors, fit.poses), None)
+    return Solution(builder, graph, fit._replace(poses=poses), linear, linearize_parameters(store, *linear, None))
+
+
+def _calibrate(solutions: Sequence[Solution], priors: Priors) -> Calibration | None:
+    """Return the calibration after one Gauss–Newton step, or None if the groups say nothing about it."""
+    evidence = []
+    for each in solutions:
+        (window, _, poses), is_optimum = each.linear, each.linear.window is each.fit.window
+        evidence.append(with_evidence(Component({}), window, poses, each.parameters, is_optimum=is_optimum).evidence)
+    known = [each for each in evidence if each is not None]
+    return estimate_parameters(known, priors.configuration, (), priors.provenance) if known else None
+
+
+def _largest_change(before: Sensors, calibration: Calibration, levels: Mapping[Source, Level]) -> float:
+    """Return the largest change of a parameter or a noise level, in its standard deviations."""
+    step = calibration.values - before.calibration.values_of(calibration.parameters)
+    changes = [np.log(level.variance / current_level(before, s)) / level.relative_sigma for s, level in levels.items()]
+    return float(np.abs([*step / np.sqrt(calibration.covariance.diagonal()), *changes]).max(initial=0.0))
+
+
+def find_odometry_types(solution: Solution) -> dict[str, str]:
+    """Return the name of the odometry noise model that fits each moving robot of a solution best."""
+    (window, poses, _), found = solution.fit, dict[str, str]()
+    robots = list({key.robot: None for key in window.layout if not key.beacon and window.has_moved(key)})
+    last = (window.base + int(window.problem.slots.max())) // BLOCK
+    with suppress(Undetermined):
+        for turn in range(last, last - len(robots), -1):  # Each checkpoint tests another robot on its own.
+            fits = fit_odometry_types(solution.graph.store, window, poses, turn * CHECKPOINT_INTERVAL, {})
+            tested = {robot: fit for robot, fit in fits.items() if fit.alone.any() or robot not in found}
+            found |= {robot: fit.model.name for robot, fit in tested.items()}
+    return found

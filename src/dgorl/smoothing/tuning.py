@@ -1,0 +1,74 @@
+"""The tuning values of smoothing."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class SmoothingTuning:
+    """Values that are the same for every team. Settings that users choose are in ``Configuration``."""
+
+    fault_margin_s: float = 1.0
+    """A robot's data is left out this long before and after a fault, because the time of a fault is uncertain."""
+    tracking_window_s: float = 20.0
+    """While the initial guess is extended, the new poses are optimized together with this much of the known ones."""
+    dead_reckoning_sigma_m: float = 0.3
+    """The error of a pose that is not optimized yet, which widens the first judgment of NLOS."""
+    weak_sigma_m: float = 1000.0
+    """The position σ of the priors that keep unconstrained poses determined. Their heading σ is π."""
+    tolerance: float = 1e-4
+    """An optimization of the poses ends when its step is below this size, in meters and radians."""
+
+    max_rounds: int = 12
+    """The limit on the rounds that alternate between the poses and the calibration with the noise levels."""
+    converged_sigmas: float = 0.3
+    """The calibration and noise levels have converged when none changes by this many standard deviations."""
+
+    clear_duration_s: float = 20.0
+    """The mean duration of line of sight on a link."""
+    blocked_duration_s: float = 5.0
+    """The mean duration of NLOS on a link. Ranges that stay too long extend it without limit."""
+    excess_m: float = 1.0
+    """The mean amount by which NLOS ranges are too long."""
+    least_excess_sigmas: float = 2.0
+    """A smaller excess cannot be told from noise, so it counts as line of sight."""
+    outlier_share: float = 0.01
+    """The share of line-of-sight ranges that are single outliers in either direction."""
+    link_context: int = 64
+    """A range is judged with this many ranges of its link before and after it. More change nothing."""
+
+    noise_block_s: float = 15.0
+    """The variance is estimated from sums of residuals over this time, which reveals correlated errors.
+
+    A smoothed pose averages over about this time, so the noise of such sums decides its accuracy.
+    """
+    noise_probes: int = 48
+    """The number of random vectors with which the redundancy of each kind of residual is estimated."""
+    noise_prior_dof: float = 4.0
+    """The weight, in degrees of freedom, with which a noise level is drawn toward that of similar sensors."""
+    max_block_square: float = 16.0
+    """The limit (4σ) on a block's squared sum of odometry residuals, so that a fault does not count as noise."""
+    max_measurement_square: float = 4.0
+    """The same limit (2σ) for measurements. A wider kernel would admit more of their outliers, and so widen again."""
+    least_variance_factor: float = 1e-3
+    """The lower limit of a noise level. Exact simulated data would otherwise make the graph singular."""
+
+    ambiguity_margin_s: float = 30.0
+    """Rival solutions for a stretch that was not confirmed live are optimized with this much data on each side."""
+    max_searches: int = 3
+    """The limit on how often the whole log is optimized, if a rival solution turns out to be better."""
+    max_rival_guesses: int = 8
+    """At most this many close passes, and this many live hypotheses, are tried for one such stretch."""
+
+    misfit_sigmas: float = 3.0
+    """A measurement with a larger residual does not fit."""
+    misfit_share: float = 0.3
+    """A robot is inconsistent in a block in which more than this share of its measurements do not fit."""
+    min_misfits: int = 4
+    """Fewer measurements that do not fit are taken for outliers."""
+    misfit_odometry_square: float = 70.0
+    """A robot is also inconsistent if a block's 30 squared odometry residuals exceed this χ² quantile of 10⁻⁴."""
+
+
+SMOOTHING = SmoothingTuning()
