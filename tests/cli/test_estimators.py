@@ -79,7 +79,7 @@ def test_belief_propagation_matches_the_centralized_estimate(
     dgorl: Dgorl, small: Path, results: Path, tmp_path: Path
 ) -> None:
     centralized, distributed = results, tmp_path / "together"
-    done = dgorl("run", small, "--initial", "known", "--distribution", "gbp", "--out", distributed)
+    done = dgorl("run", small, "--initial", "known", "--distribution", "gbp", "--out", distributed, "--no-report")
     distribution = summary(distributed)["distribution"]
     assert "distribution" not in summary(centralized)
     assert distribution["way"] == "gbp"

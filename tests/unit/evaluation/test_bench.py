@@ -126,7 +126,7 @@ def test_only_the_solvers_instructions_are_counted() -> None:
     assert 1.5 * first < more < 5 * first
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("valgrind") is None, reason="valgrind is not installed")
 def test_a_checkpoint_takes_more_instructions_than_an_update() -> None:
     job = ticks.update_job(Scenario(robots=3, steps=40, sensors=("range",)), full=10.0)
