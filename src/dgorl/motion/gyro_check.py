@@ -125,7 +125,7 @@ class GyroCheck(NamedTuple):
         check = self._replace(windows=(*self.windows[1 - CHECK.most_windows :], window))
         recent = _turning(check.windows, CHECK.recent_turn)
         ratio = _ratio(recent)
-        if ratio is None:
+        if ratio is None or recent[-1] is not window:
             return check
         if check.settled is not None and _is_near(ratio, check.settled, check.scale):
             return check._replace(disputed=None)

@@ -14,7 +14,7 @@ class _Tuning:
     least_repeats: int = 3
     shortest_run_s: float = 0.25
     """A driver may publish each sample several times, so shorter runs of one value are normal."""
-    least_changes: int = 20
+    least_changes: int = 10
     """A gyro that has changed less often may be an ideal one, whose repeats are real."""
     noisy_reversals: float = 0.1
     """A gyro is noisy if this fraction of its changes reverse direction. Pure noise reverses in two of three."""
@@ -59,7 +59,7 @@ class Run(NamedTuple):
     def is_suspect(self) -> bool:
         """Whether the gyro repeats a value although that is not its habit."""
         is_silent = not self.changes and abs(self.value or 0.0) < _TUNING.largest_bias
-        return self.repeats >= _TUNING.least_repeats and (is_silent or self.changes >= _TUNING.least_changes)
+        return self.repeats > 0 and (is_silent or self.changes >= _TUNING.least_changes)
 
     def extended(self, samples: Sequence[tuple[float, float]]) -> Run:
         """Return the run after further samples, which are (timestamp, value) pairs in the order of time."""
@@ -82,8 +82,8 @@ class Run(NamedTuple):
             allowed = _TUNING.excess_rad + _TUNING.excess_share * abs(gyro_rate) * (end - self.since)
             disagrees = abs(excess) > allowed and abs(wheel_rate - gyro_rate) > _TUNING.least_rate_error
             excess = excess if disagrees or self.is_stuck else max(min(excess, allowed), -allowed)
-        is_stuck = self.is_stuck or (disagrees and end - self.since >= _TUNING.shortest_run_s)
-        return self._replace(excess=excess, is_stuck=is_stuck)
+        is_long = self.repeats >= _TUNING.least_repeats and end - self.since >= _TUNING.shortest_run_s
+        return self._replace(excess=excess, is_stuck=self.is_stuck or (disagrees and is_long))
 
     def fault(self, robot: str, since: float) -> SensorFault:
         """Describe a stuck run as a fault that first occurred at ``since`` seconds."""

@@ -17,6 +17,8 @@ _LEAST_GAP_S = 1.0
 _INITIAL_ANGLES = 12
 """The alignment of two trajectories is started from every combination of this many headings and directions."""
 _ITERATIONS = 25
+_TRIAL_ITERATIONS, _SURVIVORS = 5, 16
+"""After this many iterations, only this number of the best alignments are refined further."""
 
 
 @dataclass(frozen=True)
@@ -106,8 +108,11 @@ def range_misfit(a: Array, b: Array, distance: Array) -> float:
         [np.cos(direction), np.sin(direction)], axis=1
     )
     pose = np.column_stack([center, theta])
-    for _ in range(_ITERATIONS):
+    for iteration in range(_ITERATIONS):
         residual, jacobian = _residuals(pose, a, b, distance)
+        if iteration == _TRIAL_ITERATIONS:
+            best = np.argsort(np.abs(residual).sum(axis=1), kind="stable")[:_SURVIVORS]
+            pose, residual, jacobian = pose[best], residual[best], jacobian[best]
         normal = jacobian.transpose(0, 2, 1) @ jacobian
         normal += 1e-3 * np.eye(3) * (1.0 + np.trace(normal, axis1=1, axis2=2))[:, None, None] / 3
         gradient = jacobian.transpose(0, 2, 1) @ residual[:, :, None]

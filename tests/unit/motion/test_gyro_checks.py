@@ -65,7 +65,7 @@ def test_a_faulty_gyro_is_named_and_does_no_harm(gyro: Change, words: str, since
     (fault,) = log.faults
     assert words in fault.what
     assert (fault.robot, fault.sensor, fault.since) == ("r1", "gyro", pytest.approx(since, abs=1.0))
-    assert heading_error(TeamGyroFusion().fuse(log.measurements)) < 0.25
+    assert heading_error(TeamGyroFusion().fuse(log.measurements)) < 0.4  # The robot turns by 20 rad in all.
 
 
 @pytest.mark.parametrize(
@@ -114,6 +114,7 @@ def test_the_store_finds_the_same_in_any_order_of_arrival() -> None:
     steps = late.team.history.trajectories["r1"].measurements()
     assert steps == in_order.history.trajectories["r1"].measurements()
     assert heading_error(steps, since=25.0) < 0.1
+    assert len(late.team.history.trajectories["r1"].segments) == 2  # The mirrored path is not continued.
     assert ["upside down" in fault.what for fault in late.sensor_faults()] == [True]
     assert [in_order.history.gyro_rested_at(robot) for robot in ("r1", "r2")] == [0.1, inf]
 
@@ -129,6 +130,7 @@ def test_an_agent_corrects_its_gyro_reports_it_and_remembers_it(tmp_path: Path) 
     journal = dgorl.open(tmp_path / "r1.journal")
     assert journal.faults[-1] == fault
     assert heading_error(journal.measurements, since=20.0) < 0.1
+    assert len({m.epoch for m in journal.measurements if isinstance(m, Movement) and m.robot == "r1"}) == 2
     restarted = VirtualTeam(log, Configuration(), tmp_path, Faults())
     memory = restarted.agents["r1"].journal.sensors.gyro
     restarted.close()

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import cmath
 from bisect import bisect_left, bisect_right, insort
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import accumulate
 from math import inf, pi, remainder, tau
 from typing import NamedTuple
 
@@ -45,7 +46,10 @@ class GyroModel:
     restart_bias: float = 0.005
     """Standard deviation of the change of the bias over a restart of the robot's software, in rad/s."""
     least_doubt: float = 0.2
-    """If a correction shows that the heading is this many radians off, the next step states that uncertainty."""
+    longest_doubt_s: float = 4.0
+    """If a correction shows that the heading is ``least_doubt`` radians off, the step states that uncertainty. If it
+    was for longer than ``longest_doubt_s``, the path has the wrong shape, and a new epoch begins.
+    """
     impossible_rate: float = 5.0
     """A rate of this many times the robot's top turn rate is in a wrong unit, so the wheels are used."""
 
@@ -78,6 +82,8 @@ class GyroState(NamedTuple):
     """The factor that the gyro's values get before ``bias`` is subtracted, also while the gyro is not used."""
     first: float = inf
     """The start of the first odometry step that gyro samples covered."""
+    breaks: int = 0
+    """How often a correction has shown that the path so far is useless."""
     run: Run = Run()
     stuck: tuple[float, Run] | None = None
     """When the gyro was first stuck at one value, and the latest such run."""
@@ -148,6 +154,8 @@ def fuse_odometry(
     ``samples`` are sorted (timestamp, yaw rate) pairs. Only samples before the end of the measurement are used.
     """
     start, end = odometry.start, odometry.end
+    if state.breaks:
+        odometry = replace(odometry, epoch=(odometry.epoch + (state.breaks << 32)) % 2**53)
     raw = None if odometry.gyro_aided else _mean_rate(samples, start, end)
     if raw is None and (odometry.gyro_aided or state.first == inf):
         return odometry, state
@@ -225,10 +233,11 @@ def _compare(
     scale = new.scale or state.scale
     bias, variance = state.bias * scale / state.scale, GYRO.turn_on_bias**2
     state = state._replace(scale=scale, bias=bias, variance=variance, measured=0.0, reported=0.0)
-    error = abs(sum(w.used for w in new.windows) - sum(w.used for w in (*check.windows, window)[-len(new.windows) :]))
-    if error > GYRO.least_doubt:
-        fused = _uncertain(odometry, used, min(error, pi))
-    return fused, state
+    before = (*check.windows, window)[-len(new.windows) :]
+    errors = list(map(abs, accumulate(a.used - b.used for a, b in zip(new.windows, before, strict=True))))
+    if CHECK.window_s * sum(error > GYRO.least_doubt for error in errors) > GYRO.longest_doubt_s:
+        return fused, state._replace(breaks=state.breaks + 1)
+    return _uncertain(odometry, used, min(errors[-1], pi)) if errors[-1] > GYRO.least_doubt else fused, state
 
 
 def _with_gyro_noise(stated: Covariance | None, duration: float, rate: float) -> Covariance | None:

@@ -159,7 +159,10 @@ class Bundler:
                 self._waiting.append(row)
             else:
                 odometry.append(row)
-        return [*self._gyro.fuse(odometry), *others]
+        fused = self._gyro.fuse(odometry)
+        while self._gyro.breaks:
+            self.note_kidnapping(self._gyro.breaks.pop())
+        return [*fused, *others]
 
     def _thinned(self, rows: Sequence[Measurement]) -> list[Measurement]:
         """Return the measurements without those that the estimator's rate limit would discard anyway."""

@@ -31,6 +31,8 @@ class GyroQueue:
         self.samples: list[YawRate] = []
         """The samples that have not been used yet, sorted by timestamp."""
         self._fusion = fusion
+        self.breaks: list[float] = []
+        """The times from which a correction of the gyro has made the earlier path useless. The caller clears it."""
         self._newest = self._second_newest = -inf
 
     def add(self, sample: YawRate) -> None:
@@ -60,7 +62,10 @@ class GyroQueue:
         for sample in self.samples[:used]:
             self._fusion.add(sample)
         del self.samples[:used]
+        breaks = self._fusion.state.breaks
         try:
-            return self._fusion.fuse(row)
+            fused = self._fusion.fuse(row)
         except (MeasurementError, ArithmeticError):  # Extreme values must not stop the agent.
             return row
+        self.breaks += [row.end] * (self._fusion.state.breaks - breaks)
+        return fused
