@@ -58,7 +58,7 @@ def as_rows(calibration: TeamCalibration) -> list[dict[str, Any]]:
             "parameter": learned.name,
             "value": learned.value,
             "sigma": learned.sigma,
-            "released": bool(learned.released),
+            "released": learned.released,
         }
         for learned in (*calibration.parameters, *calibration.noise)
     ]

@@ -130,7 +130,7 @@ def _odometry_noise(fits: Mapping[str, OdometryFit]) -> Iterator[LearnedParamete
     """Yield the heading and position noise of each robot's odometry, as factors on the configured σ."""
     for name, axis in (("heading_noise", 2), ("position_noise", 0)):
         for robot, fit in sorted(fits.items()):
-            factor, spread = sqrt(fit.factors[axis]), fit.spread[axis]
+            factor, spread = sqrt(fit.factors[axis]), float(fit.spread[axis])
             yield LearnedParameter(name, (robot,), factor, factor * spread, spread < 2 * MODEL_SPACING)
 
 
@@ -145,10 +145,8 @@ def _noise(levels: Mapping[Source, NoiseLevel]) -> Iterator[LearnedParameter]:
     for source, level in sorted(levels.items()):
         own = level.freedom
         free = degrees_of_freedom(own, team[source[0]])
-        factor = sqrt(level.variance)
-        yield LearnedParameter(
-            f"{source[0]}_noise", source[1:], factor, factor / sqrt(2 * free), free > 4 * CALIBRATION.noise_prior_dof
-        )
+        factor, is_known = sqrt(level.variance), bool(free > 4 * CALIBRATION.noise_prior_dof)
+        yield LearnedParameter(f"{source[0]}_noise", source[1:], factor, factor / sqrt(2 * free), is_known)
 
 
 def optimized_graph(
