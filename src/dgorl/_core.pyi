@@ -416,8 +416,9 @@ class Table:
     """The measurements of one kind between robots, such as all ranges, sorted by timestamp.
 
     Each measurement is a tuple that begins with the timestamp, both robot names, the value, its standard deviation,
-    both antenna indices and the probability of NLOS. The arguments ``low`` and ``high`` are inclusive timestamps in seconds. ``link_model`` selects
-    the filter for each radio link: 0 for none, 1 for NLOS bursts in ranges, and 2 for correlated RSSI shadowing.
+    both antenna indices and the probability of NLOS. The arguments ``low`` and ``high`` are inclusive timestamps in
+    seconds. ``link_model`` selects the filter for each radio link: 0 for none, 1 for NLOS bursts in ranges, and 2 for
+    correlated RSSI shadowing.
     """
 
     def __init__(self, link_model: int = 0) -> None: ...

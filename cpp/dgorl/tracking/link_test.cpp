@@ -24,7 +24,7 @@ constexpr double kFaultScale = 1.0;  // typical error of a distance to a faulty 
 constexpr double kLeastNlosShare = 0.05, kShareBehindObstacle = 0.7;
 // A few wrong measurements may be of another robot or a glitch of the radio. A link's evidence for a fault is
 // therefore limited by the number of its failures and by their duration [1/s].
-constexpr double kPerFailure = 1.5, kInstant = 3.0, kPerSecond = 2.0;
+constexpr double kPerFailure = 2.5, kInstant = 4.0, kPerSecond = 3.0;
 constexpr double kFitting =
     -1.0;  // A fault leaves some distances unchanged, so a link that fits says little.
 
@@ -83,6 +83,7 @@ void LinkTest::follow_level(const Innovation& v) {
       began_before = began, last_step = 0.0;
     else if (step * last_step > 0.0)
       drift += std::clamp(step, -kLargestDrift * v.per_metre * dt, kLargestDrift * v.per_metre * dt);
+    if (step * drift < 0.0) drift += std::clamp(step, -std::abs(drift), std::abs(drift));
     last_step += step, onset = step > 0.0 ? 1.0 : 0.0;
     level = v.excess, variance = 1.0, began = v.stamp, samples = 0.0;
   } else {

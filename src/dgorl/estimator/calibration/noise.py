@@ -57,8 +57,8 @@ class Blocks(NamedTuple):
 
     The residuals are grouped into blocks, each of which covers one noise source for 5 s. ``names`` lists each block's
     interval number and source, and ``block`` (M,) gives each residual's index in that list. ``loss`` is the robust
-    kernel behind the weights. A bias is not noise, so the mean of each source is subtracted, which leaves each block the
-    share ``spare`` of its variance.
+    kernel behind the weights. A bias is not noise, so the mean of each source is subtracted, which leaves each block
+    the share ``spare`` of its variance.
     """
 
     names: list[tuple[int, Source]]

@@ -55,6 +55,8 @@ class CalibrationTuning:
     """A noise level is lowered only if it is below the assumed one by this many standard deviations."""
     shared_quantile_divisor: int = 3
     """All robot pairs share the noise level at the quantile 1 / this number, so that one bad link does not raise it."""
+    max_misfit_inflation: float = 4.0
+    """The residuals of a hypothesis raise a variance to at most this multiple of the scatter. It may be wrong."""
     min_scatter_differences: int = 20
     """The minimum number of differences between successive residuals that is needed to estimate their scatter."""
     scatter_clip_rms: float = 2.2
@@ -74,8 +76,11 @@ class CalibrationTuning:
     """The weight of a window's log likelihood if most of its data was in the previous test too."""
     max_odometry_evidence: float = 20.0
     """One window counts for at most this log likelihood against a model, so that a mishap is forgotten."""
-    odometry_noise_quantile: float = 0.9
-    """The quantile of the posterior that is used as the noise of a robot's odometry."""
+    odometry_noise_quantile: float = 0.99
+    """The quantile of the posterior that is used as the noise of a robot's odometry.
+
+    It is high because a window shows only short-term noise, and real odometry also drifts slowly.
+    """
     overruling_variance_factor: float = 2.0
     """A declared odometry type loses its narrow priors if the odometry's variance is this many times too large."""
     typical_seconds_per_metre: float = 2.0

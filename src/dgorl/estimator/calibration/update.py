@@ -105,8 +105,8 @@ def _evidence(checkpoint: Checkpoint, with_hypotheses: bool) -> list[ParameterEv
 
     ``with_hypotheses`` adds the likely pose hypotheses of robots that are not localized yet. Teams with RSSI need them,
     because they cannot be localized before their path-loss model is known. A group of only two robots may have
-    converged to the mirror image of the truth, so it calibrates only the scales of its odometry. Faulty and relocalizing robots
-    are not used at all.
+    converged to the mirror image of the truth, so it calibrates only the scales of its odometry. Faulty and
+    relocalizing robots are not used at all.
     """
     unreliable = checkpoint.health.valid_from.keys()
     sets = checkpoint.hypothesis_sets if with_hypotheses else ()
@@ -155,7 +155,9 @@ def _with_noise_of_misfits(checkpoint: Checkpoint, store: MeasurementStore) -> C
             levels = estimate_noise(store.configuration, window, poses, now, before)
             for source, level in levels.items():
                 shared = shared_level(other.variance for name, other in levels.items() if name[0] == source[0])
-                noise[source] = level._replace(variance=max(shared, 1.0))
+                noise[source] = level._replace(
+                    variance=max(min(shared, CALIBRATION.max_misfit_inflation * max(level.least, 1.0)), 1.0)
+                )
     return replace(checkpoint, noise=noise, odometry=odometry)
 
 

@@ -12,7 +12,7 @@ from dgorl.estimator.sensors.parameter import ParameterModel
 
 # Wheels that skid report far more than the true turn, both while driving and on the spot.
 _TURN = ParameterModel(
-    scaled_by="turn_scale", group="turn_scale", settings=("motion.angular_scale",), tail=3.0, tail_odds=(0.05, 0.05)
+    scaled_by="turn_scale", group="turn_scale", settings=("motion.angular_scale",), tail=3.0, tail_odds=(0.02, 0.02)
 )
 TURN_SCALE_CORRELATION = 0.8
 """The prior correlation of the parts of the two turn scales that all robots share."""
