@@ -113,6 +113,15 @@ class Ranging:
 
 
 @dataclass(frozen=True)
+class _Device:
+    """The keys and types of an entry under ``devices``."""
+
+    linear_scale: float
+    angular_scale: float
+    range_offset: Metres
+
+
+@dataclass(frozen=True)
 class Bearings:
     """Settings for bearing measurements, which are corrected as reported + offset."""
 
@@ -243,6 +252,8 @@ class Configuration:
     odometry: Mapping[str, OdometryType] = field(default_factory=lambda: MappingProxyType({}))
     """Odometry type of each robot, which selects its noise model. The key `default` applies to all other robots."""
     maneuvers: Maneuvers = field(default_factory=Maneuvers)
+    devices: Mapping[str, Mapping[str, float]] = field(default_factory=lambda: MappingProxyType({}))
+    """By name, a robot's own linear_scale and angular_scale, and a range_offset in meters that adds to its ranges."""
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
     """Dotted names of the settings that a file, a flag or the caller chose. The other settings are only defaults."""
@@ -410,6 +421,8 @@ def _convert(value: Any, hint: Any, name: str) -> Any:
     if name == "odometry" and isinstance(value, Mapping | str):
         types = {"default": value} if isinstance(value, str) else value
         return MappingProxyType({_named(k, name): _convert(v, OdometryType, f"{name}.{k}") for k, v in types.items()})
+    if name == "devices" and isinstance(value, Mapping):
+        return MappingProxyType({_named(k, name): _device(v, f"{name}.{k}") for k, v in value.items()})
     try:
         return of_type(value, hint)
     except TypeError:
@@ -420,6 +433,15 @@ def _named(key: Any, section: str) -> str:
     if isinstance(key, str):
         return key
     raise ConfigurationError(f"`{section}.{brief(key)}` has a name that is not a string: write it in quotes")
+
+
+def _device(value: Any, name: str) -> Mapping[str, float]:
+    if not isinstance(value, Mapping):
+        raise ConfigurationError(f"`{name}` must be a mapping such as {{range_offset: 0.1}}, got {brief(repr(value))}")
+    found = typed(_Device, value, f"{name}.")
+    if any(scale <= 0 for key, scale in found.items() if key != "range_offset"):
+        raise ConfigurationError(f"the scales in `{name}` must be positive")
+    return MappingProxyType(found)
 
 
 def _antennas(value: Any, name: str, sizes: tuple[int, ...] = (3,)) -> Any:

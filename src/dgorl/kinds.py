@@ -171,7 +171,10 @@ def _range_links(configuration: Configuration) -> LinkModel:
 
 def _range(m: Range, configuration: Configuration) -> tuple[float, float]:
     ranging = configuration.ranging
-    value = max(ranging.scale * m.range + ranging.offset, 0.0)
+    offset = ranging.offset
+    if devices := configuration.devices:
+        offset += sum(devices[name].get("range_offset", 0.0) for name in (m.robot, m.peer) if name in devices)
+    value = max(ranging.scale * m.range + offset, 0.0)
     sigma = m.sigma if ranging.sigma is None else ranging.sigma + ranging.sigma_per_metre * value
     return value, sigma or DEFAULT_RANGE_SIGMA
 

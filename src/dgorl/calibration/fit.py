@@ -33,7 +33,7 @@ class Fit:
 
     ``rows`` is the number of measurements or odometry intervals used. ``values`` have confidence intervals, and
     ``others`` are settings that follow from them. ``of`` names the robot, pair or data set that the fit describes. It
-    is empty for the whole team, and only such fits are written to the settings file.
+    is empty for the whole team. Only such fits, and those of the section ``devices``, are written to the settings file.
     """
 
     section: str

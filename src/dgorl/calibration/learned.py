@@ -1,40 +1,35 @@
-"""Calibration without ground truth: converts the estimator's online calibration into settings."""
+"""Calibration without ground truth: converts the calibration of the smoothed log into settings."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from math import sqrt
 from statistics import median
 from typing import Any
 
-import numpy as np
-
+from dgorl.calibration.devices import fit_devices, shifted, weighted_mean
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.recording import SENSOR_FITS
-from dgorl.calibration.statistics import Value, interval
+from dgorl.calibration.statistics import FEWEST, Z_95, Value, interval
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import LogError
 from dgorl.estimate import Estimate, LearnedParameter, TeamCalibration
-from dgorl.estimator.sensors.models import MOTION_PARAMETERS, MOUNTING_PARAMETERS, Parameter, prior_covariance
+from dgorl.estimator.sensors.models import MOTION_PARAMETERS, MOUNTING_PARAMETERS
+from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.evaluation.sensors import NOISE
 from dgorl.kinds import BY_NAME, KINDS, robots_of
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Height, Odometry, RelativePose, YawRate
 from dgorl.replay import replay
+from dgorl.smoothing.smoother import smooth
 from dgorl.times import CHECKPOINT_INTERVAL
 
-Z_95 = 1.96
-"""Half the width of a 95 % interval, in standard deviations."""
 
-
-def checkpoint_estimates(log: Log, initial: str = "unknown") -> Iterator[Estimate]:
-    """Run the estimator on a log, and yield every robot's estimate at each checkpoint.
-
-    A checkpoint is the full optimization every 5 s. ``initial`` says whether the initial poses are "known" or
-    "unknown".
-    """
+def checkpoint_estimates(log: Log) -> Iterator[Estimate]:
+    """Run the estimator on a log, and yield every robot's estimate at each checkpoint."""
     configuration = merge(Configuration(), log.configuration, str(log.path))
-    for tick in replay(log, merge(configuration, {"period": CHECKPOINT_INTERVAL}, "calibration"), initial=initial):
+    for tick in replay(log, merge(configuration, {"period": CHECKPOINT_INTERVAL}, "calibration"), initial="unknown"):
         yield from tick.estimates.values()
 
 
@@ -52,25 +47,42 @@ def fit_estimated(log: Log) -> tuple[Fit, ...]:
 
     Raises LogError if the log does not determine any setting.
     """
-    calibration = last_calibration(checkpoint_estimates(log))
-    if calibration is None and log.live is None and log.starts.keys() >= set(log.robots):
-        # Large sensor errors can prevent initialization, so retry with the known initial poses.
-        calibration = last_calibration(checkpoint_estimates(log, "known"))
+    configuration = log.settings({"period": CHECKPOINT_INTERVAL, "neighbourhood": "all"})
+    calibration, scatter = _estimate(log, configuration)
     rows = Counter(
         _section_and_robots(m) for m in log.measurements if not isinstance(m, Height | RelativePose | YawRate)
     )
-    team = [] if calibration is None else _team_fits(calibration, log, rows)
+    team = [] if calibration is None else _team_fits(calibration, scatter, log, rows)
     if calibration is None or not any(fit.values for fit in team):
         what = "the log has no ground truth and does not determine any setting without it; add --truth FILE"
         raise LogError(log.path, None, what)
-    return (*team, *_individual_fits(calibration, rows))
+    involved = {name: sum(n for (_, names), n in rows.items() if name in names) for name in log.members}
+    return (*team, *fit_devices(calibration, configuration, involved), *_individual_fits(calibration, rows))
 
 
-def _team_fits(calibration: TeamCalibration, log: Log, rows: Mapping[tuple[str, tuple[str, ...]], int]) -> list[Fit]:
-    """Convert the estimator's online calibration into team-wide settings, with one fit per sensor type in the log."""
+def _estimate(log: Log, configuration: Configuration) -> tuple[TeamCalibration | None, Mapping[str, float]]:
+    """Return the calibration of the smoothed log, and the scatter of each kind of measurement."""
+    if log.live is not None and configuration.clock == "estimated":  # Such a journal cannot be smoothed.
+        return last_calibration(checkpoint_estimates(log)), {}
+    smoothed = smooth(log, configuration, egos=None if log.live else log.robots[:1])
+    if smoothed.trajectories.keys() < set(log.robots) <= log.starts.keys() and log.live is None:
+        # Large sensor errors can prevent initialization, so retry with the known initial poses.
+        smoothed = smooth(log, configuration, initial="known", egos=log.robots[:1])
+    return smoothed.calibration, smoothed.scatter
+
+
+def _team_fits(
+    calibration: TeamCalibration,
+    scatter: Mapping[str, float],
+    log: Log,
+    rows: Mapping[tuple[str, tuple[str, ...]], int],
+) -> list[Fit]:
+    """Convert a calibration into team-wide settings, with one fit per sensor type in the log."""
     configuration = merge(Configuration(), log.configuration, str(log.path))
-    values = {"motion": _odometry_settings(calibration, configuration)}
-    values |= {BY_NAME[kind].section: _sensor_settings(calibration, kind, log, configuration) for kind in SENSOR_FITS}
+    values = {"motion": _odometry_settings(calibration, configuration, log.robots)}
+    values |= {
+        BY_NAME[kind].section: _sensor_settings(calibration, scatter, kind, log, configuration) for kind in SENSOR_FITS
+    }
     fits = []
     for section, found in values.items():
         if count := sum(n for (of, _), n in rows.items() if of == section):
@@ -86,38 +98,44 @@ def _section_and_robots(m: Any) -> tuple[str, tuple[str, ...]]:
     return next(kind.section for kind in KINDS if isinstance(m, kind.measurement)), robots_of(m)
 
 
-def _odometry_settings(calibration: TeamCalibration, configuration: Configuration) -> dict[str, Value]:
-    """Convert the online calibration into team-wide odometry settings: speed scale, turn scale and time lag.
+def _odometry_settings(
+    calibration: TeamCalibration, configuration: Configuration, robots: Sequence[str]
+) -> dict[str, Value]:
+    """Convert the calibration into team-wide odometry settings: speed scale, turn scale and time lag.
 
     The turn scale is the weighted mean of the scales for turning while driving and for turning on the spot.
     """
-    motion = configuration.motion
-    found = {
-        "linear_scale": _weighted_mean(calibration, ("speed_scale",), motion.linear_scale),
-        "angular_scale": _weighted_mean(calibration, ("turn_scale", "spot_turn_scale"), motion.angular_scale),
-    }
-    if lag := _weighted_mean(calibration, ("lag",)):
-        found["lag"] = Value(*(motion.lag + end for end in (lag.value, lag.low, lag.high)))
+    found: dict[str, Value | None] = {}
+    for setting, names in (("linear_scale", ("speed_scale",)), ("angular_scale", ("turn_scale", "spot_turn_scale"))):
+        configured = {getattr(motion_settings(configuration, robot), setting) for robot in robots}
+        if len(configured) == 1:  # Robots that are configured differently share no scale.
+            found[setting] = weighted_mean(calibration, names, configured.pop())
+    if lag := weighted_mean(calibration, ("lag",)):
+        found["lag"] = shifted(lag, configuration.motion.lag)
     return {name: value for name, value in found.items() if value is not None}
 
 
 def _sensor_settings(
-    calibration: TeamCalibration, kind: str, log: Log, configuration: Configuration
+    calibration: TeamCalibration, scatter: Mapping[str, float], kind: str, log: Log, configuration: Configuration
 ) -> dict[str, Value]:
-    """Convert the online calibration of one kind of measurement (range, RSSI or bearing) to configuration settings."""
+    """Convert the calibration of one kind of measurement (range, RSSI or bearing) to configuration settings."""
     found: dict[str, Value | None] = {}
     if kind == "rssi":
-        found["rssi_at_1m_dbm"] = _weighted_mean(calibration, ("rssi_at_1m",))
-        found["path_loss_exponent"] = _weighted_mean(calibration, ("path_loss_exponent",))
+        found["rssi_at_1m_dbm"] = weighted_mean(calibration, ("rssi_at_1m",))
+        found["path_loss_exponent"] = weighted_mean(calibration, ("path_loss_exponent",))
     else:
-        error = _weighted_mean(calibration, (f"{kind}_bias", f"{kind}_offset"), -1.0)
+        error = weighted_mean(calibration, (f"{kind}_bias", f"{kind}_offset"), -1.0)
         offset = getattr(configuration, BY_NAME[kind].section).offset
-        found["offset"] = error and Value(*(offset + end for end in (error.value, error.low, error.high)))
+        found["offset"] = error and shifted(error, offset)
         if kind == "range":
-            found["scale"] = _weighted_mean(calibration, ("range_scale",), configuration.ranging.scale)
+            found["scale"] = weighted_mean(calibration, ("range_scale",), configuration.ranging.scale)
     factors = [level for level in calibration.noise if level.name == f"{kind}{NOISE}" and level.released]
-    if factors:
-        factor, sigma = median(f.value for f in factors), median(f.sigma for f in factors)
+    factor, sigma = (median(f.value for f in factors), median(f.sigma for f in factors)) if factors else (0.0, 0.0)
+    if kind in scatter:
+        # A supplied noise is only ever raised, so the allowance for correlated errors is left to each run.
+        count = sum(isinstance(m, BY_NAME[kind].measurement) for m in log.measurements)
+        factor, sigma = scatter[kind] * (count >= FEWEST), scatter[kind] / sqrt(count)
+    if factor:
         for name, stated in _sigmas(kind, log, configuration).items():
             found[name] = interval(stated * factor, Z_95 * stated * sigma, 0.0)
     return {name: value for name, value in found.items() if value is not None}
@@ -133,25 +151,6 @@ def _sigmas(kind: str, log: Log, configuration: Configuration) -> dict[str, floa
         return {"sigma": median(BY_NAME[kind].calibrated(m, configuration)[1] for m in measurements)}
     found = {name: getattr(section, name, 0.0) for name in ("sigma", "sigma_per_metre")}
     return {name: value for name, value in found.items() if value}
-
-
-def _weighted_mean(calibration: TeamCalibration, names: Sequence[str], times: float = 1.0) -> Value | None:
-    """Return the inverse-variance weighted mean of all parameters with these names, multiplied by ``times``.
-
-    Returns None unless the standard deviation of the mean is less than half of its prior value.
-    """
-    rows = [k for k, learned in enumerate(calibration.parameters) if learned.name in names]
-    if not any(calibration.parameters[k].released for k in rows) or calibration.covariance is None:
-        return None
-    selected = [calibration.parameters[k] for k in rows]
-    weight = np.array([learned.sigma**-2 for learned in selected])
-    weight /= weight.sum()
-    prior = prior_covariance([Parameter(learned.name, learned.robots) for learned in selected])
-    variance = float(weight @ calibration.covariance[np.ix_(rows, rows)] @ weight)
-    if variance > weight @ prior @ weight / 4:
-        return None
-    value = sum(w * learned.value for w, learned in zip(weight, selected, strict=True))
-    return interval(times * value, Z_95 * abs(times) * float(np.sqrt(variance)))
 
 
 def _individual_fits(calibration: TeamCalibration, rows: Mapping[tuple[str, tuple[str, ...]], int]) -> Iterator[Fit]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import floor, log10
 from typing import Any
 
@@ -16,14 +16,20 @@ COMMENT_COLUMN = 36
 
 
 def settings(fits: Iterable[Fit]) -> dict[str, dict[str, Any]]:
-    """Return the fitted team-wide settings by configuration section, rounded to suit their confidence intervals.
+    """Return the fitted settings by configuration section, rounded to suit their confidence intervals.
 
     Raises ConfigurationError if the fitted values are not a valid configuration.
     """
-    sections = {}
+    sections: dict[str, dict[str, Any]] = {}
     for fit in fits:
+        values = {**{name: number(value) for name, value in fit.values.items()}, **fit.others}
         if fit.values and not fit.of:
-            sections[fit.section] = {**{name: number(value) for name, value in fit.values.items()}, **fit.others}
+            sections[fit.section] = values
+        elif fit.section == "devices":
+            if kind := values.pop("odometry", None):
+                sections.setdefault("odometry", {})[fit.of] = kind
+            if values:
+                sections.setdefault("devices", {})[fit.of] = values
     merge(Configuration(), sections, "the fit")
     return sections
 
@@ -44,7 +50,7 @@ def interval_text(value: Value) -> str:
     return f"{value.low:.{decimals}f} to {value.high:.{decimals}f}"
 
 
-def yaml_lines(fits: Iterable[Fit], source: str) -> Iterator[str]:
+def yaml_lines(fits: Sequence[Fit], source: str) -> Iterator[str]:
     """Yield the lines of a settings file, with intervals and notes as comments. ``source`` names the input."""
     yield printable(f"# Written by `dgorl calibrate` from {source}. The comments give 95 % confidence intervals.")
     for fit in fits:
@@ -54,11 +60,20 @@ def yaml_lines(fits: Iterable[Fit], source: str) -> Iterator[str]:
         for section, values in settings([fit]).items():
             yield f"{section}:"
             yield from _lines(values, fit.values)
+    devices = {fit.of: fit for fit in fits if fit.section == "devices"}
+    for section, entries in settings(devices.values()).items():
+        yield f"{section}:"
+        for name, entry in entries.items():
+            if section == "odometry":
+                yield f"  {json.dumps(name)}: {entry}"
+            else:
+                yield f"  {json.dumps(name)}:"
+                yield from _lines(entry, devices[name].values, "    ")
 
 
-def _lines(values: Mapping[str, Any], fitted: Mapping[str, Value]) -> Iterator[str]:
+def _lines(values: Mapping[str, Any], fitted: Mapping[str, Value], indent: str = "  ") -> Iterator[str]:
     for name, value in values.items():
-        line = f"  {name}: {json.dumps(value)}"
+        line = f"{indent}{name}: {json.dumps(value)}"
         yield f"{line.ljust(COMMENT_COLUMN)}# {interval_text(fitted[name])}" if name in fitted else line
 
 

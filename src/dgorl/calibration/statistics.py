@@ -20,6 +20,9 @@ from dgorl.se2 import Array
 
 Mask = NDArray[np.bool_]
 
+Z_95 = 1.96
+"""Half the width of a 95 % interval, in standard deviations."""
+
 BLOCKS = 20
 FEWEST = 2 * BLOCKS
 """The smallest number of measurements or odometry intervals from which a setting is fitted."""

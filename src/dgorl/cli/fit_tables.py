@@ -55,14 +55,19 @@ def _show_settings(fit: Fit, console: Console) -> None:
 
 
 def _show_each(fits: Sequence[Fit], console: Console) -> None:
-    names = list(dict.fromkeys(name for fit in fits for name in fit.values))
+    names = list(
+        dict.fromkeys(name for fit in fits for name in (*fit.values, *(fit.others if fit.section == "devices" else ())))
+    )
     table = _table(
         f"{fits[0].section}, individual fits", "", "samples", *(n.replace("_scale", "\nscale") for n in names)
     )
     table.columns[0].min_width = max(len(fit.of) for fit in fits)
     for fit in fits[:ROWS]:
         known = [fit.values.get(name) for name in names]
-        cells = ["–" if value is None else f"{value_text(value)}\n{interval_text(value)}" for value in known]
+        cells = [
+            str(fit.others.get(name, "–")) if value is None else f"{value_text(value)}\n{interval_text(value)}"
+            for name, value in zip(names, known, strict=True)
+        ]
         table.add_row(plain_text(fit.of), str(fit.rows), *cells)
     console.print(table)
     if len(fits) > ROWS:

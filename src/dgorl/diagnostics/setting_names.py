@@ -16,7 +16,7 @@ AREA = "config"
 
 
 def check_setting_names(log: Log, configuration: Configuration) -> Iterator[Finding]:
-    """Warn of entries under ``odometry``, ``antennas`` and ``beacons`` whose names do not match the log.
+    """Warn of entries under ``odometry``, ``devices``, ``antennas`` and ``beacons`` whose names do not match the log.
 
     They are not errors, because one configuration may serve several logs. Journals are not checked, because they list
     only the robots whose data arrived.
@@ -25,6 +25,7 @@ def check_setting_names(log: Log, configuration: Configuration) -> Iterator[Find
         return
     sections = {
         "odometry": (configuration.odometry, log.robots, "robot"),
+        "devices": (configuration.devices, (*log.robots, *configuration.beacons), "robot or beacon"),
         "antennas": (configuration.antennas, (*log.robots, *configuration.beacons), "robot or beacon"),
     }
     for section, (entries, members, noun) in sections.items():

@@ -22,7 +22,7 @@ from dgorl.yaml_files import PlainYamlError, key_lines, plain_yaml, with_text_na
 FORMAT_VERSION = 1
 """The version of the log folder format. A team.yaml without the key ``version`` has version 1."""
 
-SECTIONS = ("antennas", "beacons", *dict.fromkeys(kind.section for kind in KINDS), "motion", "odometry")
+SECTIONS = ("antennas", "beacons", *dict.fromkeys(kind.section for kind in KINDS), "motion", "odometry", "devices")
 """The sections of the configuration that a log may contain."""
 KEYS = ("version", "robots", "epochs", "start", "start_stamp", *SECTIONS)
 

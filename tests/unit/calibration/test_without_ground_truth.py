@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import numpy as np
 import pytest
+import yaml
 
 from dgorl.calibration.learned import fit_estimated
 from dgorl.calibration.settings import settings, yaml_lines
-from dgorl.errors import LogError
+from dgorl.configuration import Configuration, merge
+from dgorl.errors import ConfigurationError, LogError
 from dgorl.logs.log import Log
-from dgorl.measurements import Range
+from dgorl.measurements import Odometry, Range
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
@@ -52,3 +55,37 @@ def test_an_uninformative_log_asks_for_ground_truth(log: Log) -> None:
     short = replace(log, measurements=log.measurements[:20], starts={})
     with pytest.raises(LogError, match="--truth FILE"):
         fit_estimated(short)
+
+
+def test_each_device_gets_its_own_settings_and_they_cancel_its_errors() -> None:
+    def distorted(m):
+        if isinstance(m, Odometry) and m.robot == "r2":
+            return replace(m, v=1.1 * m.v)
+        return replace(m, range=m.range + BIAS_M * ("r3" in (m.robot, m.peer))) if isinstance(m, Range) else m
+
+    scenario = Scenario(robots=4, steps=140, area=15, sensors=("range",), odometry_type="differential", seed=2)
+    clean = simulate(scenario)
+    log = replace(clean, measurements=tuple(map(distorted, clean.measurements)), truth={})
+    written = yaml.safe_load("\n".join(yaml_lines(fit_estimated(log), "the log")))
+    devices = written["devices"]
+    assert devices["r3"]["range_offset"] - devices["r1"]["range_offset"] == pytest.approx(-BIAS_M, abs=0.08)
+    assert devices["r2"]["linear_scale"] < 0.96 < devices["r1"]["linear_scale"]
+    assert set(written["odometry"].values()) == {"differential"}
+    assert written["ranging"]["sigma"] == pytest.approx(0.1, rel=0.15)
+
+    again = {
+        fit.of: fit.values for fit in fit_estimated(replace(log, configuration=written)) if fit.section == "motion"
+    }
+    np.testing.assert_allclose(
+        [again[robot]["speed_scale"].value for robot in log.robots if robot in again], 1.0, atol=0.02
+    )
+    assert "r2" in again
+
+
+@pytest.mark.parametrize(
+    ("entry", "words"),
+    [(0.1, "must be a mapping"), ({"offset": 0.1}, "range_offset"), ({"linear_scale": 0}, "positive")],
+)
+def test_a_wrong_device_entry_is_explained(entry: object, words: str) -> None:
+    with pytest.raises(ConfigurationError, match=words):
+        merge(Configuration(), {"devices": {"r1": entry}}, "lab.yaml")

@@ -36,7 +36,7 @@ class Options:
     """The options of ``dgorl calibrate``."""
 
     log: LogArgument
-    """A log, preferably with ground truth, or a .csv table with the columns distance (m) and rssi (dBm)."""
+    """A log, with or without ground truth, or a .csv table with the columns distance (m) and rssi (dBm)."""
     map: File = None
     """A map.yaml that assigns the topics and fields of a ROS bag. By default they are detected."""
     msgs: Folder = None

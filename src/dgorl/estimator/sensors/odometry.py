@@ -102,4 +102,5 @@ def motion_settings(configuration: Configuration, robot: str) -> Motion:
     supplied = supplied_names(configuration)
     typical = odometry_model(configuration, robot).motion
     chosen: dict[str, Any] = {name: value for name, value in typical.items() if f"motion.{name}" not in supplied}
+    chosen |= {name: value for name, value in configuration.devices.get(robot, {}).items() if name != "range_offset"}
     return replace(configuration.motion, **chosen)

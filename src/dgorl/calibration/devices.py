@@ -1,0 +1,100 @@
+"""The settings of each single robot and beacon, from the calibration of a smoothed log."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, get_args
+
+import numpy as np
+
+from dgorl.calibration.fit import Fit
+from dgorl.calibration.statistics import Z_95, Value, interval
+from dgorl.configuration import Configuration, OdometryType
+from dgorl.estimate import LearnedParameter, TeamCalibration
+from dgorl.estimator.sensors.models import Parameter, prior_covariance
+from dgorl.estimator.sensors.odometry import declared_type, motion_settings
+from dgorl.se2 import Array
+
+
+def fit_devices(calibration: TeamCalibration, configuration: Configuration, rows: Mapping[str, int]) -> Iterator[Fit]:
+    """Yield each device's entry under ``devices`` and its odometry type. ``rows`` counts each one's measurements.
+
+    A setting that the log does not determine keeps its configured value, if it has one.
+    """
+    offsets = _range_offsets(calibration, configuration)
+    for name in sorted(rows):
+        motion = motion_settings(configuration, name)
+        found = {
+            "linear_scale": weighted_mean(calibration, ("speed_scale",), motion.linear_scale, name),
+            "angular_scale": weighted_mean(calibration, ("turn_scale", "spot_turn_scale"), motion.angular_scale, name),
+            "range_offset": offsets.get(name),
+        }
+        values = {setting: value for setting, value in found.items() if value is not None}
+        others: dict[str, Any] = {k: v for k, v in configuration.devices.get(name, {}).items() if k not in values}
+        kind = _odometry_type(calibration, name, knows_turns="angular_scale" in values)
+        if name not in configuration.beacons and (kind := kind or declared_type(configuration, name)):
+            others["odometry"] = kind
+        if values or others:
+            yield Fit("devices", rows[name], values, others, of=name)
+
+
+def _odometry_type(calibration: TeamCalibration, robot: str, *, knows_turns: bool) -> str | None:
+    """Return the odometry type whose noise fits a robot, unless that type would also claim something unknown.
+
+    Behind a gyro, the turns of the wheels are unknown, and they are the main difference between the types. The
+    inertial types also promise that straight paths are reported as straight.
+    """
+    kind = calibration.odometry.get(robot)
+    curvatures = (p for p in calibration.parameters if p.name == "curvature" and p.robots == (robot,))
+    if kind in ("gyro_aided", "visual_inertial") and any(abs(p.value) > Z_95 * p.sigma for p in curvatures):
+        return None
+    return kind if knows_turns and kind in get_args(OdometryType) else None
+
+
+def _range_offsets(calibration: TeamCalibration, configuration: Configuration) -> dict[str, Value]:
+    """Split the range biases of the pairs among their devices, after taking out the part that all pairs share."""
+    rows = [k for k, each in enumerate(calibration.parameters) if each.name == "range_bias" and each.released]
+    names = sorted({name for k in rows for name in calibration.parameters[k].robots})
+    if len(names) < 3:
+        return {}
+    pairs = [calibration.parameters[k] for k in rows]
+    belongs = np.array([[name in pair.robots for name in names] for pair in pairs], dtype=float)
+    split = -np.linalg.pinv(belongs) @ (np.eye(len(rows)) - _weights(pairs))
+    found = {name: _combine(calibration, rows, weight, 1.0) for name, weight in zip(names, split, strict=True)}
+    configured = {name: configuration.devices.get(name, {}).get("range_offset", 0.0) for name in names}
+    return {name: shifted(value, configured[name]) for name, value in found.items() if value is not None}
+
+
+def shifted(value: Value, by: float) -> Value:
+    """Return a value and its interval with a constant added."""
+    return Value(value.value + by, value.low + by, value.high + by)
+
+
+def weighted_mean(
+    calibration: TeamCalibration, names: Sequence[str], times: float = 1.0, robot: str | None = None
+) -> Value | None:
+    """Return the inverse-variance weighted mean of the parameters with these names, multiplied by ``times``.
+
+    ``robot`` selects those of one robot. Returns None unless the log has at least halved the mean's prior σ.
+    """
+    rows = [k for k, p in enumerate(calibration.parameters) if p.name in names and robot in (None, *p.robots)]
+    if not any(calibration.parameters[k].released for k in rows):
+        return None
+    return _combine(calibration, rows, _weights([calibration.parameters[k] for k in rows]), times)
+
+
+def _weights(parameters: Sequence[LearnedParameter]) -> Array:
+    weight = np.array([each.sigma**-2 for each in parameters])
+    return np.asarray(weight / weight.sum())
+
+
+def _combine(calibration: TeamCalibration, rows: Sequence[int], weight: Array, times: float) -> Value | None:
+    """Return a weighted sum of parameters, multiplied by ``times``, unless the log has not halved its prior σ."""
+    if calibration.covariance is None:
+        return None
+    selected = [calibration.parameters[k] for k in rows]
+    prior = prior_covariance([Parameter(each.name, each.robots) for each in selected])
+    variance = float(weight @ calibration.covariance[np.ix_(rows, rows)] @ weight)
+    if not 0.0 < variance <= weight @ prior @ weight / 4:
+        return None
+    return interval(times * (weight @ [each.value for each in selected]), Z_95 * abs(times) * variance**0.5)
