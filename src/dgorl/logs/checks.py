@@ -59,10 +59,11 @@ def with_checked_sensors(
             kept.append(m)
     faults = [*log.faults, *(fault for robot, fusion in fusions.items() for fault in fusion.state.faults(robot))]
     settings = dict(log.configuration)
-    if mirrored := list(mirrored_bearings(kept, configuration.bearings, "only their left or right side is used")):
+    if mirrored := list(mirrored_bearings(kept, configuration.bearings, "only the side, left or right, is used")):
         declared = configuration.bearings.mirrored
         names = [*(declared if isinstance(declared, tuple) else ()), *(fault.robot for fault in mirrored)]
         settings["bearings"] = {**(settings.get("bearings") or {}), "mirrored": names}
-    changes = {"measurements": tuple(kept), "skipped": dict(skipped), "configuration": settings}
-    checked = replace(log, **changes, faults=(*faults, *mirrored)) if faults or mirrored or skipped else log  # type: ignore[arg-type]
+    checked = replace(
+        log, measurements=tuple(kept), skipped=dict(skipped), configuration=settings, faults=(*faults, *mirrored)
+    )
     return checked, {robot: own[0][1] for robot, own in scales.items() if len(own) == 1}

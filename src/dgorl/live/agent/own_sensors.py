@@ -50,7 +50,7 @@ class OwnSensors:
         if sealed.bundle.robot != self._robot or self._bearing_faults:
             return
         if now >= self._check_bearings_at:
-            self._check_bearings_at, action = inf, "they are used as they are, so the estimates may be wrong"
+            self._check_bearings_at, action = inf, "its bearings are used as they are, so estimates may be wrong"
             self._bearing_faults += mirrored_bearings(self._recent(self._robot), self._configuration.bearings, action)
         elif any(isinstance(m, Bearing) for m in sealed.bundle.readings):
             self._check_bearings_at = min(self._check_bearings_at, now + KEPT_S)

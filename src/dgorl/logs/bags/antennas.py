@@ -47,12 +47,12 @@ def with_antennas_from_tf(bag: Bag, bag_map: BagMap, trees: Mapping[str, Transfo
     templates = dict.fromkeys(frame.replace(name, "{}") for name, own in frames.items() for frame in own.values())
     robots = dict(bag_map.robots)
     for name, robot in bag_map.robots.items():
-        spelled, found = {plain_id(tag): tag for tag in robot.tags}, {}
+        spelled = {plain_id(tag): tag for tag in robot.tags}
         own = frames[name] or {next(iter(spelled), name): frame.replace("{}", name) for frame in templates}
-        for tag, frame in own.items():
-            is_foreign = any(part != name and part in bag_map.robots for part in frame.split("/"))
-            if not robot.antennas and not is_foreign and (place := antenna_in(trees[name], frame)) and any(place):
-                found[spelled.get(tag, tag)] = place
-                notes.append(f"The antenna of {name} is at {list(place)} m, from the frame {frame} in TF.")
-        robots[name] = replace(robot, tags={**robot.tags, **found})
+        others = bag_map.robots.keys() - {name}
+        places = {tag: antenna_in(trees[name], f) for tag, f in own.items() if others.isdisjoint(f.split("/"))}
+        found = {spelled.get(tag, tag): place for tag, place in places.items() if place is not None}
+        if robot.odometry and not robot.antennas and any(map(any, found.values())):
+            robots[name] = replace(robot, tags={**robot.tags, **found})
+            notes += (f"TF has an antenna of {name} at {list(place)} m." for place in found.values())
     return replace(bag_map, robots=robots)
