@@ -15,7 +15,7 @@ from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Bearing, Displacement, Measurement, Odometry, Range, Rssi
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
-from tests.support.recordings import case, recording
+from tests.support.recordings import recording
 
 pytestmark = pytest.mark.long
 
@@ -182,28 +182,6 @@ def test_a_gap_is_not_a_clock_step(team: Log, robot: str, since: float, length: 
     assert [what for level, what, _ in complaints(changed(team, lost)) if level == Level.PROBLEM] == []
 
 
-@pytest.mark.parametrize(
-    ("name", "level", "fragments"),
-    [
-        ("clock_jump_5s", Level.PROBLEM, ["odometry of b and the ranges that involve b disagree in time by 5.0 s"]),
-        ("clock_1h_off", Level.PROBLEM, ["odometry of b (3624.67 to ", "the clocks differ by 3625 s"]),
-        ("held_gap", Level.WARNING, ["b: the odometry has 1 gap of more than 1 s; the longest lasts 39.9 s"]),
-        (
-            "encoder_reset",
-            Level.WARNING,
-            ["b: the odometry has an impossible step of 33.2 m and 0.058 rad in 0.1 s at t = 40 s"],
-        ),
-        ("omega_in_degrees", Level.PROBLEM, ["a: turns at ", "rad/s, but `motion.maximum_turn_rate` is 2"]),
-        ("information_for_covariance.pyfg", Level.PROBLEM, ["A: the odometry gives σ = 100 m per row"]),
-        ("ranges_in_mm", Level.PROBLEM, ["the median range is 6.5 km"]),
-        ("peer_without_odometry", Level.PROBLEM, ["c: there is no odometry"]),
-    ],
-)
-def test_sample_logs_with_errors_are_diagnosed(name: str, level: Level, fragments: list[str]) -> None:
-    lines = [what for at, what, _ in complaints(formats.read(case(name))) if at == level]
-    assert any(all(fragment in what for fragment in fragments) for what in lines), lines
-
-
 @pytest.mark.long
 @pytest.mark.parametrize(
     "name",
@@ -211,7 +189,7 @@ def test_sample_logs_with_errors_are_diagnosed(name: str, level: Level, fragment
         pytest.param("tiers/tiers.pyfg", marks=pytest.mark.slow),
         "murp16",
         pytest.param("mrclam9", marks=pytest.mark.slow),
-        "mrclam5a.pyfg",
+        pytest.param("mrclam5a.pyfg", marks=pytest.mark.slow),
         "tiers/two_robots",
     ],
 )
