@@ -7,16 +7,24 @@ from typing import Any, get_args
 
 import numpy as np
 
+from dgorl import se2
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.statistics import Z_95, Value, interval
 from dgorl.configuration import Configuration, OdometryType
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.estimator.sensors.models import Parameter, prior_covariance
-from dgorl.estimator.sensors.odometry import declared_type, motion_settings
+from dgorl.estimator.sensors.odometry import ODOMETRY_MODELS, declared_type, motion_settings
+from dgorl.logs.log import Log
+from dgorl.measurements import Displacement
 from dgorl.se2 import Array
 
+SIDEWAYS_SHARE = 0.25
+"""Odometry that reports more of its path as lateral motion than noise can explain is omnidirectional."""
 
-def fit_devices(calibration: TeamCalibration, configuration: Configuration, rows: Mapping[str, int]) -> Iterator[Fit]:
+
+def fit_devices(
+    log: Log, calibration: TeamCalibration, configuration: Configuration, rows: Mapping[str, int]
+) -> Iterator[Fit]:
     """Yield each device's entry under ``devices`` and its odometry type. ``rows`` counts each one's measurements.
 
     A setting that the log does not determine keeps its configured value, if it has one.
@@ -31,24 +39,37 @@ def fit_devices(calibration: TeamCalibration, configuration: Configuration, rows
         }
         values = {setting: value for setting, value in found.items() if value is not None}
         others: dict[str, Any] = {k: v for k, v in configuration.devices.get(name, {}).items() if k not in values}
-        kind = _odometry_type(calibration, name, knows_turns="angular_scale" in values)
+        kind = _odometry_type(log, calibration, name, found["angular_scale"])
         if name not in configuration.beacons and (kind := kind or declared_type(configuration, name)):
             others["odometry"] = kind
         if values or others:
             yield Fit("devices", rows[name], values, others, of=name)
 
 
-def _odometry_type(calibration: TeamCalibration, robot: str, *, knows_turns: bool) -> str | None:
-    """Return the odometry type whose noise fits a robot, unless that type would also claim something unknown.
+def _odometry_type(log: Log, calibration: TeamCalibration, robot: str, angular_scale: Value | None) -> str | None:
+    """Return a robot's odometry type, or None if no type fits or the type would claim something unknown.
 
-    Behind a gyro, the turns of the wheels are unknown, and they are the main difference between the types. The
-    inertial types also promise that straight paths are reported as straight.
+    The noise tells wheels from inertial odometry. The types of wheels differ more clearly in how the robot moves.
     """
     kind = calibration.odometry.get(robot)
-    curvatures = (p for p in calibration.parameters if p.name == "curvature" and p.robots == (robot,))
-    if kind in ("gyro_aided", "visual_inertial") and any(abs(p.value) > Z_95 * p.sigma for p in curvatures):
+    if angular_scale is None or kind not in get_args(OdometryType):  # A gyro hides the turns of the wheels.
         return None
-    return kind if knows_turns and kind in get_args(OdometryType) else None
+    if kind in ("gyro_aided", "visual_inertial"):  # These types also promise that straight paths are reported as such.
+        curvatures = (p for p in calibration.parameters if p.name == "curvature" and p.robots == (robot,))
+        return None if any(abs(p.value) > Z_95 * p.sigma for p in curvatures) else kind
+    if _sideways_share(log, robot) > SIDEWAYS_SHARE:
+        return "omnidirectional"
+    skids = (
+        angular_scale.value**2 < ODOMETRY_MODELS["skid_steer"].motion["angular_scale"]
+    )  # It is nearer to that than to 1.
+    return "skid_steer" if skids else kind
+
+
+def _sideways_share(log: Log, robot: str) -> float:
+    """Return the share of a robot's path that its odometry reports as lateral motion."""
+    steps = [(m.dx, m.dy, m.dtheta) for m in log.measurements if isinstance(m, Displacement) and m.robot == robot]
+    twists = np.abs(se2.log(np.reshape(steps, (-1, 3))))
+    return float(twists[:, 1].sum() / max(np.hypot(twists[:, 0], twists[:, 1]).sum(), 1e-9))
 
 
 def _range_offsets(calibration: TeamCalibration, configuration: Configuration) -> dict[str, Value]:

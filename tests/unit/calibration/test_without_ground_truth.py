@@ -89,3 +89,12 @@ def test_each_device_gets_its_own_settings_and_they_cancel_its_errors() -> None:
 def test_a_wrong_device_entry_is_explained(entry: object, words: str) -> None:
     with pytest.raises(ConfigurationError, match=words):
         merge(Configuration(), {"devices": {"r1": entry}}, "lab.yaml")
+
+
+def test_wheels_that_report_far_too_much_turning_are_skid_steering() -> None:
+    scenario = Scenario(
+        robots=3, steps=160, area=20, speed=0.7, route="warehouse", sensors=("range",), odometry_type="skid_steer"
+    )
+    written = settings(fit_estimated(replace(simulate(scenario), truth={})))
+    assert set(written["odometry"].values()) == {"skid_steer"}
+    assert all(0.4 < device["angular_scale"] < 0.8 for device in written["devices"].values())
