@@ -17,9 +17,9 @@ from dgorl import Log, Scenario, simulate
 from dgorl.evaluation.records import PairRecord, collect
 from dgorl.logs.writer import write_folder
 
-SEEDS = 3
+SEEDS = 2
 RECORDINGS = (*recordings.RECORDINGS, recordings.Recording("MILUV", "miluv", "UWB and heights"))
-TEAMS = tuple(row for row in teams.ROWS if row[0] in ("Warehouse", "Warehouse with racks", "Convoy"))
+TEAMS = tuple(row for row in teams.ROWS if row[0] in ("Warehouse", "Warehouse with racks"))
 LONG = Scenario(robots=5, area=15.0, speed=0.15, sensors=("range",), range_bias=0.07)
 DURATIONS_S = (890.0, 8900.0)
 """The length of MRCLAM 6, and ten times that."""

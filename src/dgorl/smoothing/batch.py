@@ -30,10 +30,14 @@ from dgorl.times import CHECKPOINT_INTERVAL
 
 
 class Priors(NamedTuple):
-    """What the calibration is expected to be: the settings without overruled odometry types, and their provenance."""
+    """What the calibration is expected to be: the settings without overruled odometry types, and their provenance.
+
+    ``sensors`` holds the calibration and the noise levels of the replay.
+    """
 
     configuration: Configuration
     provenance: Provenance
+    sensors: Sensors
 
 
 @dataclass(frozen=True)
@@ -80,7 +84,7 @@ def optimize_batch(
         calibration = _calibrate(solutions, priors) or sensors.calibration
         if configuration.calibration is True:
             found = [e for each in solutions for e in collect_evidence(configuration, each.fit, each.graph.is_trusted)]
-            levels = estimate_levels(configuration, found, sensors)
+            levels = estimate_levels(configuration, found, sensors, priors.sensors)
         is_final = _largest_change(sensors, calibration, levels) < SMOOTHING.converged_sigmas
         sensors = with_levels(sensors, calibration, levels)
     return Batch(solutions, sensors, levels)

@@ -201,13 +201,14 @@ def _residuals(configuration: Configuration, fit: Fit, is_trusted: Mask) -> Iter
 
 
 def estimate_levels(
-    configuration: Configuration, evidence: Iterable[Evidence], sensors: Sensors
+    configuration: Configuration, evidence: Iterable[Evidence], sensors: Sensors, replay: Sensors
 ) -> dict[Source, Level]:
     """Return the noise level of each source, given the ``sensors`` with which the evidence was collected.
 
     A robot's odometry level is drawn toward that of the team. All pairs share the level of a kind of measurement,
     because errors of only a few pairs are NLOS or faults. It is drawn toward their scatter, which is its lower limit.
-    A noise that the user supplied is only ever raised.
+    A noise that the user supplied is only ever raised. Poses can absorb slow errors of measurements
+    completely, so these never count as more accurate than in the ``replay``, which had to predict them.
     """
     sums: defaultdict[Source, Array] = defaultdict(lambda: np.zeros(2))
     whites: dict[str, float] = {}
@@ -218,15 +219,17 @@ def estimate_levels(
     found, prior = {}, SMOOTHING.noise_prior_dof
     for source in sorted(source for source in sums if len(source) > 1):
         (squares, freedom), (team_squares, team_freedom) = sums[source].tolist(), sums[source[:1]].tolist()
+        floor = SMOOTHING.least_variance_factor
         if source[0] in _ODOMETRY:
             usual = (team_squares + 1.0) / (team_freedom + 1.0)
         else:
             squares, freedom, usual = team_squares, team_freedom, whites[source[0]]
-        least = max(_least_level(configuration, source[0]), whites[source[0]], SMOOTHING.least_variance_factor)
+            floor = min(current_level(replay, source), 1.0)
+        least = max(_least_level(configuration, source[0]), whites[source[0]], floor)
         found[source] = Level(
             max((squares + prior * usual) / (freedom + prior), least),
             freedom + prior,
-            max(whites[source[0]], SMOOTHING.least_variance_factor),
+            max(whites[source[0]], floor * SMOOTHING.least_scatter_share),
         )
     return found
 

@@ -182,8 +182,10 @@ class Smoother:
     def _optimize(self, store: MeasurementStore) -> tuple[Batch, list[list[list[Rival]]]]:
         """Return the best solution that is found, and the rivals of each of its groups."""
         configuration, checkpoint = self._configuration, self._causal.calibrated
-        priors = Priors(without_overruled_types(configuration, checkpoint), find_provenance(store, checkpoint.stamp)[0])
         known = checkpoint.sensors(configuration)
+        priors = Priors(
+            without_overruled_types(configuration, checkpoint), find_provenance(store, checkpoint.stamp)[0], known
+        )
         # A replay can mistake unrecognized NLOS for noise, and so wide a kernel would never recognize it.
         noise = {source: min(level, 1.0) if source[0] == "range" else level for source, level in known.noise.items()}
         sensors = Sensors(known.calibration, noise, known.correlated_share, odometry_factors=known.odometry_factors)

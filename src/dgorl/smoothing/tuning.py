@@ -51,6 +51,8 @@ class SmoothingTuning:
     """The limit (4σ) on a block's squared sum of odometry residuals, so that a fault does not count as noise."""
     max_measurement_square: float = 4.0
     """The same limit (2σ) for measurements. A wider kernel would admit more of their outliers, and so widen again."""
+    least_scatter_share: float = 0.25
+    """The scatter of single ranges has at least this share of the replay's variance, so that noise is not NLOS."""
     least_variance_factor: float = 1e-3
     """The lower limit of a noise level. Exact simulated data would otherwise make the graph singular."""
 
