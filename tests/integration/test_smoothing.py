@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import cache
+from pathlib import Path
 
 import numpy as np
 import pytest
 
 import dgorl
-from dgorl import Displacement, Log, Odometry, Range, Scenario, Smoothed, Status, simulate
+from dgorl import Displacement, Log, Odometry, Range, RelativePose, Scenario, Smoothed, Status, simulate
 from dgorl.evaluation.metrics import figures
 from dgorl.evaluation.records import collect
 from dgorl.evaluation.smoothed import summarize_smoothing
@@ -142,6 +143,39 @@ def test_a_team_that_is_never_located_keeps_its_live_estimates():
     assert (smoothed.frame, smoothed.trajectories) == (None, {})
     assert [tick.estimates["r1"].peers for tick in smoothed] == [tick.estimates["r1"].peers for tick in smoothed.live]
     assert list(smoothed)[-1].estimates["r1"]["r2"].status is Status.AMBIGUOUS
+
+
+def test_a_stretch_that_fits_on_both_sides_of_a_close_pass_is_ambiguous():
+    """r2 passes 1 m beside the parked r1, skids sideways by an unknown distance at 24 s, and is seen from 60 s on."""
+    random, tight, measurements = np.random.default_rng(0), (1e-5, 0.0, 0.0, 1e-5, 0.0, 1e-7), []
+    for end in np.arange(1, 151) / 2:
+        x, skid = 0.25 * end - 3.0, (1e-5, 0.0, 0.0, 9.0, 0.0, 1e-7) if end == 24.0 else tight
+        measurements.append(Displacement("r1", end - 0.5, end, 0.0, 0.0, 0.0, tight))
+        measurements.append(Displacement("r2", end - 0.5, end, 0.125, 0.0, 0.0, skid))
+        if end < 23.0:
+            measurements.append(Range("r1", "r2", end, np.hypot(x, 1.0) + random.normal(0.0, 0.05), 0.05))
+        if end >= 60.0:
+            measurements.append(RelativePose("r1", "r2", end, x, 1.0, 0.0, (1e-3, 0.0, 0.0, 1e-3, 0.0, 1e-5)))
+    smoothed = dgorl.smooth(Log(Path("pass"), ("r1", "r2"), tuple(measurements)), {"calibration": False})
+    peers = {tick.stamp: tick.estimates["r1"]["r2"] for tick in smoothed}
+    assert peers[10.0].status is Status.AMBIGUOUS
+    assert sorted(each.pose[1] for each in peers[10.0].hypotheses) == pytest.approx([-1.0, 1.0], abs=0.15)
+    assert peers[30.0].status is Status.TRACKED
+
+
+def test_a_log_with_a_long_pause_is_smoothed_on_both_sides():
+    log = simulate(replace(TEAM, steps=60))
+
+    def later(m):
+        return (
+            replace(m, stamp=m.stamp + 1e4)
+            if isinstance(m, Range)
+            else replace(m, start=m.start + 1e4, end=m.end + 1e4)
+        )
+
+    smoothed = dgorl.smooth(replace(log, measurements=(*log.measurements, *map(later, log.measurements))))
+    poses = {tick.stamp: tick.estimates["r1"]["r2"].pose for tick in smoothed}
+    np.testing.assert_allclose(poses[10_002.0], poses[2.0], atol=0.1)
 
 
 def test_neighborhoods_are_refused_with_a_remedy():

@@ -19,6 +19,7 @@ from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
 from dgorl.estimator.output.prediction import relative_velocity
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import classify
+from dgorl.estimator.output.team_now import link_states
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.kinds import BY_NAME
 from dgorl.se2 import Array
@@ -138,7 +139,9 @@ class GroupEstimates:
         stamps, discarded = self._discarded
         left_out = sorted(left_out + discarded[slice(*np.searchsorted(stamps, [since, stamp], "right"))])
         poses = {ego: np.zeros(3)} | {name: peer.pose for name, peer in peers.items() if peer.pose is not None}
-        return graph_of(poses, readings, adjacency, left_out)
+        edges = tuple({(edge.a, edge.b, edge.kind): edge for edge in readings}.values())
+        links = link_states(readings, left_out)
+        return OptimizedGraph(dict(sorted(poses.items())), edges, adjacency, tuple(readings), links, tuple(left_out))
 
     @cached_property
     def _rows(self) -> list[_Rows]:
@@ -171,23 +174,3 @@ def _pose_in(rival: Rival, piece: Piece, samples: Samples, keyframe: int, k: int
     if sequence is None or not sequence.first <= keyframe <= sequence.last:
         return None
     return se2.compose(sequence.at(keyframe), samples.offsets[k])
-
-
-def graph_of(
-    poses: Mapping[str, Array],
-    readings: Sequence[Edge],
-    adjacency: Array,
-    left_out: Sequence[tuple[float, str, str, LinkState]],
-) -> OptimizedGraph:
-    """Return an optimized graph with these measurements, and the newest edge and the state of each link."""
-    newest = {(edge.a, edge.b, edge.kind): edge for edge in readings}
-    clear = [(edge.stamp, edge.a, edge.b, LinkState.LINE_OF_SIGHT) for edge in readings if edge.kind == "range"]
-    links = {(min(a, b), max(a, b)): state for _, a, b, state in sorted([*clear, *left_out])}
-    return OptimizedGraph(
-        dict(sorted(poses.items())),
-        tuple(newest.values()),
-        adjacency,
-        tuple(readings),
-        dict(sorted(links.items())),
-        tuple(left_out),
-    )

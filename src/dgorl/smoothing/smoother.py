@@ -45,7 +45,7 @@ class Smoothed:
 
     Attributes:
         trajectories: For each robot, rows (T, 4) of t, x, y and heading, in one common frame. Times at which a robot is
-            faulty or its relation to the others is unknown are left out.
+            faulty or was never located are left out. An ambiguous stretch holds the most probable solution.
         dead_reckoning: The same rows according to the configured odometry alone, from the first smoothed pose on.
         beacons: The position (2,) of each beacon in that frame.
         frame: ``world`` if known poses or beacons define the frame, or else the robot whose first pose is the origin.

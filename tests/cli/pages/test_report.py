@@ -9,6 +9,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dgorl import Scenario, simulate
+from dgorl.cli.main import main
+from dgorl.logs.writer import write_folder
 from tests.cli.pages.browser import DESKTOP, PHONE, opened
 from tests.support.commandline import Dgorl
 
@@ -143,3 +146,16 @@ def test_the_terms_of_the_paper_have_tooltips(page: Page) -> None:
 
 def test_the_report_can_be_printed(page: Page) -> None:
     assert page.pdf().startswith(b"%PDF")
+
+
+def test_a_smoothed_run_shows_its_trajectories_beside_the_other_methods(browser: Browser, tmp_path: Path) -> None:
+    write_folder(simulate(Scenario(robots=3, area=10.0, steps=40, sensors=("range",))), tmp_path / "log")
+    assert main(["run", str(tmp_path / "log"), "--smooth", "--initial", "known", "-o", str(tmp_path / "out")]) == 0
+    with opened(browser, (tmp_path / "out/report.html").as_uri(), DESKTOP, "light") as page:
+        ready(page)
+        assert page.locator("#trajectories figcaption").all_inner_texts() == [
+            "Dead reckoning",
+            "Live estimate",
+            "Smoothed",
+        ]
+        assert page.locator("#trajectories path").count() == 3 * 3 * 2

@@ -97,7 +97,7 @@ def linearize_parameters(
     the keyframe ``boundary`` will be marginalized. Large groups of robots have no parameters, because the number of
     parameters grows with the square of the robots.
     """
-    if not store.configuration.calibration or len(window.layout) > GRAPH.max_joint_segments:
+    if not store.configuration.calibration or len({key.robot for key in window.layout}) > GRAPH.max_joint_segments:
         return None
     index: dict[Parameter, int] = {}
     for prior in priors:

@@ -178,7 +178,7 @@ def optimized_graph(
     newest = {(edge.a, edge.b, edge.kind): edge for edge in recent}
     edges = tuple(newest.values())
     left_out = _left_out_ranges(state)
-    links = _link_states(recent, left_out)
+    links = link_states(recent, left_out)
     return OptimizedGraph(dict(sorted(poses.items())), edges, adjacency, tuple(recent), links, left_out)
 
 
@@ -191,7 +191,7 @@ def _left_out_ranges(state: TeamState) -> tuple[tuple[float, str, str, LinkState
     )
 
 
-def _link_states(
+def link_states(
     used: Sequence[Edge], left_out: Sequence[tuple[float, str, str, LinkState]]
 ) -> dict[tuple[str, str], LinkState]:
     """Return for each pair of robots whether its newest range was line-of-sight, NLOS or stale."""

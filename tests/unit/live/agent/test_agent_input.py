@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import dgorl
@@ -152,3 +153,15 @@ def test_predictions_use_the_odometry_that_arrives_between_updates(bench: Bench,
     bench.feed("r1", type="moved", stamp=now)
     bench.feed("r1", type="odometry", start=now, end=now + 0.1, v=0.0, omega=0.0)
     assert first.latest.predict(now + 0.1).peers["r2"].pose is None
+
+
+def test_a_journal_can_be_smoothed(bench: Bench) -> None:
+    team = bench.team("robots: [r1, r2]")
+    first, _ = bench.start("r1", team), bench.start("r2", team)
+    for _ in range(12):
+        bench.run(1.0)
+        first.take(dgorl.RelativePose("r1", "r2", bench.now("r1"), 0.0, 4.0, np.pi, (0.01, 0.0, 0.0, 0.01, 0.0, 0.01)))
+    bench.agents.pop("r1").close()
+    smoothed = dgorl.smooth(dgorl.open(bench.folder / "r1.journal"))
+    assert smoothed.frame == "r1"
+    assert smoothed.trajectories["r2"][0, 1:3] == pytest.approx([0.0, 4.0], abs=0.15)  # They share one circle.
