@@ -234,10 +234,11 @@ class TeamCalibration:
 
     Scales are true divided by reported: ``range_scale``, ``speed_scale``, ``turn_scale`` while driving,
     ``spot_turn_scale`` on the spot, and ``gyro_scale``. Biases are reported minus true: ``range_bias`` (m),
-    ``curvature`` (rad/m), ``yaw_rate_bias`` and ``gyro_bias`` (rad/s), ``bearing_offset`` (rad) and ``rssi_offset``
-    (dB). ``turn_asymmetry`` is the fraction by which left turns are larger than right turns. ``lag`` (s) is the delay
-    of the actual motion. ``lever_arm`` and ``lever_arm_left`` (m) are the sensors' forward and leftward offsets from
-    the robot's center. ``rssi_at_1m`` (dBm) and ``path_loss_exponent`` are absolute values.
+    ``curvature`` (rad/m), ``yaw_rate_bias``, ``gyro_bias`` and, before the first standstill, ``gyro_start_bias``
+    (rad/s), ``bearing_offset`` (rad) and ``rssi_offset`` (dB). ``turn_asymmetry`` is the fraction by which left turns
+    are larger than right turns. ``lag`` (s) is the delay of the actual motion, and ``range_delay`` (s) is that of the
+    ranges. ``lever_arm`` and ``lever_arm_left`` (m) are the sensors' forward and leftward offsets from the robot's
+    center. ``rssi_at_1m`` (dBm) and ``path_loss_exponent`` are absolute values.
 
     ``noise`` holds, for each source, the true standard deviation divided by the assumed one. ``covariance`` (p, p) is
     that of the parameters, and is None in a live robot's report. ``odometry`` names the odometry type that fits each

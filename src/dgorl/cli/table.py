@@ -12,7 +12,12 @@ from rich.text import Text
 
 from dgorl.cli.terminal import plain_text, print_line
 from dgorl.evaluation.links import describe_outlier_links
-from dgorl.evaluation.sensors import describe_unexpected_noise, describe_wrong_settings
+from dgorl.evaluation.sensors import (
+    describe_late_ranges,
+    describe_odometry,
+    describe_unexpected_noise,
+    describe_wrong_settings,
+)
 
 LOCATED = ("position", "tracked")
 MAX_ROWS = 12
@@ -53,6 +58,8 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         count = "1 pause" if len(pauses) == 1 else f"{len(pauses)} pauses"
         print_line(console, f"Skipped {count} without measurements ({total_s:,.0f} s in total).")
     calibration = summary.get("calibration", ())
+    for line in (*describe_odometry(summary.get("odometry", {})), *describe_late_ranges(calibration)):
+        print_line(console, line)
     for what, advice in describe_unexpected_noise(calibration):
         print_line(console, as_sentences(what, advice))
     for line in describe_outlier_links(summary.get("links", ())):

@@ -36,7 +36,7 @@ def advance(previous: Checkpoint, store: MeasurementStore, ego: str | None = Non
         formation = form_graph(store, low, g)
     tracked = track(previous, store)  # stage 3 for the merged components
     with stage(EXPANSION):  # stages 2 and 3 for the robots that are not merged yet
-        expanded = locate(tracked.store, tracked.components, tracked.hypothesis_sets, tracked.health, g)
+        expanded = locate(tracked.store, tracked.components, tracked.hypothesis_sets, tracked.health, formation)
 
     merged = tuple(component for component in expanded.components if len(component.sequences) > 1)
     health = tracked.health.after_search(expanded.hypothesis_sets, {key for c in merged for key in c.segments}, g)

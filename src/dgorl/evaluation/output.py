@@ -79,6 +79,7 @@ def write(
         **about,
         **summarize(records),
         "calibration": as_rows(records.calibrations[-1]) if records.calibrations else [],
+        "odometry": dict(records.calibrations[-1].odometry) if records.calibrations else {},
         "links": link_rows,
         **_distribution(records, configuration),
         "process": {"cpu_s": time.process_time(), "peak_rss_mb": peak_rss_mb()},

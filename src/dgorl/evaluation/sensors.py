@@ -18,6 +18,8 @@ HIGH_NOISE_ADVICE = (
     "matching settings"
 )
 PLURALS = {"position": "odometry positions", "heading": "odometry headings", "rssi": "RSSI measurements"}
+MAX_UNREPORTED_DELAY_S = 0.25
+"""The user is told if ranges lag the odometry by more than this, which is more than a driver's usual latency."""
 NOISE = "_noise"
 """The suffix of the calibration parameters that scale a sensor's configured standard deviation."""
 
@@ -37,13 +39,13 @@ class Setting(NamedTuple):
 
 
 SETTINGS: Mapping[str, Setting] = {
-    "range_bias": Setting("ranging", "offset", 0.9, " m", sub),
+    "range_bias": Setting("ranging", "offset", 0.4, " m", sub),
     "rssi_at_1m": Setting("radio", "rssi_at_1m_dbm", 18.0, " dBm", lambda _, learned: learned),
     "speed_scale": Setting("motion", "linear_scale", 0.25, "", mul),
     "turn_scale": Setting("motion", "angular_scale", 0.25, "", mul),
     "bearing_offset": Setting("bearings", "offset", 0.4, " rad", sub),
 }
-"""The setting that each calibration parameter corrects. Most thresholds are 3σ of the parameter's prior.
+"""The setting that each calibration parameter corrects. The thresholds are 1.5σ to 5σ of the parameter's prior.
 
 Online calibration corrects larger errors slowly or only in part.
 """
@@ -115,3 +117,31 @@ def describe_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Ma
                 f"{name} is about {suggested:.2g}{setting.unit}, not {configured:g}; set it in the configuration"
             )
     return found
+
+
+def describe_late_ranges(rows: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Return sentences on ranges that clearly lag the odometry, if they do. ``rows`` come from :func:`as_rows`.
+
+    Late ranges and early odometry have nearly the same effect, so only the sum of the two delays is known well.
+    """
+    values: dict[str, list[float]] = {}
+    for row in rows:
+        values.setdefault(row["parameter"], []).append(row["value"])
+    delay = sum(median(values.get(name, [0.0])) for name in ("range_delay", "lag"))
+    if "range_delay" not in values or delay <= MAX_UNREPORTED_DELAY_S:
+        return []
+    return [
+        f"The ranges lag the odometry by {delay:.1f} s or more. If the radio's library smooths them, turn its filter "
+        "off. If the odometry is a velocity command, set motion.lag."
+    ]
+
+
+def describe_odometry(types: Mapping[str, str]) -> list[str]:
+    """Return a sentence that names the odometry type that fits each robot's data best, if any is known."""
+    robots: dict[str, list[str]] = {}
+    for robot, name in sorted(types.items()):
+        robots.setdefault(name, []).append(robot)
+    if len(robots) == 1 and len(types) > 2:
+        robots = {name: [f"all {len(types)} robots"] for name in robots}
+    listed = "; ".join(f"{name} for {', '.join(members)}" for name, members in robots.items())
+    return [f"The odometry noise that fits best is {listed}."] if robots else []

@@ -34,6 +34,7 @@ from math import inf
 from typing import NamedTuple
 
 from dgorl.errors import Undetermined
+from dgorl.estimate import TeamFormation
 from dgorl.estimator.expansion.beam import expand
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.merge import Agreement, merge_accepted
@@ -85,10 +86,10 @@ def expand_linked(
     previous: Sequence[HypothesisSet],
     components: Sequence[Component],
     valid_from: Mapping[SegmentKey, float],
-    g: float,
+    formation: TeamFormation,
     held: frozenset[SegmentKey] = frozenset(),
 ) -> Expanded:
-    """Merge the groups of robots whose relative poses are confirmed at time ``g``, and keep hypotheses about the rest.
+    """Merge the components whose relative poses are confirmed at the time of ``formation``, and keep other hypotheses.
 
     ``previous`` holds the hypotheses of 5 s earlier. All times are in seconds.
 
@@ -98,7 +99,7 @@ def expand_linked(
     if len(components) < 2:
         return Expanded(list(components), [], store)
     members = {key: k for k, component in enumerate(components) for key in component.segments}
-    step = Step(store, {t.key: t for t in store.segments if t.key in members}, g, valid_from)
+    step = Step(store, {t.key: t for t in store.segments if t.key in members}, formation.stamp, valid_from, formation)
     with stage(FORMATION):
         sets = list(_find_sets(step, previous, components, members))
     found: list[tuple[_Set, Agreement]] = []

@@ -1,7 +1,7 @@
 """Hypothesis sets of robots that have not moved yet.
 
 Distances between stationary robots say nothing about the direction in which each one sees the others. A search cannot
-find more than it found before, so it is skipped until a robot moves.
+find more than it found before, so it is skipped until the ERPMG of stage 1 has an edge between two of them.
 """
 
 from __future__ import annotations
@@ -17,7 +17,6 @@ from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.expansion.hypothesis_graph import hypothesis_graph_of
 from dgorl.estimator.expansion.propagation import propagate_hypotheses
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.formation.stationary import is_stationary
 from dgorl.estimator.graph.component import Component, Group, Step, with_links
 from dgorl.estimator.graph.marginalization import split_poses
 from dgorl.estimator.graph.tuning import GRAPH
@@ -37,7 +36,8 @@ def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Grou
     keys = [key for group in groups for key in group]
     if len(keys) != len(groups) or any(key.beacon for key in keys):
         return None
-    if not all(is_stationary(step.segments[key], step.g - SEARCH.idle_window_s, step.g) for key in keys):
+    robots = {key.robot for key in keys}
+    if step.formation is None or any(edge.kept and {edge.a, edge.b} <= robots for edge in step.formation.edges):
         return None
     base = max(before.base, floor((step.g - SEARCH.idle_window_s) * KEYFRAMES_PER_SECOND))
     (best,) = propagate_hypotheses(step, [before.hypotheses[0].component], groups, base)

@@ -15,9 +15,8 @@ poses observable. It turns the measurements of one sliding window into a ``TeamF
    formula, and ``observability`` builds the matrix itself. The team is observable if the rank is d (n − 1), which means
    that the ERPMG is connected. The paper's 4 (n − 1) is the same rule for robots in three dimensions.
 
-The result is stored in the checkpoint and reported as ``estimate.formation``. No pose estimate depends on it. The
-number of measurements decides which components are expanded together (``contacts.linked_sets``), and a peer's
-covariance decides its status.
+Stage 2 expands together the components that the measurement graph connects (``contacts.linked_sets``), and searches
+only while the ERPMG has an edge between them (``expansion.idle``). The result is reported as ``estimate.formation``.
 """
 
 from __future__ import annotations

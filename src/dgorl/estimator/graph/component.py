@@ -13,6 +13,7 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import _core, se2
+from dgorl.estimate import TeamFormation
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.sensors.models import Parameter, ParameterEvidence, with_gyro_turn
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey, odometry
@@ -26,15 +27,17 @@ from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, window_start
 
 @dataclass(frozen=True)
 class Step:
-    """The inputs of one checkpoint (the full optimization every 5 s): measurements, trajectories and the time ``g``.
+    """The inputs of one checkpoint: measurements, trajectories and the time ``g``.
 
     For each trajectory segment that must be relocalized, ``valid_from`` gives the time from which its data is used.
+    ``formation`` is the result of stage 1, which only the search needs.
     """
 
     store: MeasurementStore
     segments: Mapping[SegmentKey, Segment]
     g: float
     valid_from: Mapping[SegmentKey, float] = field(default_factory=dict)
+    formation: TeamFormation | None = None
 
     @property
     def low(self) -> float:

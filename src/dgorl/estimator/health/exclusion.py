@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from dgorl.estimate import TeamFormation
 from dgorl.estimator.expansion.expansion import Expanded, expand_linked
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.graph.component import Component
@@ -16,9 +17,9 @@ def locate(
     components: Sequence[Component],
     before: Sequence[HypothesisSet],
     health: Health,
-    now: float,
+    formation: TeamFormation,
 ) -> Expanded:
-    """Search for the relative poses of components at ``now`` seconds, and merge those that are confirmed.
+    """Search for the relative poses of components at the time of ``formation``, and merge those that are confirmed.
 
     ``before`` holds the hypothesis sets of the previous checkpoint. Excluded robots are searched for only if no trusted
     robot is ambiguous, so that they influence nobody.
@@ -26,11 +27,11 @@ def locate(
     excluded, valid_from = health.in_state(HealthState.EXCLUDED).keys(), health.valid_from
     trusted = [each for each in components if excluded.isdisjoint(each.segments)]
     known = [each for each in before if excluded.isdisjoint(each.segments)]
-    found = expand_linked(store, known, trusted, valid_from, now, health.on_probation(now))
+    found = expand_linked(store, known, trusted, valid_from, formation, health.on_probation(formation.stamp))
     everyone = [*found.components, *(each for each in components if not excluded.isdisjoint(each.segments))]
     if len(everyone) == len(found.components) or found.hypothesis_sets:
         return found._replace(components=everyone)
     known = [each for each in before if not excluded.isdisjoint(each.segments)]
     return expand_linked(
-        found.store, known, everyone, valid_from, now, frozenset(key for c in everyone for key in c.segments)
+        found.store, known, everyone, valid_from, formation, frozenset(key for c in everyone for key in c.segments)
     )

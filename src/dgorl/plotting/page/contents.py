@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormation
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.records import PairRecord, Records, truth_at
+from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_odometry
 from dgorl.measurements import WORLD
 from dgorl.plotting.frames import team_view
 from dgorl.plotting.sensors import panel_labels, parameter_series
@@ -243,8 +244,11 @@ def _encode_calibration(records: Records, start: float) -> dict[str, Any]:
         title, unit, nominal = panel_labels(name)
         shown = {", ".join(owners) or "team": _columns(table) for owners, table in sorted(series.items())[:MAX_SERIES]}
         parameters[name] = {"title": title, "unit": unit, "nominal": nominal, "series": shown}
+    last = records.calibrations[-1:]
+    notes = [note for c in last for note in (*describe_odometry(c.odometry), *describe_late_ranges(as_rows(c)))]
     return {
         "t": [round(calibration.stamp - start, 3) for calibration in records.calibrations],
         "parameters": parameters,
+        "notes": sanitize(notes),
         "palette": [[color, on_dark(color)] for color in ROBOTS],
     }

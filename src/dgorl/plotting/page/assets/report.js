@@ -97,6 +97,7 @@ class Report {
     $("contacts-section").hidden = !checkpoints.length;
     $("links-section").hidden = !this.linkStates.length;
     $("calibration-section").hidden = !this.parameters.length;
+    $("calibration-notes").textContent = this.data.calibration.notes.join(" ");
   }
 
   connectControls() {
