@@ -92,8 +92,11 @@ void LinkTest::follow_level(const Innovation& v) {
     if (samples < kLeastSamples) last_step += gain * step;
   }
   if (v.is_burst) onset = 1.0;
-  if (++samples == kLeastSamples && last_step < -kJumpSigmas && v.nlos_share > 0.0)
+  if (++samples == kLeastSamples && last_step < -kJumpSigmas && v.nlos_share > 0.0) {
     blocked_from = began_before, blocked_until = began;
+    // If the level is now far below the prediction, that has absorbed an excess of unknown age.
+    if (level < last_step / 2.0) blocked_from = -INFINITY;
+  }
 }
 
 void LinkTest::judge(const Innovation& v, double dt) {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from math import inf, nextafter
 from typing import NamedTuple
 
@@ -15,15 +16,21 @@ from dgorl.estimator.expansion.coarse_graph import smooth
 from dgorl.estimator.expansion.flips import resolve_flips, resolve_nearest_flip
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Component, Link, Step, find_links, single_component
+from dgorl.estimator.graph.component import Component, Link, Step, find_links, single_component, with_links
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import excerpt, optimize_and_marginalize
+from dgorl.estimator.graph.stretches import leave_out_blocked_since_start
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.health.state import Health, HealthState
 from dgorl.estimator.sensors.models import Source
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.tracking_filter import FilterMemory, TrackingFilter, combine_memories, find_blocked_in_hindsight
+from dgorl.estimator.tracking_filter import (
+    FilterMemory,
+    TrackingFilter,
+    combine_memories,
+    find_blocked_in_hindsight,
+)
 from dgorl.times import CHECKPOINT_INTERVAL, window_start
 
 
@@ -112,6 +119,10 @@ class _Tracker:
     def add(self, component: Component) -> None:
         """Optimize a component that odometry has extended. If a pose is undetermined, split it into single robots."""
         try:
+            if component.has_world and not component.priors:
+                step = self.step
+                judged = leave_out_blocked_since_start(step.store, with_links(step, component), step.low, step.g)
+                self.step = replace(step, store=judged)
             resolved = self._resolve_flips(component)
             if resolved is not None and len(resolved.sequences) > 1:
                 self._optimize(resolved)

@@ -61,9 +61,13 @@ class Filtered:
 
     @property
     def widening(self) -> float:
-        """The factor by which the innovations certainly exceed their predicted variance, and at least 1."""
+        """The factor by which the innovations exceed their predicted variance, or 1 if that may be chance.
+
+        It rises continuously from the limit of chance to the maximum likelihood estimate.
+        """
         misfit, freedom = max(self.memory.misfits.values())
-        return max(misfit / (freedom + HEALTH.widening_sigmas * sqrt(2 * freedom) + HEALTH.widening_sigmas**2), 1.0)
+        excess = misfit / (freedom + HEALTH.widening_sigmas * sqrt(2 * freedom) + HEALTH.widening_sigmas**2)
+        return min(excess**2, misfit / freedom) if excess > 1.0 else 1.0
 
 
 def find_blocked_in_hindsight(store: MeasurementStore, memory: FilterMemory, low: float, since: float) -> Array:

@@ -61,7 +61,7 @@ def test_close_passes_are_local_minima_of_the_distance(seed: int) -> None:
 
 
 def side_by_side(first: int = 0, count: int = 1) -> _core.Component:
-    """Return two robots that drive for 2 s, 3 m apart according to their poses and 3.1 m according to a precise range."""
+    """Return two robots that drive for 2 s. Their poses are 3 m apart, but a precise range says 3.1 m."""
     store = MeasurementStore(Configuration())
     for m in (Odometry("a", 0.0, 2.0, 0.5, 0.0), Odometry("b", 0.0, 2.0, 0.5, 0.0), Range("a", "b", 2.0, 3.1, 1e-3)):
         store.add(m)

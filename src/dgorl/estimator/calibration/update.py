@@ -155,9 +155,9 @@ def _with_noise_of_misfits(checkpoint: Checkpoint, store: MeasurementStore) -> C
             levels = estimate_noise(store.configuration, window, poses, now, before)
             for source, level in levels.items():
                 shared = shared_level(other.variance for name, other in levels.items() if name[0] == source[0])
-                noise[source] = level._replace(
-                    variance=max(min(shared, CALIBRATION.max_misfit_inflation * max(level.least, 1.0)), 1.0)
-                )
+                variance = max(min(shared, CALIBRATION.max_misfit_inflation * max(level.least, 1.0)), 1.0)
+                # The hypothesis may be wrong, so its residuals must not outlast it.
+                noise[source] = level._replace(variance=variance, squares=0.0, freedom=0.0)
     return replace(checkpoint, noise=noise, odometry=odometry)
 
 

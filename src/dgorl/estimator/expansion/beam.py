@@ -6,6 +6,7 @@ It propagates the previous hypotheses, searches for new ones, and computes the p
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from itertools import combinations
 from math import floor
 
@@ -41,7 +42,7 @@ from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.relative_motion import Connectivity, find_connectivity
 from dgorl.estimator.graph.component import Component, Group, Step, with_links
 from dgorl.estimator.graph.marginalization import marginalize, split_poses
-from dgorl.estimator.graph.stretches import without_blocked
+from dgorl.estimator.graph.stretches import ignoring, without_blocked
 from dgorl.estimator.health.fit import Misfits, assess_fit, find_contradicted
 from dgorl.estimator.health.residuals import Residuals
 from dgorl.estimator.store.segments import SegmentKey
@@ -95,9 +96,33 @@ def expand(
     # Wherever two robots passed close to each other, try the flipped solution as another initial guess.
     other = flipped_guesses(graph, optima.poses[0], close_passes_in(graph.window, optima.poses[0], base))
     optima = distinct(concatenate_optima(optima, graph.optimize(other))) if len(other) else optima
-    return build_hypothesis_set(
+    found = build_hypothesis_set(
         step, graph, optima, union, base, before, collect_evidence=not (part and store.is_path_loss_known)
     )
+    if before is None or not (before.misfits.blamed and found.misfits.blamed):
+        return found
+    culprit = _find_culprit(step, graph, shapes.poses)
+    return found if culprit is None else replace(found, misfits=found.misfits.blaming(culprit, before.misfits))
+
+
+def _find_culprit(step: Step, graph: HypothesisGraph, shapes: Array) -> SegmentKey | None:
+    """Return the single robot without which the others fit best, if they then fit.
+
+    One faulty radio distorts every optimum, so its robot need not have the largest residuals. ``shapes`` (N, 3) holds
+    the rigid trajectories.
+    """
+    if len(graph.bodies) not in SEARCH.leave_one_out_bodies:
+        return None
+    problem, trials = graph.window.problem, []
+    for body in (k for k, keys in enumerate(graph.bodies) if len(keys) == 1):
+        scalars = tuple(ignoring(s, (graph.body[s.i] == body) | (graph.body[s.j] == body)) for s in problem.scalars)
+        rest = replace(graph, window=replace(graph.window, problem=replace(problem, scalars=scalars)))
+        rigid = shapes_of(rest, shapes, graph.drift(), step.seed)
+        guesses = candidate_graphs.search_from_scratch(rigid, step.store.configuration.candidates)
+        best = _search(rest, coarsen(rest, shapes), None, rigid.starts(guesses[: SEARCH.refined_guesses]))
+        if not assess_fit(rest.window, best.poses[0], step.g, graph.bodies, Misfits()).blamed:
+            trials.append((float(best.cost[0]), graph.bodies[body][0]))
+    return min(trials)[1] if trials else None
 
 
 def _choose_first_keyframe(step: Step, before: HypothesisSet | None, since: float) -> int:

@@ -65,6 +65,12 @@ class SearchTuning:
     Their headings are only approximate.
     """
 
+    leave_one_out_bodies: range = range(4, 9)
+    """A set of this many components that does not fit is searched without each robot in turn.
+
+    It takes three others to show that their ranges agree. In a larger set, one robot cannot distort the rest.
+    """
+
     max_search_rounds: int = 4
     """The maximum number of search rounds around the best hypothesis. Each round starts from the previous best."""
 

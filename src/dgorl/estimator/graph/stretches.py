@@ -11,7 +11,8 @@ from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import ANTENNAS, Window, assemble
 from dgorl.estimator.optimization import native
-from dgorl.estimator.optimization.problem import OUTLIERS
+from dgorl.estimator.optimization.problem import OUTLIERS, Scalars
+from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.selection import UNREPORTED
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.kinds import BY_NAME
@@ -21,7 +22,7 @@ RANGES = list(BY_NAME).index("range")
 """The number of the ranges among the sources of a window in the core."""
 
 IGNORED_SIGMA_FACTOR = 1e3
-"""A range has no influence if its σ is multiplied by this factor."""
+"""A measurement has no influence if its σ is multiplied by this factor."""
 
 
 def with_stretches(store: MeasurementStore, window: Window) -> Window:
@@ -54,13 +55,17 @@ def _find_blocked(window: Window, poses: Array) -> tuple[int, NDArray[np.bool_]]
     return None
 
 
+def ignoring(scalars: Scalars, is_ignored: NDArray[np.bool_]) -> Scalars:
+    """Return the same measurements, of which the marked ones (M,) have no influence."""
+    return replace(scalars, sigma=scalars.sigma * np.where(is_ignored, IGNORED_SIGMA_FACTOR, 1.0))
+
+
 def without_blocked(window: Window, poses: Array) -> Window:
     """Return the window with ordinary kernels, and without influence of the ranges that are blocked at ``poses``."""
     if (found := _find_blocked(window, poses)) is None:
         return window
     (k, is_blocked), scalars = found, list(window.problem.scalars)
-    sigma = scalars[k].sigma * np.where(is_blocked, IGNORED_SIGMA_FACTOR, 1.0)
-    scalars[k] = replace(scalars[k], sigma=sigma, stretches=None)
+    scalars[k] = replace(ignoring(scalars[k], is_blocked), stretches=None)
     return replace(window, problem=replace(window.problem, scalars=tuple(scalars)))
 
 
@@ -80,6 +85,20 @@ def leave_out_blocked(store: MeasurementStore, component: Component, low: float,
         [window.core.reported(RANGES)[:, :2], numbers[window.owner[s.i]], numbers[window.owner[s.j]]]
     )
     return store.leaving_out(store.sensors.left_out.adding(rows[found[1]]))
+
+
+def leave_out_blocked_since_start(
+    store: MeasurementStore, component: Component, low: float, limit: float
+) -> MeasurementStore:
+    """Like :func:`leave_out_blocked`, for robots that had known poses before any range bias was known.
+
+    A link that is blocked from the start looks like a large bias, so all links are judged with the lowest one.
+    """
+    known = store.sensors.calibration
+    is_bias = np.array([parameter.name == OFFSET.name for parameter in known.parameters], bool)
+    values = np.where(is_bias, known.values[is_bias].min(initial=np.inf), known.values)
+    lowest = store.with_calibration(replace(store.sensors, calibration=replace(known, values=values), _tables={}))
+    return store.leaving_out(leave_out_blocked(lowest, component, low, limit).sensors.left_out)
 
 
 def nlos_share(window: Window, before: float = GRAPH.typical_nlos_share) -> float:

@@ -53,6 +53,10 @@ class Misfits:
         """Whether a robot stopped fitting so recently that the search may have missed the optimum in which all fit."""
         return 0 < self.checkpoints < HEALTH.exclusion_checkpoints
 
+    def blaming(self, culprit: SegmentKey, before: Misfits) -> Misfits:
+        """Return the misfits with all blame moved to one segment. ``before`` is the result of 5 s earlier."""
+        return replace(self, blamed=_count(frozenset([culprit]), before.blamed))
+
 
 def assess_fit(window: Window, poses: Array, g: float, bodies: Sequence[Group], before: Misfits) -> Misfits:
     """Return the robots whose data the best hypothesis, at ``poses`` (N, 3), does not explain at ``g`` seconds.

@@ -33,7 +33,7 @@ class HealthTuning:
     misfit_fading: float = 0.7
     """The factor by which the consistency statistic of the innovations fades from one checkpoint to the next."""
     widening_sigmas: float = 2.0
-    """A covariance is widened by as much as that statistic exceeds its mean plus this many standard deviations."""
+    """A covariance is widened if that statistic exceeds its mean plus this many standard deviations."""
 
 
 HEALTH = HealthTuning()

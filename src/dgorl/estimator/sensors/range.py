@@ -7,7 +7,7 @@ from dgorl.estimator.sensors.parameter import Offset, Parameter, ParameterModel
 PARAMETERS = {
     # Antenna delays are rarely calibrated, so a bias is more likely than other errors. It can reach a meter.
     "range_bias": ParameterModel(
-        0.25, 0.1, 0.1, odds=10.0, settings=("ranging.scale", "ranging.offset"), tail=4.0, tail_odds=(0.1, 0.5)
+        0.25, 0.06, 0.04, tail=3.0, tail_odds=(0.1, 0.5), odds=10.0, settings=("ranging.scale", "ranging.offset")
     ),
     "range_scale": ParameterModel(0.03, odds=0.2, settings=("ranging.scale",)),
     # Radio libraries smooth their ranges, and drivers stamp them late.

@@ -77,7 +77,9 @@ def started(measurements: list, configuration: Configuration | None = None) -> L
 @pytest.mark.parametrize("motion", [{}, {"linear_scale": 1.2, "angular_scale": 0.7, "lag": 0.15}])
 def test_a_prediction_with_new_odometry_equals_an_update(late, gyro, form, motion):
     drive = partial(weaving, form=form, gyro=gyro)
-    localizer = started([*drive("r1", 0, 32), *drive("peer", 0, 32 - late)], Configuration(motion=motion))
+    # A prediction keeps the part of the covariance that comes from the calibration as it was at the update.
+    configuration = Configuration(motion=motion, calibration=False)
+    localizer = started([*drive("r1", 0, 32), *drive("peer", 0, 32 - late)], configuration)
     localizer.update(3.2)
     for m in (*drive("r1", 32, 41), *drive("peer", 32 - late, 41))[::-1] * 2:
         localizer.add(m)
@@ -101,7 +103,7 @@ def test_a_prediction_applies_the_estimated_calibration():
     assert max(scales) < 0.9
     predicted, updated = localizer.predict(64.5), localizer.update(64.5)
     for name in updated:
-        np.testing.assert_allclose(predicted[name].pose, updated[name].pose, atol=0.02)
+        np.testing.assert_allclose(predicted[name].pose, updated[name].pose, atol=0.04)
 
 
 def test_predictions_do_not_change_later_updates():

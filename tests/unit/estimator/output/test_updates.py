@@ -1,19 +1,20 @@
-"""An update in a single call of the core matches the Python path, which other solvers and limits need."""
+"""The tracking filter gives nearly the optimum of the graph, which other solvers and limits compute at every update."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from typing import Any
 
+import numpy as np
 import pytest
 
 from dgorl import Displacement, Estimate, Localizer, Scenario, simulate
-from dgorl.estimator.output import updates
+from dgorl.estimator.output.updates import Updates
 from dgorl.measurements import Measurement, Start, known_at, start_prior
 from dgorl.replay import known_starts
 
 TEAMS: dict[str, dict[str, Any]] = {
-    "rssi": {"sensors": ("rssi",)},
+    "ranges and rssi": {"sensors": ("range", "rssi")},
     "odometry errors": {"sensors": ("range", "bearing"), "wheel_scale": 1.1, "wheel_lag": 0.2},
     "antennas": {"sensors": ("range",), "antennas": 2},
     "beacons": {"sensors": ("range", "bearing"), "beacons": 2},
@@ -26,27 +27,32 @@ def arrival(m: Measurement) -> float:
     return known_at(m) + 1.2 * (isinstance(m, Displacement) and m.robot == "r3" and m.start % 5 == 2.0)
 
 
-def estimates(team: str, known: bool) -> Iterator[tuple[Estimate, bool]]:
-    """Yield the estimate of every update, and whether a single call of the core computed it."""
+def estimates(team: str, known: bool) -> Iterator[Estimate]:
+    """Yield the estimate of every update."""
     log = simulate(Scenario(robots=4, area=12.0, steps=80, odometry_noise=0.3, **TEAMS[team]))
     localizer = Localizer("r1", log.settings(None))
     waiting = sorted([*(known_starts(log) if known else ()), *log.measurements], key=arrival, reverse=True)
     for now in (0.7 * k for k in range(1, 57)):
         while waiting and arrival(waiting[-1]) <= now:
             localizer.add(waiting.pop())
-        yield localizer.update(now), any(state.outliers is not None for state in localizer.team.update(now).merged)
+        yield localizer.update(now)
 
 
 @pytest.mark.parametrize("known", [True, False])
 @pytest.mark.parametrize("team", TEAMS)
-def test_the_core_and_python_paths_are_bit_identical(team: str, known: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    in_core = list(estimates(team, known))
-    assert sum(one_call for _, one_call in in_core) >= 5
-    monkeypatch.setattr(updates, "core_suffices", lambda _: False)
-    for (first, _), (second, one_call) in zip(in_core, estimates(team, known), strict=True):
-        assert not one_call
-        assert first == second
-        assert first.graph == second.graph  # The first graph is built lazily, long after its update.
+def test_the_filter_is_close_to_the_optimum(team: str, known: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    filtered = list(estimates(team, known))
+    monkeypatch.setattr(Updates, "_filters_suffice", lambda *_: False)
+    distances, ratios = [], []
+    for first, second in zip(filtered, estimates(team, known), strict=True):
+        for peer, optimum in second.items():
+            if optimum.status == "tracked":
+                offset = np.subtract(first[peer].pose, optimum.pose)[:2]
+                distances.append(np.sqrt(offset @ np.linalg.solve(optimum.covariance[:2, :2], offset)))
+                ratios.append(np.sqrt(np.trace(first[peer].covariance) / np.trace(optimum.covariance)))
+    assert np.quantile(distances, 0.9) < 0.5
+    assert max(distances) > 0.0 or not known
+    assert np.quantile(ratios, [0.1, 0.9]) == pytest.approx(1.0, abs=0.25)
 
 
 def test_a_known_pose_between_checkpoints_does_not_change_peer_covariances() -> None:
