@@ -70,6 +70,14 @@ def test_the_right_form_is_used_from_the_start(tmp_path: Path, changes: dict[str
     assert not log.skipped
 
 
+def test_unreadable_poses_beside_twists_are_only_noted(tmp_path: Path) -> None:
+    (tmp_path / "odometry.csv").write_text("t,robot,x,y,theta,v,omega\n0,r1,0,0,0,1,0\n0.1,r1,far,0,0,1,0\n")
+    (tmp_path / "ranges.csv").write_text("t,from,to,range\n0.1,r1,r2,3\n")
+    log = dgorl.open(tmp_path)
+    assert dgorl.Odometry("r1", 0.0, 0.1, 1.0, 0.0) in log.measurements
+    assert any("not compared with the poses" in note and "odometry.csv:3" in note for note in log.notes)
+
+
 def test_a_stream_switches_to_its_twists_after_a_few_corrections() -> None:
     stream, steps = OdometryStream(Source("r1"), Counter()), []
     poses = np.column_stack([JUMPING["x"], JUMPING["y"], HEADING]).tolist()
