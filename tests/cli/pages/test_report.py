@@ -7,13 +7,17 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import numpy as np
 import pytest
 
 from dgorl import Scenario, simulate
 from dgorl.cli.main import main
+from dgorl.logs.log import Log
 from dgorl.logs.writer import write_folder
+from dgorl.measurements import known_at
 from tests.cli.pages.browser import DESKTOP, PHONE, opened
 from tests.support.commandline import Dgorl
+from tests.support.curves import ROBOTS, measurements
 
 pytestmark = pytest.mark.long
 
@@ -159,3 +163,12 @@ def test_a_smoothed_run_shows_its_trajectories_beside_the_other_methods(browser:
             "Smoothed",
         ]
         assert page.locator("#trajectories path").count() == 3 * 3 * 2
+
+
+def test_sensor_faults_are_listed(browser: Browser, page: Page, tmp_path: Path) -> None:
+    assert page.locator("#faults-section").is_hidden()
+    early = tuple(m for m in measurements(np.degrees) if known_at(m) <= 5.0)
+    write_folder(Log(Path("made"), ROBOTS, early), tmp_path / "log")
+    assert main(["run", str(tmp_path / "log"), "--ego", "r1", "-o", str(tmp_path / "out")]) == 0
+    with opened(browser, (tmp_path / "out/report.html").as_uri()) as shown:
+        assert "r1: since t = 0.0 s, the gyro reports deg/s" in text(ready(shown), "#faults")
