@@ -6,7 +6,6 @@ import json
 import random
 from collections.abc import Iterable
 from dataclasses import replace
-from math import inf
 from pathlib import Path
 
 import numpy as np
@@ -98,6 +97,7 @@ def test_a_large_bias_is_measured_at_a_long_standstill() -> None:
         fusion.add(YawRate("r1", k / 10, 0.2 + NOISE[k]))
         fusion.fuse(Odometry("r1", k / 10, (k + 1) / 10, 0.0, 0.0))
     assert fusion.state.bias == pytest.approx(0.2, abs=1e-3)
+    assert 2.0 < fusion.state.rested_at < 2.5
 
 
 def test_the_store_finds_the_same_in_any_order_of_arrival() -> None:
@@ -116,7 +116,6 @@ def test_the_store_finds_the_same_in_any_order_of_arrival() -> None:
     assert heading_error(steps, since=25.0) < 0.1
     assert len(late.team.history.trajectories["r1"].segments) == 2  # The mirrored path is not continued.
     assert ["upside down" in fault.what for fault in late.sensor_faults()] == [True]
-    assert [in_order.history.gyro_rested_at(robot) for robot in ("r1", "r2")] == [0.1, inf]
 
 
 def test_an_agent_corrects_its_gyro_reports_it_and_remembers_it(tmp_path: Path) -> None:
