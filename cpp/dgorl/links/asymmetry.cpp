@@ -22,8 +22,9 @@ double Asymmetry::update(double stamp, double range, double sigma, bool is_rever
     std::nth_element(sorted.begin(), sorted.begin() + size / 2, sorted.begin() + size);
     // An error that noise or motion could explain averages out between the directions, and needs no
     // correction.
-    const double median = sorted[size / 2];
-    error_ = count_ >= kLeastPairs && std::abs(median) > 1.5 * sigma + speed * gap / 2.0 ? median : 0.0;
+    const double median = sorted[size / 2], usual = 1.5 * sigma + speed * gap / 2.0;
+    if (count_ <= kKept || std::abs(median - settled_) <= usual) settled_ = median;
+    error_ = count_ >= kLeastPairs && std::abs(settled_) > usual ? settled_ : 0.0;
   }
   return sign * error_;
 }

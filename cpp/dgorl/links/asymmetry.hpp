@@ -26,6 +26,8 @@ class Asymmetry {
   std::array<Sample, 2> newest_ = {};     // one for each direction
   std::array<float, kKept> halves_ = {};  // the latest half differences, forward minus reversed [m]
   std::int64_t count_ = 0;
+  // Crystals drift slowly, so this median does not follow a jump. That is the fault of one direction.
+  double settled_ = 0.0;
   double error_ = 0.0;
 };
 

@@ -10,7 +10,7 @@ import pytest
 from dgorl.configuration import Configuration, merge
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.evaluation.output import calibration_lines
-from dgorl.evaluation.sensors import as_rows, describe_unexpected_noise, describe_wrong_settings
+from dgorl.evaluation.sensors import as_rows, describe_odometry, describe_unexpected_noise, describe_wrong_settings
 from dgorl.text import as_dict
 
 
@@ -76,3 +76,10 @@ def test_settings_far_from_their_estimates_are_reported(
     assert lines == [f"{line}; set it in the configuration" for line in expected]
     uncertain = tuple(replace(parameter, released=False) for parameter in estimated)
     assert not describe_wrong_settings(as_rows(TeamCalibration(5.0, uncertain, ())), configuration)
+
+
+def test_the_odometry_types_are_listed_by_robot() -> None:
+    (mixed,) = describe_odometry({"r1": "differential", "r2": "skid_steer", "r3": "differential"})
+    assert "differential for r1, r3; skid_steer for r2" in mixed
+    assert "poor for all 3 robots" in describe_odometry(dict.fromkeys("abc", "poor"))[0]
+    assert not describe_odometry({})

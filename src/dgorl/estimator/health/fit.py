@@ -95,6 +95,7 @@ def find_faults(window: Window, poses: Array, g: float, bodies: Sequence[Group])
     series = np.concatenate(rows)
     onsets = _core.find_faults(series[np.argsort(series[:, 4], kind="stable")], len(body))
     faulty = [bodies[k] for k in body[np.isfinite(onsets)]]
+    faulty = list(bodies) if faulty and len(bodies) == 2 else faulty  # Of two that disagree, the smaller is blamed.
     return frozenset(key for keys in faulty if len(keys) == min(map(len, faulty)) for key in keys)
 
 

@@ -99,6 +99,6 @@ class Health:
                     conditions[key] = Condition(HealthState.RELOCALIZING, before.since)
         # An excluded robot may be the one without which the others cannot be located.
         for key, (state, since) in conditions.items():
-            if state is HealthState.EXCLUDED and now - since >= HEALTH.probation_s:
+            if state is HealthState.EXCLUDED and now - since >= HEALTH.lookback_s:
                 conditions[key] = Condition(HealthState.RELOCALIZING, since)
         return Health(conditions)

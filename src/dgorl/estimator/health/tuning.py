@@ -27,8 +27,11 @@ class HealthTuning:
 
     Until then, the search may have missed the optimum in which it fits, and calibration may be under way.
     """
-    probation_s: float = 30.0
-    """After a fault, a robot is merged again only once its data has fitted for this long."""
+    probation_s: float = 60.0
+    """After a fault, a robot is located but not merged until its data has fitted for this long.
+
+    A radio with a constant error fits a wrong pose until the team's geometry has changed.
+    """
 
     misfit_fading: float = 0.7
     """The factor by which the consistency statistic of the innovations fades from one checkpoint to the next."""

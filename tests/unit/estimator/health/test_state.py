@@ -33,7 +33,7 @@ def test_a_lasting_suspicion_relocalizes_the_robot_from_recent_data():
     assert (health.valid_from, health.inconsistent) == ({R2: 10.0}, set())
     assert health.on_probation(15.0) == {R2}
     assert health.on_probation(10.0 + HEALTH.probation_s) == set()
-    assert health.after_search([], TEAM, 40.0) == Health()
+    assert health.after_search([], TEAM, 80.0) == Health()
 
 
 def test_a_robot_is_excluded_only_after_repeated_blame():
@@ -45,7 +45,7 @@ def test_no_exclusion_is_final():
     excluded = Health({R2: Condition(HealthState.EXCLUDED, 15.0)})
     assert excluded.after_search(search(blamed=1), (), 25.0).valid_from == {R2: 20.0}
     assert not excluded.after_search(search(fits=True), (), 25.0).inconsistent
-    assert not excluded.after_search([], (), 15.0 + HEALTH.probation_s).inconsistent
+    assert not excluded.after_search([], (), 15.0 + HEALTH.lookback_s).inconsistent
 
 
 @pytest.mark.parametrize("tail", [1e-4, 1e-6])

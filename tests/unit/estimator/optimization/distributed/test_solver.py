@@ -5,13 +5,20 @@ from __future__ import annotations
 from dataclasses import replace
 
 import numpy as np
+import pytest
 
 from dgorl import Configuration
 from dgorl.configuration import merge
 from dgorl.estimator.optimization.problem import Exchange
+from dgorl.estimator.output.updates import Updates
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+
+
+@pytest.fixture(autouse=True)
+def _optimize_every_update(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Updates, "_filters_suffice", lambda *_: False)
 
 
 def exchanges(scenario: Scenario) -> list[Exchange]:
