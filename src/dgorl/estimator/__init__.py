@@ -1,1 +1,1 @@
-"""The estimator. Start with ``pipeline``, which runs the full optimization that is made every 5 s."""
+"""The estimator. Start with ``pipeline``, which computes each checkpoint."""

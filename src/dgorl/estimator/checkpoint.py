@@ -24,7 +24,7 @@ from dgorl.estimator.tracking_filter import FilterMemory
 class Checkpoint:
     """The team's estimate at ``stamp`` seconds, from the full optimization that is made every 5 s.
 
-    ``components`` holds the groups of robots that are optimized in one factor graph, and omits those with only one
+    ``components`` holds the components that are optimized in one factor graph, and omits those with only one
     member. ``hypothesis_sets`` holds the possible poses of robots that measure each other but are not merged yet.
     """
 
@@ -60,7 +60,7 @@ class Checkpoint:
 
     @property
     def best_components(self) -> list[Component]:
-        """The trajectories of each localized group of robots, followed by the best hypotheses for the other robots."""
+        """The trajectories of each component, followed by the best hypotheses for the other robots."""
         return [*self.components, *(hypothesis_set.hypotheses[0].component for hypothesis_set in self.hypothesis_sets)]
 
     def sensors(self, configuration: Configuration) -> Sensors:

@@ -1,4 +1,4 @@
-"""The cache of checkpoints, the results of the full optimization every 5 s.
+"""The cache of checkpoints.
 
 The checkpoint at time g follows from the one at g − 5 s and from the measurements up to g. The previous estimate is
 propagated by odometry and optimized, and everything before the sliding window is marginalized. A checkpoint is thus a
@@ -18,7 +18,7 @@ from dgorl.times import CHECKPOINT_INTERVAL
 
 
 class CheckpointCache:
-    """Computes each checkpoint (the full optimization every 5 s) on demand, and discards it if its data changes.
+    """Computes each checkpoint on demand, and discards it if its data changes.
 
     In a large team, the checkpoints cover only the neighborhood of ``ego``. If ``ego`` is None, they cover all robots.
     """
@@ -51,13 +51,13 @@ class CheckpointCache:
         self._earliest = max(self._earliest, before)
 
     def checkpoint(self, g: float) -> Checkpoint:
-        """Return the checkpoint (the full optimization every 5 s) at ``g`` seconds, computing it if needed."""
+        """Return the checkpoint at ``g`` seconds, computing it if needed."""
         while (checkpoint := self.towards(g)).stamp < g:
             continue
         return checkpoint
 
     def towards(self, g: float) -> Checkpoint:
-        """Run at most one missing full optimization, and return the newest result at or before ``g`` seconds."""
+        """Compute at most one missing checkpoint, and return the newest result at or before ``g`` seconds."""
         known = [stamp for stamp in self._checkpoints if stamp <= g]
         if known:
             checkpoint = self._checkpoints[max(known)]

@@ -1,4 +1,4 @@
-"""Counts how often each relative pose has jumped from one full optimization to the next."""
+"""Counts how often each relative pose has jumped from one checkpoint to the next."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ def count_jumps(
 ) -> Mapping[Pair, int]:
     """Return, for every pair of robots that has ever had a relative pose, how often that pose has jumped.
 
-    ``counts`` holds the previous counters. ``before`` and ``after`` are the best estimates of two successive full
-    optimizations. A counter rises when a pair regains a relative pose that it had lost. It also rises when the pair's
+    ``counts`` holds the previous counters. ``before`` and ``after`` are the best estimates of two successive
+    checkpoints. A counter rises when a pair regains a relative pose that it had lost. It also rises when the pair's
     past pose is revised by more than the status ``limits``, which only a change of hypothesis does.
     """
     earlier, counted, result = list(before), set[Pair](), dict(counts)

@@ -41,7 +41,7 @@ def restrict_to_neighborhood(
 
 
 def find_first_outdated(checkpoints: Sequence[Checkpoint], store: MeasurementStore, ego: str, since: float) -> float:
-    """Return the time of the first checkpoint (the full optimization every 5 s) that new data invalidates, or infinity.
+    """Return the time of the first checkpoint that new data invalidates, or infinity.
 
     ``checkpoints`` must be in chronological order, and ``since`` is the timestamp of the earliest changed measurement.
     A robot that comes into range also delivers older measurements. A checkpoint that omits this robot stays valid,

@@ -73,7 +73,7 @@ class ParameterLinearization(NamedTuple):
     """A window's calibration parameters, their linearization point (p,), and their blocks of the normal equations.
 
     ``whole`` covers all factors, and ``old`` only those that involve a pose that is about to be marginalized. ``drift``
-    (p,) holds the variances by which the parameters drift in the 5 s until the next full optimization.
+    (p,) holds the variances by which the parameters drift in the 5 s until the next checkpoint.
     """
 
     parameters: tuple[Parameter, ...]
@@ -94,7 +94,7 @@ def linearize_parameters(
     """Linearize a window's factors with respect to the calibration parameters, or return None if there are none.
 
     ``poses`` (N, 3) is the linearization point, and ``priors`` are the window's marginalization priors. Poses before
-    the keyframe ``boundary`` will be marginalized. Large groups of robots have no parameters, because the number of
+    the keyframe ``boundary`` will be marginalized. Large components have no parameters, because the number of
     parameters grows with the square of the robots.
     """
     if not store.configuration.calibration or len({key.robot for key in window.layout}) > GRAPH.max_joint_segments:
@@ -127,7 +127,7 @@ def with_evidence(
     *,
     is_optimum: bool = True,
 ) -> Component:
-    """Attach to a group of robots the likelihood of the calibration parameters, and their effect on its newest poses.
+    """Attach to a component the likelihood of the calibration parameters, and their effect on its newest poses.
 
     The group is unchanged if there are no parameters, or if only a weak prior determines one of its poses.
     """

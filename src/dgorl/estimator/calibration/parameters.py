@@ -104,7 +104,7 @@ class Group(NamedTuple):
 
 
 def drift_variances(parameters: Sequence[Parameter], configuration: Configuration, share: float) -> Array:
-    """Return the variances (p,) by which calibration parameters drift in the 5 s between two full optimizations.
+    """Return the variances (p,) by which calibration parameters drift in the 5 s between two checkpoints.
 
     Drift also loosens the marginalization prior on the poses. It must therefore be as small as the parameters are
     expected to be, which ``share`` gives as a factor on the variance (see ``Provenance.variance_share``).

@@ -19,7 +19,7 @@ from dgorl.se2 import Array
 class SolvedEvidence(NamedTuple):
     """A summary of the calibration problem at ``stamp`` seconds, kept to decide later whether to solve it again.
 
-    For each parameter of each jointly optimized group of robots, ``information`` holds the diagonal of the Hessian with
+    For each parameter of each component, ``information`` holds the diagonal of the Hessian with
     the widest prior, and ``gradient`` holds the gradient of the measurements' cost at the solution.
     """
 

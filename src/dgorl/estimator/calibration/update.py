@@ -1,4 +1,4 @@
-"""The calibration step of a checkpoint (the full optimization every 5 s), which updates sensor parameters and noise."""
+"""The calibration step of a checkpoint, which updates sensor parameters and noise."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ def _initial_path_loss(checkpoint: Checkpoint, store: MeasurementStore) -> Param
 
 
 def _evidence(checkpoint: Checkpoint, with_hypotheses: bool) -> list[ParameterEvidence]:
-    """Collect the likelihoods of the calibration parameters from all groups of robots that are localized together.
+    """Collect the likelihoods of the calibration parameters from all components.
 
     ``with_hypotheses`` adds the likely pose hypotheses of robots that are not localized yet. Teams with RSSI need them,
     because they cannot be localized before their path-loss model is known. A group of only two robots may have
@@ -162,7 +162,7 @@ def _with_noise_of_misfits(checkpoint: Checkpoint, store: MeasurementStore) -> C
 
 
 def _with_shadowing(checkpoint: Checkpoint, store: MeasurementStore) -> Checkpoint:
-    """Return a checkpoint (the full optimization every 5 s) with updated estimates of RSSI shadowing and noise.
+    """Return a checkpoint with updated estimates of RSSI shadowing and noise.
 
     The residuals come from the optimized poses, or from the best hypothesis for robots that are not localized yet.
     """
@@ -179,6 +179,6 @@ def _with_shadowing(checkpoint: Checkpoint, store: MeasurementStore) -> Checkpoi
 
 
 def _window(store: MeasurementStore, component: Component, g: float) -> Window:
-    """Return the factor graph of a group of robots up to ``g`` seconds, with their poses as the initial guess."""
+    """Return the factor graph of a component up to ``g`` seconds, with their poses as the initial guess."""
     step = Step(store, {segment.key: segment for segment in store.segments}, g)
     return assemble(store, with_links(step, component), component.start, g, None)

@@ -58,7 +58,7 @@ def expand(
     *,
     part: bool = False,
 ) -> HypothesisSet:
-    """Search for the relative poses of several groups of merged robots, and return the plausible arrangements.
+    """Search for the relative poses of several components, and return the plausible arrangements.
 
     ``before`` is the result of the previous search, 5 s earlier, if there was one. ``since`` is the timestamp in
     seconds of the first measurement between the groups.

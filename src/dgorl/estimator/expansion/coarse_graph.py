@@ -109,7 +109,7 @@ def coarsen(graph: HypothesisGraph, poses: Array) -> CoarseGraph:
 
 
 def smooth(step: Step, component: Component) -> Component:
-    """Return a large group of merged robots with its poses optimized on a coarse graph, which has one pose every 5 s.
+    """Return a large component with its poses optimized on a coarse graph, which has one pose every 5 s.
 
     From there, the full optimization needs a third of the iterations. Raises Undetermined if the graph leaves a pose
     undetermined.

@@ -1,10 +1,10 @@
-"""Stage 2: search for the relative poses of separately localized groups of robots (components), and merge them.
+"""Stage 2: search for the relative poses of components, and merge them.
 
 Robots that start at unknown poses measure ranges to each other, and several arrangements of the team may explain these
 ranges. This stage keeps the possible arrangements as hypotheses until the measurements leave only one. It takes the
 components and the previous checkpoint's hypothesis sets. It returns the components, some of them merged, and the
 hypothesis sets of those that are still ambiguous. This is the part of Algorithm 3 that generates the possible graphs
-over the horizon. Each checkpoint (the full optimization every 5 s) has four steps:
+over the horizon. Each checkpoint has four steps:
 
 1. Sets (``formation.contacts``). Components that are linked by at least four measurements are expanded together. Sets
    of more than 24 segments are expanded in overlapping parts (``parts``), because the cost of the search grows with the
@@ -52,7 +52,7 @@ from dgorl.times import KEYFRAMES_PER_SECOND
 
 @dataclass(frozen=True)
 class _Set:
-    """Groups of merged robots (components) that measure each other, and whose relative poses are searched together.
+    """Groups of merged robots that measure each other, and whose relative poses are searched together.
 
     ``linked`` holds their indices, and ``components`` holds the groups, or some robots of each in a large team.
     ``first`` is the timestamp in seconds of the first measurement between them, and ``before`` holds the hypotheses
@@ -141,7 +141,7 @@ def expand_linked(
 def _find_sets(
     step: Step, previous: Sequence[HypothesisSet], components: Sequence[Component], members: Mapping[SegmentKey, int]
 ) -> Iterator[_Set]:
-    """Yield each set of two or more components (groups of merged robots) that measurements connect.
+    """Yield each set of two or more components that measurements connect.
 
     Sets that are too large to search at once are split. A measurement counts only if the graph has poses for both of
     its ends. All measurements from before a robot's odometry restarted may be older than these poses. The trajectory
@@ -171,7 +171,7 @@ def _split_into_parts(
     linked: Sequence[int],
     reach: Mapping[SegmentKey, float],
 ) -> Iterator[_Set]:
-    """Split the groups of robots with the indices ``linked`` into sets small enough to search, and yield these."""
+    """Split the components with the indices ``linked`` into sets small enough to search, and yield these."""
     from dgorl.estimator.expansion.parts import Parts  # Only large teams load this module.
 
     component_of = {key: k for k in linked for key in components[k].segments}
@@ -222,7 +222,7 @@ def _find_usable_times(
 
 
 def _find_predecessor(previous: Sequence[HypothesisSet], components: Sequence[Component]) -> HypothesisSet | None:
-    """Return the earlier set of pose hypotheses that shares the most trajectory segments with these groups of robots.
+    """Return the earlier set of pose hypotheses that shares the most trajectory segments with these components.
 
     Returns None if no set shares at least two.
     """

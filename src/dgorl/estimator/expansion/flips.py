@@ -38,7 +38,7 @@ from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 def resolve_flips(
     step: Step, component: Component, since: float, tolerance: float = SEARCH.hypothesis_tolerance
 ) -> tuple[Component, HypothesisSet | None]:
-    """Test a group of localized robots for flip ambiguities that arose since ``since`` seconds.
+    """Test a component for flip ambiguities that arose since ``since`` seconds.
 
     Two robots that passed close to each other may have passed on the left or on the right, and a robot may have another
     heading after an odometry gap. Returns the best solution, and the hypotheses if several solutions are plausible or

@@ -22,8 +22,8 @@ class Hypothesis:
     """One possible arrangement of robots that are not localized yet: a local optimum of their factor graph.
 
     ``mass`` is its unnormalized log probability. ``component`` holds the whole trajectories. ``recent`` holds only
-    their last seconds, with everything older marginalized into a prior, and the updates between full optimizations
-    extend it. ``recent_mass`` is the log mass of ``recent`` at the last full optimization, so that an update can
+    their last seconds, with everything older marginalized into a prior, and the updates between checkpoints
+    extend it. ``recent_mass`` is the log mass of ``recent`` at the last checkpoint, so that an update can
     reweight the hypothesis by the change in that mass.
     """
 
@@ -36,7 +36,7 @@ class Hypothesis:
 
 @dataclass(frozen=True)
 class HypothesisSet:
-    """The possible arrangements, best first, of groups of robots that measure each other but are not localized yet.
+    """The possible arrangements, best first, of components that measure each other but are not localized yet.
 
     They begin at the keyframe ``base``. ``groups`` lists the trajectory segments of each group. ``agreed`` holds the
     pairs of segments on whose relative pose all probable hypotheses agree, with the number of consecutive searches that

@@ -1,6 +1,6 @@
 """The factor graph that all hypotheses of a set share. They use the same measurements but different initial guesses.
 
-A hypothesis set covers groups of robots that are linked by measurements, but whose relative poses are not accepted yet.
+A hypothesis set covers components that are linked by measurements, but whose relative poses are not accepted yet.
 Its graph holds every measurement since its first keyframe, and each hypothesis is one local optimum of that graph. A
 weak prior Π between the groups keeps the probability mass of each optimum finite.
 """
@@ -58,7 +58,7 @@ class Optima:
 class HypothesisGraph:
     """The factor graph of robots whose relative poses are not known yet.
 
-    Each of its local optima is one hypothesis. A body is a group of robots with known relative poses, or a single
+    Each of its local optima is one hypothesis. A body is a component with known relative poses, or a single
     robot, which the search moves rigidly. ``bodies`` lists the trajectory segments of each body, and ``body`` (N,)
     gives the index of the body of each pose. A weak prior Π between the bodies makes the probabilities of the optima
     comparable.
@@ -85,7 +85,7 @@ class HypothesisGraph:
         return tuple(self.window.layout)
 
     def start(self, component: Component) -> Array:
-        """Return the poses (N, 3) of a group of robots in the order of this graph, for use as an initial guess."""
+        """Return the poses (N, 3) of a component in the order of this graph, for use as an initial guess."""
         parts = [component.sequences[key].poses for key in self.window.layout]
         if self.window.world is not None:
             parts.append(np.zeros((1, 3)))
@@ -120,7 +120,7 @@ class HypothesisGraph:
         return drift(self.window.problem, [(first, count) for first, _, count in self.window.layout.values()])
 
     def bin_measurements(self, body: Indices, poses: Array, noise: Drift) -> list[BinnedMeasurements]:
-        """Return the measurements between rigidly moved groups of robots (bodies), averaged in time bins.
+        """Return the measurements between bodies, averaged in time bins.
 
         ``body`` (N,) gives the body index of each pose, or −1 to ignore it. ``poses`` (N, 3) are in their bodies'
         frames, and ``noise`` is their odometry uncertainty.
@@ -136,7 +136,7 @@ def hypothesis_graph_of(
     *,
     is_merged: bool = False,
 ) -> HypothesisGraph:
-    """Build the factor graph in which the relative poses of groups of robots are searched, up to ``limit`` seconds.
+    """Build the factor graph in which the relative poses of components are searched, up to ``limit`` seconds.
 
     ``groups`` lists the trajectory segments of each group. The graph includes every measurement for which it has poses,
     even from before the groups first measured each other. Only these measurements constrain a group between its last

@@ -29,7 +29,7 @@ def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Grou
     """Update the hypotheses ``before`` without a search if no robot has moved, or return None if a search is needed.
 
     Only the best hypothesis is kept, and it is fitted to the newest distances. ``groups`` lists the trajectory segments
-    of each group of merged robots.
+    of each component.
     """
     if before.motion is not ReasonCode.NO_MOTION or before.agreed or tuple(groups) != before.groups:
         return None

@@ -1,4 +1,4 @@
-"""Merges groups of robots into one factor graph once the hypotheses have confirmed their relative poses."""
+"""Merges components into one factor graph once the hypotheses have confirmed their relative poses."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Agreement:
 def merge_accepted(
     step: Step, agreements: Sequence[Agreement], components: Sequence[Component]
 ) -> tuple[Component, MeasurementStore]:
-    """Merge groups of robots at the poses of their best hypotheses, then optimize the result and marginalize its past.
+    """Merge components at the poses of their best hypotheses, then optimize the result and marginalize its past.
 
     A group that a hypothesis covers completely takes its trajectories from that hypothesis. A large group, of which a
     hypothesis covers only some robots, is moved rigidly. The returned store leaves out the blocked ranges. Raises
@@ -71,7 +71,7 @@ def merge_accepted(
 
 
 def _alignments(agreement: Agreement, part_of: Mapping[SegmentKey, Component]) -> Iterator[Alignment]:
-    """Yield the transforms between groups of robots that give each confirmed pair its pose from the best hypothesis."""
+    """Yield the transforms between components that give each confirmed pair its pose from the best hypothesis."""
     for pair in agreement.pairs:
         if set(pair) <= part_of.keys():
             T_best_a, T_best_b = (_frame_in(agreement.best, part_of[key], key) for key in pair)

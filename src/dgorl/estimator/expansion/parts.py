@@ -2,7 +2,7 @@
 
 The cost of the search grows with the cube of the number of trajectory segments. More than 24 connected segments are
 therefore split into parts of at most ``GRAPH.max_part_segments``, grouped by the number of measurements between them. A
-group of merged robots (a component) is represented by its segments with the most measurements to the others. Merged
+component is represented by its segments with the most measurements to the others. Merged
 parts become components, which later checkpoints merge in turn.
 """
 
@@ -29,7 +29,7 @@ Part = dict[int, set[SegmentKey]]
 class Parts:
     """Splits a large team into subsets (parts) that are small enough to search for their relative poses.
 
-    ``components`` holds all groups of merged robots, and ``linked`` the indices of those to split.
+    ``components`` holds all components, and ``linked`` the indices of those to split.
     """
 
     components: Sequence[Component]

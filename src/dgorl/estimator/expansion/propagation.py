@@ -1,4 +1,4 @@
-"""Propagates pose hypotheses by odometry: to the next full optimization, dropping old poses, or to the current time."""
+"""Propagates pose hypotheses by odometry: to the next checkpoint, dropping old poses, or to the current time."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def _first_keyframe(component: Component, key: SegmentKey) -> int:
 
 
 def _from_keyframe(component: Component, base: int) -> Mapping[SegmentKey, PoseSequence]:
-    """Return the poses of a group of robots from the keyframe ``base`` on."""
+    """Return the poses of a component from the keyframe ``base`` on."""
     kept = {}
     for key, sequence in component.sequences.items():
         skip = 0 if key == WORLD_KEY else max(base - sequence.first, 0)

@@ -81,7 +81,7 @@ class SearchTuning:
     coarse_iterations: int = 20
     """The maximum number of linear solves for one optimum of the coarse graph."""
     large_component_iterations: int = 100
-    """The iteration limit when a large group of merged robots is optimized on its coarse graph."""
+    """The iteration limit when a large component is optimized on its coarse graph."""
 
     hypothesis_tolerance: float = 1e-4
     """The optimization of a hypothesis at a checkpoint ends when its step is below this size, in meters and radians."""

@@ -1,4 +1,4 @@
-"""Counts the measurements between pairs of trajectory segments, and finds the groups of robots that they connect."""
+"""Counts the measurements between pairs of trajectory segments, and finds the components that they connect."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ def _by_pair(pair: NDArray[np.int64], stamp: Array, distance: Array) -> list[tup
 def linked_sets(
     step: Step, members: Mapping[SegmentKey, int], valid_from: Mapping[SegmentKey, float], low: float
 ) -> list[tuple[list[int], float]]:
-    """Find which separately localized groups of robots are connected by measurements since ``low`` seconds.
+    """Find which components are connected by measurements since ``low`` seconds.
 
     Each result lists two or more groups, with the timestamp of their first connecting measurement. ``members`` maps
     each trajectory segment to the index of its group. ``valid_from`` gives, for some segments, the time before which

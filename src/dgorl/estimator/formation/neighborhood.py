@@ -2,7 +2,7 @@
 
 The cost of an estimate grows with the cube of the number of robots, and distant robots add little information about
 nearby ones. The ego robot therefore estimates at most ``Configuration.neighbourhood`` robots, including itself. They
-are chosen at every checkpoint (the full optimization every 5 s) from the measurements of the last few seconds, in this
+are chosen at every checkpoint from the measurements of the last few seconds, in this
 order:
 
 1. Robots that measure the ego or are measured by it, starting with the one that has the most measurements.

@@ -1,4 +1,4 @@
-"""Aligns the frames of separately localized groups of robots (components) by the beacons that they have measured.
+"""Aligns the frames of components by the beacons that they have measured.
 
 A sighting is a range and a bearing to a beacon with the same timestamp. A beacon has no observable heading, so a
 component that has sighted it can absorb it. Two components that know the positions of the same two beacons can be
@@ -23,7 +23,7 @@ from dgorl.se2 import Array
 
 
 class BeaconPosition(NamedTuple):
-    """A beacon's estimated position (2,) in the frame of a group of robots, and how often they have measured it.
+    """A beacon's estimated position (2,) in the frame of a component, and how often they have measured it.
 
     Another position counts as the same if it lies within the tolerance, which is in meters.
     """
@@ -41,7 +41,7 @@ def agreement_distance(range_m: float) -> float:
 def align_by_beacons(
     store: MeasurementStore, components: Sequence[Component], low: float, limit: float
 ) -> Iterator[Alignment]:
-    """Yield the transforms between separately localized groups of robots that follow from their views of beacons.
+    """Yield the transforms between components that follow from their views of beacons.
 
     A view is a range and a bearing to a beacon, taken between ``low`` and ``limit`` seconds. A beacon that is in no
     group yet is aligned with the group that has seen it most often. Then groups that have seen the same beacons are
@@ -64,7 +64,7 @@ def align_by_beacons(
 def _build_maps(
     store: MeasurementStore, parts: Sequence[Component], low: float, limit: float
 ) -> list[dict[SegmentKey, BeaconPosition]]:
-    """Return the beacon positions that each group of robots in ``parts`` knows, in that group's own frame.
+    """Return the beacon positions that each component in ``parts`` knows, in its own frame.
 
     They include the beacons that belong to the group, and those to which its robots measured a range and a bearing.
     """

@@ -51,7 +51,7 @@ class Step:
 
     @property
     def index(self) -> int:
-        """The sequence number of this checkpoint (the full optimization every 5 s)."""
+        """The sequence number of this checkpoint."""
         return int(self.g // CHECKPOINT_INTERVAL)
 
     @property
@@ -106,7 +106,7 @@ class Component:
     their poses, all in the component's own frame. ``priors`` summarize the marginalized past, and ``links`` are the
     relative poses measured within the sliding window.
 
-    ``evidence`` is the information about the calibration parameters from the last full optimization. For each segment,
+    ``evidence`` is the information about the calibration parameters from the last checkpoint. For each segment,
     ``moved`` holds its newest keyframe at that optimization and the derivative −H⁻¹S (3, p) of that pose with respect
     to the parameters.
     """
@@ -128,12 +128,12 @@ class Component:
 
     @property
     def start(self) -> float:
-        """The time of the oldest pose of this group of robots, in seconds."""
+        """The time of the oldest pose of this component, in seconds."""
         return min(self.sequences[key].first for key in self.segments) / KEYFRAMES_PER_SECOND
 
     @property
     def has_world(self) -> bool:
-        """Whether known initial poses tie this group of robots to the world frame."""
+        """Whether known initial poses tie this component to the world frame."""
         return WORLD_KEY in self.sequences
 
 
@@ -151,7 +151,7 @@ WORLD_POSES = PoseSequence(0, np.zeros((1, 3)))
 
 
 def extend(component: Component, segments: Mapping[SegmentKey, Segment], limit: float) -> Component:
-    """Extend a group of robots' trajectories by odometry to ``limit`` seconds, and drop those not in ``segments``."""
+    """Extend a component's trajectories by odometry to ``limit`` seconds, and drop those not in ``segments``."""
     sequences = {key: sequence for key, sequence in component.sequences.items() if key == WORLD_KEY or key in segments}
     grown = {}
     for key, sequence in sequences.items():
@@ -241,7 +241,7 @@ def restrict(component: Component, keys: Iterable[SegmentKey]) -> Component:
 
 
 def links_within(component: Component, found: Iterable[Link]) -> tuple[Link, ...]:
-    """Return those known or measured relative poses for which a group of robots has both robots' poses at that time."""
+    """Return those known or measured relative poses for which a component has both robots' poses at that time."""
     return tuple(
         link
         for link in found

@@ -1,4 +1,4 @@
-"""Extends the trajectories by odometry, and merges groups of robots that a known or measured relative pose connects."""
+"""Extends the trajectories by odometry, and merges components that a known or measured relative pose connects."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def _select_known_poses(found: Iterable[Link], components: Iterable[Component]) 
 def _transform_from_link(
     link: Link, a: Component, b: Component, segments: Mapping[SegmentKey, Segment]
 ) -> Array | None:
-    """Return the transform T_a_b (3,) between the frames of two groups of robots, given one relative pose.
+    """Return the transform T_a_b (3,) between the frames of two components, given one relative pose.
 
     The result is None if that pose is older than the groups' sliding windows.
     """
@@ -109,7 +109,7 @@ def _transform_from_link(
 def _align_by_measured_poses(
     components: Sequence[Component], measured: Sequence[Link], segments: Mapping[SegmentKey, Segment]
 ) -> Iterator[Alignment]:
-    """Yield the transform between two groups of robots if most of their newest relative poses agree on it."""
+    """Yield the transform between two components if most of their newest relative poses agree on it."""
     index = {key: k for k, component in enumerate(components) for key in component.segments}
     between: dict[tuple[int, int], list[tuple[Array, float]]] = {}
     for link in sorted(measured, key=lambda each: each.stamp_robot):

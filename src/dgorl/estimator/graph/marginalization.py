@@ -42,7 +42,7 @@ def optimize_window(configuration: Configuration, window: Window, select: Indice
 
 @dataclass(frozen=True)
 class OptimizedComponent:
-    """A group of robots after its full optimization, with the sliding window, the optimal poses (N, 3) and the cost."""
+    """A component after its optimization, with the sliding window, the optimal poses (N, 3) and the cost."""
 
     component: Component
     window: Window
@@ -53,7 +53,7 @@ class OptimizedComponent:
 def optimize_and_marginalize(
     store: MeasurementStore, component: Component, low: float, g: float, boundary: float
 ) -> OptimizedComponent:
-    """Optimize a group of robots' poses from ``low`` to ``g``, and marginalize those before ``boundary`` into a prior.
+    """Optimize a component's poses from ``low`` to ``g``, and marginalize those before ``boundary`` into a prior.
 
     All times are in seconds. Raises Undetermined if the graph leaves a pose undetermined.
     """
@@ -73,7 +73,7 @@ def optimize_and_marginalize(
 
 
 def shorten_for_updates(store: MeasurementStore, component: Component, low: float, g: float) -> Component:
-    """Marginalize all but the last seconds of a sliding window, so that updates between full optimizations are fast.
+    """Marginalize all but the last seconds of a sliding window, so that updates between checkpoints are fast.
 
     Poses more than ``GRAPH.update_window_s`` seconds before ``g`` become a prior, but a robot that has been silent for
     longer keeps its newest pose. Nothing is marginalized if the setting ``window`` is ``all``. Raises Undetermined if a

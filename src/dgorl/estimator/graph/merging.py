@@ -1,4 +1,4 @@
-"""Merges separately localized groups of robots (components) once the relative pose of two of their robots is known.
+"""Merges components once the relative pose of two of their robots is known.
 
 That pose comes from known initial poses and measured relative poses (``growth``), beacons that two components have both
 seen (``beacon_maps``), or accepted hypotheses (``expansion.merge``). The merged poses are only an initial guess for the
@@ -30,7 +30,7 @@ class Alignment(NamedTuple):
 
 
 def align(a: Component, b: Component, T_a_b: Array) -> Alignment:
-    """Express the transform between two groups of robots as the relative pose of one trajectory segment of each.
+    """Express the transform between two components as the relative pose of one trajectory segment of each.
 
     ``T_a_b`` (3,) maps the frame of group ``b`` into that of group ``a``.
     """
@@ -41,7 +41,7 @@ def align(a: Component, b: Component, T_a_b: Array) -> Alignment:
 def merge_components(
     components: Sequence[Component], alignments: Iterable[Alignment], *, is_known: bool = False
 ) -> list[Component]:
-    """Merge separately localized groups of robots, using the relative poses ``alignments`` in their order.
+    """Merge components, using the relative poses ``alignments`` in their order.
 
     A relative pose within one group has no effect. The measurements behind a relative pose may leave a direction
     unobserved, so each merged group gets a weak prior. Set ``is_known`` for known poses, which need none.
@@ -61,7 +61,7 @@ def merge_components(
 
 
 def unite(a: Component, b: Component, T_a_b: Array) -> Component:
-    """Merge two groups of robots into one, where ``T_a_b`` maps the frame of ``b`` into that of ``a``.
+    """Merge two components into one, where ``T_a_b`` maps the frame of ``b`` into that of ``a``.
 
     The result uses the frame of the group that is tied to the world, or else that of the first group by robot name.
     """
@@ -76,7 +76,7 @@ def unite(a: Component, b: Component, T_a_b: Array) -> Component:
 
 
 def _with_weak_priors(whole: Component, parts: Sequence[Component]) -> Component:
-    """Add weak priors between groups of robots that were just merged, so that the merged problem has a unique solution.
+    """Add weak priors between components that were just merged, so that the merged problem has a unique solution.
 
     ``parts`` are the groups and ``whole`` is their union. Each group is tied to the one that has moved the most, whose
     heading is the best reference. The prior is at their newest common keyframe. Its standard deviation is their

@@ -100,7 +100,7 @@ class TeamState:
 
 
 def team_state(store: MeasurementStore, component: Component, low: float, now: float) -> TeamState:
-    """Optimize a group of robots' sliding window from ``low`` to ``now`` seconds, and propagate every robot to ``now``.
+    """Optimize a component's sliding window from ``low`` to ``now`` seconds, and propagate every robot to ``now``.
 
     Raises Undetermined if the graph leaves a pose undetermined.
     """
@@ -130,7 +130,7 @@ class ConsiderCovariance(NamedTuple):
 
 
 def consider_covariance(store: MeasurementStore, component: Component) -> ConsiderCovariance | None:
-    """Return the pose covariance that uncertain calibration adds to a group of robots, or None if not computed."""
+    """Return the pose covariance that uncertain calibration adds to a component, or None if not computed."""
     evidence, keys = component.evidence, component.segments
     if evidence is None or not evidence.parameters:
         return None

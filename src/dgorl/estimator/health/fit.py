@@ -1,4 +1,4 @@
-"""Goodness of fit: whether a hypothesis explains the data of the groups of robots (bodies) that it places.
+"""Goodness of fit: whether a hypothesis explains the data of the bodies that it places.
 
 A wrong hypothesis fits badly at all times, not just after some moment. It shows in three ways: the newest measurements
 between bodies have large residuals, whole links are too short or too long, or a robot fits only by distorting its
@@ -61,7 +61,7 @@ class Misfits:
 def assess_fit(window: Window, poses: Array, g: float, bodies: Sequence[Group], before: Misfits) -> Misfits:
     """Return the robots whose data the best hypothesis, at ``poses`` (N, 3), does not explain at ``g`` seconds.
 
-    ``bodies`` lists the trajectory segments of each group of merged robots, and ``before`` is the result of 5 s
+    ``bodies`` lists the trajectory segments of each component, and ``before`` is the result of 5 s
     earlier. A redescending kernel can explain away any contradiction, so the test is repeated with a convex kernel.
     NLOS fails that test too, so a robot that fails only there is not localized, but not blamed either.
     """
@@ -100,7 +100,7 @@ def find_faults(window: Window, poses: Array, g: float, bodies: Sequence[Group])
 
 
 def find_misfits(residuals: Residuals, g: float, bodies: Sequence[Group]) -> Keys:
-    """Return the trajectory segments of those groups of robots whose newest measurements to other groups fit badly.
+    """Return the trajectory segments of those components whose newest measurements to other components fit badly.
 
     ``bodies`` lists the segments of each group. The χ² test covers the 5 s before ``g`` seconds.
     """
@@ -124,7 +124,7 @@ def sum_without_worst(values: Array) -> tuple[float, int]:
 
 
 def find_contradicted(residuals: Residuals, bodies: Sequence[Group]) -> Keys:
-    """Return the trajectory segments of those groups of robots whose estimated distance to another group is wrong.
+    """Return the trajectory segments of those components whose estimated distance to another group is wrong.
 
     ``bodies`` lists the segments of each group, and a link consists of all measurements between two groups. No obstacle
     shortens a range, so one link whose ranges are mostly too short contradicts a group. Links that are mostly too long
@@ -185,7 +185,7 @@ def _redundancy(problem: Problem, poses: Array, rows: Indices) -> Array:
 
 
 def _remove_worst(bodies: Sequence[Group], excess: Callable[[Mask], Array]) -> Keys:
-    """Remove the worst-fitting group of robots until all others fit, and return the segments of the removed groups.
+    """Remove the worst-fitting component until all others fit, and return the segments of the removed groups.
 
     ``excess`` maps a mask of the remaining ``bodies`` (the groups) to the misfit of each, which is zero if it fits. Of
     two groups that contradict each other, the smaller one is removed.

@@ -1,6 +1,6 @@
 """Plans the team's maneuvers every 5 s, and checks them against the newest data at every update.
 
-A plan depends only on the data up to its checkpoint (the full optimization every 5 s). Robots therefore agree on it
+A plan depends only on the data up to its checkpoint. Robots therefore agree on it
 although they update at different times and have not received each other's newest measurements. It also stays the same
 until the next checkpoint is used, so a controller that applies the latest maneuver at every update drives whole arcs.
 """
@@ -40,7 +40,7 @@ class _Plan:
 
 
 class Planner:
-    """Suggests motions that help localization, for the 5 s after the full optimization at ``checkpoint`` seconds."""
+    """Suggests motions that help localization, for the 5 s after the time ``checkpoint``."""
 
     def __init__(self, checkpoint: float) -> None:
         self._checkpoint = checkpoint

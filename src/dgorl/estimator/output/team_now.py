@@ -83,7 +83,7 @@ class TeamNow:
 
     @property
     def exchanges(self) -> tuple[Exchange, ...]:
-        """The communication and accuracy statistics of each group of robots that a distributed solver optimized."""
+        """The communication and accuracy statistics of each component that a distributed solver optimized."""
         return tuple(state.solution.exchange for state in self.merged if state.solution.exchange is not None)
 
 

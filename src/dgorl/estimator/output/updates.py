@@ -147,7 +147,7 @@ class Updates:
     def _resolve_flips(
         self, store: MeasurementStore, component: Component, state: TeamState
     ) -> TeamState | HypothesisSet:
-        """Test a group of localized robots for flip ambiguities that have arisen since the last full optimization.
+        """Test a component for flip ambiguities that have arisen since the last checkpoint.
 
         Returns the poses of the best solution, or the hypotheses while several solutions remain plausible.
         """

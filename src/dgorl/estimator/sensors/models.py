@@ -70,7 +70,7 @@ def with_gyro_turn(parameters: Array) -> Array:
 
 
 class ParameterEvidence(NamedTuple):
-    """A Gaussian likelihood of p calibration parameters, from the measurements of one group of robots.
+    """A Gaussian likelihood of p calibration parameters, from the measurements of one component.
 
     ``information`` (p, p) and ``gradient`` (p,) are the derivatives of the group's cost at the parameter values ``at``
     (p,). The poses are marginalized: they follow the parameters to the optimum.

@@ -1,7 +1,7 @@
 """The queue of measurements that have arrived but are not accepted yet.
 
 A measurement waits until the current time reaches its timestamp. A late measurement causes a rewind, in which every
-checkpoint (the full optimization every 5 s) after its timestamp is computed again. Measurements that are more than
+checkpoint after its timestamp is computed again. Measurements that are more than
 ``LATE`` seconds late therefore wait until the next checkpoint is due. A lagging robot then costs one rewind per
 checkpoint instead of one per update.
 """
@@ -54,7 +54,7 @@ class PendingQueue:
     def takes_late(self, checkpoint_due: bool) -> bool:
         """Return whether measurements that are over 10 s late can be accepted now, although they force a recomputation.
 
-        They can if a full optimization is due anyway (``checkpoint_due``), or if there were few such recomputations
+        They can if a checkpoint is due anyway (``checkpoint_due``), or if there were few such recomputations
         lately.
         """
         return checkpoint_due or self._at_once > 0
@@ -87,8 +87,8 @@ class PendingQueue:
     def note_rewind(self, checkpoint_due: bool, late: bool) -> None:
         """Record whether ``late`` measurements forced a recomputation in this update, in order to limit their rate.
 
-        ``checkpoint_due`` says that the update made the full optimization of every 5 s. After one without late data, a
-        few recomputations may happen at once. Further ones wait for the next full optimization.
+        ``checkpoint_due`` says that the update made a checkpoint. After one without late data, a
+        few recomputations may happen at once. Further ones wait for the next checkpoint.
         """
         if late:
             self._at_once -= not checkpoint_due

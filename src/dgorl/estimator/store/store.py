@@ -106,7 +106,7 @@ class MeasurementStore:
     def takes_late(self, checkpoint_due: bool) -> bool:
         """Return whether ``accept`` would take measurements that are more than 10 s late.
 
-        ``checkpoint_due`` says that the estimator is about to make its full optimization of every 5 s.
+        ``checkpoint_due`` says that the estimator is about to make a checkpoint.
         """
         return self._pending.takes_late(checkpoint_due)
 
@@ -114,7 +114,7 @@ class MeasurementStore:
         """Accept the measurements that are available at ``now``, and return the earliest time that changed.
 
         Times are in seconds, and the result is infinity if nothing changed. Measurements older than the setting
-        ``history`` are rejected. Those that are more than 10 s late usually wait until a full optimization is due
+        ``history`` are rejected. Those that are more than 10 s late usually wait until a checkpoint is due
         (``checkpoint_due``).
         """
         late, fresh = self._pending.ready(now, checkpoint_due, self._has)

@@ -1,4 +1,4 @@
-"""The search for candidate poses of a robot or a rigid group of robots, and for the best combinations of them.
+"""The search for candidate poses of a robot or a rigid component, and for the best combinations of them.
 
 - ``bodies`` reduces each component to a rigid body, and thins the measurements between bodies. Start here.
 - ``candidates`` draws particles, keeps the best k poses (the paper's k soft max), and scores pairs of poses.

@@ -93,7 +93,7 @@ def binned(code: Indices) -> Bins:
 def bin_measurements(
     problem: Problem, stamps: tuple[Array, ...], body: Indices, poses: Array, noise: Drift
 ) -> list[BinnedMeasurements]:
-    """Return the measurements between rigidly moved groups of robots (bodies), averaged in time bins.
+    """Return the measurements between bodies, averaged in time bins.
 
     ``body`` (N,) is the body index of each pose, and ``poses`` (N, 3) are in their bodies' frames. ``stamps`` holds the
     timestamps in seconds for each entry of ``problem.scalars``. Measurements within one body, or with body −1, are

@@ -1,6 +1,6 @@
 """Candidate graphs, which combine the candidate poses of single robots into initial guesses for the team.
 
-A body is a robot or a group of merged robots whose trajectories the search moves rigidly, and an arrangement (m, 3)
+A body is a robot or a component whose trajectories the search moves rigidly, and an arrangement (m, 3)
 gives one pose for each of the m bodies. In a cold start, the bodies that measure a reference body get candidate poses,
 and A* finds their best combinations. The remaining bodies are then added one after another. In a warm start, each body
 of a hypothesis is searched for again in turn, given the poses of the others.
@@ -210,7 +210,7 @@ def add_new_components(step: Step, graph: HypothesisGraph, starts: Array, fresh:
 
 
 def fresh_component(step: Step, component: Component, base: int) -> Component:
-    """Return the poses with which a robot or a group of merged robots enters the search.
+    """Return the poses with which a robot or a component enters the search.
 
     A group keeps its poses and priors. A single robot's poses are rebuilt from its odometry, starting at the keyframe
     ``base``.
@@ -224,7 +224,7 @@ def fresh_component(step: Step, component: Component, base: int) -> Component:
 
 
 def side_by_side(components: Sequence[Component]) -> Component:
-    """Combine several groups of robots into one without aligning them, so that each keeps its own frame."""
+    """Combine several components into one without aligning them, so that each keeps its own frame."""
     sequences = {key: s for component in components for key, s in component.sequences.items()}
     return Component(sequences, tuple(prior for component in components for prior in component.priors))
 

@@ -33,7 +33,7 @@ class Shapes:
 
     @property
     def size(self) -> int:
-        """The number of rigid shapes, which is one for each single robot or group of merged robots."""
+        """The number of rigid shapes, which is one for each single robot or component."""
         return len(self.graph.bodies)
 
     def starts(self, arrangements: Array) -> Array:

@@ -9,7 +9,7 @@ machines without a clock or a socket. ``teams`` simulates a whole team, ``networ
 
 Neither method is the default, because their results depend on which messages were lost. By default, robots exchange raw
 measurements and each one optimizes the whole graph, which is exact and reproducible. Only the updates between
-checkpoints (the full optimization every 5 s) are distributed, and only for robots that are already localized relative
+checkpoints are distributed, and only for robots that are already localized relative
 to one another. Checkpoints, hypotheses and covariances always come from the C++ core, because marginalization priors
 are made from checkpoints and must be exact.
 """
