@@ -61,11 +61,18 @@ def clean(log):
     return run(log)
 
 
-@pytest.mark.parametrize(("initial", "located"), [("known", 0.9), ("unknown", 0.4)])
-def test_racks_cost_little_accuracy(clean, initial, located):
-    result = run(simulate(replace(WAREHOUSE, racks=0.5)), initial)
+@pytest.mark.parametrize(("initial", "located"), [("known", 0.95), ("unknown", 0.5)])
+def test_blocked_links_cost_little_accuracy(initial, located):
+    """Each link is blocked for 15 s out of 45 s, and some from the start."""
+
+    def block(m: Range) -> Range:
+        phase = (m.stamp + 7.0 * int(m.robot[1]) * int(m.peer[1])) % 45.0
+        return replace(m, range=m.range + (phase < 15.0) * (1.2 + 0.3 * np.sin(phase / 3)))
+
+    log = simulate(replace(WAREHOUSE, gyro=True))
+    clear, result = run(log), run(with_ranges(log, block), initial)
     assert result.located >= located
-    assert result.rmse < 2 * clean.rmse
+    assert result.rmse < 2 * clear.rmse
     assert result.inside > 0.85
 
 
