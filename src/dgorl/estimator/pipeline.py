@@ -12,6 +12,7 @@ from dataclasses import replace
 from dgorl.estimator.calibration.update import calibrate
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.formation.formation import form_graph
+from dgorl.estimator.health.disowned import find_disowned, without_disowned
 from dgorl.estimator.health.exclusion import locate
 from dgorl.estimator.jumps import count_jumps
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
@@ -30,13 +31,16 @@ def advance(previous: Checkpoint, store: MeasurementStore, ego: str | None = Non
     low = window_start(previous.stamp, configuration.window)
     if ego is not None and store.exceeds_neighborhood:
         previous, store = restrict_to_neighborhood(previous, store, ego, g)
+    disowned, before = find_disowned(store, g), previous.best_components
+    previous = without_disowned(previous, disowned)
     store = store.with_calibration(previous.sensors(configuration))
 
     with stage(FORMATION):  # stage 1: Algorithms 1 and 2
         formation = form_graph(store, low, g)
     tracked = track(previous, store)  # stage 3 for the merged components
     with stage(EXPANSION):  # stages 2 and 3 for the robots that are not merged yet
-        expanded = locate(tracked.store, tracked.components, tracked.hypothesis_sets, tracked.health, formation)
+        valid = [each for each in tracked.components if not disowned.issuperset(each.segments)]
+        expanded = locate(tracked.store, valid, tracked.hypothesis_sets, tracked.health, formation)
 
     merged = tuple(component for component in expanded.components if len(component.sequences) > 1)
     health = tracked.health.after_search(expanded.hypothesis_sets, {key for c in merged for key in c.segments}, g)
@@ -52,5 +56,5 @@ def advance(previous: Checkpoint, store: MeasurementStore, ego: str | None = Non
         left_out=expanded.store.sensors.left_out.since(low),
         memory=tracked.memory,
     )
-    jumps = count_jumps(previous.jumps, previous.best_components, new.best_components, configuration.status)
+    jumps = count_jumps(previous.jumps, before, new.best_components, configuration.status)
     return calibrate(replace(new, jumps=jumps), expanded.components, expanded.store)

@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 import dgorl
-from dgorl import Configuration, Localizer, Odometry, YawRate
+from dgorl import Configuration, Localizer, Odometry, YawRate, se2
 from dgorl.cli.main import main
 from dgorl.diagnostics.findings import finding_of
 from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory
@@ -116,6 +116,17 @@ def test_the_store_finds_the_same_in_any_order_of_arrival() -> None:
     assert heading_error(steps, since=25.0) < 0.1
     assert len(late.team.history.trajectories["r1"].segments) == 2  # The mirrored path is not continued.
     assert ["upside down" in fault.what for fault in late.sensor_faults()] == [True]
+
+
+@pytest.mark.parametrize("gyro", [np.negative, lambda rates: rates / 2])
+def test_the_path_before_a_late_correction_misleads_nobody(gyro: Change) -> None:
+    localizer = Localizer("r1")
+    for m in measurements(gyro):
+        localizer.add(m)
+    estimate, row = localizer.update(46.0), int(np.searchsorted(TIMES, 46.0))
+    for name in ROBOTS[1:]:
+        true = se2.between(motion("r1")[2][row], motion(name)[2][row])
+        assert estimate[name].pose[:2] == pytest.approx(true[:2], abs=0.4)
 
 
 def test_an_agent_corrects_its_gyro_reports_it_and_remembers_it(tmp_path: Path) -> None:

@@ -155,7 +155,7 @@ def fuse_odometry(
     """
     start, end = odometry.start, odometry.end
     if state.breaks:
-        odometry = replace(odometry, epoch=(odometry.epoch + (state.breaks << 32)) % 2**53)
+        odometry = replace(odometry, epoch=after_breaks(odometry.epoch, state.breaks))
     raw = None if odometry.gyro_aided else _mean_rate(samples, start, end)
     if raw is None and (odometry.gyro_aided or state.first == inf):
         return odometry, state
@@ -314,3 +314,8 @@ def _mean_rate(samples: list[tuple[float, float]], start: float, end: float) -> 
 def _reports_standstill(odometry: Movement) -> bool:
     motion = max(abs(_chord(odometry)), abs(_turn(odometry)))
     return motion < GYRO.stationary_speed * (odometry.end - odometry.start)
+
+
+def after_breaks(epoch: int, breaks: int) -> int:
+    """Return the number of an epoch after the gyro's checks have ended it ``breaks`` times."""
+    return (epoch + (breaks << 32)) % 2**53
