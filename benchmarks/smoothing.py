@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Any
 
 import dgorl
 from benchmarks import recordings, teams
@@ -26,7 +27,7 @@ DURATIONS_S = (890.0, 8900.0)
 
 
 def measure(options: Options) -> str:
-    """Return the table of accuracy, followed by the time and memory that a run takes with and without smoothing."""
+    """Return the table of accuracy, followed by the time and memory that smoothing takes."""
     seeds = options.seed_range(SEEDS)
     rows = [*_recording_rows(options)]
     for title, sensors, initial, scenario in TEAMS:
@@ -63,13 +64,16 @@ def _describe_cost(options: Options) -> str:
         scenario = options.scenario(replace(LONG, steps=round(duration_s / LONG.period)), options.first_seed)
         with TemporaryDirectory() as folder:
             write_folder(simulate(scenario), Path(folder, "log"))
-            plain, smoothed = (_run(Path(folder), *flags) for flags in ((), ("--smooth",)))
-        clauses.append(f"from {plain} to {smoothed} for a log of {scenario.steps * scenario.period:,.0f} s")
-    subject = f"With {LONG.robots} simulated robots, `--smooth` raises the CPU time and peak memory of `dgorl run`"
+            summary = _run(Path(folder))
+        whole, own = summary["process"], summary["smoothed"]["cpu_s"]
+        clauses.append(
+            f"{own:.0f} of {whole['cpu_s']:.0f} s of CPU time, at a peak of {whole['peak_rss_mb']:,.0f} MB, "
+            f"for a log of {scenario.steps * scenario.period:,.0f} s"
+        )
+    subject = f"In `dgorl run --smooth --ego r1` with {LONG.robots} simulated robots, smoothing takes"
     return f"{subject} {', and '.join(clauses)}."
 
 
-def _run(folder: Path, *flags: str) -> str:
-    command = [sys.executable, "-m", "dgorl", "run", "log", "--out", "out", "--no-report", "--json", *flags]
-    used = json.loads(subprocess.run(command, cwd=folder, capture_output=True, check=True).stdout)["process"]
-    return f"{used['cpu_s']:.0f} s and {used['peak_rss_mb']:,.0f} MB"
+def _run(folder: Path) -> Any:
+    command = [sys.executable, "-m", "dgorl", "run", "log", "--smooth", "--ego", "r1", "--no-report", "--json"]
+    return json.loads(subprocess.run(command, cwd=folder, capture_output=True, check=True).stdout)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
@@ -31,7 +32,7 @@ from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import Losses
 from dgorl.plotting.page.html import write_report
 from dgorl.replay import Replay, Tick, replay
-from dgorl.smoothing.smoother import Smoothed, Smoother
+from dgorl.smoothing.smoother import Smoother
 from dgorl.text import json_line
 
 
@@ -177,7 +178,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
         else:
             live = list(smoother.follow(ticks, updates))
             with show_activity("smoothing", errors):
-                records, about["smoothed"] = _record_smoothed(smoother.smooth(live), log, folder)
+                records, about["smoothed"] = _record_smoothed(smoother, live, log, folder)
         with show_activity("writing results", errors):
             summary = output.write(records, configuration, about, folder, count_recorded(log.measurements))
             if session.with_report:
@@ -186,12 +187,14 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
     return summary, [session.out / figure.relative_to(folder) for figure in figures]
 
 
-def _record_smoothed(smoothed: Smoothed, log: Log, folder: Path) -> tuple[Records, dict[str, Any]]:
-    """Write the files that only smoothing gives, and return its records and its entry in the summary."""
+def _record_smoothed(smoother: Smoother, ticks: list[Tick], log: Log, folder: Path) -> tuple[Records, dict[str, Any]]:
+    """Smooth a replayed log, write the files that only this gives, and return its records and its summary entry."""
+    began = time.process_time()
+    smoothed = smoother.smooth(ticks)
     live = collect(smoothed.live, log.truth)
     write_trajectories(smoothed, log.truth, folder)
     records = replace(collect(smoothed, log.truth), trajectories=compare_trajectories(smoothed, live))
-    return records, summarize_smoothing(smoothed, live)
+    return records, summarize_smoothing(smoothed, live) | {"cpu_s": time.process_time() - began}
 
 
 def _check_result_size(log: Log, ticks: Replay) -> None:
