@@ -213,7 +213,7 @@ class Range:
         _require(self.range >= 0, f"range must not be negative, got {self.range}")
         if (probability := self.nlos_probability) is not None:
             _check_finite(nlos_probability=probability)
-            _require(0 <= probability <= 1, f"nlos_probability must be from 0 to 1, not percent; got {probability}")
+            _require(0 <= probability <= 1, f"nlos_probability must be from 0 to 1, or be left out; got {probability}")
         _check_sigma(self.sigma)
 
 

@@ -18,6 +18,7 @@ from dgorl.evaluation.sensors import (
     describe_unexpected_noise,
     describe_wrong_settings,
 )
+from dgorl.evaluation.suspicions import describe_suspicions
 
 LOCATED = ("position", "tracked")
 MAX_ROWS = 12
@@ -58,14 +59,16 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         count = "1 pause" if len(pauses) == 1 else f"{len(pauses)} pauses"
         print_line(console, f"Skipped {count} without measurements ({total_s:,.0f} s in total).")
     calibration = summary.get("calibration", ())
-    for line in (*describe_odometry(summary.get("odometry", {})), *describe_late_ranges(calibration)):
+    for line in describe_odometry(summary.get("odometry", {})):
         print_line(console, line)
     for what, advice in describe_unexpected_noise(calibration):
         print_line(console, as_sentences(what, advice))
     for line in describe_outlier_links(summary.get("links", ())):
         print_line(console, f"{line}.")
     for line in describe_wrong_settings(calibration, summary.get("configuration", {})):
-        print_line(console, f"{line}.")
+        print_line(console, f"Warning: {line}.")
+    for what, advice in (*describe_late_ranges(calibration), *describe_suspicions(summary.get("suspected", {}))):
+        print_line(console, f"Warning: {what}. {as_sentences(advice)}")
     if "distribution" in summary:
         print_line(console, _describe_distribution(summary["distribution"]))
     if not summary["measurements"]:

@@ -9,7 +9,7 @@ from itertools import pairwise
 import numpy as np
 
 from dgorl.calibration.learned import checkpoint_estimates, last_calibration
-from dgorl.configuration import Configuration, merge
+from dgorl.configuration import Configuration, as_dict, merge
 from dgorl.diagnostics.beacons import check_beacons, coincident_beacons
 from dgorl.diagnostics.clock_steps import clock_steps
 from dgorl.diagnostics.connectivity import check_connectivity
@@ -21,7 +21,7 @@ from dgorl.diagnostics.plausibility import check_plausibility
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.diagnostics.timing import check_clocks, check_time_units
 from dgorl.evaluation.records import LOCATED
-from dgorl.evaluation.sensors import as_rows, describe_unexpected_noise
+from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_unexpected_noise, describe_wrong_settings
 from dgorl.kinds import robots_of
 from dgorl.logs.account import account_of
 from dgorl.logs.log import Log
@@ -54,7 +54,7 @@ def _has_problem(findings: Sequence[Finding]) -> bool:
 def _try_estimator(log: Log) -> Iterator[Finding]:
     """Run the estimator on the first minute of a log.
 
-    Report if it locates no peer, or finds unexpected sensor noise.
+    Report if it locates no peer, or finds unexpected sensor errors.
     """
     until = min(map(known_at, log.measurements)) + _TRIAL_S
     beginning = replace(log, measurements=tuple(m for m in log.measurements if known_at(m) <= until))
@@ -62,8 +62,13 @@ def _try_estimator(log: Log) -> Iterator[Finding]:
     peers, calibration = [peer for estimate in estimates for peer in estimate.values()], last_calibration(estimates)
     if peers and len(beginning.measurements) < len(log.measurements) and all(p.status not in LOCATED for p in peers):
         yield note(AREA, f"no peer is located in the first minute: {peers[-1].reason}", peers[-1].resolve_by)
-    for what, advice in describe_unexpected_noise(as_rows(calibration) if calibration is not None else ()):
+    rows = as_rows(calibration) if calibration is not None else []
+    for what, advice in describe_unexpected_noise(rows):
         yield note(AREA, what, advice)
+    for what, advice in describe_late_ranges(rows):
+        yield warning(AREA, what, advice)
+    for line in describe_wrong_settings(rows, as_dict(log.settings(None))):
+        yield warning(AREA, *line.split("; ", 1))
 
 
 def _check_data(log: Log, configuration: Configuration) -> Iterator[Finding]:

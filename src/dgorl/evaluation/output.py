@@ -25,6 +25,7 @@ from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.evaluation.sensors import as_rows
+from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.resources import peak_rss_mb
 from dgorl.se2 import Array
 from dgorl.text import as_dict
@@ -80,6 +81,7 @@ def write(
         **summarize(records),
         "calibration": as_rows(records.calibrations[-1]) if records.calibrations else [],
         "odometry": dict(records.calibrations[-1].odometry) if records.calibrations else {},
+        "suspected": find_suspicions(records.between_robots()),
         "links": link_rows,
         **_distribution(records, configuration),
         "process": {"cpu_s": time.process_time(), "peak_rss_mb": peak_rss_mb()},

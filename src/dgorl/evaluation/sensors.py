@@ -14,8 +14,8 @@ NORMAL_NOISE_FACTORS = 0.5, 1.5
 """A sensor's noise is not reported if its ratio to the configured noise lies within this range."""
 LOW_NOISE_ADVICE = "the estimator adapts to this, so no action is needed"
 HIGH_NOISE_ADVICE = (
-    "the estimator adapts to this; if you expected better, check the sensor, and otherwise let `dgorl calibrate` write "
-    "matching settings"
+    "the estimator adapts to this; if you expected better, check the sensor and look for obstacles between the robots, "
+    "and otherwise let `dgorl calibrate` write matching settings"
 )
 PLURALS = {"position": "odometry positions", "heading": "odometry headings", "rssi": "RSSI measurements"}
 MAX_UNREPORTED_DELAY_S = 0.25
@@ -119,8 +119,8 @@ def describe_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Ma
     return found
 
 
-def describe_late_ranges(rows: Iterable[Mapping[str, Any]]) -> list[str]:
-    """Return sentences on ranges that clearly lag the odometry, if they do. ``rows`` come from :func:`as_rows`.
+def describe_late_ranges(rows: Iterable[Mapping[str, Any]]) -> list[tuple[str, str]]:
+    """Return an observation and advice if the ranges clearly lag the odometry. ``rows`` come from :func:`as_rows`.
 
     Late ranges and early odometry have nearly the same effect, so only the sum of the two delays is known well.
     """
@@ -130,10 +130,8 @@ def describe_late_ranges(rows: Iterable[Mapping[str, Any]]) -> list[str]:
     delay = sum(median(values.get(name, [0.0])) for name in ("range_delay", "lag"))
     if "range_delay" not in values or delay <= MAX_UNREPORTED_DELAY_S:
         return []
-    return [
-        f"The ranges lag the odometry by {delay:.1f} s or more. If the radio's library smooths them, turn its filter "
-        "off. If the odometry is a velocity command, set motion.lag."
-    ]
+    advice = "if the radio's library smooths them, turn its filter off; if the odometry is a command, set motion.lag"
+    return [(f"the ranges lag the odometry by {delay:.1f} s or more", advice)]
 
 
 def describe_odometry(types: Mapping[str, str]) -> list[str]:
@@ -144,4 +142,4 @@ def describe_odometry(types: Mapping[str, str]) -> list[str]:
     if len(robots) == 1 and len(types) > 2:
         robots = {name: [f"all {len(types)} robots"] for name in robots}
     listed = "; ".join(f"{name} for {', '.join(members)}" for name, members in robots.items())
-    return [f"The odometry noise that fits best is {listed}."] if robots else []
+    return [f"The odometry noise that fits best is {listed}. It is used without any setting."] if robots else []

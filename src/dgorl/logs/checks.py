@@ -16,6 +16,7 @@ from dgorl.logs.log import Log
 from dgorl.measurements import Measurement, Movement, YawRate
 from dgorl.motion.gyro_check import Context
 from dgorl.motion.mirrored_bearings import mirrored_bearings
+from dgorl.motion.nlos_flags import without_stuck_flags
 from dgorl.motion.witness import CollectedData
 
 
@@ -58,6 +59,8 @@ def with_checked_sensors(
         else:
             kept.append(m)
     faults = [*log.faults, *(fault for robot, fusion in fusions.items() for fault in fusion.state.faults(robot))]
+    kept, stuck_flags = without_stuck_flags(kept)
+    faults += stuck_flags
     settings = dict(log.configuration)
     if mirrored := list(mirrored_bearings(kept, configuration.bearings, "only the side, left or right, is used")):
         declared = configuration.bearings.mirrored

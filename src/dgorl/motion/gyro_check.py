@@ -193,7 +193,7 @@ class GyroCheck(NamedTuple):
             if abs(scale) != 1.0:
                 is_degrees = abs(scale) == PER_DEGREE
                 causes.append("reports deg/s" if is_degrees else f"reports {1 / abs(scale):.3g} times the turn rate")
-            advice = f"publish rad/s, positive counterclockwise, or set `scale: {scale:.6g}` for the IMU in a map"
+            advice = f"supply rad/s, positive counterclockwise, or set `scale: {scale:.6g}` for the IMU in a bag's map"
             return SensorFault(robot, "gyro", since, " and ".join(causes), f"it is multiplied by {scale:.3g}", advice)
         if ratio > CHECK.wheel_ratios[1]:
             symptom = f"turns only {1 / ratio:.2g} times as far as the gyro"

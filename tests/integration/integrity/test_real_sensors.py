@@ -10,10 +10,11 @@ import numpy as np
 import pytest
 
 from dgorl import Range, Scenario, simulate
-from dgorl.estimate import ReasonCode, TeamCalibration
+from dgorl.estimate import TeamCalibration
 from dgorl.evaluation.metrics import position_error, position_nees
 from dgorl.evaluation.records import collect
 from dgorl.evaluation.sensors import as_rows, describe_late_ranges
+from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Odometry
 from dgorl.replay import replay
@@ -28,13 +29,12 @@ class Result(NamedTuple):
     rmse: float
     inside: float
     calibration: TeamCalibration
-    codes: set[ReasonCode]
+    suspected: dict[str, float]
 
 
 def run(log: Log, initial: str = "known", without: str = "", **settings) -> Result:
     """Replay a log, and score the located updates of all pairs that lack the robot ``without``."""
-    ticks = list(replay(log, log.settings(settings), initial=initial))
-    records = collect(iter(ticks), log.truth)
+    records = collect(replay(log, log.settings(settings), initial=initial), log.truth)
     pairs = [pair for pair in records.between_robots() if without not in (pair.ego, pair.peer)]
     errors = np.concatenate([position_error(pair)[pair.located] for pair in pairs])
     nees = np.concatenate([position_nees(pair)[pair.located] for pair in pairs])
@@ -43,7 +43,7 @@ def run(log: Log, initial: str = "known", without: str = "", **settings) -> Resu
         np.sqrt(np.mean(np.sum(errors**2, axis=1))),
         np.mean(nees < 5.991),
         records.calibrations[-1],
-        {peer.reason_code for tick in ticks for peer in tick.estimates["r1"].values()},
+        find_suspicions(records.between_robots()),
     )
 
 
@@ -123,6 +123,6 @@ def test_a_stuck_robot_does_not_mislead_the_others(log, clean):
         return replace(m, v=m.v + 0.8) if isinstance(m, Odometry) else replace(m, dx=m.dx + 0.8 * (m.end - m.start))
 
     result = run(replace(log, measurements=tuple(map(spin, log.measurements))), without="r2")
-    assert ReasonCode.SUSPECTED in result.codes - clean.codes
+    assert (result.suspected, clean.suspected) == ({"r2": pytest.approx(33.0, abs=3.0)}, {})
     assert result.rmse < 2 * clean.rmse
     assert result.inside > 0.85

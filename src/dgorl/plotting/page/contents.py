@@ -245,7 +245,8 @@ def _encode_calibration(records: Records, start: float) -> dict[str, Any]:
         shown = {", ".join(owners) or "team": _columns(table) for owners, table in sorted(series.items())[:MAX_SERIES]}
         parameters[name] = {"title": title, "unit": unit, "nominal": nominal, "series": shown}
     last = records.calibrations[-1:]
-    notes = [note for c in last for note in (*describe_odometry(c.odometry), *describe_late_ranges(as_rows(c)))]
+    notes = [note for c in last for note in describe_odometry(c.odometry)]
+    notes += [f"Warning: {what}; {advice}." for c in last for what, advice in describe_late_ranges(as_rows(c))]
     return {
         "t": [round(calibration.stamp - start, 3) for calibration in records.calibrations],
         "parameters": parameters,
