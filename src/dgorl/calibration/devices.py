@@ -118,4 +118,4 @@ def _combine(calibration: TeamCalibration, rows: Sequence[int], weight: Array, t
     variance = float(weight @ calibration.covariance[np.ix_(rows, rows)] @ weight)
     if not 0.0 < variance <= weight @ prior @ weight / 4:
         return None
-    return interval(times * (weight @ [each.value for each in selected]), Z_95 * abs(times) * variance**0.5)
+    return interval(times * float(weight @ [each.value for each in selected]), Z_95 * abs(times) * variance**0.5)
