@@ -72,6 +72,8 @@ class Team:
         self._recent: RecentOdometry = beside._recent if beside else RecentOdometry()
         self.listeners: list[Callable[[Measurement], None]] = beside.listeners if beside else []
         """Functions that receive every added measurement, in the thread that adds it."""
+        self.optimizes_updates: bool = beside.optimizes_updates if beside else False
+        """Whether every update optimizes its factor graph, instead of running only the tracking filter."""
         self._defers_until = -np.inf
         """Updates before this time in seconds defer the measurements that would change their checkpoint."""
         self._around = around
@@ -209,7 +211,7 @@ class Team:
 
     def _updates_of(self, checkpoint: Checkpoint) -> Updates:
         if self._updates is None or self._updates.checkpoint is not checkpoint:
-            self._updates = Updates(checkpoint, self._among(checkpoint.members))
+            self._updates = Updates(checkpoint, self._among(checkpoint.members), optimizes=self.optimizes_updates)
         return self._updates
 
     def rewind(self, since: float) -> None:

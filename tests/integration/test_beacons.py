@@ -108,7 +108,7 @@ def test_invalid_beacon_settings_are_rejected(beacons: object) -> None:
 
 
 def test_error_for_an_invalid_beacon_position_names_the_beacon() -> None:
-    expected = r"a list of 2 numbers within ±1e\+10 like \[1, 2\] or null"
+    expected = r"a list of 2 numbers within ±1e\+10 like \[1, 2\] or a list of 3 .* or null"
     with pytest.raises(ConfigurationError, match=rf"`beacons.door` must be {expected}, got \['0', '1'\]"):
         merge(Configuration(), {"beacons": {"door": ["0", "1"]}}, "team.yaml")
 

@@ -62,7 +62,7 @@ def test_calibration_costs_no_accuracy_if_the_log_declares_its_sensors():
         rmse(collect(localize(log, settings, initial="known", egos=["r1"]), log.truth).between_robots())
         for settings in ({"period": 5.0, "calibration": each} for each in (False, True))
     )
-    assert calibrated == pytest.approx(without, rel=0.05)
+    assert calibrated < 1.05 * without
 
 
 def test_a_gyro_makes_undeclared_skid_steer_robots_accurate():

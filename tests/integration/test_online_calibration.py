@@ -89,7 +89,9 @@ def test_a_calibration_parameter_is_estimated_online(name: str, value: float) ->
     # At a nearly constant speed, a curvature explains a yaw rate bias too, and their estimates fluctuate together.
     result = estimated_value(records, name)
     if name == "yaw_rate_bias":
-        result = estimated_value(records, name, 6) + 0.5 * estimated_value(records, "curvature", 6)
+        result = estimated_value(records, name, 12) + 0.5 * estimated_value(records, "curvature", 12)
+    if name == "lag":  # Ranges alone cannot tell it from their own delay.
+        result += estimated_value(records, "range_delay")
     assert result == pytest.approx(value, rel=0.35)
 
 
@@ -126,7 +128,7 @@ def test_low_estimated_odometry_noise_does_not_apply_to_odometry_gaps() -> None:
     for start in (0.0, 0.5, 1.7):
         store.add(Odometry("r1", start, start + 0.5, 0.5, 0.1))
     store.accept(3.0, checkpoint_due=True)
-    calibrated = store.with_calibration(Sensors(noise={("heading", "r1"): 0.01, ("position", "r1"): 0.01}))
+    calibrated = store.with_calibration(Sensors(odometry_factors={"r1": (0.01, 0.01, 0.01)}))
     component = single_component(store.segments[0], 0.0, 3.0)
     assumed, estimated = (
         assemble(each, component, 0.0, 3.0, None).problem.odometry[3][:, 2, 2] for each in (store, calibrated)

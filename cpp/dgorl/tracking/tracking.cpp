@@ -264,7 +264,9 @@ bool Pass::take(Observation o) {
 
   const double per_sigma = 1.0 / std::sqrt(1.0 + prediction.of_poses + second_order);
   const double clipped = o.residual * std::min(kGateSigmas / std::sqrt(size + 1e-12), 1.0);
-  sums.innovations += clipped * per_sigma, sums.count += 1.0;
+  // Outliers of random sign add their clipped variance, so that only a lasting error counts as a misfit.
+  sums.innovations += clipped * per_sigma,
+      sums.count += size > square(kGateSigmas) ? square(kGateSigmas) : 1.0;
   sums.of_calibration += std::sqrt(prediction.of_calibration) * per_sigma;
   sums.gated = size > square(kGateSigmas) ? sums.gated + 1 : 0;
   result_.is_linear &= second_order < 1.0 && sums.gated < kMaxGated;

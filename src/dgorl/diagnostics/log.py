@@ -9,7 +9,7 @@ from itertools import pairwise
 import numpy as np
 
 from dgorl.calibration.learned import checkpoint_estimates, last_calibration
-from dgorl.configuration import Configuration, as_dict, merge
+from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.beacons import check_beacons, coincident_beacons
 from dgorl.diagnostics.clock_steps import clock_steps
 from dgorl.diagnostics.connectivity import check_connectivity
@@ -29,6 +29,7 @@ from dgorl.logs.names import similar_name
 from dgorl.logs.stamps import Span, active_spans
 from dgorl.measurements import Bearing, Measurement, Movement, Range, known_at
 from dgorl.motion.trajectory import dead_reckon
+from dgorl.text import as_dict
 from dgorl.times import MAX_ODOMETRY_GAP_S
 
 AREA = "log"

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.noise import NoiseLevel, estimate_noise
 from dgorl.estimator.calibration.odometry_types import OdometryFit, fit_odometry_types
+from dgorl.estimator.calibration.update import find_provenance
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.coarse_graph import smooth
 from dgorl.estimator.expansion.flips import resolve_flips, resolve_nearest_flip
@@ -22,7 +23,7 @@ from dgorl.estimator.graph.marginalization import excerpt, optimize_and_marginal
 from dgorl.estimator.graph.stretches import leave_out_blocked_since_start
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.health.state import Health, HealthState
-from dgorl.estimator.sensors.models import Source
+from dgorl.estimator.sensors.models import Calibration, Source
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking_filter import (
@@ -58,13 +59,16 @@ def start_filters(checkpoint: Checkpoint, store: MeasurementStore) -> Iterator[T
 
 
 def start_late_filters(
-    checkpoint: Checkpoint, store: MeasurementStore, links: Iterable[Link]
+    checkpoint: Checkpoint, store: MeasurementStore, links: Iterable[Link], now: float
 ) -> Iterator[TrackingFilter]:
     """Yield a tracking filter for each component that the known poses in ``links`` have formed since a checkpoint."""
     merged = {key for component in checkpoint.components for key in component.segments}
     stamps = [link.stamp_robot for link in links if link.pose.prior and link.robot not in merged]
     if not stamps:
         return
+    if not store.sensors.calibration.parameters:  # What the log declares says how large the sensor errors may be.
+        unknown = Calibration(drift_share=find_provenance(store, now)[0].variance_share)
+        store = store.with_calibration(replace(store.sensors, calibration=unknown))
     # Odometry covers a time only once it has begun before it.
     stamp, low = nextafter(max(stamps), inf), window_start(checkpoint.stamp, store.configuration.window)
     for component in grow(store, checkpoint.components, low, stamp, checkpoint.health.valid_from):
@@ -77,7 +81,7 @@ def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
     """Test the measurements since the checkpoint ``previous``, and optimize each component with those that pass."""
     now, segments = previous.stamp + CHECKPOINT_INTERVAL, {segment.key: segment for segment in store.segments}
     links = find_links(store, segments, previous.stamp, now)
-    filters = *start_filters(previous, store), *start_late_filters(previous, store, links)
+    filters = *start_filters(previous, store), *start_late_filters(previous, store, links, now)
     filtered = [each.run(store, links, now) for each in filters]
     health = previous.health.after_filter({key: at for f in filtered for key, at in f.aside.items()}, segments, now)
     # A robot is relocalized from its newer data alone, which must then be judged afresh.

@@ -15,7 +15,7 @@ def find_suspicions(records: Iterable[PairRecord]) -> dict[str, float]:
     """Return the time in seconds at which each robot was first suspected or excluded."""
     found: dict[str, float] = {}
     for record in records:
-        for t, code, reason in zip(record.t.tolist(), record.reason_code, record.reason, strict=False):
+        for t, code, reason in zip(record.t.tolist(), record.reason_code or (), record.reason, strict=False):
             # The code does not say whether the ego or the peer is at fault.
             if code in FAULT_CODES and f": {record.peer} " in reason:
                 found[record.peer] = min(found.get(record.peer, t), t)

@@ -17,7 +17,9 @@ def test_sliding_window_estimate_is_close_to_the_batch_estimate():
     estimates = []
     for window in ("all", 10.0):
         # Calibration is off, because a short window estimates the sensor parameters slightly less well.
-        team, localizers = team_of(log, settings(log, window=window, calibration=False))
+        # The link model is off, because a marginal verdict on one range may differ.
+        configuration = settings(log, window=window, calibration=False, ranging={"link_model": False})
+        team, localizers = team_of(log, configuration)
         for measurement in all_measurements(log):
             team.add(measurement)
         estimates.append(localizers[0].update(now))

@@ -70,7 +70,7 @@ def test_signed_messages_survive_half_loss() -> None:
     assert {reason for robot in network.robots.values() for reason in robot.gossip.rejected} <= {"replayed"}
 
 
-@pytest.mark.parametrize(("seed", "seconds"), [(0, 10.0), *slow((0, 30.0), (1, 30.0))])
+@pytest.mark.parametrize(("seed", "seconds"), [(0, 30.0), *slow((1, 30.0))])
 def test_delivery_survives_90_percent_loss(seed: int, seconds: float) -> None:
     """Bundles reach all robots within about two seconds, and the message and byte rates stay within their limits."""
     network = started(5, Faults(loss=0.9, seed=seed), signed=True, seed=seed)

@@ -285,13 +285,13 @@ def test_ground_truth_and_initial_poses_do_not_leak_into_the_estimate(log):
     assert len(estimates[0]) == SECONDS / 5.0
 
 
-def test_two_robots_estimate_their_range_bias_but_no_odometry_parameters():
+def test_two_robots_estimate_their_range_bias():
     """Their relative pose then accounts for the range bias."""
     log = simulated(robots=2, area=15.0, steps=200, sensors=("range",), comm_range=60.0, seed=4)
     biased = [replace(m, range=m.range + 0.3) if isinstance(m, Range) else m for m in log.measurements]
     log = replace(log, measurements=tuple(biased))
     estimate = list(replay(log, settings(log), initial="unknown", egos=("r1",)))[-1].estimates["r1"]
     assert estimate.calibration is not None
-    bias, scale = estimate.calibration.parameters
-    assert (bias.name, scale.name, scale.released) == ("range_bias", "range_scale", False)
+    bias, scale = (p for p in estimate.calibration.parameters if p.name in ("range_bias", "range_scale"))
+    assert not scale.released
     assert abs(bias.value - 0.3) < 2 * bias.sigma

@@ -88,6 +88,10 @@ def differences(log: Log, dgorl_team: Team, smoother: FixedLagTeam) -> Array:
 class TestSameOptimum:
     """With an unlimited window, both estimators solve the same least-squares problem."""
 
+    @pytest.fixture(autouse=True)
+    def _without_the_guard(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setattr("dgorl.estimator.output.updates._widen", lambda state, _: state)
+
     @pytest.mark.parametrize("incremental", [True, False])
     def test_ranges(self, incremental: bool) -> None:
         log = simulated_log()

@@ -120,8 +120,9 @@ def _choose(declared: OdometryType | None, together: Array, alone: Array, option
     of_group = _normalized(prior, together)
     posterior = _normalized(of_group + CALIBRATION.odd_robot_probability * prior, alone)
     order = np.argsort(options, axis=0, kind="stable")
-    chosen = (posterior[order].cumsum(axis=0) >= CALIBRATION.odometry_noise_quantile).argmax(axis=0)
-    x, y, heading = np.take_along_axis(options, order, axis=0)[chosen, range(3)].tolist()
+    ordered, below = np.take_along_axis(options, order, axis=0), posterior[order].cumsum(axis=0)
+    raised, lowered = (ordered[(below >= q).argmax(axis=0), range(3)] for q in CALIBRATION.odometry_noise_quantiles)
+    x, y, heading = np.maximum(raised, np.minimum(lowered, 1.0)).tolist()
     spread = np.sqrt(posterior @ np.log(options / (x, y, heading)) ** 2 / 4 + MODEL_SPACING**2)
     return OdometryFit(together, alone, MODELS[int(posterior.argmax())], (x, y, heading), tuple(spread.tolist()))
 

@@ -76,10 +76,10 @@ class CalibrationTuning:
     """The weight of a window's log likelihood if most of its data was in the previous test too."""
     max_odometry_evidence: float = 20.0
     """One window counts for at most this log likelihood against a model, so that a mishap is forgotten."""
-    odometry_noise_quantile: float = 0.99
-    """The quantile of the posterior that is used as the noise of a robot's odometry.
+    odometry_noise_quantiles: tuple[float, float] = (0.9, 0.99)
+    """The quantiles of the posterior that are used as a robot's odometry noise above and below the configured one.
 
-    It is high because a window shows only short-term noise, and real odometry also drifts slowly.
+    The second is high because a window shows only short-term noise, and real odometry also drifts slowly.
     """
     overruling_variance_factor: float = 2.0
     """A declared odometry type loses its narrow priors if the odometry's variance is this many times too large."""

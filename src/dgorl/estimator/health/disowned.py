@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Set
+from itertools import chain
 
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.graph.marginalization import excerpt
@@ -22,7 +23,8 @@ def without_disowned(checkpoint: Checkpoint, disowned: Set[SegmentKey]) -> Check
 
     Known initial poses cannot be found again, so their component only loses the segments.
     """
-    if all(disowned.isdisjoint(each.segments) for each in (*checkpoint.components, *checkpoint.hypothesis_sets)):
+    used = [each.segments for each in checkpoint.components], [each.segments for each in checkpoint.hypothesis_sets]
+    if all(map(disowned.isdisjoint, chain(*used))):
         return checkpoint
     components = tuple(
         each if disowned.isdisjoint(each.segments) else excerpt(each, [k for k in each.segments if k not in disowned])

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from itertools import compress
 
 from dgorl.configuration import Limits
 from dgorl.errors import Undetermined
@@ -38,10 +39,12 @@ _UNLIMITED = Limits()
 class Updates:
     """Computes the updates that follow one checkpoint. No update affects the result of another.
 
-    ``store`` holds the measurements of the robots that the checkpoint estimates.
+    ``store`` holds the measurements of the robots that the checkpoint estimates. With ``optimizes``, every update
+    optimizes the graph.
     """
 
-    def __init__(self, checkpoint: Checkpoint, store: MeasurementStore) -> None:
+    def __init__(self, checkpoint: Checkpoint, store: MeasurementStore, *, optimizes: bool = False) -> None:
+        self._optimizes = optimizes
         self.checkpoint, self._low = checkpoint, window_start(checkpoint.stamp, store.configuration.window)
         self._calibration = calibration_of(checkpoint, store.configuration.radio)
         self._filters = list(start_filters(checkpoint, store.with_calibration(checkpoint.sensors(store.configuration))))
@@ -62,9 +65,8 @@ class Updates:
         checkpoint = self.checkpoint
         links = find_links(store, self._segments, self._low, now)
         recent = [link for link in links if link.stamp_robot >= checkpoint.stamp]
-        filtered = [
-            each.run(store, recent, now) for each in (*self._filters, *start_late_filters(checkpoint, store, recent))
-        ]
+        filters = *self._filters, *start_late_filters(checkpoint, store, recent, now)
+        filtered = [each.run(store, recent, now) for each in filters]
         suspects = frozenset(key for each in filtered for key in each.aside)
         found: list[TeamState | HypothesisSet] = [each.state for each in filtered]
         if not self._filters_suffice(store, filtered, links):
@@ -90,7 +92,8 @@ class Updates:
     def _filters_suffice(self, store: MeasurementStore, filtered: Sequence[Filtered], links: Iterable[Link]) -> bool:
         """Return whether the states of the tracking filters are the update."""
         c, since = store.configuration, self.checkpoint.stamp - OUTPUT.close_pass_margin_s
-        if c.solver != "native" or c.distribution != "gossip" or c.limits != _UNLIMITED:
+        is_default = c.solver == "native" and c.distribution == "gossip" and c.limits == _UNLIMITED
+        if self._optimizes or not is_default or c.window == "all":
             return False
         # Relative poses and beacons can merge components at any update.
         groups = [set(each.state.members) for each in filtered]
@@ -98,9 +101,7 @@ class Updates:
             return False
         if c.beacons and not (len(groups) == 1 and groups[0] >= self._segments.keys()):
             return False
-        return all(
-            each.is_linear and (_is_large(each.state) or not has_close_pass(each.state, since)) for each in filtered
-        )
+        return all(each.is_linear and (_is_large(each.state) or _is_calm(each, since)) for each in filtered)
 
     def _hypothesis_set_at(
         self, store: MeasurementStore, hypothesis_set: HypothesisSet, now: float, faulty_robots: frozenset[SegmentKey]
@@ -166,6 +167,14 @@ class Updates:
 def _is_large(state: TeamState) -> bool:
     """Return whether a component is so large that it always has close passes, which only checkpoints then examine."""
     return len(state.core.spans) > GRAPH.max_joint_segments
+
+
+def _is_calm(filtered: Filtered, since: float) -> bool:
+    """Return whether a filter has met no misfit, no unknown heading, and no close pass after ``since`` seconds."""
+    state = filtered.state
+    headings = compress(state.covariance.diagonal()[2::3].tolist(), (not key.beacon for key in state.members))
+    has_headings = max(headings, default=0.0) < GRAPH.unknown_heading_sigma_rad**2
+    return filtered.widening == 1.0 and has_headings and not has_close_pass(state, since)
 
 
 def _widen(state: TeamState, filtered: Iterable[Filtered]) -> TeamState:

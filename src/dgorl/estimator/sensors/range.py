@@ -10,8 +10,8 @@ PARAMETERS = {
         0.25, 0.06, 0.04, tail=3.0, tail_odds=(0.1, 0.5), odds=10.0, settings=("ranging.scale", "ranging.offset")
     ),
     "range_scale": ParameterModel(0.03, odds=0.2, settings=("ranging.scale",)),
-    # Radio libraries smooth their ranges, and drivers stamp them late.
-    "range_delay": ParameterModel(0.2, odds=0.2, scaled_by="lag", tail=4.0, tail_odds=(0.005, 0.02)),
+    # Radio libraries smooth their ranges, and drivers stamp them late. Ranges alone cannot tell that from a lag.
+    "range_delay": ParameterModel(0.2, odds=0.3, scaled_by="lag", group="lag"),
 }
 
 OFFSET = Offset("range_bias", of_pair=True)

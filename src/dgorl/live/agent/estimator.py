@@ -45,7 +45,9 @@ ReportParts = tuple[Mapping[str, Peer], Mapping[str, Clock], Sensors | None]
 def create_team(configuration: Configuration, home: ClockKey) -> Team | ClockedTeam:
     """Return an estimator for shared or for unsynchronized clocks. ``home`` is the robot's own name and run number."""
     if configuration.clock == "shared":
-        return Team(replace(configuration, distribution="gossip"), around=home[0])  # Rounds are not simulated.
+        team = Team(replace(configuration, distribution="gossip"), around=home[0])  # Rounds are not simulated.
+        team.optimizes_updates = configuration.distribution != "gossip"  # The real rounds need the graph.
+        return team
     from dgorl.live.clocks.team_time import ClockedTeam  # Agents with a shared clock never load this.
 
     return ClockedTeam(configuration, home)

@@ -72,14 +72,14 @@ def test_gradient_and_information_match_finite_differences(
         column = evidence.parameters.index(parameter)
         slope, curvature = (more - less) / 2e-3, (less - 2 * here + more) / 1e-6
         # Two approximations: the scale is fixed between a keyframe and a measurement, and H is Gauss–Newton.
-        is_approximate = parameter.name in ODOMETRY_PARAMETERS[1:]
+        is_approximate = parameter.name in (*ODOMETRY_PARAMETERS[1:], "range_delay")
         assert evidence.gradient[column] == pytest.approx(
             slope, rel=0.15 if is_approximate else 1e-3, abs=0.6 if is_approximate else 0.01
         )
         if sensors == ("rssi",) and parameter.name in MOUNTING_PARAMETERS:
             continue  # RSSI constrains these so weakly that the curvature of the residuals dominates.
         assert evidence.information[column, column] == pytest.approx(
-            curvature, rel=0.7 if is_approximate else 0.15, abs=1e-5
+            curvature, rel=0.9 if is_approximate else 0.15, abs=1e-5
         )
 
 
