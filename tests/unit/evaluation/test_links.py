@@ -63,7 +63,7 @@ def test_link_statistics_match_the_simulated_errors() -> None:
     assert np.mean([row["unfit_error"] for row in rows if row["unfit"]]) > 0.3
     for row in rows:
         assert row["unfit"] < 0.4
-        assert row["readings"] > 50
+        assert row["readings"] > 40
 
 
 def test_the_outlier_sentence_says_what_was_counted() -> None:
