@@ -123,7 +123,7 @@ class _Tracker:
     def add(self, component: Component) -> None:
         """Optimize a component that odometry has extended. If a pose is undetermined, split it into single robots."""
         try:
-            if component.has_world and not component.priors:
+            if component.has_world and self.step.g - component.start <= GRAPH.blocked_start_s and not component.priors:
                 step = self.step
                 judged = leave_out_blocked_since_start(step.store, with_links(step, component), step.low, step.g)
                 self.step = replace(step, store=judged)

@@ -36,6 +36,8 @@ class GraphTuning:
 
     obstructed_share: float = 0.01
     """A site has obstacles if at least this share of its ranges is evidently NLOS."""
+    blocked_start_s: float = 12.0
+    """Links are judged against known initial poses for this long. Later, uncalibrated odometry may be what is wrong."""
     typical_nlos_share: float = 0.1
     """The share of blocked ranges that is expected before a site is known."""
     least_nlos_share: float = 0.003
