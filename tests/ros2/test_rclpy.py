@@ -9,10 +9,10 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from functools import reduce
-from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -190,11 +190,11 @@ def test_sensors_are_received_behind_a_discovery_server(
         stack.callback(node.close)
         bridge = Bridge(settings, node, lambda line: inbox.messages.append(json.loads(line)), subscribe_early=True)
         stack.callback(bridge.close)
-        steps = count(1)
+        began = time.time_ns()
 
         def publish() -> None:
-            stamp = {"header.stamp": 10**9 + (step := next(steps)) * 10**8}
-            odometry(stamp | {"pose.position.x": 0.05 * step})
+            stamp = {"header.stamp": (now := time.time_ns())}  # The node would shift the stamps of another clock.
+            odometry(stamp | {"pose.position.x": 0.5e-9 * (now - began)})
             imu(stamp | {"angular_velocity.z": 0.25})
             uwb(stamp | {"range": 2.5, "variance": 0.25})
 
@@ -204,7 +204,7 @@ def test_sensors_are_received_behind_a_discovery_server(
         }
     assert lines["displacement"]["dx"] / (
         lines["displacement"]["end"] - lines["displacement"]["start"]
-    ) == pytest.approx(0.5)
+    ) == pytest.approx(0.5, rel=0.01)
     assert lines["yaw_rate"]["yaw_rate"] == pytest.approx(-0.25)
     assert lines["range"].items() >= {"peer": "r2", "range": 2.5, "sigma": 0.5}.items()
 
