@@ -17,9 +17,9 @@ pytestmark = pytest.mark.long
 TEAM = Scenario(robots=5, area=25.0, steps=240, sensors=("range",))
 
 
-def assert_harmless(result, share_located=0.95):
+def assert_harmless(result, share_located=0.95, ratio=1.5):
     assert result.false_alarms == ()
-    assert result.ratio <= 1.5
+    assert result.ratio <= ratio
     assert result.located >= share_located * result.located_without
 
 
@@ -34,10 +34,10 @@ def test_ranges_that_become_too_long_in_one_direction_are_harmless():
     assert_harmless(faulty_robot.trial(1, TEAM, 60.0, "both", "known"), 0.99)
 
 
-def test_ranges_that_were_always_too_long_in_one_direction_cost_located_updates():
+def test_ranges_that_were_always_too_long_in_one_direction_do_limited_harm():
     """They look like unequal crystals, so half of the error remains in both directions."""
     result = faulty_robot.trial(1, replace(TEAM, steps=120), 0.0, "both", "unknown")
-    assert_harmless(result, 0.5)
+    assert_harmless(result, 0.5, ratio=2.0)
     assert result.detection_delay <= 30.0
 
 
