@@ -74,8 +74,11 @@ class GyroState(NamedTuple):
     variance: float = GYRO.turn_on_bias**2
     measured: float = 0.0
     reported: float = 0.0
-    rested_at: float = inf
-    """The end of the first odometry step in which the bias was measured at standstill."""
+    rested_at: float = -inf
+    """The end of the first odometry step in which the bias was measured at standstill.
+
+    It is -inf while the gyro has not been used, and inf from then until that step.
+    """
     coasted_s: float = 0.0
     """How long the gyro has reported a rotation during the present standstill."""
     scale: float = 1.0
@@ -159,6 +162,8 @@ def fuse_odometry(
     raw = None if odometry.gyro_aided else _mean_rate(samples, start, end)
     if raw is None and (odometry.gyro_aided or state.first == inf):
         return odometry, state
+    if state.first == inf:
+        state = state._replace(rested_at=inf)
     state = state._replace(variance=state.variance + GYRO.bias_walk**2 * (end - start), first=min(state.first, start))
     rate, missed = None, 0.0
     if raw is not None:
