@@ -21,9 +21,6 @@ SLOTS = {"r2": -2 + 3j, "r3": -2 - 3j}
 """The slot (assigned position) of each follower in the leader's frame, in meters, as a complex number x + iy."""
 
 CRUISE_M_S, FASTEST_M_S, FASTEST_TURN_RAD_S = 0.5, 0.9, 1.5
-REST_S = 3.0
-"""The robots first rest for this long, so that a gyro can measure its bias."""
-
 POSITION_GAIN, HEADING_GAIN = 0.6, 2.5
 AVOIDANCE_M = 2.0
 """A follower steers away from robots that are closer than this."""
@@ -42,8 +39,6 @@ class Formation:
 
     def command(self, estimate: Estimate) -> tuple[float, float]:
         """Return the speed in m/s and the turn rate in rad/s for the robot that made the estimate."""
-        if estimate.stamp < REST_S:
-            return 0.0, 0.0
         if (maneuver := estimate.maneuvers.get(estimate.robot)) is not None:
             return maneuver.v, maneuver.omega
         if all(peer.status is Status.TRACKED for peer in estimate.values()):

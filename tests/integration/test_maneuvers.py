@@ -29,6 +29,7 @@ from dgorl import (
     Rssi,
     Scenario,
     Status,
+    YawRate,
     localize,
     se2,
     simulate,
@@ -76,6 +77,53 @@ def test_stationary_robots_are_offered_maneuvers_from_the_first_update(now: floa
     assert [maneuver.v for maneuver in estimate.maneuvers.values()] == [0.5, 0.5]
     assert min(maneuver.duration for maneuver in estimate.maneuvers.values()) >= 1.0
     assert estimate["r2"].resolve_by == "r2: curve right; r1: circle left"
+
+
+def gyro_of(robot: str, seconds: float) -> list[Measurement]:
+    """Return the samples of a biased gyro on a robot that does not turn."""
+    return [YawRate(robot, k / 20, 0.01 + 0.001 * (-1) ** k) for k in range(round(20 * seconds))]
+
+
+def resting(estimate: Estimate) -> list[str]:
+    return [name for name, maneuver in estimate.maneuvers.items() if maneuver.v == maneuver.omega == 0]
+
+
+def test_only_a_robot_with_a_gyro_rests_and_then_it_explores_without_a_gap() -> None:
+    localizer = localizer_of(rigid_team(APART, 7.0) + gyro_of("r2", 7.0))
+    for k in range(5, 70):
+        estimate = localizer.predict(k / 10) if k % 5 else localizer.update(k / 10)
+        assert estimate.maneuvers["r1"].v > 0
+        assert estimate.maneuvers["r2"].v == (0.0 if k < 30 else 0.5)
+        assert resting(estimate) == ["r2"] * (k < 30)
+
+
+@pytest.mark.parametrize("is_known", [False, True])
+def test_a_robot_that_never_reports_a_standstill_is_asked_to_rest_only_briefly(is_known: bool) -> None:
+    localizer = localizer_of(rigid_team(APART, 12.0, 0.01, is_known=is_known) + gyro_of("r2", 12.0))
+    assert localizer.update(0.5).maneuvers["r2"] == (0.0, 0.0, 5.5)
+    assert [resting(localizer.update(now)) for now in (5.5, 6.0, 12.0)] == [["r2"], [], []]
+
+
+def test_a_rest_needs_no_peer_and_is_counted_from_the_standstill() -> None:
+    odometry = [Odometry("r1", 100 + k / 4, 100 + (k + 1) / 4, 0.3 * (k < 8), 0.0) for k in range(24)]
+    samples = [replace(each, stamp=100 + each.stamp) for each in gyro_of("r1", 6.0)]
+    localizer = localizer_of([*odometry, *samples])
+    assert [resting(localizer.update(now)) for now in (101.0, 104.5, 105.0)] == [["r1"], ["r1"], []]
+
+
+def test_a_gyro_that_the_odometry_already_includes_needs_no_rest() -> None:
+    aided = [replace(m, gyro_aided=True) if isinstance(m, Odometry) else m for m in rigid_team(APART, 1.0)]
+    assert not resting(localizer_of(aided + gyro_of("r2", 1.0)).update(1.0))
+
+
+def test_robots_agree_on_a_rest_whatever_the_order_of_data() -> None:
+    measurements = rigid_team(APART, 2.0) + gyro_of("r2", 2.0)
+    first, second = localizer_of(rigid_team(APART, 2.0)), localizer_of(measurements[::-1], "r2")
+    assert not resting(first.update(1.5))
+    for sample in gyro_of("r2", 2.0):
+        first.add(sample)
+    assert first.update(2.0).maneuvers == second.update(2.0).maneuvers
+    assert first.update(2.0)["r2"].resolve_by == "r2: stand still; r1: circle left"
 
 
 def test_maneuvers_respect_the_configured_limits() -> None:

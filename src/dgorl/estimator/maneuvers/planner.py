@@ -18,7 +18,7 @@ from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Pair, Situation, a
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.maneuvers.weave import plan_weaves
 from dgorl.estimator.output.team_now import TeamNow
-from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.times import CHECKPOINT_INTERVAL, DELAY
 
@@ -58,11 +58,12 @@ class Planner:
         if self._plan is None:
             self._plan = _make_plan(Situation(store, team_at(self._checkpoint), self._checkpoint))
         plan = self._plan
-        unlinked = {each.key for each in active_segments(store, now) if not each.key.beacon} - plan.linked
-        if not (plan.arcs or plan.weaves or unlinked):
+        robots = [each for each in active_segments(store, now) if not each.key.beacon]
+        unlinked, rests = {each.key for each in robots} - plan.linked, _find_rests(store, robots, now)
+        if not (plan.arcs or plan.weaves or unlinked or rests):
             return {}
         situation, elapsed = Situation(store, team, now), now - self._checkpoint - DELAY
-        found = _weave(situation, plan, elapsed) | _explore(situation, plan, unlinked, elapsed)
+        found = _weave(situation, plan, elapsed) | _explore(situation, plan, unlinked, rests, elapsed)
         return {key.robot: maneuver for key, maneuver in sorted(found.items())}
 
 
@@ -76,11 +77,23 @@ def _make_plan(situation: Situation) -> _Plan:
     return _Plan(linked, unresolved, limit, arcs, weaves)
 
 
-def _explore(situation: Situation, plan: _Plan, unlinked: set[SegmentKey], elapsed: float) -> Maneuvers:
+def _find_rests(store: MeasurementStore, robots: Sequence[Segment], now: float) -> dict[SegmentKey, float]:
+    """Return the robots that should rest to measure their gyro's bias, with the remaining time in seconds."""
+    ends = {
+        each.key: min(each.core.rested_at + TUNING.rest_s, store.driven[each.key.robot][0] + TUNING.longest_rest_s)
+        for each in robots
+        if now < each.core.rested_at + TUNING.rest_s
+    }
+    return {key: end - now for key, end in ends.items() if end > now}
+
+
+def _explore(
+    situation: Situation, plan: _Plan, unlinked: set[SegmentKey], rests: Mapping[SegmentKey, float], elapsed: float
+) -> Maneuvers:
     """Return the maneuvers of robots that are not tracked yet, ``elapsed`` seconds after the start of ``plan``.
 
     Planned arcs continue while they are needed. Robots in ``unlinked``, which had no measurements at planning time,
-    drive circles once they have some.
+    drive circles once they have some. Robots in ``rests`` are stationary instead, whether they are tracked or not.
     """
     commands: dict[SegmentKey, Command] = {}
     if unlinked and any(not unlinked.isdisjoint(pair) for pair in situation.links):
@@ -88,10 +101,12 @@ def _explore(situation: Situation, plan: _Plan, unlinked: set[SegmentKey], elaps
     active = (pair for pair in plan.unresolved if all(key in situation.segments for key in pair))
     if any(situation.uncertainty(*pair) > plan.limit for pair in active):
         commands |= {key: command for key, command in plan.arcs.items() if key in situation.segments}
-    if not commands:
+    if not (commands or rests):
         return {}
-    duration = max(CHECKPOINT_INTERVAL - elapsed, shortest_duration(situation))
-    return keep_clear(situation, {key: Maneuver(*command, duration) for key, command in commands.items()})
+    shortest = shortest_duration(situation)
+    planned = {key: Maneuver(*each, max(CHECKPOINT_INTERVAL - elapsed, shortest)) for key, each in commands.items()}
+    planned |= {key: Maneuver(0.0, 0.0, max(remaining, shortest)) for key, remaining in rests.items()}
+    return keep_clear(situation, planned)
 
 
 def _weave(situation: Situation, plan: _Plan, elapsed: float) -> Maneuvers:

@@ -23,6 +23,10 @@ class Tuning:
     """A robot slows down until its maneuver is safe for this long, which covers a late update and braking."""
     planning_margin_m: float = 0.5
     """A plan prefers this much room beyond the clearance, so that the robots rarely have to slow down."""
+    rest_s: float = 2.5
+    """A robot rests for this long once its gyro's bias is being measured, which averages the noise to 0.02°/s."""
+    longest_rest_s: float = 6.0
+    """No rest is requested later than this after a robot's first odometry, which may never report a standstill."""
     opening_turns: tuple[float, ...] = (0.9, -0.45, 0.65, -1.0, 0.3, -0.75)
     """The turn rates of successive robots without hypotheses, as shares of ``maneuvers.turn_rate``.
 
