@@ -138,7 +138,7 @@ def figures(records: Sequence[PairRecord]) -> dict[str, float | None]:
     located = _pool(records, _squared_position, _located)
     heading_squares = _pool(records, lambda r: heading_error(r) ** 2, _tracked)
     consistency = _pool(records, nees, _tracked)
-    share = np.array([located for r in records for located in r.located], dtype=bool)
+    share = np.concatenate([np.empty(0, dtype=bool), *(r.located for r in records)])
     return {
         "position_rmse_m": _root_mean(located),
         "heading_rmse_deg": _degrees(_root_mean(heading_squares)),
@@ -150,7 +150,7 @@ def figures(records: Sequence[PairRecord]) -> dict[str, float | None]:
         "coverage_95": _mean(_pool(records, position_nees, _located) <= CHI2_95_2DOF),
         "nees_mean": _mean(consistency),
         "nees_median": _median(consistency),
-        "truth_fraction": _mean(np.isfinite([place for r in records for place in r.truth[:, 0]])),
+        "truth_fraction": _mean(np.isfinite(np.concatenate([np.empty(0), *(r.truth[:, 0] for r in records)]))),
     }
 
 

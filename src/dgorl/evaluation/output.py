@@ -9,11 +9,14 @@ from __future__ import annotations
 import json
 import platform
 import time
-from collections.abc import Iterable, Iterator, Mapping
-from math import isfinite, isnan, nan
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache
+from itertools import islice
+from math import nan
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import numpy as np
 
 import dgorl
@@ -39,6 +42,7 @@ FORMATION_HEADER = "t,robot_a,robot_b,weight,erpmg,components,rank,needed_rank"
 TANGENT_HEADER = "var_tangent_xx,var_tangent_xy,var_tangent_xt,var_tangent_yy,var_tangent_yt,var_tangent_tt"
 HEIGHT_HEADER = "z,z_sigma"
 CONTROL_HEADER = "vx,vy,omega,reason_code,jumps"
+_LINES_PER_WRITE = 1000
 _UPPER = np.triu_indices(3)
 
 
@@ -112,30 +116,32 @@ def csv_lines(record: PairRecord, heights: bool = False) -> Iterator[str]:
     """
     optional = [] if record.data is None else ["data"], [HEIGHT_HEADER] if heights else []
     yield ",".join([HEADER, *optional[0], TANGENT_HEADER, *optional[1], CONTROL_HEADER])
-    numbers = np.column_stack([record.t, record.pose, record.covariance[:, *_UPPER]])
-    for k, row in enumerate(numbers.tolist()):
-        fields = ["" if isnan(value) else repr(value) for value in row]
-        fields += [str(record.status[k]), _number(record.probability[k]), _number(record.age[k])]
-        fields += [quote(record.reason[k]), quote(record.resolve_by[k])]
-        fields += [] if record.data is None else [record.data[k]]
-        fields += _upper(None if record.tangent is None else record.tangent[k])
-        if heights:
-            known = record.height is not None and np.isfinite(record.height[k]).all()
-            fields += map(_number, record.height[k]) if known and record.height is not None else ["", ""]
-        velocity = [nan] * 3 if record.velocity is None else record.velocity[k].tolist()
-        fields += ["" if isnan(value) else repr(value) for value in velocity]
-        fields += ["" if column is None else str(column[k]) for column in (record.reason_code, record.jumps)]
-        yield ",".join(fields)
+    count = len(record.t)
+    tangent = None if record.tangent is None else record.tangent[:, *_UPPER]
+    columns: list[Iterable[str]] = [
+        _rows(np.column_stack([record.t, record.pose, record.covariance[:, *_UPPER]]), missing=""),
+        map(str, record.status),
+        _rows(np.column_stack([record.probability, record.age])),
+        _quoted(record.reason),
+        _quoted(record.resolve_by),
+        *([] if record.data is None else [record.data]),
+        _whole_rows(tangent, count, 6),
+        *([_whole_rows(record.height, count, 2)] if heights else []),
+        [",,"] * count if record.velocity is None else _rows(record.velocity, missing=""),
+        *([""] * count if column is None else map(str, column) for column in (record.reason_code, record.jumps)),
+    ]
+    yield from map(",".join, zip(*columns, strict=True))
 
 
 def hypotheses_lines(record: PairRecord) -> Iterator[str]:
     """Yield the lines of ``hypotheses/EGO/PEER.csv``: the candidate poses of a peer, the most probable one first."""
     yield f"{HYPOTHESES_HEADER},{TANGENT_HEADER}"
-    for k, hypotheses in sorted(record.hypotheses.items()):
-        for rank, hypothesis in enumerate(hypotheses, 1):
-            numbers = [hypothesis.probability, *hypothesis.pose, *hypothesis.covariance[_UPPER]]
-            tangent = _upper(hypothesis.tangent_covariance)
-            yield ",".join([_number(record.t[k]), str(rank), *map(_number, numbers), *tangent])
+    ranked = [(k, *each) for k, own in sorted(record.hypotheses.items()) for each in enumerate(own, 1)]
+    numbers = _rows(np.array([[h.probability, *h.pose, *h.covariance[_UPPER]] for _, _, h in ranked]))
+    tangents = [[nan] * 6 if h.tangent_covariance is None else h.tangent_covariance[_UPPER] for _, _, h in ranked]
+    columns = numbers, _whole_rows(np.array(tangents).reshape(-1, 6), len(ranked), 6)
+    for (k, rank, _), *fields in zip(ranked, *columns, strict=True):
+        yield ",".join([_number(record.t[k]), str(rank), *fields])
 
 
 def formation_lines(formations: Iterable[TeamFormation]) -> Iterator[str]:
@@ -151,11 +157,12 @@ def formation_lines(formations: Iterable[TeamFormation]) -> Iterator[str]:
 def calibration_lines(calibrations: Iterable[TeamCalibration]) -> Iterator[str]:
     """Yield the lines of ``calibration.csv``: the sensor calibration that was estimated online, every 5 s."""
     yield CALIBRATION_HEADER
+    quoted = cache(quote)
     for calibration in calibrations:
-        for row in as_rows(calibration):
-            names = [quote(row["robot"]), quote(row["peer"]), row["parameter"]]
-            numbers = [_number(row["value"]), _number(row["sigma"]), str(int(row["released"]))]
-            yield ",".join([_number(calibration.stamp), *names, *numbers])
+        stamp, rows = _number(calibration.stamp), as_rows(calibration)
+        for row, numbers in zip(rows, _rows(np.array([(row["value"], row["sigma"]) for row in rows])), strict=True):
+            names = f"{quoted(row['robot'])},{quoted(row['peer'])},{row['parameter']}"
+            yield f"{stamp},{names},{numbers},{int(row['released'])}"
 
 
 def links_lines(rows: Iterable[Mapping[str, Any]]) -> Iterator[str]:
@@ -172,8 +179,10 @@ def links_lines(rows: Iterable[Mapping[str, Any]]) -> Iterator[str]:
 def tum_lines(t: Array, pose: Array) -> Iterator[str]:
     """Yield planar poses of shape (T, 3) as lines of a TUM trajectory file: ``t x y z qx qy qz qw``."""
     half = pose[:, 2] / 2
-    for stamp, x, y, qz, qw in zip(t, pose[:, 0], pose[:, 1], np.sin(half), np.cos(half), strict=True):
-        yield " ".join([_number(stamp), _number(x), _number(y), "0", "0", "0", _number(qz), _number(qw)])
+    positions = _rows(np.column_stack([t, pose[:, :2]]))
+    rotations = _rows(np.column_stack([np.sin(half), np.cos(half)]))
+    for position, rotation in zip(positions, rotations, strict=True):
+        yield f"{position},0,0,0,{rotation}".replace(",", " ")
 
 
 def make_folder(path: Path) -> Path:
@@ -185,7 +194,9 @@ def make_folder(path: Path) -> Path:
 def write_lines(path: Path, lines: Iterable[str]) -> None:
     """Write a text file with Unix line endings."""
     with path.open("w", encoding="utf-8", newline="\n") as file:
-        file.writelines(f"{line}\n" for line in lines)
+        remaining = iter(lines)
+        while chunk := list(islice(remaining, _LINES_PER_WRITE)):
+            file.write("\n".join(chunk) + "\n")
 
 
 def _number(value: float) -> str:
@@ -193,10 +204,28 @@ def _number(value: float) -> str:
     return repr(float(value))
 
 
-def _upper(covariance: Array | None) -> list[str]:
-    """Return the upper triangle of a 3 x 3 covariance as six fields, which are empty if it is unknown."""
-    values = [] if covariance is None else covariance[_UPPER].tolist()
-    return list(map(repr, values)) if values and all(map(isfinite, values)) else [""] * 6
+def _rows(values: Array, missing: str = "nan") -> list[str]:
+    """Return each row of an array (N, M) as the fields that :func:`_number` gives, with ``missing`` for NaN."""
+    if not len(values):
+        return []
+    values = np.asarray(values, dtype=float)
+    # msgspec finds the same digits as repr many times faster, but it spells exponents and infinity differently.
+    sizes, cells = np.abs(values), values.astype(object)
+    is_special = ((sizes < 1e-4) & (sizes > 0)) | (sizes >= 1e16)
+    cells[is_special] = list(map(repr, values[is_special].tolist()))
+    text = msgspec.json.encode(cells.tolist()).translate(None, b'"').decode()
+    return text[2:-2].replace("null", missing).split("],[")
+
+
+def _whole_rows(values: Array | None, count: int, width: int) -> list[str]:
+    """Return ``count`` rows of ``width`` fields. A row is empty unless all its values are finite."""
+    if values is None:
+        return ["," * (width - 1)] * count
+    return _rows(np.where(np.isfinite(values).all(axis=1, keepdims=True), values, nan), missing="")
+
+
+def _quoted(texts: Sequence[str]) -> Iterator[str]:
+    return map(cache(quote), texts)
 
 
 def quote(text: str) -> str:

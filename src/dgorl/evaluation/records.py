@@ -78,7 +78,7 @@ class PairRecord:
 
     def having(self, *statuses: Status) -> NDArray[np.bool_]:
         """Return a mask of shape (T,) for the rows that have one of the given statuses."""
-        return np.array([s in statuses for s in self.status], dtype=bool)
+        return np.fromiter(map(set(statuses).__contains__, self.status), bool, len(self.status))
 
 
 @dataclass(frozen=True)

@@ -131,3 +131,13 @@ def test_robot_names_that_escape_the_output_folder_are_refused(record: PairRecor
     pairs = {("r1", name): replace(record, peer=name)}
     with pytest.raises(DgorlError, match="cannot be used as a file name"):
         output.write(replace(records(record), pairs=pairs), Configuration(), {}, tmp_path)
+
+
+def test_numbers_written_by_column_are_spelled_as_python_spells_them() -> None:
+    rng = np.random.default_rng(1)
+    edges = [0.0, -0.0, np.nan, np.inf, -np.inf, 5e-324, 1e15, 123456789012345678.0, 0.1, 3.0]
+    edges += [value for limit in (1e-4, 1e16) for value in (np.nextafter(limit, 0), limit)]
+    any_bits = rng.integers(0, 0x7FF0 << 48, 3000).view(float)
+    t = np.concatenate([edges, any_bits, rng.normal(size=20_000) * 10.0 ** rng.integers(-6, 18, 20_000)])
+    lines = output.tum_lines(t, np.column_stack([-t, t, np.zeros(len(t))]))
+    assert list(lines) == [f"{value!r} {-value!r} {value!r} 0 0 0 0.0 1.0" for value in t.tolist()]
