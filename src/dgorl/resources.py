@@ -136,6 +136,10 @@ def gc_paused() -> Iterator[None]:
     try:
         yield
     finally:
+        if not gc.get_freeze_count():
+            # This moves the new objects to the oldest generation at once, which would otherwise take two scans.
+            gc.freeze()
+            gc.unfreeze()
         if before:
             gc.enable()
 

@@ -10,14 +10,15 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from heapq import nlargest
-from itertools import groupby
+from itertools import compress, groupby
 from math import hypot, isfinite, isnan, remainder, tau
+from operator import attrgetter
 
-from dgorl.measurements import Displacement, Measurement, Movement, Range, Rssi, known_at
+from dgorl.measurements import Displacement, Measurement, Movement, Range, Rssi
 
 RSSI_SENTINELS_DBM = frozenset({0.0, -1.0, 127.0, -127.0, -128.0, 255.0})
 """RSSI values that radio drivers use for "not available"."""
@@ -82,6 +83,7 @@ _THRESHOLDS = _Thresholds()
 _Link = tuple[str, str, str, str | None, str | None]
 """Identifies a series of measurements: their kind (range or rssi), the two robots and the two antennas."""
 
+_END = attrgetter("end")
 _NAMES = {"range": "range", "rssi": "RSSI"}
 
 
@@ -233,42 +235,46 @@ class StreamScreen:
 
 
 class _Odometers:
-    """The distance that each robot of a recording has traveled, as a function of time."""
+    """The distance that the robots of a recording have traveled, which is summed only where it is asked for."""
 
-    def __init__(self, measurements: Iterable[Measurement]) -> None:
-        self._stamps: dict[str, list[float]] = defaultdict(list)
-        self._totals: dict[str, list[float]] = defaultdict(lambda: [0.0])
-        for step in sorted((m for m in measurements if isinstance(m, Movement)), key=known_at):
-            self._stamps[step.robot].append(step.end)
-            self._totals[step.robot].append(self._totals[step.robot][-1] + _distance_of(step))
+    def __init__(self, steps: Mapping[str, Sequence[Movement]]) -> None:
+        self._steps = steps
 
     def travel(self, link: _Link, start: float, end: float) -> float:
         """Return the distance in meters that both robots of a link traveled between two times."""
-        tracks = [(self._stamps[robot], self._totals[robot]) for robot in link[1:3]]
-        return sum(totals[bisect_right(times, end)] - totals[bisect_right(times, start)] for times, totals in tracks)
+        return sum(
+            _distance_of(step)
+            for steps in (self._steps.get(robot, []) for robot in link[1:3])
+            for step in steps[bisect_right(steps, start, key=_END) : bisect_right(steps, end, key=_END)]
+        )
 
 
 _Sample = tuple[float, int, float]
 """One measurement of a link: its timestamp, its index in the recording, and its value."""
 
 
-def screen(measurements: Sequence[Measurement], skipped: Counter[str]) -> list[Measurement]:
+def screen(
+    measurements: Sequence[Measurement], skipped: Counter[str], odometry: Mapping[str, Sequence[Movement]] | None = None
+) -> list[Measurement]:
     """Return the measurements of a recording without invalid, saturated and stale ranges and RSSI values.
 
     The measurements may come in any order, which is kept. Include the odometry, which shows whether a repeated value
     can be right. Of a sequence of stale values, only the first is kept. The rejected measurements are counted by reason
-    in ``skipped``.
+    in ``skipped``. A caller that has each robot's ``odometry`` in the order of time can pass it separately instead.
     """
     reasons: dict[int, str] = {}
     kinds: dict[str, dict[_Link, list[_Sample]]] = defaultdict(lambda: defaultdict(list))
+    steps: dict[str, list[Movement]] = defaultdict(list)
     for index, m in enumerate(measurements):
-        if isinstance(m, Range | Rssi):
+        if isinstance(m, Movement):
+            steps[m.robot].append(m)
+        elif isinstance(m, Range | Rssi):
             link, value = _link_and_value(m)
             if reason := invalid_value(link[0], value):
                 reasons[index] = reason
             else:
                 kinds[link[0]][link].append((m.stamp, index, value))
-    odometers = _Odometers(measurements)
+    odometers = _Odometers(odometry or {robot: sorted(own, key=_END) for robot, own in steps.items()})
     for kind, links in kinds.items():
         for samples in links.values():
             samples.sort()
@@ -279,7 +285,10 @@ def screen(measurements: Sequence[Measurement], skipped: Counter[str]) -> list[M
                 for samples in links.values():
                     samples[:] = [sample for sample in samples if sample[1] not in found]
     skipped.update(reasons.values())
-    return [m for index, m in enumerate(measurements) if index not in reasons]
+    is_kept = [True] * len(measurements)
+    for index in reasons:
+        is_kept[index] = False
+    return list(compress(measurements, is_kept))
 
 
 def _positive_rssi(kind: str, links: dict[_Link, list[_Sample]], _: _Odometers) -> Iterator[tuple[int, str]]:

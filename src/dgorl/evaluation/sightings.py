@@ -40,7 +40,7 @@ def _read(path: Path) -> PeerSeries:
     pose, covariance = (
         np.column_stack([table.numbers[name] for name in names]) for names in (("x", "y", "theta"), COVARIANCE)
     )
-    status, reason = (tuple(table.texts[name]) for name in ("status", "reason"))
+    status, reason = (tuple(table.texts[name].array()) for name in ("status", "reason"))
     return PeerSeries(
         path.parent.name, path.stem, table.numbers["t"], pose, covariance.reshape(-1, 3, 3), status, reason
     )

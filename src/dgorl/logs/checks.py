@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import cache
 from math import inf
@@ -12,8 +12,10 @@ from math import inf
 from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion
 from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.kinds import base_class
 from dgorl.logs.log import Log
-from dgorl.measurements import Measurement, Movement, YawRate
+from dgorl.measurements import Bearing, Measurement, Movement, Odometry, Range, YawRate
+from dgorl.motion.faults import SensorFault
 from dgorl.motion.gyro_check import Context
 from dgorl.motion.mirrored_bearings import mirrored_bearings
 from dgorl.motion.nlos_flags import without_stuck_flags
@@ -28,13 +30,43 @@ def with_checked_sensors(
     A scale of 0 means that the gyro is not used. ``assumed_mountings`` names the robots for which nothing showed which
     axis of the gyro points up.
     """
-    team = cache(lambda: CollectedData(configuration, log.measurements))
+    others = [m for m in log.measurements if type(m) is not Odometry]  # This is a small part of most logs.
+    present = {base_class(each) for each in set(map(type, others))}
+    kept: Sequence[Measurement] = log.measurements
+    skipped, faults = Counter(log.skipped), list(log.faults)
+    constant_scales: dict[str, float] = {}
+    if YawRate in present:
+        kept, constant_scales = _with_checked_gyros(kept, configuration, assumed_mountings, skipped, faults)
+    if any(isinstance(m, Range) and m.nlos_probability for m in others):
+        kept, stuck_flags = without_stuck_flags(kept)
+        faults += stuck_flags
+    settings, action = dict(log.configuration), "only the side, left or right, is used"
+    if Bearing in present and (mirrored := list(mirrored_bearings(kept, configuration.bearings, action))):
+        declared = configuration.bearings.mirrored
+        names = [*(declared if isinstance(declared, tuple) else ()), *(fault.robot for fault in mirrored)]
+        settings["bearings"] = {**(settings.get("bearings") or {}), "mirrored": names}
+        faults += mirrored
+    checked = replace(
+        log, measurements=tuple(kept), skipped=dict(skipped), configuration=settings, faults=tuple(faults)
+    )
+    return checked, constant_scales
+
+
+def _with_checked_gyros(
+    measurements: Sequence[Measurement],
+    configuration: Configuration,
+    assumed_mountings: Collection[str],
+    skipped: Counter[str],
+    faults: list[SensorFault],
+) -> tuple[list[Measurement], dict[str, float]]:
+    """Return the corrected measurements and the constant gyro scales. Add to ``skipped`` and ``faults``."""
+    team = cache(lambda: CollectedData(configuration, measurements))
     fusions = {
         robot: GyroFusion(Context(motion_settings(configuration, robot), team, robot in assumed_mountings))
-        for robot in sorted({m.robot for m in log.measurements if isinstance(m, YawRate)})
+        for robot in sorted({m.robot for m in measurements if isinstance(m, YawRate)})
     }
     scales = {robot: [(-inf, 1.0)] for robot in fusions}
-    for m in log.measurements if fusions else ():
+    for m in measurements:
         if isinstance(m, YawRate):
             fusions[m.robot].add(m)
         elif isinstance(m, Movement) and m.robot in fusions:
@@ -48,8 +80,8 @@ def with_checked_sensors(
     for robot, fusion in fusions.items():
         if fusion.state.stuck is not None and not fusion.state.run.changes:
             scales[robot] = [(-inf, 0.0)]
-    skipped, kept = Counter(log.skipped), list[Measurement]()
-    for m in log.measurements:
+    kept = list[Measurement]()
+    for m in measurements:
         if isinstance(m, YawRate):
             scale = scales[m.robot][bisect_right(scales[m.robot], (m.stamp, inf)) - 1][1]
             if not scale:
@@ -58,15 +90,5 @@ def with_checked_sensors(
                 kept.append(m if scale == 1.0 else replace(m, yaw_rate=scale * m.yaw_rate))
         else:
             kept.append(m)
-    faults = [*log.faults, *(fault for robot, fusion in fusions.items() for fault in fusion.state.faults(robot))]
-    kept, stuck_flags = without_stuck_flags(kept)
-    faults += stuck_flags
-    settings = dict(log.configuration)
-    if mirrored := list(mirrored_bearings(kept, configuration.bearings, "only the side, left or right, is used")):
-        declared = configuration.bearings.mirrored
-        names = [*(declared if isinstance(declared, tuple) else ()), *(fault.robot for fault in mirrored)]
-        settings["bearings"] = {**(settings.get("bearings") or {}), "mirrored": names}
-    checked = replace(
-        log, measurements=tuple(kept), skipped=dict(skipped), configuration=settings, faults=(*faults, *mirrored)
-    )
-    return checked, {robot: own[0][1] for robot, own in scales.items() if len(own) == 1}
+    faults += (fault for robot, fusion in fusions.items() for fault in fusion.state.faults(robot))
+    return kept, {robot: own[0][1] for robot, own in scales.items() if len(own) == 1}

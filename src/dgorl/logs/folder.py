@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import pairwise
+from itertools import chain, pairwise
 from pathlib import Path
 
 from dgorl.errors import LogError
@@ -55,7 +55,8 @@ class _FolderReader:
         altitude_tables = self._tables("altitude", [layouts.ALTITUDES], ["robot"])
         altitudes = tuple(row for table in altitude_tables for row in sensor_tables.altitudes(table, report))
         self._stamps.check()
-        span, first = odometry_span(odometry), first_odometry(odometry, self._roster.beacons)
+        ends = [step for steps in odometry.values() for step in (steps[0], steps[-1])]
+        span, first = odometry_span(ends), first_odometry(ends, self._roster.beacons)
         robots = self._team.robots or self._found_robots(first)
         self._team.check_names(self._team_path, robots)
         self._check_team_times(span)
@@ -67,7 +68,7 @@ class _FolderReader:
         return Log(
             self._path,
             robots,
-            in_order(screen([*odometry, *measurements], skipped)),
+            in_order(chain(*(odometry[robot] for robot in sorted(odometry)), screen(measurements, skipped, odometry))),
             truth,
             starts_from(truth, first) if self._team.start is None else self._starts(first),
             dict(self._team.configuration),
@@ -80,49 +81,50 @@ class _FolderReader:
             faults=tuple(report.faults),
         )
 
-    def _odometry(self) -> tuple[list[Movement], Counter[str]]:
-        """Return the odometry of all robots, and the number of rows that each robot has."""
+    def _odometry(self) -> tuple[dict[str, Sequence[Movement]], Counter[str]]:
+        """Return each robot's odometry in the order of time, and the number of rows that each robot has."""
         if "odometry" not in self._files:
             unread = "".join(f"; {name} is not read ({why})" for name, why in list(self._report.unread.items())[:2])
             what = f"no such file; a log needs odometry.csv, or a file such as r1.tum for each robot{unread}"
             raise LogError(self._path / "odometry.csv", None, what)
         row_counts = Counter[str]()
-        parts: dict[str, list[tuple[Path, list[Movement]]]] = {}
+        parts: dict[str, list[tuple[Path, Sequence[Movement]]]] = {}
         for file in self._files["odometry"]:
             table = read_odometry_table(file.path, self._report, may_be_tum=bool(file.qualifier))
             table = self._timebase.convert_odometry(self._cleaned(table, file, ["robot"]))
             self._stamps.add_table(table, "odometry")
             for robot, rows in table.groups("robot").items():
                 row_counts[robot] += len(rows)
-                if steps := list(odometry_steps(robot, rows, self._report)):
+                if steps := odometry_steps(robot, rows, self._report):
                     parts.setdefault(robot, []).append((file.path, steps))
-        odometry = [step for robot, own in parts.items() for step in self._with_epochs(robot, own)]
+        odometry = {robot: steps for robot, own in parts.items() if (steps := self._with_epochs(robot, own))}
         if not odometry:
             what = "holds no odometry; each robot needs at least two rows with different timestamps"
             raise LogError(self._files["odometry"][0].path, None, what)
         return odometry, row_counts
 
-    def _with_epochs(self, robot: str, parts: list[tuple[Path, list[Movement]]]) -> Iterator[Movement]:
-        """Yield a robot's odometry steps from all its files, each with its epoch number.
+    def _with_epochs(self, robot: str, parts: list[tuple[Path, Sequence[Movement]]]) -> Sequence[Movement]:
+        """Return a robot's odometry steps from all its files, each with its epoch number.
 
-        A new epoch begins whenever team.yaml says that the
-        robot was kidnapped. A step that spans such a time is left out.
+        A new epoch begins whenever team.yaml says that the robot was kidnapped. A step that spans such a time is left
+        out.
         """
         parts.sort(key=lambda part: part[1][0].start)
         for (earlier, before), (later, after) in pairwise(parts):
             if after[0].start < before[-1].end - rounding(after[0].start):
                 what = f"{earlier.relative_to(self._path)} has odometry of {robot} for the same time"
                 raise LogError(later, None, f"{what}; keep only one of the two files in the log folder")
-        for _, steps in parts:
-            if robot not in self._team.epochs:
-                yield from steps
-                continue
-            for step in steps:
-                if self._team.is_kidnapped_within(robot, step.start, step.end):
-                    line = self._team.lines[f"epochs.{robot}"]
-                    self._report.leave_out("odometry while the robot was kidnapped", self._team_path, line)
-                else:
-                    yield replace(step, epoch=self._team.epoch(robot, step.start))
+        steps = parts[0][1] if len(parts) == 1 else [step for _, own in parts for step in own]
+        if robot not in self._team.epochs:
+            return steps
+        kept = []
+        for step in steps:
+            if self._team.is_kidnapped_within(robot, step.start, step.end):
+                line = self._team.lines[f"epochs.{robot}"]
+                self._report.leave_out("odometry while the robot was kidnapped", self._team_path, line)
+            else:
+                kept.append(replace(step, epoch=self._team.epoch(robot, step.start)))
+        return kept
 
     def _sensor_measurements(self) -> Iterator[Measurement]:
         report = self._report

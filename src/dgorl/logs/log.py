@@ -5,10 +5,11 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
-from itertools import groupby
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
+
+import numpy as np
 
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import LogError, expect_distinct_names, expect_leader
@@ -28,7 +29,7 @@ from dgorl.measurements import (
     Scalar,
     Start,
     YawRate,
-    known_at,
+    known_times,
 )
 from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array
@@ -192,12 +193,21 @@ def transform_measurements(log: Log, change: Callable[[tuple[Measurement, ...]],
 
 def in_order(measurements: Iterable[Measurement]) -> tuple[Measurement, ...]:
     """Sort measurements by the time at which they are complete. Ties are broken so that the order is unique."""
-    # Full sort keys for all measurements would need more memory than the measurements, so only ties get them.
-    rough = sorted(measurements, key=known_at)
-    ordered: list[Measurement] = []
-    for _, tied in groupby(rough, key=known_at):
-        ordered += sorted(tied, key=_order)
-    return tuple(ordered)
+    given = measurements if isinstance(measurements, list) else list(measurements)
+    stamps = known_times(given)
+    order = np.argsort(stamps, kind="stable")
+    stamps, ordered = stamps[order], np.fromiter(given, object, len(given))[order]
+    # Full sort keys are slow and large, so only those ties get them that may be in the wrong order.
+    tied = np.flatnonzero(stamps[:-1] == stamps[1:])
+    is_unsure = [
+        not (a.__class__ is b.__class__ and a.__class__ in (Odometry, Displacement) and a.robot < b.robot)
+        for a, b in zip(ordered[tied], ordered[tied + 1], strict=True)
+    ]
+    unsure = np.unique(stamps[tied[is_unsure]])
+    result: list[Measurement] = ordered.tolist()
+    for first, stop in zip(*(stamps.searchsorted(unsure, side).tolist() for side in ("left", "right")), strict=True):
+        result[first:stop] = sorted(result[first:stop], key=_order)
+    return tuple(result)
 
 
 def _order(measurement: Measurement) -> tuple[Any, ...]:

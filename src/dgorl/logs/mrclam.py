@@ -17,21 +17,14 @@ import numpy as np
 
 from dgorl.errors import LogError
 from dgorl.logs.account import ReadReport
+from dgorl.logs.layouts import HELD_TWISTS
 from dgorl.logs.log import Log, in_order
-from dgorl.logs.odometry import odometry_of
+from dgorl.logs.odometry import steps_from_samples
 from dgorl.logs.stamps import LogStamps, Span, check_overlap, odometry_span
-from dgorl.logs.text import (
-    Columns,
-    Row,
-    TimeOrderCheck,
-    dat_rows,
-    with_location,
-    without_duplicates,
-)
+from dgorl.logs.table import Table
+from dgorl.logs.text import Columns, backwards_text, dat_numbers, dat_rows, with_location, without_duplicates
 from dgorl.logs.truth import first_odometry, fixed_truth, starts_from, unique_by_time
 from dgorl.measurements import Bearing, Measurement, Movement, Range
-from dgorl.motion.forms import Form
-from dgorl.motion.steps import Sample, Source
 from dgorl.screening import invalid_value
 from dgorl.se2 import Array
 
@@ -59,15 +52,14 @@ def read_mrclam(path: Path, landmarks: bool = False) -> Log:
         raise LogError(path, None, "holds no RobotN_Odometry.dat; unpack the whole data set into one folder")
     robots = {number: f"r{number}" for number in numbers}
     subjects = _barcodes(path / "Barcodes.dat")
-    odometry: list[Movement] = []
+    odometry, ends = list[Movement](), list[Movement]()
     skipped, stamps, rows = Counter[str](), LogStamps(), Counter[str]()
     for number, robot in robots.items():
-        twists = list(_twists(path / f"Robot{number}_Odometry.dat", stamps, skipped))
+        twists = _twists(path / f"Robot{number}_Odometry.dat", stamps, skipped)
         rows[robot] = len(twists)
-        lines, samples = [row for row, _ in twists], [sample for _, sample in twists]
-        odometry += (
-            odometry_of(Source(robot, Form.TWISTS, True), samples, lines.__getitem__, ReadReport()) if twists else ()
-        )
+        steps = steps_from_samples(robot, twists, ReadReport()) if len(twists) else ()
+        odometry += steps
+        ends += [*steps[:1], *steps[-1:]]
     beacons = {number: f"L{number}" for number in sorted(set(subjects.values()) - set(numbers)) if landmarks}
     measurements: list[Measurement] = [*odometry]
     for number in robots:
@@ -76,14 +68,14 @@ def read_mrclam(path: Path, landmarks: bool = False) -> Log:
     if not odometry:
         raise LogError(path, None, "holds no odometry; each robot needs at least two rows")
     stamps.check()
-    span = odometry_span(odometry)
+    span = odometry_span(ends)
     files = {robot: path / f"Robot{number}_Groundtruth.dat" for number, robot in robots.items()}
     truth = {robot: _truth(file, span) for robot, file in files.items() if file.exists()}
     settings = {"beacons": dict.fromkeys(beacons.values()), **_LANDMARK_SETTINGS} if beacons else {}
     if beacons and (path / "Landmark_Groundtruth.dat").exists():
         positions = _landmark_positions(path / "Landmark_Groundtruth.dat", beacons)
         truth |= fixed_truth(positions, np.array([*span, *(step.end for step in odometry)]))
-    starts = starts_from(truth, first_odometry(odometry, beacons.values()))
+    starts = starts_from(truth, first_odometry(ends, beacons.values()))
     return Log(path, tuple(robots.values()), in_order(measurements), truth, starts, settings, dict(skipped), dict(rows))
 
 
@@ -103,30 +95,23 @@ def _barcodes(path: Path) -> Mapping[int, int]:
     return subjects
 
 
-def _twists(path: Path, stamps: LogStamps, skipped: Counter[str]) -> Iterator[tuple[Row, Sample]]:
-    """Yield a robot's twists in the order of time. Of rows with the same timestamp, only the last is used.
+def _twists(path: Path, stamps: LogStamps, skipped: Counter[str]) -> Table:
+    """Return a robot's twists in the order of time. Of rows with the same timestamp, only the last is used.
 
     The published files have a few rows that are earlier than the row before them. These are left out and counted.
     """
-    last: tuple[Row, Sample] | None = None
-    was_late, late_lines = False, list[int]()
-    for row in dat_rows(path, _ODOMETRY):
-        stamp, v, omega = row.numbers(0, 3)
-        stamps.add_row(row, stamp, "odometry", is_twist=True)
-        if last is not None and stamp < last[1].stamp:
-            if was_late and last[1].stamp - stamp > _CLOCK_STEP_S:
-                raise row.error(f"time runs backwards: {stamp!r} after {last[1].stamp!r}; sort the rows by time")
-            was_late = True
-            late_lines.append(row.line)
-            continue
-        was_late = False
-        if last is not None and stamp > last[1].stamp:
-            yield last
-        last = row, Sample(stamp, twist=(v, omega))
-    if last is not None:
-        yield last
-    if late_lines:
-        skipped[with_location("odometry row out of order", path, late_lines[0], len(late_lines))] += len(late_lines)
+    lines, values = dat_numbers(path, _ODOMETRY)
+    table = Table(path, HELD_TWISTS, lines, dict(zip(_ODOMETRY, values.T, strict=True)), {}, {})
+    stamps.add_table(table, "odometry")
+    t = table.numbers["t"]
+    latest = np.maximum.accumulate(t)
+    is_late = t < latest
+    for index in np.flatnonzero(is_late[:-1] & (latest - t > _CLOCK_STEP_S)[1:])[:1] + 1:
+        raise table.row(index).error(backwards_text(t[index], latest[index]))
+    if count := int(is_late.sum()):
+        skipped[with_location("odometry row out of order", path, int(lines[is_late][0]), count)] += count
+    table = table.take(~is_late)
+    return table.take(np.diff(table.numbers["t"], append=np.inf) > 0)
 
 
 def _sightings(
@@ -158,13 +143,11 @@ def _sightings(
 
 
 def _truth(path: Path, span: Span) -> Array:
-    forward = TimeOrderCheck()
-    rows, lines = [], []
-    for row in dat_rows(path, _GROUNDTRUTH):
-        forward.check(row, row.number(0))
-        rows.append(row.numbers(0, 4))
-        lines.append(row.line)
-    if not rows:
+    lines, rows = dat_numbers(path, _GROUNDTRUTH)
+    if not len(rows):
         raise LogError(path, None, "holds no ground truth; remove the file if there is none")
-    check_overlap(path, lines, np.array(rows)[:, 0], span)
+    t = rows[:, 0]
+    for index in np.flatnonzero(t[1:] < t[:-1])[:1] + 1:
+        raise LogError(path, int(lines[index]), backwards_text(t[index], t[index - 1]))
+    check_overlap(path, lines.tolist(), t, span)
     return unique_by_time(rows)

@@ -13,7 +13,7 @@ import numpy as np
 from dgorl.errors import LogError
 from dgorl.logs.account import ReadReport
 from dgorl.logs.cells import is_missing
-from dgorl.logs.table import Table
+from dgorl.logs.table import Table, Texts
 from dgorl.logs.text import Row
 from dgorl.measurements import valid_name
 from dgorl.size_limits import ROBOTS
@@ -45,15 +45,9 @@ class Roster:
 
         Raises LogError for an unknown name.
         """
-        texts = table.texts[column].tolist()
-        first_rows = {text: index for index, text in reversed(list(enumerate(texts)))}
-        names = {
-            text: self._member(text, table.row(index), allow_beacons)
-            for text, index in sorted(first_rows.items(), key=lambda item: item[1])
-        }
-        if all(text == name for text, name in names.items()):
-            return table
-        return replace(table, texts={**table.texts, column: np.array([names[text] for text in texts], dtype=object)})
+        texts = table.texts[column]
+        names = {text: self._member(text, table.row(row), allow_beacons) for text, row in texts.first_rows().items()}
+        return replace(table, texts={**table.texts, column: texts.changed(lambda text: names.get(text, text))})
 
     def _member(self, text: str, row: Row, allow_beacons: bool) -> str:
         name = self.find(text)
@@ -88,16 +82,16 @@ def with_robot_column(table: Table, column: str, qualifier: str) -> Table:
     """
     texts = dict(table.texts)
     frames = texts.pop("frame", None)
-    for frame in dict.fromkeys(() if frames is None else frames):
+    for frame in () if frames is None else frames.first_rows():
         if _UNSUPPORTED_FRAME.search(frame):
             what = f"the frame {quoted(frame)} has NED, FRD or optical axes"
             raise LogError(table.path, None, f"{what}; convert the data to x forward, y left and z up")
     if column in texts:
         pass
-    elif frames is not None and all("/" in frame.strip("/") for frame in set(frames)):
-        texts[column] = np.array([frame.strip("/").partition("/")[0] for frame in frames], dtype=object)
+    elif frames is not None and all("/" in frame.strip("/") for frame in frames.first_rows()):
+        texts[column] = frames.changed(lambda frame: frame.strip("/").partition("/")[0])
     elif qualifier or not len(table):
-        texts[column] = np.full(len(table), qualifier, dtype=object)
+        texts[column] = Texts([qualifier], np.zeros(len(table), dtype=np.intp))
     else:
         raise LogError(
             table.path,

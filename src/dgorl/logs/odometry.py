@@ -2,25 +2,33 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from math import isfinite
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 
 from dgorl import se2
-from dgorl.errors import LogError
+from dgorl.errors import LogError, MeasurementError
 from dgorl.logs import layouts
 from dgorl.logs.account import ReadReport
 from dgorl.logs.pose_tables import planar_poses, with_checked_headings
 from dgorl.logs.table import HeaderError, Table, read_table
-from dgorl.logs.text import Row, rounding
-from dgorl.measurements import LARGEST, LONGEST, Covariance, Displacement, Movement, Odometry, check_covariance
+from dgorl.logs.text import Row
+from dgorl.measurements import (
+    LARGEST,
+    LONGEST,
+    Covariance,
+    Displacement,
+    Movement,
+    Odometry,
+    check_covariance,
+    odometry_from_columns,
+)
 from dgorl.motion.forms import Form
-from dgorl.motion.steps import MAX_TWIST_HOLD_S, Sample, Source, convert_recording
+from dgorl.motion.steps import MAX_TWIST_HOLD_S, Sample, Source, convert_recording, held_twists, roundings
 from dgorl.se2 import Array
 
 _OVERLAP_S, _OVERLAP_SHARE = 1.5e-3, 0.1
@@ -65,22 +73,22 @@ def _shows_motion(table: Table) -> bool:
     return any(column.any() if "x" not in table else len(np.unique(column)) > 1 for column in values)
 
 
-def odometry_steps(robot: str, table: Table, report: ReadReport) -> Iterator[Movement]:
-    """Yield one robot's odometry from its rows, which have timestamps in seconds and may come in any order.
+def odometry_steps(robot: str, table: Table, report: ReadReport) -> Sequence[Movement]:
+    """Return one robot's odometry from its rows, which have timestamps in seconds and may come in any order.
 
     Raises LogError if rows overlap in time or if the robot's clock was set back.
     """
     if table.layout not in layouts.POSES:  # An invalid pose means lost tracking, which is handled below.
         table = table.complete([column.name for column in table.layout.required], report)
     if not len(table):
-        return iter(())
+        return []
     if "t" in table:
         _check_clock(robot, table)
-        table = _one_row_per_instant(robot, table.take(np.argsort(table.numbers["t"], kind="stable")), report)
+        table = _one_row_per_instant(robot, table.sorted_by("t"), report)
     else:
-        table = table.take(np.argsort(table.numbers["start"], kind="stable"))
+        table = table.sorted_by("start")
     if table.layout in layouts.POSES or table.layout is layouts.HELD_TWISTS:
-        steps = iter(_from_samples(robot, table, report))
+        steps = steps_from_samples(robot, table, report)
     else:
         steps = _from_intervals(robot, _with_intervals(table) if table.layout is layouts.INCREMENTS else table)
     return _with_gyro_flags(steps, table) if "gyro_aided" in table else steps
@@ -122,11 +130,6 @@ def _one_row_per_instant(robot: str, table: Table, report: ReadReport) -> Table:
     return table.without(is_replaced, "odometry row replaced by a later row with the same timestamp", report)
 
 
-def _rows(table: Table) -> Iterator[Row]:
-    no_fields: list[str] = []
-    return (Row(table.path, line, (), no_fields) for line in table.lines.tolist())
-
-
 def _with_intervals(table: Table) -> Table:
     """Add ``start`` and ``end`` times to a table of odometry increments that has one timestamp per row.
 
@@ -140,27 +143,41 @@ def _with_intervals(table: Table) -> Table:
     return replace(table, numbers={**table.numbers, "start": starts, "end": ends})
 
 
-def _from_intervals(robot: str, table: Table) -> Iterator[Movement]:
+def _from_intervals(robot: str, table: Table) -> list[Movement]:
+    """Return the odometry of rows that are sorted by their start. Raises LogError if they overlap."""
+    start, end = table.numbers["start"], table.numbers["end"]
+    last_end = np.append(start[0], end[:-1])
+    with np.errstate(over="ignore", invalid="ignore"):
+        margin = roundings(last_end)
+        overlaps = start < last_end - np.maximum(margin, np.minimum(_OVERLAP_S, _OVERLAP_SHARE * (end - last_end)))
+        # Only the timestamp is corrected, and the motion is kept in full.
+        corrected = np.where((end > last_end) & (last_end > start + margin), last_end, start)
+    count = int(np.argmax(overlaps)) if overlaps.any() else len(table)
     motions = _twists(table) if "v" in table else np.column_stack([table.numbers[n] for n in ("dx", "dy", "dtheta")])
-    columns = np.column_stack([table.numbers["start"], table.numbers["end"], motions]).tolist()
+    steps = _interval_steps(robot, np.column_stack([corrected, end, motions])[:count], table)
+    if count < len(table):
+        what = f"this row starts at {float(start[count])!r}, but another ends at {float(last_end[count])!r}"
+        remedy = "correct the timestamps or remove one of the rows"
+        raise table.row(count).error(f"the odometry of {robot} overlaps: {what}; {remedy}")
+    return steps
+
+
+def _interval_steps(robot: str, rows: Array, table: Table) -> list[Movement]:
+    """Return a step for each row of start, end and motion. ``rows`` stands for the first rows of the table."""
+    if rows.shape[1] == 4:
+        with suppress(MeasurementError):  # The loop below finds the line of the error.
+            return list(odometry_from_columns(robot, *rows.T))
+    steps = list[Movement]()
     covariances = zip(*(table.values(column.name) for column in layouts.COVARIANCE), strict=True)
-    last_end = None
-    for row, (start, end, *motion), entries in zip(_rows(table), columns, covariances, strict=True):
-        if last_end is not None:
-            if start < last_end - max(rounding(last_end), min(_OVERLAP_S, _OVERLAP_SHARE * (end - last_end))):
-                what = (
-                    f"the odometry of {robot} overlaps: this row starts at {start!r}, but another ends at {last_end!r}"
-                )
-                raise row.error(f"{what}; correct the timestamps or remove one of the rows")
-            if end > last_end > start + rounding(last_end):
-                start = last_end  # Only the timestamp is corrected, and the motion is kept in full.
-        last_end = end
+    for index, ((start, end, *motion), entries) in enumerate(zip(rows.tolist(), covariances, strict=False)):
+        row = table.row(index)
         if len(motion) == 2:
-            yield row.make(Odometry, robot, start, end, *motion)
+            steps.append(row.make(Odometry, robot, start, end, *motion))
         elif "v" in table:
-            yield row.make(Displacement, robot, start, end, *se2.exp(np.array(motion) * (end - start)).tolist())
+            steps.append(row.make(Displacement, robot, start, end, *se2.exp(np.array(motion) * (end - start)).tolist()))
         else:
-            yield row.make(Displacement, robot, start, end, *motion, covariance_of(row, entries))
+            steps.append(row.make(Displacement, robot, start, end, *motion, covariance_of(row, entries)))
+    return steps
 
 
 def covariance_of(row: Row, entries: tuple[float | None, ...]) -> Covariance | None:
@@ -172,38 +189,39 @@ def covariance_of(row: Row, entries: tuple[float | None, ...]) -> Covariance | N
     return xx, xy, xt, yy, yt, tt
 
 
-def _from_samples(robot: str, table: Table, report: ReadReport) -> list[Movement]:
-    """Return the odometry of a table with poses, twists that hold until the next row, or both."""
+def steps_from_samples(robot: str, table: Table, report: ReadReport) -> Sequence[Movement]:
+    """Return the odometry of a table with poses, twists that hold until the next row, or both.
+
+    The timestamps must increase. Raises LogError for an impossible value.
+    """
     form = Form.POSES if table.layout in layouts.POSES else Form.TWISTS
-    poses: list[Any] = [None] * len(table)
+    stamps, poses = table.numbers["t"], None
     with suppress(*[LogError] * (form is Form.TWISTS)):  # Poses that only serve as a check may be unusable.
-        poses = with_checked_headings(table, planar_poses(table), report).tolist() if "x" in table else poses
-    twists = map(_finite, _twists(table).tolist()) if "v" in table else [None] * len(table)
-    samples = list(map(Sample, table.numbers["t"].tolist(), map(_finite, poses), twists))
+        poses = with_checked_headings(table, planar_poses(table), report) if "x" in table else None
+    twists = _twists(table) if "v" in table else None
+    if form is Form.TWISTS and twists is not None:
+        with np.errstate(over="ignore"):
+            sizes = np.abs(twists).sum(axis=1)
+        for index in np.flatnonzero(sizes > LARGEST).tolist():
+            *velocity, omega = twists[index].tolist()
+            table.row(index).make(Odometry, robot, 0.0, 1.0, max(velocity, key=abs), omega)
+        if poses is None and twists.shape[1] == 2:
+            return table.row(0).make(held_twists, robot, stamps, *twists.T)
+    columns = ([None] * len(table) if rows is None else map(_finite, rows.tolist()) for rows in (poses, twists))
+    samples = list(map(Sample, stamps.tolist(), *columns))
     has_both = any(sample.pose for sample in samples) and any(sample.twist for sample in samples)
-    return odometry_of(Source(robot, form, not has_both), samples, table.row, report)
-
-
-def odometry_of(
-    source: Source, samples: Sequence[Sample], row: Callable[[int], Row], report: ReadReport
-) -> list[Movement]:
-    """Return the odometry of a robot's samples, which are sorted by time. ``row`` locates a sample by its index."""
-    for index, sample in enumerate(samples):
-        if sample.twist is not None and source.form is Form.TWISTS and sum(map(abs, sample.twist)) > LARGEST:
-            row(index).make(Odometry, source.robot, 0.0, 1.0, max(sample.twist[:-1], key=abs), sample.twist[-1])
 
     def leave_out(index: int, reason: str, count: int) -> None:
-        report.leave_out(reason, row(index).path, row(index).line, count)
+        report.leave_out(reason, table.path, int(table.lines[index]), count)
 
-    converted = row(0).make(
-        convert_recording, source, [sample.stamp for sample in samples], samples.__iter__, leave_out
-    )
+    source = Source(robot, form, not has_both)
+    converted = table.row(0).make(convert_recording, source, stamps.tolist(), samples.__iter__, leave_out)
     report.faults += converted.faults
     return converted.steps
 
 
-def _finite(values: list[float] | None) -> list[float] | None:
-    return values if values is not None and isfinite(sum(values)) else None
+def _finite(values: list[float]) -> list[float] | None:
+    return values if isfinite(sum(values)) else None
 
 
 def _twists(table: Table) -> Array:
@@ -212,18 +230,16 @@ def _twists(table: Table) -> Array:
     return np.column_stack([table.numbers["v"], *[lateral] * bool(lateral.any()), table.numbers["omega"]])
 
 
-def _row_of(step: Movement, table: Table) -> int:
-    """Return the index of the table row from which an odometry step was made."""
+def _with_gyro_flags(steps: Sequence[Movement], table: Table) -> list[Movement]:
+    """Return the steps with the ``gyro_aided`` flags of the rows from which they were made."""
     if "start" in table or table.layout is layouts.HELD_TWISTS:
         starts = table.numbers["start" if "start" in table else "t"]
-        return int(np.searchsorted(starts, step.start, side="right")) - 1
-    return int(np.searchsorted(table.numbers["t"], step.end))
-
-
-def _with_gyro_flags(steps: Iterator[Movement], table: Table) -> Iterator[Movement]:
-    for step in steps:
-        index = _row_of(step, table)
-        flag = table.texts["gyro_aided"][index].lower()
+        rows = np.searchsorted(starts, [step.start for step in steps], side="right") - 1
+    else:
+        rows = np.searchsorted(table.numbers["t"], [step.end for step in steps])
+    flags = table.texts["gyro_aided"].take(rows).changed(str.lower)
+    for flag, index in flags.first_rows().items():
         if flag not in _TRUE and flag not in _FALSE:
-            raise table.row(index).error("`gyro_aided` must be 1, 0, true, false or empty")
-        yield replace(step, gyro_aided=True) if flag in _TRUE else step
+            raise table.row(rows[index]).error("`gyro_aided` must be 1, 0, true, false or empty")
+    pairs = zip(steps, flags.array(), strict=True)
+    return [replace(step, gyro_aided=True) if flag in _TRUE else step for step, flag in pairs]

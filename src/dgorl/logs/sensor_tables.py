@@ -19,7 +19,7 @@ from dgorl.logs.elevation import Altitude
 from dgorl.logs.log import attribute_to_robot
 from dgorl.logs.odometry import covariance_of
 from dgorl.logs.pose_tables import quaternion_yaw
-from dgorl.logs.table import Table
+from dgorl.logs.table import Table, Texts
 from dgorl.logs.text import Row
 from dgorl.measurements import SMALLEST_SIGMA, Bearing, Height, Measurement, RelativePose, Scalar, YawRate
 from dgorl.screening import invalid_value
@@ -36,9 +36,9 @@ def long_form(table: Table, kind: Kind) -> Table:
     pairs = [name for name in table.numbers if name != "t"]
     values = np.column_stack([table.numbers[pair] for pair in pairs])
     rows, columns = np.nonzero(~np.isnan(values))
-    names = np.array([pair.split(" ") for pair in pairs], dtype=object)[columns]
+    texts = {end: Texts.of(pair.split(" ")[k] for pair in pairs).take(columns) for k, end in enumerate(("from", "to"))}
     numbers = {"t": table.numbers["t"][rows], kind.name: values[rows, columns]}
-    return replace(table, lines=table.lines[rows], numbers=numbers, texts={"from": names[:, 0], "to": names[:, 1]})
+    return replace(table, lines=table.lines[rows], numbers=numbers, texts=texts)
 
 
 def between_robots(kind: Kind, table: Table, settings: Mapping[str, Any], report: ReadReport) -> Iterator[Scalar]:
@@ -101,14 +101,14 @@ def yaw_rates(table: Table, report: ReadReport) -> Iterator[YawRate]:
 
 def altitudes(table: Table, report: ReadReport) -> Iterator[Altitude]:
     """Yield the terrain heights of a table in the order of time."""
-    table = table.complete(["height", "sigma"], report)
-    table = table.take(np.argsort(table.numbers["t"], kind="stable"))
+    table = table.complete(["height", "sigma"], report).sorted_by("t")
     rows = zip(*map(table.values, ("robot", "t", "height", "sigma")), strict=True)
     return (table.row(index).make(Altitude, *values) for index, values in enumerate(rows))
 
 
 def _without_self_measurements(table: Table, report: ReadReport) -> Table:
-    return table.without(table.texts["from"] == table.texts["to"], "measurement from a robot to itself", report)
+    is_own = table.texts["from"].array() == table.texts["to"].array()
+    return table.without(is_own, "measurement from a robot to itself", report)
 
 
 def _sigmas(table: Table, quantity: str, report: ReadReport) -> list[float | None]:

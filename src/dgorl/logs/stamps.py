@@ -54,11 +54,11 @@ class LogStamps:
     def __init__(self) -> None:
         self._files: dict[tuple[Path, str], _File] = {}
 
-    def add_row(self, row: Row, stamp: float, content: str, *, is_twist: bool = False) -> None:
+    def add_row(self, row: Row, stamp: float, content: str) -> None:
         """Record a row's timestamp in seconds. ``content`` says what the file holds, such as ``odometry``."""
         file = self._files.get((row.path, content))
         if file is None:
-            file = self._files[row.path, content] = _File(row.path, content, "t", is_twist)
+            file = self._files[row.path, content] = _File(row.path, content, "t", False)
         file.stamps.append(stamp)
         file.lines.append(row.line)
 
@@ -139,7 +139,8 @@ def active_spans(stamps: Array) -> list[Span]:
 
 def typical_spacing(stamps: Array) -> float:
     """Return the median time between distinct timestamps, or 0 if there are too few timestamps."""
-    differences = np.diff(np.unique(stamps))
+    differences = np.diff(np.sort(stamps))
+    differences = differences[differences != 0]
     return float(np.median(differences)) if len(differences) >= TOO_FEW_TIMESTAMPS else 0.0
 
 

@@ -1,17 +1,19 @@
 """The reader of all CSV tables. It finds the header and the dialect, and returns the wanted columns as arrays.
 
-Python's ``csv`` module splits the fields. This module deals with what surrounds them: titles, comments, repeated
-headers, a row of units, and a truncated last line. Anything else that is not a row of data raises LogError.
+NumPy's C parser reads each chunk of lines that holds only plain rows of data. In any other chunk, Python's ``csv``
+module splits the fields, and this module deals with what surrounds them: titles, comments, repeated headers, a row of
+units, and a truncated last line. Anything else that is not a row of data raises LogError.
 """
 
 from __future__ import annotations
 
 import csv
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
-from itertools import chain, islice
+from itertools import accumulate, chain, count, islice
 from math import nan
 from pathlib import Path
 from typing import Any
@@ -23,7 +25,7 @@ from dgorl.errors import LogError
 from dgorl.logs.account import ReadReport
 from dgorl.logs.cells import CellError, DateKind, NumberFormat, is_missing, parse_date
 from dgorl.logs.columns import Column, Layout, Match, is_complete, match_header, split_unit, unit_of
-from dgorl.logs.text import Row, lines_of
+from dgorl.logs.text import CHUNK_LINES, Row, line_blocks, parse_columns
 from dgorl.se2 import Array
 from dgorl.text import brief, quoted
 
@@ -32,14 +34,16 @@ SEPARATORS = (",", ";", "\t", "|", " ")
 
 _HEAD_LINES = 500
 """The number of lines at the start of a file in which the header is searched for and the number format is detected."""
-_CHUNK_ROWS = 10_000
-"""Rows are converted to numbers in chunks of this size, because numbers need much less memory than their text."""
 _LEAST_ROWS_TO_COMPARE = 10
 """A file's last line is checked for truncation against the rows before it only if there are this many."""
 
 _COMMENT = re.compile(r"[\s\ufeff]*(#|%|//|```)")
 _HEADER_MARK = re.compile(r"^[ \ufeff]*(#+|%|//) *")
+_IRREGULAR = ('"', "#", "%", "//", "```", "\0")
+"""Lines that contain any of these may have quoted fields, or may be comments or damaged."""
 _NUMBER_START = frozenset("0123456789+-.")
+_CHECKSUM_FACTOR = 0x2545F4914F6CDD1D
+"""A large odd number, which mixes the bits of a row's values."""
 
 Indices = NDArray[np.intp]
 
@@ -48,12 +52,60 @@ class HeaderError(LogError):
     """A file has no header with the required columns."""
 
 
+@dataclass(frozen=True, eq=False)
+class Texts:
+    """A column of strings. Row k holds ``distinct[codes[k]]``, so that work on the text is done once per value."""
+
+    distinct: Sequence[str]
+    codes: Indices
+
+    @staticmethod
+    def of(texts: Iterable[str]) -> Texts:
+        """Return the column that has these texts as its rows."""
+        numbers: dict[str, int] = defaultdict(count().__next__)
+        codes = np.fromiter(map(numbers.__getitem__, texts), np.intp)
+        return Texts(list(numbers), codes)
+
+    @staticmethod
+    def concatenate(parts: Sequence[Texts]) -> Texts:
+        """Return the rows of several columns as one column."""
+        merged = Texts.of(text for part in parts for text in part.distinct)
+        offsets = accumulate((len(part.distinct) for part in parts), initial=0)
+        codes = [part.codes + offset for part, offset in zip(parts, offsets, strict=False)]
+        return merged.take(np.concatenate([np.empty(0, dtype=np.intp), *codes]))
+
+    def __getitem__(self, row: int) -> str:
+        return self.distinct[int(self.codes[row])]
+
+    def take(self, rows: Indices | NDArray[np.bool_]) -> Texts:
+        """Return the rows that an array of indices or a mask selects."""
+        return Texts(self.distinct, self.codes[rows])
+
+    def changed(self, change: Callable[[str], str]) -> Texts:
+        """Return the column with a function applied to each text."""
+        return Texts.of(map(change, self.distinct)).take(self.codes)
+
+    def first_rows(self) -> dict[str, int]:
+        """Return the first row of each text that occurs, in the order of these rows."""
+        first = np.full(len(self.distinct), len(self.codes))
+        np.minimum.at(first, self.codes, np.arange(len(self.codes)))
+        return {self[row]: row for row in sorted(first[first < len(self.codes)].tolist())}
+
+    def is_equal(self, text: str) -> NDArray[np.bool_]:
+        """Return a mask of the rows that hold a text."""
+        return np.asarray(self.codes == (self.distinct.index(text) if text in self.distinct else -1))
+
+    def array(self) -> NDArray[np.object_]:
+        """Return the rows as an array of strings."""
+        return np.array(self.distinct, dtype=object)[self.codes]
+
+
 @dataclass(frozen=True)
 class Table:
     """The content of a CSV file, stored by column. ``lines`` holds the line number of each row.
 
     ``numbers`` are in SI units, with NaN for a missing value. Time columns are the exception: they are as written, and
-    ``units`` gives the size of the unit of each column for which the file declares one. ``texts`` holds arrays of
+    ``units`` gives the size of the unit of each column for which the file declares one. ``texts`` holds columns of
     strings, which are empty for a missing value. Optional columns that the file lacks are absent from both mappings.
     """
 
@@ -61,7 +113,7 @@ class Table:
     layout: Layout
     lines: NDArray[np.int64]
     numbers: Mapping[str, Array]
-    texts: Mapping[str, NDArray[np.object_]]
+    texts: Mapping[str, Texts]
     units: Mapping[str, float]
     dates: frozenset[DateKind] = frozenset()
 
@@ -78,7 +130,7 @@ class Table:
     def values(self, name: str) -> list[Any]:
         """Return a column as a list, with None for each missing value or if the column is absent."""
         if name in self.texts:
-            return [text or None for text in self.texts[name]]
+            return [text or None for text in self.texts[name].array()]
         if name in self.numbers:
             return [None if value != value else value for value in self.numbers[name].tolist()]
         return [None] * len(self)
@@ -86,8 +138,13 @@ class Table:
     def take(self, rows: Indices | NDArray[np.bool_]) -> Table:
         """Return the rows that an array of indices or a mask selects."""
         numbers = {name: values[rows] for name, values in self.numbers.items()}
-        texts = {name: values[rows] for name, values in self.texts.items()}
+        texts = {name: values.take(rows) for name, values in self.texts.items()}
         return replace(self, lines=self.lines[rows], numbers=numbers, texts=texts)
+
+    def sorted_by(self, name: str) -> Table:
+        """Return the rows in the order of a numeric column. Equal rows keep their order."""
+        values = self.numbers[name]
+        return self if np.all(values[:-1] <= values[1:]) else self.take(np.argsort(values, kind="stable"))
 
     def without(self, mask: NDArray[np.bool_], reason: str, report: ReadReport) -> Table:
         """Return the table without the masked rows, and count them in the report."""
@@ -104,7 +161,7 @@ class Table:
         table = self
         for name in names:
             if name in table.texts:
-                table = table.without(table.texts[name] == "", f"row with an empty `{name}`", report)
+                table = table.without(table.texts[name].is_equal(""), f"row with an empty `{name}`", report)
             else:
                 is_invalid = ~np.isfinite(table.numbers[name])
                 table = table.without(is_invalid, f"row whose `{name}` is empty, NaN or infinite", report)
@@ -114,20 +171,22 @@ class Table:
         """Return the table with only the first of each set of identical rows, and count the others."""
         # Bit patterns are compared, so that NaN equals NaN.
         keys = [np.ascontiguousarray(values).view(np.int64) for values in self.numbers.values()]
-        for texts in self.texts.values():
-            codes: dict[str, int] = {}
-            keys.append(np.array([codes.setdefault(text, len(codes)) for text in texts], dtype=np.int64))
-        order = np.lexsort(keys)
+        keys += [texts.codes for texts in self.texts.values()]
+        # Sorting by all columns is slow, so it is done only for rows whose checksums are equal.
+        checksums = np.zeros(len(self), dtype=np.int64)
+        for key in keys:
+            checksums = ((checksums >> 32) ^ checksums ^ key) * _CHECKSUM_FACTOR
+        ordered = np.sort(checksums)
+        rows = np.flatnonzero(np.isin(checksums, ordered[1:][np.diff(ordered) == 0]))
+        order = rows[np.lexsort([key[rows] for key in keys])]
         is_duplicate = np.zeros(len(self), dtype=bool)
         is_duplicate[order[1:]] = np.logical_and.reduce([key[order[1:]] == key[order[:-1]] for key in keys])
         return self.without(is_duplicate, "duplicate row", report)
 
     def groups(self, name: str) -> dict[str, Table]:
         """Split the table by the value of a text column. The rows keep their order."""
-        rows: dict[str, list[int]] = {}
-        for index, text in enumerate(self.texts[name]):
-            rows.setdefault(text, []).append(index)
-        return {text: self.take(np.array(indices)) for text, indices in rows.items()}
+        texts = self.texts[name]
+        return {text: self.take(np.flatnonzero(texts.is_equal(text))) for text in texts.first_rows()}
 
 
 def read_table(
@@ -145,7 +204,8 @@ def read_table(
         HeaderError: No line names the required columns.
         LogError: A line is corrupt. The message gives the file and the line.
     """
-    with closing(lines_of(path)) as lines:
+    with closing(line_blocks(path)) as blocks:
+        lines = chain.from_iterable(blocks)
         head = list(islice(lines, _HEAD_LINES))
         header = _find_header(path, head, layouts, default_header)
         reader = _Reader(path, header, head, ReadReport() if report is None else report)
@@ -246,10 +306,9 @@ class _Reader:
         self._rows: list[list[str]] = []
         self._row_lines: list[int] = []
         self._line_chunks: list[NDArray[np.int64]] = []
-        self._chunks: dict[Column, list[NDArray[Any]]] = {column: [] for column in header.layout.columns}
+        self._chunks: dict[Column, list[Any]] = {column: [] for column in header.layout.columns}
         self._present: set[Column] = set()
         self._dates: set[DateKind] = set()
-        self._strings: dict[str, str] = {}
         self._last_line, self._is_at_end = "\n", False
         self._use(header)
         numeric = {match.position for column, match in header.matches.items() if column.type != "text"}
@@ -258,8 +317,48 @@ class _Reader:
         self._note_unused_columns(header)
 
     def read(self, lines: Iterator[str]) -> Table:
+        first, ahead = self._header.line + 1, list[str]()
+        while True:
+            ahead += islice(lines, 2 * CHUNK_LINES - len(ahead))
+            if not ahead:
+                return self._table()
+            # The last chunk is never short, so that its last line can be compared with many rows.
+            size = CHUNK_LINES if len(ahead) == 2 * CHUNK_LINES else len(ahead)
+            if not self._read_columns(ahead[:size], first):
+                size = self._read_rows(chain(ahead, lines), first, size)
+            first += size
+            del ahead[:size]
+
+    def _read_columns(self, lines: list[str], first: int) -> bool:
+        """Read lines by column if all of them are plain rows of data, and return whether they are.
+
+        ``first`` is the number of the first line.
+        """
+        text, sample = "".join(lines), _split(lines[0], self._separator)
+        if (
+            self._format.decimal_mark != "."
+            or len(sample) != self._width
+            or not lines[-1].endswith("\n")
+            or any(mark[0] in text and mark in text for mark in _IRREGULAR)
+            or max(map(len, lines)) > csv.field_size_limit()
+            or any(len(title) == self._width and _count_numbers([title[self._key]]) for title in self._titles)
+        ):
+            return False
+        types = ["U1"] * self._width
+        for column, position in self._positions.items():  # NumPy cannot read an empty field as a number.
+            is_number = position == self._key or (column.type != "text" and sample[position])
+            types[position] = "f8" if is_number else "O"
+        columns = parse_columns(lines, self._separator, types)
+        if columns is None or not np.isfinite(columns[self._key]).all():
+            return False
+        self._add_chunk(columns.__getitem__, np.arange(first, first + len(lines)))
+        self._may_have_units_row = False
+        return True
+
+    def _read_rows(self, lines: Iterator[str], first: int, size: int) -> int:
+        """Read ``size`` lines one by one, or more if a quoted field continues, and return how many were read."""
         records = csv.reader(self._prepared(lines), delimiter=self._separator, skipinitialspace=True, strict=True)
-        line = self._header.line + 1
+        line = first
         try:
             for fields in records:
                 if self._is_at_end and self._is_truncated(fields):
@@ -268,14 +367,16 @@ class _Reader:
                     self._append(fields, line)
                 else:
                     self._read_unusual(fields, line)
-                line = self._first_header.line + records.line_num + 1
+                line = first + records.line_num
+                if records.line_num >= size:
+                    break
         except csv.Error as error:
-            if not self._is_at_end or line != self._first_header.line + records.line_num:
+            if not self._is_at_end or line != first + records.line_num - 1:
                 what = f"this row cannot be split into fields ({error}); check its quotation marks"
                 raise LogError(self._path, line, what) from error
             self._report.leave_out("truncated last line", self._path, line)
         self._convert_rows()
-        return self._table()
+        return records.line_num
 
     def _prepared(self, lines: Iterator[str]) -> Iterator[str]:
         """Yield the lines, cleaned up for the CSV parser, and record whether the last one lacks its line break."""
@@ -325,8 +426,6 @@ class _Reader:
             self._report.note(f"{self._path.name}: these columns are not used: {names}.")
 
     def _append(self, fields: list[str], line: int) -> None:
-        if len(self._rows) >= _CHUNK_ROWS:
-            self._convert_rows()
         self._rows.append(fields)
         self._row_lines.append(line)
         self._may_have_units_row = False
@@ -407,23 +506,27 @@ class _Reader:
         raise LogError(self._path, line, f"{what}; {remedy}")
 
     def _convert_rows(self) -> None:
-        if not self._rows:
-            return
+        if self._rows:
+            lines = np.array(self._row_lines, dtype=np.int64)
+            self._add_chunk(lambda position: np.array([row[position] for row in self._rows], dtype=object), lines)
+            self._rows, self._row_lines = [], []
+
+    def _add_chunk(self, cells_at: Callable[[int], NDArray[Any]], lines: NDArray[np.int64]) -> None:
+        """Store rows by column. ``cells_at`` returns the numbers or the texts at a position of the header."""
         for column, chunks in self._chunks.items():
             position = self._positions.get(column)
             if position is None:
-                is_text = column.type == "text"
-                chunks.append(np.broadcast_to(np.array("", dtype=object) if is_text else nan, len(self._rows)))
+                empty = Texts([""], np.broadcast_to(np.intp(0), len(lines)))
+                chunks.append(empty if column.type == "text" else np.broadcast_to(nan, len(lines)))
             elif column.type == "text":
-                texts = (row[position].strip() for row in self._rows)
-                chunks.append(np.array([self._strings.setdefault(text, text) for text in texts], dtype=object))
+                chunks.append(Texts.of(cells_at(position).tolist()).changed(str.strip))
             else:
-                values = self._numbers(column, [row[position] for row in self._rows])
+                cells = cells_at(position)
+                values = self._numbers(column, cells.tolist(), lines) if cells.dtype == object else cells
                 chunks.append(values if column.type == "time" else values * self._units.get(column, 1.0))
-        self._line_chunks.append(np.array(self._row_lines, dtype=np.int64))
-        self._rows, self._row_lines = [], []
+        self._line_chunks.append(lines)
 
-    def _numbers(self, column: Column, cells: list[str]) -> Array:
+    def _numbers(self, column: Column, cells: list[str], lines: NDArray[np.int64]) -> Array:
         joined = "".join(cells)
         if "_" not in joined:
             with suppress(ValueError):
@@ -438,7 +541,7 @@ class _Reader:
             except CellError as error:
                 wanted = "a number or an ISO 8601 date" if column.type == "time" else "a number"
                 what = str(error) or f"is not {wanted}; correct the value, or leave it empty"
-                line = self._row_lines[index]
+                line = int(lines[index])
                 raise LogError(self._path, line, f"`{column.name}` value {quoted(cell.strip())} {what}") from None
         return values
 
@@ -455,7 +558,7 @@ class _Reader:
         numbers, texts = {}, {}
         for column, chunks in self._chunks.items():
             if column in self._present and column.type == "text":
-                texts[column.name] = np.concatenate([np.empty(0, dtype=object), *chunks])
+                texts[column.name] = Texts.concatenate(chunks)
             elif column in self._present:
                 numbers[column.name] = np.concatenate([np.empty(0), *chunks])
         units = {column.name: size for column, size in self._units.items()}

@@ -5,18 +5,28 @@ from __future__ import annotations
 import codecs
 import io
 from collections import Counter
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from contextlib import closing
+from itertools import chain, islice
 from math import isfinite, nan, ulp
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
+
+import numpy as np
+from numpy.typing import NDArray
 
 from dgorl.errors import LogError, MeasurementError
+from dgorl.se2 import Array
 from dgorl.size_limits import LINE_BYTES
 from dgorl.text import quoted
 
 Columns = tuple[str, ...]
 T = TypeVar("T")
 
+CHUNK_LINES = 10_000
+"""Lines are converted to numbers in chunks of this size, because numbers need much less memory than their text."""
+
+_BLOCK_CHARACTERS = 65_536
 _BYTE_ORDER_MARKS = (
     (codecs.BOM_UTF32_LE, "utf-32"),
     (codecs.BOM_UTF32_BE, "utf-32"),
@@ -59,20 +69,32 @@ def lines_of(path: Path) -> Generator[str, None, None]:
     The file may be in UTF-8, UTF-16 or UTF-32. Bytes that are not valid UTF-8 are read as Windows-1252. The zero bytes
     that a power loss leaves at the end are dropped. Raises LogError if the file cannot be read or a line is too long.
     """
+    with closing(line_blocks(path)) as blocks:
+        yield from chain.from_iterable(blocks)
+
+
+def line_blocks(path: Path) -> Generator[list[str], None, None]:
+    """Yield the lines of :func:`lines_of` in lists, which is faster than one by one."""
     try:
         with path.open("rb") as file:
             encoding = _encoding_of(path, file.peek(32))
             errors = "dgorl-windows-1252" if encoding == "utf-8-sig" else "replace"
             with io.TextIOWrapper(file, encoding, errors) as text:
                 longest, number = LINE_BYTES.maximum, 0
-                while line := text.readline(longest + 1):
-                    number += 1
-                    if not line.endswith("\n"):
-                        if len(line) > longest:
+                # A block is shorter than the limit, so only its last line can be too long.
+                while block := text.read(min(_BLOCK_CHARACTERS, longest)):
+                    lines = io.StringIO(block).readlines()
+                    last = lines.pop()
+                    number += len(lines) + 1
+                    yield lines
+                    if not last.endswith("\n"):
+                        last += text.readline(longest + 1 - len(last))
+                    if not last.endswith("\n"):
+                        if len(last) > longest:
                             what = f"this line is longer than the limit of {longest:,} bytes; the file may be damaged"
                             raise LogError(path, number, what)
-                        line = line.rstrip("\0\x1a")
-                    yield line
+                        last = last.rstrip("\0\x1a")
+                    yield [last]
     except FileNotFoundError as error:
         raise LogError(path, None, "no such file") from error
     except OSError as error:
@@ -96,6 +118,22 @@ def number_of(field: str) -> float | None:
     except ValueError:
         return None
     return value if isfinite(value) and "_" not in field else None
+
+
+def parse_columns(lines: Sequence[str], separator: str, types: Sequence[str]) -> list[NDArray[Any]] | None:
+    """Parse lines with NumPy's C parser, and return one array for each of the NumPy ``types``.
+
+    A space as ``separator`` stands for any whitespace. Returns None unless every line has one valid field for each
+    type. The caller then reads the lines one by one, which deals with irregular lines and reports all errors.
+    """
+    if not lines or not lines[0].strip():  # NumPy warns if it finds no data at all.
+        return None
+    fields = np.dtype([(f"f{k}", name) for k, name in enumerate(types)])
+    try:
+        rows = np.loadtxt(lines, fields, comments=None, delimiter=None if separator == " " else separator, ndmin=1)
+    except ValueError:
+        return None
+    return [rows[f"f{k}"].copy() for k in range(len(types))] if len(rows) == len(lines) else None
 
 
 class Row(NamedTuple):
@@ -153,6 +191,12 @@ def rounding(stamp: float) -> float:
     return max(1e-6, 4 * ulp(stamp))
 
 
+def backwards_text(stamp: float, last: float, series: str = "") -> str:
+    """Return the error message for a timestamp that is earlier than the ``last`` one of its file or series."""
+    of = f" for {series}" if series else ""
+    return f"time runs backwards{of}: {float(stamp)!r} after {float(last)!r}; sort the rows by time"
+
+
 class TimeOrderCheck:
     """Checks that timestamps never decrease, in a whole file or separately per series, such as per robot."""
 
@@ -163,14 +207,38 @@ class TimeOrderCheck:
         """Raise LogError if the row is earlier than the previous row of its series."""
         last = self._last.get(series)
         if last is not None and stamp < last:
-            of = f" for {series}" if series else ""
-            raise row.error(f"time runs backwards{of}: {stamp!r} after {last!r}; sort the rows by time")
+            raise row.error(backwards_text(stamp, last, series))
         self._last[series] = stamp
 
 
 def dat_rows(path: Path, columns: Columns) -> Iterator[Row]:
     """Yield the rows of a space-separated file without a header. A line that starts with ``#`` is a comment."""
-    for number, line in enumerate(lines_of(path), start=1):
+    return _dat_rows(path, columns, lines_of(path), 1)
+
+
+def dat_numbers(path: Path, columns: Columns) -> tuple[NDArray[np.int64], Array]:
+    """Return the line numbers (N,) and the values (N, columns) of a file that :func:`dat_rows` can read.
+
+    Raises LogError unless every field is a finite number.
+    """
+    numbers, values, first = [np.empty(0, dtype=np.int64)], [np.empty((0, len(columns)))], 1
+    with closing(line_blocks(path)) as blocks:
+        lines = chain.from_iterable(blocks)
+        while chunk := list(islice(lines, CHUNK_LINES)):
+            comments = next((k for k, line in enumerate(chunk) if not line.startswith("#")), 0)
+            parsed = parse_columns(chunk[comments:], " ", ["f8"] * len(columns))
+            if parsed is not None and np.isfinite(parsed).all():
+                numbers.append(np.arange(first + comments, first + len(chunk)))
+                values.append(np.column_stack(parsed))
+            elif rows := [(row.line, row.numbers(0, len(columns))) for row in _dat_rows(path, columns, chunk, first)]:
+                numbers.append(np.array([number for number, _ in rows]))
+                values.append(np.array([row for _, row in rows]))
+            first += len(chunk)
+    return np.concatenate(numbers), np.concatenate(values)
+
+
+def _dat_rows(path: Path, columns: Columns, lines: Iterable[str], first: int) -> Iterator[Row]:
+    for number, line in enumerate(lines, start=first):
         fields = line.split()
         if not fields or fields[0].startswith("#"):
             continue

@@ -53,7 +53,7 @@ def truth_of(tables: Sequence[Table], span: Span | None, report: ReadReport) -> 
     parts: dict[str, list[Array]] = {}
     for table in tables:
         for robot, own in table.groups("robot").items():
-            own = own.take(np.argsort(own.numbers["t"], kind="stable"))
+            own = own.sorted_by("t")
             rows = np.column_stack([own.numbers["t"], planar_poses(own)])
             is_invalid = ~np.isfinite(rows).all(axis=1)
             own = own.without(is_invalid, "ground truth row without a valid pose", report)

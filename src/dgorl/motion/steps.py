@@ -11,11 +11,14 @@ from math import ceil, inf, remainder, tau, ulp
 from statistics import median
 from typing import NamedTuple
 
+import numpy as np
+
 from dgorl import se2
-from dgorl.measurements import LONGEST, Displacement, Movement, Odometry
+from dgorl.measurements import LONGEST, Displacement, Movement, Odometry, odometry_from_columns
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.forms import Form, FormCheck, Step
 from dgorl.screening import PoseScreen, PoseVerdict
+from dgorl.se2 import Array
 
 MAX_TWIST_HOLD_S = 1.1
 """A twist applies until the next one if that follows within this many seconds."""
@@ -255,6 +258,29 @@ class OdometryStream:
         if is_summed:  # This removes the rounding noise of the quaternions.
             motion = round(chord.real, 6), round(chord.imag, 6), round(turn, 6)
         return [Displacement(self._source.robot, start, end, *motion)]
+
+
+def roundings(stamps: Array) -> Array:
+    """Return how far, in seconds, another timestamp of the same instant can differ from each through rounding."""
+    return np.asarray(np.maximum(1e-6, 4 * np.spacing(np.abs(stamps))))
+
+
+def held_twists(robot: str, stamps: Array, v: Array, omega: Array) -> list[Odometry]:
+    """Return the odometry that :func:`convert_recording` makes of twists alone, but compute it by column.
+
+    ``stamps`` must increase. Raises MeasurementError for impossible values.
+    """
+    if len(stamps) < 2:
+        return []
+    start, intervals = stamps[:-1], np.diff(stamps)
+    usual = min(max(float(np.median(intervals)), MAX_STEP_S), MAX_TWIST_HOLD_S)
+    end = np.where(intervals <= MAX_TWIST_HOLD_S, stamps[1:], start + usual)
+    counts = np.maximum(np.ceil((end - start - roundings(start)) / MAX_STEP_S), 1).astype(int)
+    rows, stops = np.repeat(np.arange(len(start)), counts), np.cumsum(counts)
+    begins = start[rows] + (np.arange(len(rows)) - (stops - counts)[rows]) * MAX_STEP_S
+    ends = np.roll(begins, -1)
+    ends[stops - 1] = end
+    return odometry_from_columns(robot, begins, ends, v[rows], omega[rows])
 
 
 class Converted(NamedTuple):
