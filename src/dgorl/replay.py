@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import chain, pairwise
+from itertools import chain
 from math import ceil, floor
 from pathlib import Path
 from typing import Any, Literal, NoReturn, cast
+
+import numpy as np
 
 from dgorl import size_limits
 from dgorl.configuration import Configuration
@@ -25,15 +27,15 @@ from dgorl.logs.journal import run_configuration
 from dgorl.logs.log import LiveStep, Log, Part
 from dgorl.measurements import (
     ClockKey,
-    Displacement,
     Height,
     Measurement,
-    Odometry,
+    Movement,
     RelativePose,
     YawRate,
-    known_at,
+    known_times,
     start_priors,
 )
+from dgorl.se2 import Array
 
 PAUSE_S = 60.0
 """A replay treats a gap of more than this many seconds without any measurement as a pause, and skips it."""
@@ -76,14 +78,15 @@ class Replay:
         if log.live is not None:
             self._count, self._steps = len(log.live.steps), iter(log.live.steps)
         else:
-            period, (spans, pauses) = configuration.period, _schedule(log, configuration)
+            stamps = known_times(log.measurements)
+            period, (spans, pauses) = configuration.period, _schedule(log.measurements, stamps, configuration)
             self._count = sum(span.stop - span.start for span in spans)
             size_limits.LOG_DURATION_S.check((self._count - len(spans)) * period, log.path, _CHECK_TIMESTAMPS)
             size_limits.REPLAY_UPDATES.check(self._count, log.path, "raise `period`, or split the log")
             self.pauses = tuple(pauses)
             priors = known_starts(log) if initial == "known" else []
-            measurements = sorted([*priors, *log.measurements], key=known_at)
-            self._steps = _steps_at(measurements, (index * period for index in chain(*spans)))
+            times = (index * period for index in chain(*spans))
+            self._steps = _steps_at([*priors, *log.measurements], np.append(known_times(priors), stamps), times)
         # Robots that estimate only their neighborhood need one estimator each. Otherwise one estimator serves all.
         limit = configuration.neighbourhood
         is_local = estimator == "dgorl" and limit != "all" and len(log.robots) > limit
@@ -176,51 +179,58 @@ _CHECK_TIMESTAMPS = "check that the timestamps are in seconds, or split the log"
 
 
 def _check_size(log: Log, configuration: Configuration) -> None:
-    """Raise SizeLimitError if the team or a single odometry interval is too large to replay."""
+    """Raise SizeLimitError if the team is too large to replay."""
     if log.live is None:  # A journal is bounded by its team file, which allows more robots.
         size_limits.ROBOTS.check(len(log.robots), log.path, "remove the robots that you do not need")
     size_limits.BEACONS.check(len(configuration.beacons), log.path, "remove the beacons that you do not need")
-    odometry = (m for m in log.measurements if isinstance(m, Odometry | Displacement))
-    size_limits.LOG_DURATION_S.check(max((m.end - m.start for m in odometry), default=0), log.path, _CHECK_TIMESTAMPS)
 
 
-def _schedule(log: Log, configuration: Configuration) -> tuple[list[range], list[tuple[float, float]]]:
+def _schedule(
+    measurements: Sequence[Measurement], known: Array, configuration: Configuration
+) -> tuple[list[range], list[tuple[float, float]]]:
     """Return the update times of a replay, and the pauses (start, end) in seconds that the replay skips.
 
     The update times are given as ranges of integers, each of which is multiplied by the period. Each pause keeps one
-    update after the peers have timed out, so that the results show them as isolated.
+    update after the peers have timed out, so that the results show them as isolated. ``known`` holds the time at which
+    each measurement becomes available.
     """
     # Gyro samples and heights only refine other measurements, so they cause no updates of their own.
-    stamps = sorted(known_at(m) for m in log.measurements if not isinstance(m, YawRate | Height))
+    classes = list(map(type, measurements))
+
+    def times_of(is_wanted: Callable[[type], bool]) -> Array:
+        wanted = set(filter(is_wanted, set(classes)))
+        return known.compress(np.fromiter(map(wanted.__contains__, classes), bool, len(classes)))
+
+    stamps = np.sort(times_of(lambda each: not issubclass(each, YawRate | Height)))
     period = configuration.period
-    if not stamps:
+    if not len(stamps):
         return [], []
-    last_odometry = max((m.end for m in log.measurements if isinstance(m, Odometry | Displacement)), default=stamps[-1])
+    odometry = times_of(lambda each: issubclass(each, Movement))
+    last_odometry = (odometry if len(odometry) else stamps).max()
     first, last = ceil(stamps[0] / period), floor(min(stamps[-1], last_odometry + AFTER_ODOMETRY_S) / period)
     timeout_s = min(configuration.status.age, PAUSE_S)
     spans, pauses = [], []
-    for before, after in pairwise(stamps):
-        if after - before > PAUSE_S:
-            stop, resume = ceil(before / period) + 1, ceil(after / period)
-            timed_out = max(floor((before + timeout_s) / period) + 1, stop)
-            if timed_out < resume and timed_out <= last:
-                spans += [range(first, stop), range(timed_out, timed_out + 1)]
-                pauses.append((before, after))
-                first = resume
+    for gap in np.flatnonzero(np.diff(stamps) > PAUSE_S):
+        before, after = stamps[gap : gap + 2].tolist()
+        stop, resume = ceil(before / period) + 1, ceil(after / period)
+        timed_out = max(floor((before + timeout_s) / period) + 1, stop)
+        if timed_out < resume and timed_out <= last:
+            spans += [range(first, stop), range(timed_out, timed_out + 1)]
+            pauses.append((before, after))
+            first = resume
     return [span for span in (*spans, range(first, last + 1)) if span], pauses
 
 
-def _steps_at(measurements: Sequence[Measurement], times: Iterable[float]) -> Iterator[LiveStep]:
+def _steps_at(measurements: Sequence[Measurement], known: Array, times: Iterable[float]) -> Iterator[LiveStep]:
     """Yield, for each update time, the measurements that have become available since the previous update.
 
-    ``measurements`` must be sorted by the time at which they become available.
+    ``known`` holds the time at which each measurement becomes available.
     """
-    end = 0
+    order = np.argsort(known, kind="stable")
+    known, end = known[order], 0
     for now in times:
-        begin = end
-        while end < len(measurements) and known_at(measurements[end]) <= now:
-            end += 1
-        yield LiveStep(now, (Part(tuple(measurements[begin:end])),))
+        begin, end = end, int(known.searchsorted(now, "right"))
+        yield LiveStep(now, (Part(tuple(map(measurements.__getitem__, order[begin:end].tolist()))),))
 
 
 def replay(
