@@ -341,7 +341,8 @@ class ClockReading:
         _check_finite(sent=self.sent, received=self.received)
         for epoch in (self.epoch, self.peer_epoch):
             possible = _is_integer(epoch) and 0 <= epoch < 2**64
-            _require(possible, f"a clock's epoch must be a whole number from 0 to 2^64, got {epoch!r}")
+            what = f"a clock's epoch must be a whole number from 0 to 2^64, got {epoch!r}"
+            _require(possible, f"{what}; use the same number until the robot restarts")
 
 
 Scalar = Rssi | Range | Bearing

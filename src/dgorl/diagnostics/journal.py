@@ -25,7 +25,7 @@ MIN_FREE_BYTES = 2 * LIMIT
 
 
 def check_journal(path: Path) -> tuple[Finding, ...]:
-    """Check a robot's journal (the SQLite file that its agent records) for damage, content and free disk space.
+    """Check a robot's journal for damage, content and free disk space.
 
     The companion file, whose name ends in ``-mark``, is checked too.
     """

@@ -52,9 +52,9 @@ ADVICE = {
     Reason.RATE: "a sender exceeds the rate limit; check which machines are on this network",
     Reason.TOO_LARGE: "a sender transmits invalid messages; check which machines are on this network",
     Reason.MALFORMED: "a sender transmits invalid messages; check which machines are on this network",
-    Reason.CONFLICT: "a copy of a journal is in use; the robot starts a new epoch automatically",
+    Reason.CONFLICT: "a copy of a journal is in use; do not copy journals or restore them from backups",
     Reason.ENDED: (
-        "another machine runs or ran under this robot's name; the robot starts a new epoch once that machine is silent"
+        "another machine runs or ran under this robot's name; stop that machine's agent, and the robot then rejoins"
     ),
     "bad line": "its sensors write lines that the agent cannot read; its log quotes them",
     "journal": "its journal cannot be written; its log gives the reason",

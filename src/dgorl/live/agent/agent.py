@@ -148,7 +148,7 @@ class Agent:
         return row
 
     def retire(self, epochs: Iterable[int]) -> None:
-        """Declare that the earlier runs of this robot with the numbers ``epochs`` have ended.
+        """Declare that this robot's earlier ``epochs`` have ended.
 
         This is needed after the clock was set back. Their later timestamps would otherwise suggest that a second
         machine runs under this robot's name.
@@ -383,7 +383,7 @@ class Agent:
         return max(own, default=0)
 
     def _open_bundles(self, known: Iterable[bytes]) -> Iterator[Sealed]:
-        """Verify and decode signed measurement bundles from the journal.
+        """Verify and decode signed bundles from the journal.
 
         Those that the team file rules out are skipped.
         """

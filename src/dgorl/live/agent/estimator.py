@@ -1,9 +1,8 @@
 """Runs the estimator inside an agent, and keeps its exceptions from stopping the agent.
 
-The estimator receives only whole bundles (signed batches of measurements), including the robot's own, so all robots
-compute the same result. If the estimator raises an exception, the agent continues and retries within 5 s. The cause may
-lie in stored data, where it would recur forever. After each further failure, the estimator is therefore restarted with
-less past data.
+The estimator receives only whole bundles, including the robot's own, so all robots compute the same result. If the
+estimator raises an exception, the agent continues and retries within 5 s. The cause may lie in stored data, where it
+would recur forever. After each further failure, the estimator is therefore restarted with less past data.
 """
 
 from __future__ import annotations
@@ -43,7 +42,7 @@ ReportParts = tuple[Mapping[str, Peer], Mapping[str, Clock], Sensors | None]
 
 
 def create_team(configuration: Configuration, home: ClockKey) -> Team | ClockedTeam:
-    """Return an estimator for shared or for unsynchronized clocks. ``home`` is the robot's own name and run number."""
+    """Return an estimator for shared or for unsynchronized clocks. ``home`` is the robot's own name and epoch."""
     if configuration.clock == "shared":
         team = Team(replace(configuration, distribution="gossip"), around=home[0])  # Rounds are not simulated.
         team.optimizes_updates = configuration.distribution != "gossip"  # The real rounds need the graph.
@@ -54,7 +53,7 @@ def create_team(configuration: Configuration, home: ClockKey) -> Team | ClockedT
 
 
 class Estimator:
-    """The estimator of a live robot during one run, with its queue of measurement bundles that wait to be used.
+    """The estimator of a live robot during one epoch, with its queue of bundles that wait to be used.
 
     ``open_bundles`` verifies and decodes bundles from the journal. ``on_journal_error`` receives every journal error.
     """
@@ -68,7 +67,7 @@ class Estimator:
         on_journal_error: Callable[[JournalError], None],
     ) -> None:
         self._team_stamp = 0.0
-        """The time of the latest estimate, in seconds of team time (the time base that all robots share)."""
+        """The time of the latest estimate, in seconds of team time."""
         self.latest: LatestEstimate | None = None
         """The latest estimate, or None before the first one and while the estimator is failing."""
         self.cpu_s = 0.0
@@ -93,7 +92,7 @@ class Estimator:
 
     @property
     def data(self) -> str:
-        """The measurement bundles in use, as ``robot:epoch.FIRST-LAST`` items for the ``data`` key of the output."""
+        """The bundles in use, as ``robot:epoch.FIRST-LAST`` items for the ``data`` key of the output."""
         return self._feed.data
 
     @property
@@ -123,7 +122,7 @@ class Estimator:
             self._recent.add(measured)
 
     def accept(self, now: float, *, final: bool = False, at_once: bool = False, delay: float = 0.0) -> None:
-        """Pass the queued measurement bundles that are due at ``now`` seconds to the estimator.
+        """Pass the queued bundles that are due at ``now`` seconds to the estimator.
 
         The journal records them first, so that a replay reproduces any failure. With ``at_once``, bundles that force a
         recomputation of past results do not wait for idle time. ``final`` and ``delay`` are as in :meth:`Feed.due`.

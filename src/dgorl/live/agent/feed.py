@@ -1,11 +1,10 @@
-"""Decides when the estimator receives each bundle (signed batch of one robot's measurements).
+"""Decides when the estimator receives each bundle.
 
 Bundles are never split, so the ``data`` column of the output lists exactly which measurements were used.
 
-The estimator fully optimizes every 5 s, and calls the result a checkpoint. Most bundles only extend the data after the
-newest checkpoint, which is cheap. Bundles that change a checkpoint or fill a gap in a robot's odometry force a
-recomputation. Accepting them is called a *revision*. Revisions are batched, and an agent makes them between updates
-where it can.
+Most bundles only extend the data after the newest checkpoint, which is cheap. Bundles that change a checkpoint or fill
+a gap in a robot's odometry force a recomputation. Accepting them is called a *revision*. Revisions are batched, and an
+agent makes them between updates where it can.
 """
 
 from __future__ import annotations
@@ -56,7 +55,7 @@ class Pacing(Enum):
 
 @dataclass(frozen=True, slots=True)
 class _Queued:
-    """A bundle of measurements that waits for the estimator. ``origin`` is the robot and run that made it.
+    """A bundle that waits for the estimator. ``origin`` is the robot and epoch that made it.
 
     ``first`` and ``last`` span its measurements, and ``odometry_start`` and ``odometry_end`` its odometry, in seconds.
     An empty span runs from infinity to minus infinity.
@@ -95,7 +94,7 @@ class _Queued:
 class Feed:
     """Holds each bundle of measurements until an update at which the estimator can accept all of it.
 
-    ``own`` is this robot's name and run number. Its own bundles are never deferred to save a recomputation.
+    ``own`` is this robot's name and epoch. Its own bundles are never deferred to save a recomputation.
     ``rejected`` counts bundles that are too old or too far in the future. With ``clock: estimated``, nothing waits
     here, because the robots' timestamps are not comparable yet.
     """
@@ -187,7 +186,7 @@ class Feed:
         return 0.0 <= self._history - (now - min(queued.first, queued.odometry_start)) < CHECKPOINT_INTERVAL
 
     def _is_revision_due(self, now: float, takes_late: bool) -> bool:
-        """Return whether the waiting measurement bundles justify recomputing the latest checkpoint.
+        """Return whether the waiting bundles justify recomputing the latest checkpoint.
 
         Bundles that only fill a gap do not, because newer data of their robot is already in use.
         """
@@ -201,7 +200,7 @@ class Feed:
         return is_complete or now - self._revised >= REVISION_INTERVAL_S
 
     def _lagging(self, checkpoint: float) -> set[tuple[str, int]]:
-        """Return the (robot, run) pairs whose accepted odometry ends up to 10 s before ``checkpoint`` seconds."""
+        """Return the (robot, epoch) pairs whose accepted odometry ends up to 10 s before ``checkpoint`` seconds."""
         return {origin for origin, end in self._odometry_end.items() if checkpoint - LATE <= end < checkpoint}
 
     def _take(
@@ -243,7 +242,7 @@ class Feed:
         return tuple(taken)
 
     def _take_all(self) -> tuple[Sealed, ...]:
-        """Remove and return all measurement bundles that have not been accepted before."""
+        """Remove and return all bundles that have not been accepted before."""
         waiting, self._waiting, taken = self._waiting, [], []
         for queued in sorted(waiting, key=lambda queued: queued.sequence):
             if queued.sequence not in self._accepted.get(queued.origin, ()):
@@ -256,7 +255,7 @@ class Feed:
         return fills_gap or queued.changes(checkpoint)
 
     def _is_newest(self, queued: _Queued) -> bool:
-        """Return whether a measurement bundle is newer than all that were accepted from the same run of its robot."""
+        """Return whether a bundle is newer than all that were accepted from the same epoch."""
         return queued.origin not in self._accepted or queued.sequence > self._accepted[queued.origin].high
 
     def _count_late(self, now: float) -> int:
@@ -310,7 +309,7 @@ class Feed:
 
 
 class _Early:
-    """Bundles with future timestamps from one run of a robot, kept encoded to save memory.
+    """Bundles with future timestamps from one epoch, kept encoded to save memory.
 
     ``waiting`` is a heap of (due time in seconds, arrival order, signed bytes).
     """
@@ -320,7 +319,7 @@ class _Early:
         self._bytes = 0
 
     def put(self, latest: float, order: int, data: bytes) -> int:
-        """Keep a measurement bundle until ``latest`` seconds, and return how many were dropped to make room."""
+        """Keep a bundle until ``latest`` seconds, and return how many were dropped to make room."""
         heappush(self.waiting, (latest, order, data))
         self._bytes += len(data)
         before = len(self.waiting)
@@ -329,7 +328,7 @@ class _Early:
         return before - len(self.waiting)
 
     def due(self, now: float) -> list[bytes]:
-        """Remove and return the measurement bundles that are due at ``now`` seconds."""
+        """Remove and return the bundles that are due at ``now`` seconds."""
         found = []
         while self.waiting and self.waiting[0][0] <= now:
             found.append(self._next())

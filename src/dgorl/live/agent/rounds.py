@@ -52,7 +52,7 @@ _MESSAGES = msgspec.msgpack.Decoder(_Message)
 
 
 class Optimization:
-    """One robot's part in the distributed optimization of a component (the robots that share a factor graph).
+    """One robot's part in the distributed optimization of a component.
 
     ``graph`` is a hash that identifies the factor graph, and ``robots`` lists the participants in index order.
     """

@@ -46,7 +46,7 @@ PairFit = tuple[tuple[ClockKey, ClockKey], Line]
 
 
 class ClockMap(NamedTuple):
-    """The linear conversion between one robot's clock and team time (the shared time base) from g to g + 5 s.
+    """The linear conversion between one robot's clock and team time from g to g + 5 s.
 
     The clock reads ``begin`` at team time g and ``end`` at g + 5 s. ``drift`` is the estimated ratio of team time to
     own time, minus 1. ``sigma`` and ``sigma_drift`` are the standard deviations of ``end`` and ``drift``. The clock was

@@ -119,7 +119,7 @@ def losses_of(
 
 
 def check(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Checks:
-    """Compare the measurement bundles in the journals, and the estimates that they give at the last update."""
+    """Compare the bundles in the journals, and the estimates that they give at the last update."""
     robots = tuple(robot for robot, own_reports in reports.items() if own_reports and own_reports[-1].final)
     holdings = {robot: data_column(names_by_epoch(contents(fleet.journal(robot)).bundles)) for robot in robots}
     equal = len(set(holdings.values())) <= 1

@@ -1,7 +1,6 @@
-"""Verifies received bundles (signed batches of one robot's measurements) and keeps them for relaying.
+"""Verifies received bundles and keeps them for relaying.
 
-An epoch's bundles are held back until it is accepted,
-which means that it has passed the check against replayed recordings in ``epochs``.
+An epoch's bundles are held back until it is accepted, as ``epochs`` explains.
 """
 
 from __future__ import annotations
@@ -28,6 +27,11 @@ EPOCH_BUNDLES = 4096
 SET_BACK_S = 2.0
 """A robot's clock may be set back by this many seconds between two runs without a new epoch."""
 
+RELAY_NOT_ACCEPTED = (
+    "relayed by a robot whose epoch is not accepted yet; this is normal for a few seconds after its start, and "
+    "otherwise check that messages pass in both directions"
+)
+
 
 @dataclass(slots=True)
 class _Kept:
@@ -37,7 +41,7 @@ class _Kept:
 
 
 class EpochStore:
-    """The signed measurement bundles from one epoch.
+    """The signed bundles from one epoch.
 
     ``received`` holds the sequence numbers that need not be received again, and ``kept`` those that can be relayed.
     Bundles more than ``retention`` seconds older than the newest are dropped.
@@ -86,16 +90,16 @@ class EpochStore:
         return (number < self.received.high and later) or (number > self.received.high and earlier)
 
     def data(self, number: int) -> bytes | None:
-        """Return the signed bytes of a measurement bundle, or None if it is not kept."""
+        """Return the signed bytes of a bundle, or None if it is not kept."""
         kept = self._bundles.get(number)
         return kept.data if kept else None
 
     def last_sent(self, number: int) -> float:
-        """Return the time in seconds at which this robot last sent the measurement bundle."""
+        """Return the time in seconds at which this robot last sent the bundle."""
         return self._bundles[number].sent
 
     def mark_sent(self, number: int, now: float) -> None:
-        """Record that this robot sent the measurement bundle at ``now`` seconds."""
+        """Record that this robot sent the bundle at ``now`` seconds."""
         self._bundles[number].sent = now
 
     def clear(self) -> None:
@@ -117,7 +121,7 @@ SILENT_S = 10.0
 
 
 def _conflict(one: Body, other: Body) -> bool:
-    """Return whether two measurement bundles prove that their robot reused sequence numbers within one run.
+    """Return whether two bundles prove that their robot reused sequence numbers within one epoch.
 
     They do if they differ but have the same number, or if their numbers and creation times are in opposite order.
     """
@@ -130,9 +134,9 @@ def _conflict(one: Body, other: Body) -> bool:
 
 
 class BundleStore:
-    """Verifies the signed measurement bundles that a robot receives, and keeps them for relaying.
+    """Verifies the signed bundles that a robot receives, and keeps them for relaying.
 
-    ``own`` is this robot's name and the number of its current run. In a large team, only the bundles of the nearby
+    ``own`` is this robot's name and its current epoch. In a large team, only the bundles of the nearby
     robots in ``vicinity`` are kept. ``duplicates`` counts bundles that were received more than once.
     """
 
@@ -153,8 +157,8 @@ class BundleStore:
     def open(self, data: bytes, sender: Key, now: float) -> tuple[Name, Sealed | None]:
         """Verify and store a signed bundle that ``sender`` transmitted. Return its name, and the bundle if it is new.
 
-        A bundle is held back, and None is returned for it, until its author's data is proven not to be a replayed
-        recording. Raises Rejected if the bundle is invalid.
+        A bundle is held back, and None is returned for it, until its epoch is accepted. Raises Rejected if the bundle
+        is invalid.
         """
         if data in self._recently_kept and self.registry.is_accepted(sender):
             self.duplicates += 1
@@ -166,7 +170,7 @@ class BundleStore:
             return name, None
         is_trusted = key == sender or self.registry.is_accepted(sender)
         if not is_trusted and body.robot != self.own[0]:
-            raise Rejected(Reason.EPOCH, "relayed by a robot whose epoch is not accepted")
+            raise Rejected(Reason.EPOCH, RELAY_NOT_ACCEPTED)
         epoch_store = self.epoch_stores.get(key)
         known = self._data(name)
         is_conflicting = epoch_store is not None and epoch_store.conflicts_with(name.sequence, body.cut)
@@ -182,7 +186,7 @@ class BundleStore:
         if body.robot == self.own[0]:
             self._check_own_bundle(sealed, known is not None or is_conflicting, now)
             if not is_trusted:
-                raise Rejected(Reason.EPOCH, "relayed by a robot whose epoch is not accepted")
+                raise Rejected(Reason.EPOCH, RELAY_NOT_ACCEPTED)
         other = known or (epoch_store.last if epoch_store is not None and is_conflicting else None)
         if other is not None:
             self.registry.distrust(key, (other, data))
@@ -194,25 +198,27 @@ class BundleStore:
         return name, sealed
 
     def _check_own_bundle(self, sealed: Sealed, is_conflicting: bool, now: float) -> None:
-        """Raise Rejected if a measurement bundle with this robot's own signature proves that its journal is outdated.
+        """Raise Rejected if a bundle with this robot's own signature proves that its journal is outdated.
 
-        The robot must then start a new run, with new sequence numbers. ``is_conflicting`` says that the bundle
+        The robot must then start a new epoch. ``is_conflicting`` says that the bundle
         contradicts a stored one.
         """
         bundle = sealed.bundle
         if (bundle.robot, bundle.epoch) == self.own:
             if is_conflicting or not self.own_epoch.was_used(bundle.sequence):
                 self.own_epoch.note_copy()
-                raise Rejected(Reason.ENDED, f"{bundle.name} has this robot's signature but is not in its journal")
+                what = f"{bundle.name} has this robot's signature but is not in its journal"
+                raise Rejected(Reason.ENDED, f"{what}; do not copy journals or restore them from backups")
         elif self.own_epoch.note_other_epoch(bundle, now):
-            raise Rejected(Reason.ENDED, f"{bundle.name} was made after this epoch began")
+            what = f"{bundle.name} was made after this epoch began"
+            raise Rejected(Reason.ENDED, f"{what}; check that no other machine runs under this robot's name")
 
     def note_return(self, data: bytes, key: Key, now: float) -> None:
-        """Treat a peer's earlier run as current again, if it is provably live and the later one is silent.
+        """Treat a peer's earlier epoch as current again, if it is provably live and the later one is silent.
 
         This is needed because robots can misjudge the order of a peer's restarts. ``data`` is the first measurement
-        bundle of a message from the run ``key``. As proof, it must contain the send time of one of this robot's recent
-        messages. Raises Rejected if the bundle is invalid.
+        bundle of a message from the epoch ``key``. As proof, it must contain the send time of one of this robot's
+        recent messages. Raises Rejected if the bundle is invalid.
         """
         current = self.registry.current(key[0])
         epoch_store = None if current is None else self.epoch_stores.get((key[0], current))
@@ -257,9 +263,9 @@ class BundleStore:
         return True
 
     def keep(self, sealed: Sealed, now: float) -> None:
-        """Store a verified measurement bundle for relaying.
+        """Store a verified bundle for relaying.
 
-        Its author must have been proven not to be a replayed recording.
+        Its epoch must have been accepted.
         """
         robot, epoch, sequence = sealed.bundle.name
         epoch_store = self.epoch_stores[robot, epoch]
@@ -272,7 +278,7 @@ class BundleStore:
     def accept_epochs(self, now: float) -> tuple[list[Sealed], list[Key]]:
         """Accept the epochs that are now proven to be live and not replayed recordings.
 
-        Returns their measurement bundles, which were held back until now, and their (robot, epoch) pairs.
+        Returns their bundles, which were held back until now, and their (robot, epoch) pairs.
         """
         new: list[Sealed] = []
         accepted: list[Key] = []
@@ -286,9 +292,9 @@ class BundleStore:
         return new, accepted
 
     def restore(self, bundles: Sequence[Sealed], accepted: Iterable[Key], now: float) -> None:
-        """Load the journal's measurement bundles, in order of arrival, after a restart.
+        """Load the journal's bundles, in order of arrival, after a restart.
 
-        The robots' runs that made them, and those in ``accepted``, need not pass the check against replayed recordings
+        Their epochs, and those in ``accepted``, need not pass the check against replayed recordings
         again.
         """
         last = {(sealed.bundle.robot, sealed.bundle.epoch): index for index, sealed in enumerate(bundles)}
@@ -302,9 +308,9 @@ class BundleStore:
         self.vicinity.linger(self.registry.epochs, now)
 
     def clean_up(self, now: float) -> None:
-        """Drop the measurement bundles of robots that have long been silent or are no longer near.
+        """Drop the bundles of robots that have long been silent or are no longer near.
 
-        Their runs and sequence numbers stay known, so a robot that returns is accepted at once.
+        Their epochs and sequence numbers stay known, so a robot that returns is accepted at once.
         """
         self._recently_kept.clear()
         for (robot, _), epoch_store in self.epoch_stores.items():
@@ -313,15 +319,15 @@ class BundleStore:
         self.registry.forget(lambda robot: not self.vicinity.keeps(robot))
 
     def holds(self) -> dict[Key, Ranges]:
-        """Return the sequence numbers of the measurement bundles that can be relayed, by robot and run."""
+        """Return the sequence numbers of the bundles that can be relayed, by robot and epoch."""
         keys = self.epoch_stores if self.vicinity.is_whole_team else self.registry.of(self.vicinity.kept)
         distrusted = self.registry.distrusted
         return {key: kept for key in keys if (kept := self.epoch_stores[key].kept) and key not in distrusted}
 
     def lacks(self, key: Key, held: Ranges, newest: int) -> Ranges:
-        """Return the measurement bundle sequence numbers that a neighbor has (``held``) and this robot lacks.
+        """Return the bundle sequence numbers that a neighbor has (``held``) and this robot lacks.
 
-        ``key`` identifies the robot and run that made the bundles. Until that run has passed the check against replayed
+        ``key`` identifies the epoch that the bundles belong to. Until it has passed the check against replayed
         messages, only the last ``newest`` numbers are considered.
         """
         epoch_store = self.epoch_stores.get(key)
@@ -338,9 +344,9 @@ class BundleStore:
         return lacking
 
     def missing(self, held: Mapping[Key, Ranges], newest: int) -> dict[Key, Ranges]:
-        """Return the measurement bundles that a neighbor holds (``held``) and this robot lacks.
+        """Return the bundles that a neighbor holds (``held``) and this robot lacks.
 
-        They are given as sequence numbers by robot and run. In a large team, only nearby robots are considered.
+        They are given as sequence numbers by robot and epoch. In a large team, only nearby robots are considered.
         ``newest`` is as in :meth:`lacks`.
         """
         return {
@@ -350,7 +356,7 @@ class BundleStore:
         }
 
     def lacked_by(self, held: Mapping[Key, Ranges], now: float, *, settled: bool = False) -> dict[Key, Ranges]:
-        """Return the sequence numbers, by robot and run, of the bundles that this robot holds and a neighbor lacks.
+        """Return the sequence numbers, by robot and epoch, of the bundles that this robot holds and a neighbor lacks.
 
         ``held`` lists the neighbor's bundles. Numbers below its lowest one are ignored, because it may have dropped
         them. With ``settled``, the newest bundles are omitted, because they may still be in transit.
@@ -382,7 +388,7 @@ class BundleStore:
         self.epoch_stores[key] = EpochStore(self._retention)
 
     def _clock(self, key: Key, now: float) -> float | None:
-        """Return the latest known clock time of the robot's run ``key``, or None if it is long silent or distrusted."""
+        """Return the latest known clock time of the epoch ``key``, or None if it is long silent or distrusted."""
         if key == self.own:
             return now
         epoch_store = None if key in self.registry.distrusted else self.epoch_stores.get(key)

@@ -1,7 +1,5 @@
 """Decides which senders are live, so that an attacker cannot replay recorded traffic.
 
-An epoch is one run of a robot's odometry, between restarts. A random number identifies it.
-
 A new epoch is accepted through a two-way exchange of clock samples. Its bundles must report a recent message of a live
 epoch, and that live epoch must report a message of the new one. A recording cannot do this, because it knows neither
 the random number of a later epoch nor a later timestamp.
@@ -22,7 +20,7 @@ from dgorl.protocol.bundles.bundle import Bundle, Ranges, Sealed
 from dgorl.protocol.bundles.envelope import Reason, Rejected
 
 CANDIDATES = 4
-"""The largest number of epochs (runs) of one robot that wait for the check against replayed recordings."""
+"""The largest number of epochs of one robot that wait to be accepted."""
 
 ROBOTS_WAITING = 64
 """The largest number of robots with waiting epochs. It bounds the memory that replayed recordings take."""
@@ -35,7 +33,7 @@ MOST_RECEPTIONS = 256
 
 
 class Candidate:
-    """One run of a robot that is not yet proven to be live and not a replayed recording, with its newest data."""
+    """An epoch that is not accepted yet, with its newest data."""
 
     def __init__(self) -> None:
         self.bundles: dict[int, Sealed] = {}
@@ -47,7 +45,7 @@ class Candidate:
         """
 
     def add(self, sealed: Sealed) -> None:
-        """Hold back a measurement bundle, and note whose messages its author reports having received.
+        """Hold back a bundle, and note whose messages its author reports having received.
 
         The oldest bundles are dropped if a size limit is exceeded.
         """
@@ -65,12 +63,12 @@ class Candidate:
 
     @property
     def numbers(self) -> Ranges:
-        """The sequence numbers of the kept measurement bundles."""
+        """The sequence numbers of the kept bundles."""
         return Ranges((number, number) for number in self.bundles)
 
 
 class EpochRegistry:
-    """Tracks which runs of each robot are proven not to be replayed recordings, and their order in time.
+    """Tracks which epochs of each robot are accepted, and their order in time.
 
     Proven epochs are called accepted. The proof is a
     two-way exchange of recent messages with an accepted epoch. A message counts as recent if it was sent at most
@@ -90,27 +88,28 @@ class EpochRegistry:
         self._receptions: dict[Key, OrderedDict[Key, float]] = {}
 
     def current(self, robot: str) -> int | None:
-        """Return the number of a robot's latest run that is proven not to be a replayed recording, or None."""
+        """Return a robot's latest accepted epoch, or None."""
         epochs = self.epochs.get(robot)
         return epochs[-1] if epochs else None
 
     def of(self, robots: Iterable[str]) -> Iterator[Key]:
-        """Return the runs of these robots that are proven not to be replayed recordings, as (robot, run) pairs."""
+        """Return the accepted epochs of these robots, as (robot, epoch) pairs."""
         return ((robot, epoch) for robot in robots for epoch in self.epochs.get(robot, ()))
 
     def is_accepted(self, key: Key) -> bool:
-        """Return whether the robot's run ``key`` is proven not to be a replayed recording."""
+        """Return whether the epoch ``key`` is accepted."""
         return key[1] in self.epochs.get(key[0], ())
 
     def check(self, key: Key) -> None:
-        """Raise Rejected if a robot signed conflicting data in its run ``key``, or has since restarted."""
+        """Raise Rejected if a robot signed conflicting data in its epoch ``key``, or has since restarted."""
         if key in self.distrusted:
             raise Rejected(Reason.CONFLICT, f"{key[0]} signed two different bundles with the same name", key[0])
         if self.is_accepted(key) and self.current(key[0]) != key[1]:
-            raise Rejected(Reason.EPOCH, "the sender has since started a later epoch")
+            remedy = "if this continues, check that only one machine uses its name"
+            raise Rejected(Reason.EPOCH, f"the sender has since started a later epoch; {remedy}")
 
     def distrust(self, key: Key, signed: tuple[bytes, bytes]) -> None:
-        """Reject all further data of a robot's run, because it signed the two conflicting bundles ``signed``."""
+        """Reject all further data of a robot's epoch, because it signed the two conflicting bundles ``signed``."""
         self.distrusted.setdefault(key, signed)
         self.candidates.get(key[0], OrderedDict[int, Candidate]()).pop(key[1], None)
         of_robot = [other for other in self.distrusted if other[0] == key[0]]
@@ -118,9 +117,9 @@ class EpochRegistry:
             del self.distrusted[of_robot[0]]
 
     def accept(self, key: Key) -> int | None:
-        """Record that the robot's run ``key`` is proven not to be a replayed recording.
+        """Record that the epoch ``key`` is accepted.
 
-        Return the robot's oldest run if it is forgotten to make room.
+        Return the robot's oldest epoch if it is forgotten to make room.
         """
         epochs = self.epochs.setdefault(key[0], [])
         self.candidates.get(key[0], OrderedDict[int, Candidate]()).pop(key[1], None)
@@ -131,14 +130,14 @@ class EpochRegistry:
         return forgotten
 
     def forget(self, is_far: Callable[[str], bool]) -> None:
-        """Free the records of each robot for which ``is_far`` returns True, except which of its runs were live."""
+        """Free the records of each robot for which ``is_far`` returns True, except which of its epochs were live."""
         for robot in [robot for robot in self.candidates if is_far(robot)]:
             del self.candidates[robot]
         for key in [key for key in self._receptions if is_far(key[0])]:
             del self._receptions[key]
 
     def prefer(self, key: Key) -> None:
-        """Treat the run ``key`` as its robot's latest one, because it turned out to be still running."""
+        """Treat the epoch ``key`` as its robot's latest one, because it turned out to be still running."""
         epochs = self.epochs[key[0]]
         epochs.remove(key[1])
         epochs.append(key[1])
@@ -146,7 +145,7 @@ class EpochRegistry:
     def candidate(self, key: Key) -> Candidate:
         """Return the record of a robot's newly announced epoch, and create that record if there is none.
 
-        Such a run is not trusted yet, because its messages could be a replay attack. To make room, the least recently
+        The epoch is not trusted yet, because its messages could be a replay attack. To make room, the least recently
         used record may be dropped.
         """
         waiting = self.candidates.setdefault(key[0], OrderedDict())
@@ -159,11 +158,11 @@ class EpochRegistry:
         return candidate
 
     def find_candidate(self, key: Key) -> Candidate | None:
-        """Return the data held for a robot's run that awaits the check against replayed recordings, or None."""
+        """Return the data held for an epoch that is not accepted yet, or None."""
         return self.candidates.get(key[0], OrderedDict[int, Candidate]()).get(key[1])
 
     def note_message(self, key: Key, now: float) -> None:
-        """Record a message from the robot's run ``key`` at ``now`` seconds, as half of the proof that it is live."""
+        """Record a message from the robot's epoch ``key`` at ``now`` seconds, as half of the proof that it is live."""
         self._note_reception(self.own, key, now)
 
     def note_clock_samples(self, bundle: Bundle) -> None:
@@ -172,7 +171,7 @@ class EpochRegistry:
             self._note_reception((bundle.robot, bundle.epoch), (sample.peer, sample.peer_epoch), bundle.cut)
 
     def sort(self) -> None:
-        """Put each robot's runs in chronological order, which is unknown until their measurements have been loaded."""
+        """Put each robot's epochs in chronological order, which is unknown until their bundles are loaded."""
         for robot, epochs in self.epochs.items():
             unsorted = epochs.copy()
             epochs.clear()
@@ -180,10 +179,10 @@ class EpochRegistry:
                 self._insert((robot, epoch), epochs)
 
     def ready(self, clock: Callable[[Key], float | None]) -> Iterator[Key]:
-        """Yield the unproven runs of robots that have exchanged recent messages both ways with a live robot.
+        """Yield the unproven epochs of robots that have exchanged recent messages both ways with a live robot.
 
-        A replayed recording cannot do that. ``clock`` returns the newest known time of a run on its own clock, or None
-        if the run is not live.
+        A replayed recording cannot do that. ``clock`` returns the newest known time of an epoch on its own clock, or
+        None if the epoch is not live.
         """
         for robot, waiting in self.candidates.items():
             for epoch, candidate in waiting.items():
@@ -199,7 +198,7 @@ class EpochRegistry:
         return received is not None and newest is not None and min(received, sent) >= newest - self._fresh
 
     def _insert(self, key: Key, epochs: list[int]) -> None:
-        """Insert the run ``key`` into its robot's chronological list ``epochs``. Runs may become known in any order."""
+        """Insert the epoch ``key`` into its robot's chronological list ``epochs``. They may be found in any order."""
         if key == self.own:
             index = len(epochs)
         else:
@@ -208,16 +207,16 @@ class EpochRegistry:
         epochs.insert(index, key[1])
 
     def _precedes(self, key: Key, other: Key) -> bool:
-        """Return whether a robot's run ``key`` came before its run ``other``, judging by when peers received them."""
+        """Return whether the epoch ``key`` came before the epoch ``other``, judging by when peers received them."""
         if other == self.own:
             return True
         last = ((self._last(robot, key), self._last(robot, other)) for robot in self.epochs)
         return any(one is not None and two is not None and one < two for one, two in last)
 
     def _last(self, robot: str, key: Key) -> tuple[int, float] | None:
-        """Return when ``robot`` last received a message from another robot's run ``key``, or None if unknown.
+        """Return when ``robot`` last received a message from another robot's epoch ``key``, or None if unknown.
 
-        The result is the index of the receiving robot's own run and a time in seconds.
+        The result is the index of the receiving robot's own epoch and a time in seconds.
         """
         for order, epoch in reversed(list(enumerate(self.epochs[robot]))):
             stamp = self._receptions.get((robot, epoch), OrderedDict[Key, float]()).get(key)
@@ -252,7 +251,7 @@ class OwnEpochMonitor:
     """Detects that this robot was started with an outdated journal, and so must start a new epoch.
 
     Such a robot would reuse sequence numbers, or continue
-    an epoch that its peers have replaced. A peer's claim is never trusted. The only proof is a measurement bundle that
+    an epoch that its peers have replaced. A peer's claim is never trusted. The only proof is a bundle that
     carries this robot's signature and is unknown to it. This object outlives epochs, so each proof takes effect only
     once.
     """
@@ -280,13 +279,13 @@ class OwnEpochMonitor:
         return sequence < self._made
 
     def note_copy(self) -> None:
-        """Record that this robot's current run has sent data that its journal lacks, so the journal is an old copy."""
+        """Record that this robot has sent data in this epoch that its journal lacks, so the journal is an old copy."""
         self._is_copy = True
 
     def note_other_epoch(self, bundle: Bundle, now: float) -> bool:
-        """Return whether this robot signed ``bundle`` in another run, after the start of its current one.
+        """Return whether this robot signed ``bundle`` in another epoch, after the start of its current one.
 
-        If so, the current run has been superseded, and :meth:`reason_to_renew` will report that.
+        If so, the current epoch has been superseded, and :meth:`reason_to_renew` will report that.
         """
         if bundle.cut <= self._born or bundle.epoch in self.retired:
             return False
@@ -301,7 +300,7 @@ class OwnEpochMonitor:
     def has_running_duplicate(self, now: float) -> bool:
         """Return whether another machine is running under this robot's name.
 
-        If so, this robot does not restart its sequence numbers until that machine falls silent.
+        If so, this robot does not start a new epoch until that machine falls silent.
         """
         return (
             self._is_other_running
@@ -311,7 +310,7 @@ class OwnEpochMonitor:
         )
 
     def reason_to_renew(self, now: float) -> str:
-        """Return why this robot must now start a new run with new sequence numbers, or an empty string.
+        """Return why this robot must now start a new epoch, or an empty string.
 
         Such restarts are rate-limited.
         """

@@ -1,4 +1,4 @@
-"""The gossip protocol, which makes all connected robots hold the same measurement bundles.
+"""The gossip protocol, which makes all connected robots hold the same bundles.
 
 Equal sets of bundles give equal estimates, so this implements the step "receive motion and observability information"
 of the paper's Algorithm 3. There is no leader and no connection state. Every message is a broadcast that may be lost,
@@ -54,9 +54,9 @@ DIGEST_INTERVALS = 16
 class Reaction(NamedTuple):
     """The result of receiving a message.
 
-    ``new`` holds the measurement bundles that were not known before, and ``send`` the messages to broadcast in
-    response. ``clocks`` holds the message's send and receive times. ``accepted`` lists the runs of robots that it
-    proved not to be replayed recordings.
+    ``new`` holds the bundles that were not known before, and ``send`` the messages to broadcast in
+    response. ``clocks`` holds the message's send and receive times. ``accepted`` lists the epochs that were
+    accepted because of it.
     """
 
     new: tuple[Sealed, ...] = ()
@@ -66,7 +66,7 @@ class Reaction(NamedTuple):
 
 
 class Gossip:
-    """One robot's side of the protocol that delivers all measurement bundles to all robots.
+    """One robot's side of the protocol that delivers all bundles to all robots.
 
     ``rejected`` counts rejected messages by reason, and ``counts`` the sent messages by channel.
     """
@@ -140,7 +140,7 @@ class Gossip:
         return reaction._replace(send=(*reaction.send, *self._sender.due(now)), clocks=(sample,))
 
     def _refuse(self, message: Message, rejected: Rejected, now: float) -> Reaction:
-        """Reject a message from a robot's run that has ended, and answer with signed data that proves this."""
+        """Reject a message from an epoch that has ended, and answer with signed data that proves this."""
         self.rejected.take(message.robot, rejected)
         try:
             if rejected.reason is Reason.EPOCH and (sealed := self._bundles_in(message)):
@@ -158,7 +158,7 @@ class Gossip:
         return self._accept(now)
 
     def _bundles_in(self, message: Message) -> list[bytes]:
-        """Return the signed measurement bundles in a message."""
+        """Return the signed bundles in a message."""
         try:
             return message.bundles() if isinstance(message, Bundles) else []
         except Rejected as rejected:
@@ -166,7 +166,7 @@ class Gossip:
             return []
 
     def _process(self, message: Message, now: float) -> Reaction:
-        """Handle a verified neighbor's list of held measurement bundles, its request, or the bundles that it sends."""
+        """Handle a verified neighbor's digest, its request, or the bundles that it sends."""
         neighbor = self._neighbors[message.robot]
         match message:
             case Digest():
@@ -214,7 +214,7 @@ class Gossip:
         return self._writer.prove(robot, self._bundle_store.proof(robot), now)
 
     def _accept(self, now: float) -> Reaction:
-        """Release and relay the held-back bundles of senders that are now proven not to be replayed recordings."""
+        """Release and relay the held-back bundles of the epochs that are now accepted."""
         new, accepted = self._bundle_store.accept_epochs(now)
         for sealed in new:
             self._sender.relay(sealed, sealed.bundle.robot, now)
@@ -261,9 +261,9 @@ class Gossip:
         return (*out, *self._sender.due(now))
 
     def restore(self, bundles: Sequence[Sealed], accepted: Iterable[Key], now: float) -> None:
-        """Resume after a restart with the journal's measurement bundles, in order of arrival.
+        """Resume after a restart with the journal's bundles, in order of arrival.
 
-        The robots' runs that made them, and those in ``accepted``, need not pass the check against replayed recordings
+        Their epochs, and those in ``accepted``, need not pass the check against replayed recordings
         again.
         """
         self._bundle_store.restore(bundles, accepted, now)
@@ -291,7 +291,7 @@ class Gossip:
         return self._ingress.hash_of
 
     def lacking(self, name: Name, now: float) -> set[str]:
-        """Return the neighbors with a good link that do not report holding the measurement bundle."""
+        """Return the neighbors with a good link that do not report holding the bundle."""
         return {robot for robot in self._links.with_good_link(now) if not self._neighbors[robot].has(name)}
 
     def live(self, now: float) -> frozenset[str]:
@@ -307,7 +307,7 @@ class Gossip:
         return self._links.losses(now)
 
     def holds(self) -> dict[Key, Ranges]:
-        """Return the sequence numbers of the kept measurement bundles, by robot and run."""
+        """Return the sequence numbers of the kept bundles, by robot and epoch."""
         return self._bundle_store.holds()
 
     # Digests and requests

@@ -30,14 +30,14 @@ class MessageStamps:
         self._before: dict[int, float] = {}
 
     def check(self, epoch: int, stamp: float) -> None:
-        """Raise Rejected if a message's send time was seen before in that run, or is too old to rule out a replay."""
+        """Raise Rejected if a message's send time was seen before in that epoch, or is too old to rule out a replay."""
         newest, seen = self._epochs.get(epoch, (stamp, ()))
         if stamp in seen or stamp < newest - REPLAY_WINDOW_S or stamp <= self._before.get(epoch, stamp - 1.0):
             what = f"the send time {stamp} s is repeated or too old; the sender's newest message is from {newest} s"
             raise Rejected(Reason.REPLAYED, what)
 
     def restore(self, epoch: int, stamp: float) -> None:
-        """Treat all messages of the sender's run ``epoch`` up to ``stamp`` seconds as already received."""
+        """Treat all messages of the sender's ``epoch`` up to ``stamp`` seconds as already received."""
         self._before[epoch] = max(stamp, self._before.get(epoch, stamp))
 
     def mark(self, epoch: int, stamp: float) -> None:

@@ -38,7 +38,7 @@ Key = tuple[str, int]
 
 
 class Head(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=True):
-    """The header of every message. ``robot`` is the sender, and ``epoch`` identifies its current run.
+    """The header of every message. ``robot`` is the sender, and ``epoch`` is its current epoch.
 
     ``stamp`` is the send time in seconds. ``number`` counts the sender's messages modulo 128, which reveals losses.
     ``configuration`` is the hash of the sender's team file.
@@ -53,12 +53,12 @@ class Head(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=T
 
     @property
     def key(self) -> Key:
-        """The sender's name and the number of its current run."""
+        """The sender's name and its current epoch."""
         return self.robot, self.epoch
 
 
 class Digest(Head, frozen=True):
-    """A message that lists the measurement bundles that the sender holds, and the robots that it receives directly."""
+    """A message that lists the bundles that the sender holds, and the robots that it receives directly."""
 
     holds: Holdings
     in_range: Annotated[list[Text], Meta(max_length=512)]
@@ -71,7 +71,7 @@ class RelayDigest(Digest, frozen=True):
 
 
 class Requests(Head, frozen=True):
-    """Lists the measurement bundles that the sender lacks, grouped by the robot that should send them."""
+    """Lists the bundles that the sender lacks, grouped by the robot that should send them."""
 
     wants: Annotated[list[tuple[Text, Holdings]], Meta(max_length=512)]
 
@@ -87,7 +87,7 @@ class Requests(Head, frozen=True):
 
 
 class Bundles(Head, frozen=True):
-    """Carries signed measurement bundles of any robot, either as a list or compressed by :func:`compress`."""
+    """Carries signed bundles of any robot, either as a list or compressed by :func:`compress`."""
 
     sealed: list[bytes] | bytes
 
@@ -151,7 +151,9 @@ def read(
         remedy = f"copy one file to all robots, and upgrade {sender} if it refuses that file"
         raise Rejected(Reason.CONFIGURATION, f"{sender} has another team.yaml; {remedy}")
     if not -LARGEST <= message.stamp <= LARGEST or message.epoch >= BITS_64:
-        raise Rejected(Reason.MALFORMED, "the timestamp or epoch is out of range")
+        raise Rejected(
+            Reason.MALFORMED, "the timestamp or epoch is out of range; check the sender's clock and software"
+        )
     return Unverified(message, channel, signature, body)  # type: ignore[arg-type]
 
 

@@ -39,7 +39,7 @@ class _Want:
 
 
 class Missing:
-    """Schedules requests for the measurement bundles that neighbors hold and this robot lacks."""
+    """Schedules requests for the bundles that neighbors hold and this robot lacks."""
 
     def __init__(self) -> None:
         self._wants: dict[Name, _Want] = {}
@@ -60,13 +60,13 @@ class Missing:
         self._wants = {name: self._wants.get(name) or _Want(now + TRANSIT_S) for name in together}
 
     def has_overdue(self, now: float) -> bool:
-        """Return whether any measurement bundle has been missing for longer than normal transit takes."""
+        """Return whether any bundle has been missing for longer than normal transit takes."""
         return any(want.asked or want.due <= now for want in self._wants.values())
 
     def requests(
         self, holders: Callable[[Name], Sequence[str]], eager: int, now: float
     ) -> dict[str, dict[Key, Ranges]]:
-        """Return the measurement bundles to request from each neighbor.
+        """Return the bundles to request from each neighbor.
 
         ``holders`` returns the neighbors that hold a bundle. Each bundle is first requested from ``eager`` of them, and
         from more after failed attempts. If there are fewer holders, the request is sent ``eager`` times in a row.

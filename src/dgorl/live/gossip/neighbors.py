@@ -56,11 +56,11 @@ class Neighbor:
         return back
 
     def note_lag(self, now: float) -> None:
-        """Record that the neighbor's digest (its list of held bundles) lacks bundles that are long overdue."""
+        """Record that the neighbor's digest lacks bundles that are long overdue."""
         self._lagged = now
 
     def is_behind(self, now: float) -> bool:
-        """Return whether the neighbor lacked overdue measurement bundles within the last ``BEHIND_S`` seconds."""
+        """Return whether the neighbor lacked overdue bundles within the last ``BEHIND_S`` seconds."""
         return now - self._lagged < BEHIND_S
 
     def digest(self, digest: Digest) -> None:
@@ -75,12 +75,12 @@ class Neighbor:
         self.relays = frozenset(digest.relays if isinstance(digest, RelayDigest) else ())
 
     def has(self, name: Name) -> bool:
-        """Return whether the neighbor is known to hold a measurement bundle."""
+        """Return whether the neighbor is known to hold a bundle."""
         held = self.holds.get((name.robot, name.epoch))
         return held is not None and name.sequence in held
 
     def note_sent_bundle(self, name: Name) -> None:
-        """Record that the neighbor sent a measurement bundle and therefore holds it.
+        """Record that the neighbor sent a bundle and therefore holds it.
 
         If the neighbor made that bundle, it is assumed to hold its own earlier bundles too, so that gaps can be
         requested at once.
@@ -101,7 +101,7 @@ USABLE_LOSS = 0.7
 class Links:
     """The robots in radio range, by name.
 
-    ``neighbors`` holds those that have passed the check against replayed recordings, and ``unaccepted`` the others.
+    ``neighbors`` holds those whose epoch is accepted, and ``unaccepted`` the others.
     """
 
     def __init__(self) -> None:
@@ -119,14 +119,14 @@ class Links:
         return neighbor.note_message(message.number, now) or new
 
     def note_unaccepted(self, message: Message, now: float) -> None:
-        """Record a message from a sender that has not passed the check against replayed recordings yet."""
+        """Record a message from a sender whose epoch is not accepted yet."""
         newcomer = self.unaccepted.get(message.robot)
         if newcomer is None or newcomer.key != message.key:
             newcomer = self.unaccepted[message.robot] = Neighbor(message.key)
         newcomer.note_message(message.number, now)
 
     def note_bundle(self, message: Message, name: Name) -> None:
-        """Record that the sender of a message holds a measurement bundle in it.
+        """Record that the sender of a message holds a bundle in it.
 
         This includes senders that are not proven live yet, so that gaps among their first bundles are requested early.
         """
@@ -139,7 +139,7 @@ class Links:
         return {robot: n for robot, n in self.neighbors.items() if n.live(now)}
 
     def with_good_link(self, now: float) -> list[str]:
-        """Return the neighbors whose link is good enough that their measurement bundles need no relaying."""
+        """Return the neighbors whose link is good enough that their bundles need no relaying."""
         return sorted(robot for robot, n in self.live(now).items() if n.losses.share <= USABLE_LOSS)
 
     def forget(self, now: float) -> None:
@@ -149,7 +149,7 @@ class Links:
                 del robots[robot]
 
     def live_unaccepted(self, now: float) -> list[Neighbor]:
-        """Return the recent senders that have not passed the check against replayed recordings yet."""
+        """Return the recent senders whose epoch is not accepted yet."""
         return [newcomer for newcomer in self.unaccepted.values() if newcomer.live(now)]
 
     def count_seen(self) -> int:
@@ -157,7 +157,7 @@ class Links:
         return len(self.neighbors.keys() | self.unaccepted.keys())
 
     def holders(self, name: Name, now: float) -> Sequence[str]:
-        """Return the neighbors in range that hold a measurement bundle."""
+        """Return the neighbors in range that hold a bundle."""
         return sorted(robot for robot, n in self.live(now).items() if n.has(name))
 
     def relays(self, name: Name, sender: str, robot: str, now: float) -> bool:
@@ -238,7 +238,7 @@ MOST_NEAR = 256
 
 
 class Vicinity:
-    """Decides whose measurement bundles a robot keeps: everyone's, or in a large team only those of nearby robots.
+    """Decides whose bundles a robot keeps: everyone's, or in a large team only those of nearby robots.
 
     A team is large if it exceeds ``neighbourhood``. A robot then requests the bundles of robots within two hops. It
     relays only those of its direct neighbors, because any others would travel too far.
@@ -254,20 +254,20 @@ class Vicinity:
         self._met: set[str] = set()
 
     def wants(self, robot: str) -> bool:
-        """Return whether a robot is near enough for its missing measurement bundles to be requested."""
+        """Return whether a robot is near enough for its missing bundles to be requested."""
         return robot in (self.roster if self.is_whole_team else self._near)
 
     def keeps(self, robot: str) -> bool:
-        """Return whether a robot is near, or was until recently, so that its measurement bundles are kept."""
+        """Return whether a robot is near, or was until recently, so that its bundles are kept."""
         return self.is_whole_team or robot in self._near or robot in self._left
 
     @property
     def kept(self) -> tuple[str, ...]:
-        """The robots whose measurement bundles are accepted in a large team."""
+        """The robots whose bundles are accepted in a large team."""
         return (*self._near, *self._left)
 
     def shares(self, robot: str) -> bool:
-        """Return whether this robot passes on a robot's measurement bundles.
+        """Return whether this robot passes on a robot's bundles.
 
         In a large team, it does so only for direct neighbors.
         """

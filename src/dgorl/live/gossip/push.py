@@ -1,4 +1,4 @@
-"""Push mode for very lossy links, in which a robot keeps repeating the measurement bundles that its neighbors lack.
+"""Push mode for very lossy links, in which a robot keeps repeating the bundles that its neighbors lack.
 
 At 90 % loss, a request and its answer both arrive once in a hundred attempts, but one of twenty copies arrives in seven
 of eight cases. Priority goes to bundles that many neighbors lack, that are new, and that were rarely sent. Some
@@ -140,7 +140,7 @@ class Pushes:
     def next(
         self, lacking: Mapping[Name, Demand], bundle_store: BundleStore, first: Name | None, now: float
     ) -> dict[Name, bytes]:
-        """Return the signed bytes, by name, of the most needed measurement bundles that fit one message.
+        """Return the signed bytes, by name, of the most needed bundles that fit one message.
 
         ``lacking`` says which neighbors need each bundle. The bundle ``first``, if given, is always included.
         """
@@ -171,7 +171,7 @@ class Pushes:
         return chosen
 
     def note_sent(self, bundles: Mapping[Name, bytes], payload: int, now: float) -> None:
-        """Record that the measurement bundles were sent in a message of ``payload`` bytes."""
+        """Record that the bundles were sent in a message of ``payload`` bytes."""
         self._messages.charge(1.0, now)
         self._messages_sent += 1
         ratio = payload / sum(map(len, bundles.values()))
@@ -187,6 +187,6 @@ class Pushes:
         }
 
     def _recent_copies(self, name: Name, now: float) -> float:
-        """Return how often a measurement bundle was sent recently, with older transmissions discounted."""
+        """Return how often a bundle was sent recently, with older transmissions discounted."""
         at, times = self._sent.get(name, (now, 0.0))
         return times * exp((at - now) / DISCOUNT_TIME_S)

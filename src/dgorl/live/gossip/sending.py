@@ -1,4 +1,4 @@
-"""Schedules the measurement bundles that a robot sends: its own, relayed ones and requested ones.
+"""Schedules the bundles that a robot sends: its own, relayed ones and requested ones.
 
 Normally each bundle passes through a rate-limited outbox and is repeated according to the loss rate. On very lossy
 links, ``push`` takes over.
@@ -38,14 +38,14 @@ class _Entry:
 
 
 class Outbox:
-    """A rate-limited queue of measurement bundles, each with a due time and a number of copies to send."""
+    """A rate-limited queue of bundles, each with a due time and a number of copies to send."""
 
     def __init__(self) -> None:
         self._entries: dict[Name, _Entry] = {}
         self._bucket = Bucket(BYTES_PER_SECOND, BYTES_PER_SECOND)
 
     def add(self, name: Name, due: float, copies: int) -> None:
-        """Schedule ``copies`` transmissions of a measurement bundle, starting at ``due`` seconds."""
+        """Schedule ``copies`` transmissions of a bundle, starting at ``due`` seconds."""
         entry = self._entries.get(name)
         if entry is not None:
             entry.due, entry.copies = min(entry.due, due), max(entry.copies, copies)
@@ -53,11 +53,11 @@ class Outbox:
             self._entries[name] = _Entry(due, copies)
 
     def earliest(self) -> float:
-        """Return the time in seconds at which the next measurement bundle is due."""
+        """Return the time in seconds at which the next bundle is due."""
         return min((entry.due for entry in self._entries.values()), default=float("inf"))
 
     def due(self, now: float) -> list[Name]:
-        """Return the measurement bundles that are due, earliest first."""
+        """Return the bundles that are due, earliest first."""
         entries = sorted((entry.due, name) for name, entry in self._entries.items() if entry.due <= now)
         return [name for _, name in entries]
 
@@ -70,7 +70,7 @@ class Outbox:
         self._bucket.charge(bytes_, now)
 
     def note_sent(self, name: Name, bytes_: int, now: float) -> None:
-        """Record a transmission of a measurement bundle, and schedule its next copy if one remains."""
+        """Record a transmission of a bundle, and schedule its next copy if one remains."""
         self._bucket.charge(bytes_, now)
         entry = self._entries.get(name)
         if entry is not None:
@@ -84,7 +84,7 @@ class Outbox:
         self._entries.clear()
 
     def drop(self, name: Name) -> None:
-        """Remove a measurement bundle from the outbox."""
+        """Remove a bundle from the outbox."""
         self._entries.pop(name, None)
 
 
@@ -157,7 +157,7 @@ class Sender:
         return outgoing
 
     def publish(self, name: Name, now: float) -> tuple[Outgoing, ...]:
-        """Return the messages with a new measurement bundle of this robot and any other bundles that are due."""
+        """Return the messages with a new bundle of this robot and any other bundles that are due."""
         if self._pushes.on:
             return self.push(now, name)
         self._outbox.add(
@@ -166,12 +166,12 @@ class Sender:
         return self._bundles(self._outbox.due(now + BATCH_DELAY_S), now, at_once=name)
 
     def hold(self, name: Name, now: float) -> None:
-        """Queue one of the robot's own measurement bundles, to be sent within the rate limit."""
+        """Queue one of the robot's own bundles, to be sent within the rate limit."""
         if not self._pushes.on:
             self._outbox.add(name, now, 1)
 
     def relay(self, sealed: Sealed, sender: str, now: float) -> None:
-        """Queue a new measurement bundle for relaying if a neighbor needs it and it is this robot's turn."""
+        """Queue a new bundle for relaying if a neighbor needs it and it is this robot's turn."""
         name = sealed.bundle.name
         relays = self._links.relays if self._bundle_store.vicinity.is_whole_team else self._links.relays_in_large_team
         if not self._pushes.on and relays(name, sender, self._robot, now):
@@ -187,7 +187,7 @@ class Sender:
                 self._send_all({(robot, epoch): unflatten(numbers) for robot, epoch, numbers in wanted}, now)
 
     def _send_all(self, wanted: Mapping[Key, Ranges], now: float) -> None:
-        """Queue the requested measurement bundles that are kept here and were not just sent."""
+        """Queue the requested bundles that are kept here and were not just sent."""
         is_few = sum(ranges.count() for ranges in wanted.values()) <= FEW_BUNDLES
         copies = self.copies(now, OWN_DELIVERY_PROBABILITY if is_few else DELIVERY_PROBABILITY)
         for key, ranges in wanted.items():
@@ -198,11 +198,11 @@ class Sender:
                         self._outbox.add(Name(*key, number), now + BATCH_DELAY_S, copies)
 
     def clear(self) -> None:
-        """Cancel all scheduled transmissions of measurement bundles."""
+        """Cancel all scheduled transmissions of bundles."""
         self._outbox.clear()
 
     def due(self, now: float) -> tuple[Outgoing, ...]:
-        """Return messages with the measurement bundles that are due or almost due."""
+        """Return messages with the bundles that are due or almost due."""
         if self._outbox.earliest() > now or not self._outbox.allows(now):
             return ()
         return self._bundles(self._outbox.due(now + BATCH_DELAY_S), now)
@@ -227,7 +227,7 @@ class Sender:
         return tuple(out)
 
     def _bundles(self, names: Sequence[Name], now: float, at_once: Name | None = None) -> tuple[Outgoing, ...]:
-        """Pack measurement bundles into messages within the rate limit. The bundle ``at_once`` is sent in any case."""
+        """Pack bundles into messages within the rate limit. The bundle ``at_once`` is sent in any case."""
         out: list[Outgoing] = []
         chunk: list[bytes] = []
         for name in sorted(names, key=lambda name: name != at_once):

@@ -1,4 +1,4 @@
-"""Creates the headers and signatures of outgoing messages, and schedules digests (lists of the bundles held)."""
+"""Creates the headers and signatures of outgoing messages, and schedules digests."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Outgoing(NamedTuple):
 
 
 class MessageWriter:
-    """Numbers, timestamps and signs the messages of one robot during one run."""
+    """Numbers, timestamps and signs the messages of one robot during one epoch."""
 
     def __init__(self, key: Key, roster: Roster, signer: Signer, configuration: bytes) -> None:
         self._key, self.roster, self._signer, self.configuration = key, roster, signer, configuration
@@ -31,7 +31,7 @@ class MessageWriter:
         self._proved: dict[str, float] = {}
 
     def head(self, now: float) -> tuple[str, str, int, float, int, bytes]:
-        """Return the next message's header: team, robot, run number, send time, counter and hash of the team file.
+        """Return the next message's header: team, robot, epoch, send time, counter and hash of the team file.
 
         Send times increase by at least 1 µs, because receivers reject a repeated one as a replay.
         """
@@ -44,7 +44,7 @@ class MessageWriter:
         return Outgoing(CHANNEL[type(message)], write(message, self._signer))
 
     def prove(self, robot: str, proof: list[bytes], now: float) -> tuple[Outgoing, ...]:
-        """Return a message that tells a robot that the run under which it is sending has ended.
+        """Return a message that tells a robot that the epoch under which it is sending has ended.
 
         ``proof`` holds the signed measurement batches that show this. The result is empty if there are none, or if the
         last such message to that robot is less than ``PROOF_INTERVAL_S`` old.
@@ -66,7 +66,7 @@ PUSH_MODE_INTERVAL_S = 0.15
 
 
 class Digests:
-    """Schedules the messages (digests) in which a robot lists the measurement bundles that it holds.
+    """Schedules a robot's digests.
 
     They are frequent while data is missing or a robot is new, and back off otherwise. ``seed`` initializes the random
     jitter that keeps robots from sending at the same time.
@@ -77,16 +77,16 @@ class Digests:
         self._after, self._next = SHORTEST_INTERVAL_S, -inf
 
     def due(self, now: float) -> bool:
-        """Return whether it is time to send the list of held measurement bundles, at ``now`` seconds."""
+        """Return whether it is time to send a digest, at ``now`` seconds."""
         return now >= self._next
 
     def send_soon(self, now: float) -> None:
-        """Send the next list of held measurement bundles within half a second, and return to the shortest interval."""
+        """Send the next digest within half a second, and return to the shortest interval."""
         self._after = SHORTEST_INTERVAL_S
         self._next = min(self._next, now + SHORTEST_INTERVAL_S * self._random.random())
 
     def note_sent(self, now: float, *, has_overdue: bool, pushing: bool, is_discovering: bool) -> None:
-        """Record that the list of held measurement bundles was sent, and schedule the next one.
+        """Record that a digest was sent, and schedule the next one.
 
         The interval is shorter while bundles are overdue (``has_overdue``), on very lossy links (``pushing``), and
         during startup until every peer has sent a message (``is_discovering``).

@@ -42,8 +42,8 @@ _digests = msgspec.msgpack.Decoder(Digest)
 class Seen:
     """Everything that a monitor has received from one robot. A bulletin is one telemetry message.
 
-    ``first`` and ``last_seen`` are the arrival times of the first and latest message on the monitor's clock. An epoch
-    is one run of the robot, and ``began`` holds the first bulletin of each. ``returns`` counts changes to a new epoch.
+    ``first`` and ``last_seen`` are the arrival times of the first and latest message on the monitor's clock.
+    ``began`` holds the first bulletin of each epoch. ``returns`` counts changes to a new epoch.
     ``turns`` counts changes back to an earlier one, which suggest two machines with one name, and ``turned`` is the
     time of the latest. ``rejected`` counts invalid messages by reason, and ``details`` holds the latest explanation of
     each.
@@ -76,7 +76,7 @@ class Seen:
 
     @property
     def has_duplicate(self) -> bool:
-        """Whether two machines use this robot's name, judged by repeated changes back to an earlier run.
+        """Whether two machines use this robot's name, judged by repeated changes back to an earlier epoch.
 
         A single change back may just be a robot that resumed an earlier journal.
         """
@@ -84,7 +84,7 @@ class Seen:
 
     @property
     def earlier(self) -> Telemetry | None:
-        """The first telemetry message of the robot's current run, against which its counters are compared."""
+        """The first telemetry message of the robot's current epoch, against which its counters are compared."""
         return None if self.epoch is None else self.began.get(self.epoch)
 
     @property
@@ -152,7 +152,7 @@ class Observer:
             return
         if decoded.epoch != seen.epoch:
             if seen.live(message.at) and decoded.stamp < seen.stamp:
-                raise Rejected(Reason.REPLAYED, "of an earlier epoch")
+                raise Rejected(Reason.REPLAYED, "the message is from an earlier epoch; no action is needed")
             seen = self.robots[seen.robot] = _in_new_epoch(seen, decoded.epoch, message.at)
         stamps = self._stamps[seen.robot, type(decoded)]
         stamps.check(decoded.epoch, decoded.stamp)

@@ -198,7 +198,9 @@ def check_head(head: Head, sender: str, roster: Roster) -> None:
     if head.robot != sender:
         raise Rejected(Reason.SENDER, f"{sender} sends as {head.robot}")
     if not -LARGEST <= head.stamp <= LARGEST or head.epoch >= BITS_64:
-        raise Rejected(Reason.MALFORMED, "the timestamp or epoch is out of range")
+        raise Rejected(
+            Reason.MALFORMED, "the timestamp or epoch is out of range; check the sender's clock and software"
+        )
 
 
 def _unusual_calibration(known: Sensors, robot: str) -> list[tuple[str, float]]:

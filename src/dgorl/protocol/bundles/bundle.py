@@ -15,9 +15,9 @@ from dgorl.measurements import ClockReading, Displacement, Height, Measurement, 
 
 
 class Name(NamedTuple):
-    """The unique name of a bundle of measurements: its robot, that robot's 64-bit epoch, and a sequence number.
+    """The unique name of a bundle: its robot, that robot's 64-bit epoch, and a sequence number.
 
-    The epoch is a random number that identifies one run of the robot with continuous odometry.
+    The epoch is a random number that identifies one run of the robot's odometry, between restarts.
     """
 
     robot: str
@@ -25,7 +25,7 @@ class Name(NamedTuple):
     sequence: int
 
     def __str__(self) -> str:
-        """Return ``robot:epoch.sequence``, where ``epoch`` is the hexadecimal number of the robot's run."""
+        """Return ``robot:epoch.sequence``, with the epoch in hexadecimal."""
         return f"{self.robot}:{self.epoch:016x}.{self.sequence}"
 
 
@@ -33,8 +33,7 @@ class Name(NamedTuple):
 class Bundle:
     """The measurements of one robot during one update period. Timestamps are in seconds on that robot's clock.
 
-    ``epoch`` is a random 64-bit number that identifies one run of the robot's odometry, between restarts, and
-    ``sequence`` counts the bundles of that run from 0. ``track`` counts how often the robot was kidnapped in that run.
+    ``sequence`` counts the bundles of the epoch from 0. ``track`` counts how often the robot was kidnapped in it.
     ``cut`` is the time at which the bundle was made, and no measurement is later.
 
     ``odometry`` lists twists before displacements. ``readings`` are ranges, RSSI values and bearings, grouped by kind.
@@ -55,7 +54,7 @@ class Bundle:
 
     @property
     def name(self) -> Name:
-        """The robot, the number of its run and the sequence number, which identify this measurement bundle."""
+        """The robot, the epoch and the sequence number, which identify this bundle."""
         return Name(self.robot, self.epoch, self.sequence)
 
     @property
@@ -73,14 +72,14 @@ class Sealed:
 
     @property
     def name(self) -> Name:
-        """The robot, the number of its run and the sequence number, which identify this measurement bundle."""
+        """The robot, the epoch and the sequence number, which identify this bundle."""
         return self.bundle.name
 
 
 def segment_epoch(epoch: int, track: int) -> int:
     """Return a number that identifies a stretch of continuous odometry, for use as ``Odometry.epoch``.
 
-    ``epoch`` identifies the robot's run, and ``track`` counts its kidnappings in that run. Each kidnapping thus starts
+    ``track`` counts the robot's kidnappings in ``epoch``. Each kidnapping thus starts
     a new trajectory segment. The result is a 53-bit hash, so that a double can hold it.
     """
     digest = blake2b(epoch.to_bytes(8, "big") + track.to_bytes(8, "big"), digest_size=8).digest()

@@ -1,4 +1,4 @@
-"""The signed envelope around every message and measurement bundle, and the reasons for rejecting one.
+"""The signed envelope around every message and bundle, and the reasons for rejecting one.
 
 An envelope is the MessagePack array ``[version, signature, body]``. The Ed25519 signature covers the purpose, the
 version and the body, so data that was signed for one purpose is useless for another. Every future version must also

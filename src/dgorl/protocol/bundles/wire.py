@@ -143,12 +143,12 @@ _bodies: msgspec.msgpack.Decoder[Body] = msgspec.msgpack.Decoder(_whole)
 
 
 def seal(bundle: Bundle, signer: Signer) -> Sealed:
-    """Encode and sign a measurement bundle."""
+    """Encode and sign a bundle."""
     return Sealed(wrap(PURPOSE, encode(bundle), signer, format_version(bundle)), bundle)
 
 
 def format_version(bundle: Bundle) -> int:
-    """Return the oldest format version that can carry the measurement bundle."""
+    """Return the oldest format version that can carry the bundle."""
     if any(values_of(m).nlos_probability is not None for m in bundle.readings):
         return NLOS_VERSION
     return GYRO_VERSION if any(row.gyro_aided for row in bundle.odometry) else VERSION
@@ -160,7 +160,7 @@ def unwrap_bundle(data: bytes, largest: int) -> tuple[bytes, bytes]:
 
 
 def open_sealed(data: bytes, roster: Roster, limits: SizeLimits = LIMITS) -> Sealed:
-    """Verify and decode a signed measurement bundle. Raises Rejected if any part of it is invalid."""
+    """Verify and decode a signed bundle. Raises Rejected if any part of it is invalid."""
     signature, text = unwrap_bundle(data, limits.bundle)
     body = peek(text, roster)
     verify(PURPOSE, body.robot, signature, text, roster, version_of(data))
@@ -168,12 +168,12 @@ def open_sealed(data: bytes, roster: Roster, limits: SizeLimits = LIMITS) -> Sea
 
 
 def reopen(data: bytes) -> Sealed:
-    """Decode a signed measurement bundle that has already been verified."""
+    """Decode a signed bundle that has already been verified."""
     return Sealed(data, _bundle(decode(_bodies, unwrap_bundle(data, len(data))[1])))
 
 
 def peek(text: bytes, roster: Roster) -> Body:
-    """Decode the bytes of a measurement bundle without checking its signature.
+    """Decode the bytes of a bundle without checking its signature.
 
     Raises Rejected if malformed or from another team.
     """
@@ -183,7 +183,9 @@ def peek(text: bytes, roster: Roster) -> Body:
     if body.robot not in roster:
         raise Rejected(Reason.UNKNOWN, f"`{body.robot}` is not in the team file")
     if not (max(body.epoch, body.track) < BITS_64 and body.sequence < NUMBERS):
-        raise Rejected(Reason.MALFORMED, "the epoch, segment or sequence number is too large")
+        raise Rejected(
+            Reason.MALFORMED, "the epoch, segment or sequence number is too large; check the sender's software"
+        )
     return body
 
 
@@ -205,7 +207,7 @@ def content(body: Body, roster: Roster) -> Bundle:
 
 
 def size(bundle: Bundle) -> int:
-    """Return an upper bound on the size of the signed measurement bundle in bytes."""
+    """Return an upper bound on the size of the signed bundle in bytes."""
     return len(encode(bundle)) + OVERHEAD
 
 
@@ -283,7 +285,7 @@ def _bundle(body: Body) -> Bundle:
 
 
 class _Table:
-    """The distinct timestamps of a measurement bundle, in order. It distinguishes -0.0 from 0.0."""
+    """The distinct timestamps of a bundle, in order. It distinguishes -0.0 from 0.0."""
 
     def __init__(self, stamps: Iterable[float]) -> None:
         distinct = sorted({(float(stamp), copysign(1.0, stamp)) for stamp in stamps})
@@ -295,7 +297,7 @@ class _Table:
 
 
 def peers(bundle: Bundle) -> set[str]:
-    """Return the names of the other robots and beacons that a measurement bundle refers to."""
+    """Return the names of the other robots and beacons that a bundle refers to."""
     measured = {robots_of(m)[1] for m in (*bundle.readings, *bundle.poses)}
     return measured | {reading.peer for reading in bundle.clocks}
 

@@ -22,9 +22,9 @@ NAMED = f"WHERE kind = {Kind.BUNDLE} AND robot = ? AND epoch = ? AND sequence = 
 class RestoredState(NamedTuple):
     """The state that an agent restores from its journal at startup.
 
-    ``last`` is the time of the newest update in seconds. ``known`` holds the recent signed measurement bundles in order
+    ``last`` is the time of the newest update in seconds. ``known`` holds the recent signed bundles in order
     of arrival, and ``accepted`` the robots and epochs of those that the estimator received. All stored bundles
-    of the robot's own run have sequence numbers below ``written``.
+    of the robot's own epoch have sequence numbers below ``written``.
     """
 
     team: str
@@ -45,7 +45,7 @@ class Entry(NamedTuple):
 
 
 class Entries:
-    """Reads and writes the SQL table that records an agent's starts, measurement bundles and updates.
+    """Reads and writes the SQL table that records an agent's starts, bundles and updates.
 
     The caller commits, and every method may raise sqlite3.Error.
     """
@@ -71,7 +71,7 @@ class Entries:
         self._database.execute("UPDATE entries SET body = ? WHERE number = ?", (body, number))
 
     def find(self, name: Name) -> Entry | None:
-        """Return the stored measurement bundle with this name, or None."""
+        """Return the stored bundle with this name, or None."""
         row = self._database.execute(f"SELECT body FROM entries {NAMED}", _name(Entry(name, b""))).fetchone()
         return None if row is None else Entry(name, bytes(row[0]))
 
@@ -85,7 +85,7 @@ class Entries:
         self._database.execute("INSERT OR REPLACE INTO facts VALUES ('sensors', ?)", (text,))
 
     def add_tick(self, now: float, accepted: Sequence[Entry]) -> None:
-        """Record an update at ``now`` seconds, and the measurement bundles that the estimator received before it."""
+        """Record an update at ``now`` seconds, and the bundles that the estimator received before it."""
         body = msgspec.msgpack.encode([self.number(sealed) for sealed in accepted])
         self._database.execute(f"INSERT INTO entries (kind, now, body) VALUES ({Kind.TICK}, ?, ?)", (now, body))
 
@@ -95,12 +95,12 @@ class Entries:
         return row[0] if row else self._insert(sealed)
 
     def put(self, sealed: Entry | Sealed) -> None:
-        """Insert a measurement bundle, replacing any entry with the same name."""
+        """Insert a bundle, replacing any entry with the same name."""
         self._database.execute(f"DELETE FROM entries {NAMED}", _name(sealed))
         self._insert(sealed)
 
     def memory(self, keep: float) -> RestoredState:
-        """Return what a restarted agent needs, with the measurement bundles of the last ``keep`` seconds.
+        """Return what a restarted agent needs, with the bundles of the last ``keep`` seconds.
 
         Damaged rows may raise.
         """
@@ -162,7 +162,7 @@ class Entries:
         return tuple(known), frozenset(accepted)
 
     def first(self, robot: str, epoch: int) -> bytes | None:
-        """Return the first stored measurement bundle of a robot's run with the number ``epoch``, or None."""
+        """Return the first stored bundle of a robot's ``epoch``, or None."""
         row = self._database.execute(
             f"SELECT body FROM entries WHERE kind = {Kind.BUNDLE} AND robot = ? AND epoch = ? "
             "ORDER BY sequence LIMIT 1",
@@ -191,9 +191,9 @@ class Entries:
 
 
 def _name(sealed: Entry | Sealed) -> tuple[str, str, int]:
-    """Return the SQL key of a measurement bundle: its robot, the number of that robot's run, and its sequence number.
+    """Return the SQL key of a bundle: its robot, epoch and sequence number.
 
-    The run's number is text, because SQLite's integers have only 63 bits.
+    The epoch is text, because SQLite's integers have only 63 bits.
     """
     robot, epoch, sequence = sealed.name
     return robot, hexadecimal(epoch), sequence

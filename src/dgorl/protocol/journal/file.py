@@ -103,7 +103,7 @@ class Opened(NamedTuple):
 def open_journal(path: Path, facts: Mapping[str, str], keep: float, *, marked: bool) -> Opened:
     """Open the journal at ``path``, or create it if it is missing or damaged.
 
-    A new journal gets the team, the robot and the number of its run from ``facts``. Bundles of the last ``keep``
+    A new journal gets the team, the robot and the epoch from ``facts``. Bundles of the last ``keep``
     seconds are restored. ``marked`` says that a valid ``-mark`` file lies beside it, so it was a journal however it
     looks now. Raises JournalError if the file was never a journal, or cannot be opened or moved.
     """
@@ -198,9 +198,9 @@ BOOT = Path("/proc/sys/kernel/random/boot_id")
 
 @dataclass(frozen=True)
 class MarkState:
-    """The record, kept in a file beside the journal, of how many measurement bundles a robot has sent.
+    """The record, kept in a file beside the journal, of how many bundles a robot has sent.
 
-    ``next`` is the first sequence number never sent in the robot's run ``epoch``. ``boot`` is empty if all sent bundles
+    ``next`` is the first sequence number never sent in the robot's ``epoch``. ``boot`` is empty if all sent bundles
     were flushed to the disk. Otherwise it identifies the boot during which they were written, so that a power cut can
     be detected.
     """
@@ -233,7 +233,7 @@ class Mark:
             raise JournalError(f"{journal}: in use by a running agent; stop that agent first") from error
 
     def read(self) -> MarkState | None:
-        """Return the robot's run number and its next unused sequence number, or None if the file is new or damaged."""
+        """Return the robot's epoch and its next unused sequence number, or None if the file is new or damaged."""
         text, _, check = os.pread(self._file, MARK_BYTES, 0).rstrip(b"\n ").rpartition(b" ")
         try:
             if not text or int(check, 16) != zlib.crc32(text):
@@ -244,7 +244,7 @@ class Mark:
             return None
 
     def write(self, state: MarkState, *, force: bool = False) -> None:
-        """Store the number of the robot's run and its next unused sequence number.
+        """Store the robot's epoch and its next unused sequence number.
 
         They survive ``kill -9``, and with ``force`` also a power cut. Raises JournalError if writing fails.
         """

@@ -1,4 +1,4 @@
-"""Writes an agent's journal: its own and received measurement bundles, and the time of every update.
+"""Writes an agent's journal: its own and received bundles, and the time of every update.
 
 The robot's own bundles are stored before they are sent, so a sequence number never names two different bundles, even
 after a power cut. :mod:`dgorl.logs.journal` reads a journal as a log.
@@ -49,14 +49,13 @@ _Tick = tuple[float, tuple[Entry, ...]]
 
 
 class Journal:
-    """The open file in which a robot records its measurement bundles and updates. It is locked against other agents.
+    """The open file in which a robot records its bundles and updates. It is locked against other agents.
 
-    ``epoch`` is a random 64-bit number that identifies this run of the robot's odometry, and ``next_sequence`` is the
-    first unused bundle number. ``born`` is the creation time of the run's first bundle, and ``newest`` is the number of
-    the newest committed entry.
+    ``epoch`` is the robot's current epoch, and ``next_sequence`` is its first unused bundle number. ``born`` is the
+    creation time of its first bundle, and ``newest`` is the number of the newest committed entry.
 
     Three attributes describe the previous process. ``last`` is the time of its last update, ``known`` holds its recent
-    signed bundles in order of arrival, and ``accepted`` holds the robots and runs whose data its estimator received.
+    signed bundles in order of arrival, and ``accepted`` holds the robots and epochs whose data its estimator received.
     ``notices`` are messages for the log about how the journal was opened.
     """
 
@@ -137,7 +136,7 @@ class Journal:
         return journal
 
     def commit_own(self, *bundles: Sealed) -> None:
-        """Store the robot's own measurement bundles and everything queued. The bundles may be sent once this returns.
+        """Store the robot's own bundles and everything queued. The bundles may be sent once this returns.
 
         Their sequence numbers must increase from ``next_sequence``, and gaps are allowed. Raises JournalError if they
         do not, or if writing fails. The bundles must then not be sent, but the call may be repeated.
@@ -148,7 +147,8 @@ class Journal:
             if (robot, epoch) != (self.robot, self.epoch) or sequence < following:
                 raise JournalError(
                     f"{self.path}: expected {self.robot}'s bundle {following} of epoch {hexadecimal(self.epoch)} "
-                    f"or a later one, got {robot}'s {sequence} of {hexadecimal(epoch)}"
+                    f"or a later one, got {robot}'s {sequence} of {hexadecimal(epoch)}; "
+                    "number the bundles from the journal's `epoch` and `next_sequence`"
                 )
             following = sequence + 1
         if not self._buffer([Entry(sealed.name, sealed.data) for sealed in bundles]):
@@ -159,7 +159,7 @@ class Journal:
         self.next_sequence = following
 
     def receive(self, sealed: Sealed) -> None:
-        """Queue a measurement bundle that was received from another robot."""
+        """Queue a bundle that was received from another robot."""
         self._queue.append(Entry(sealed.name, sealed.data))
 
     def tick(self, now: float, accepted: Sequence[Sealed]) -> None:
@@ -242,7 +242,7 @@ class Journal:
             self._mark.close()
 
     def _buffer(self, own: Sequence[Entry] = ()) -> bool:
-        """Append the queued entries and the measurement bundles ``own`` to the buffer file.
+        """Append the queued entries and the bundles ``own`` to the buffer file.
 
         Return False if they need a commit instead.
         """
@@ -259,7 +259,7 @@ class Journal:
         return True
 
     def _resume(self, state: MarkState | None, memory: RestoredState, team: str, new: int) -> list[str]:
-        """Continue the robot's stored run if no sequence number can be reused, or else start a run numbered ``new``.
+        """Continue the robot's stored epoch if no sequence number can be reused, or else start the epoch ``new``.
 
         Returns messages for the log. Raises JournalError if the journal belongs to another robot or team.
         """
@@ -329,14 +329,14 @@ def _record(item: Entry | _Tick) -> Record:
 
 
 def _broken(state: MarkState | None, epoch: int) -> str:
-    """Return why a restarted robot might reuse sequence numbers of its run ``epoch``, or an empty string.
+    """Return why a restarted robot might reuse sequence numbers of its ``epoch``, or an empty string.
 
     ``state`` is the content of the ``-mark`` file, which records the numbers that were sent.
     """
     if state is None:
-        return "its -mark file is missing or damaged"
+        return "its -mark file is missing or damaged; keep that file together with the journal"
     if state.epoch != epoch:
-        return "its -mark file belongs to another epoch"
+        return "its -mark file belongs to another epoch; copy or move a journal only together with its -mark file"
     if state.boot and state.boot != boot():
         return "the machine was switched off before all entries were on the disk"
     return ""

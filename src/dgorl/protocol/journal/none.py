@@ -35,11 +35,11 @@ class NoJournal(Journal):
         self.born = None
 
     def commit_own(self, *bundles: Sealed) -> None:
-        """Raise the disk's JournalError, so that the robot's own measurement bundles are not sent."""
+        """Raise the disk's JournalError, so that the robot's own bundles are not sent."""
         raise self._why
 
     def receive(self, sealed: Sealed) -> None:
-        """Discard a received measurement bundle, because there is no file to store it in."""
+        """Discard a received bundle, because there is no file to store it in."""
 
     def tick(self, now: float, accepted: Sequence[Sealed]) -> None:
         """Discard the record of an update, because there is no file to store it in."""
@@ -59,11 +59,11 @@ class NoJournal(Journal):
         self.sensors = sensors
 
     def renew(self) -> None:
-        """Raise the disk's JournalError, because the start of a new run of the robot cannot be recorded."""
+        """Raise the disk's JournalError, because the start of a new epoch cannot be recorded."""
         raise self._why
 
     def record_restart(self, since: float) -> tuple[bytes, ...]:
-        """Return no measurement bundles, because none were stored."""
+        """Return no bundles, because none were stored."""
         return ()
 
     def close(self) -> None:

@@ -3,7 +3,7 @@
 Each SQLite commit rewrites several 4 KB pages, which wears out an SD card. An agent that receives no messages therefore
 appends its entries to this file and commits them about once a minute. The file survives ``kill -9``.
 
-Each record is MessagePack, preceded by its length and CRC-32. The first record names the robot's run and the newest
+Each record is MessagePack, preceded by its length and CRC-32. The first record names the robot's epoch and the newest
 entry of the database. The file is ignored if the database has changed since, so no entry is ever applied twice.
 """
 
@@ -39,7 +39,7 @@ class PendingBundle(msgspec.Struct, array_like=True, frozen=True, tag=1):
 
 
 class PendingUpdate(msgspec.Struct, array_like=True, frozen=True, tag=2):
-    """An update at ``now`` seconds, and the measurement bundles that the estimator received before it."""
+    """An update at ``now`` seconds, and the bundles that the estimator received before it."""
 
     now: float
     accepted: tuple[Name, ...]

@@ -32,7 +32,7 @@ from dgorl.protocol.journal.schema import (
 
 @dataclass(frozen=True)
 class RecordedUpdate:
-    """An update at ``now`` seconds, and the measurement bundles that the estimator received since the previous one."""
+    """An update at ``now`` seconds, and the bundles that the estimator received since the previous one."""
 
     now: float
     bundles: tuple[Bundle, ...]
@@ -50,7 +50,7 @@ class RecordedRun:
 class Contents:
     """Everything in a journal.
 
-    ``runs`` has one item per start of the agent. ``bundles`` holds all measurement bundles, including those that the
+    ``runs`` has one item per start of the agent. ``bundles`` holds all bundles, including those that the
     estimator never received. ``dropped`` is the number of old entries that were deleted to save space.
     ``faults`` are those that the agent found in its own sensors.
     """

@@ -17,7 +17,7 @@ from dgorl.times import checkpoint_due
 
 
 def names_by_epoch(names: Iterable[Name]) -> dict[tuple[str, int], Ranges]:
-    """Group the sequence numbers of measurement bundles by robot and epoch."""
+    """Group the sequence numbers of bundles by robot and epoch."""
     found: dict[tuple[str, int], Ranges] = {}
     for robot, epoch, sequence in names:
         found.setdefault((robot, epoch), Ranges()).add(sequence)
@@ -32,7 +32,7 @@ def recompute(
     configuration: Configuration,
     starts: Sequence[RelativePose] = (),
 ) -> Estimate:
-    """Return the estimate of ``robot`` at ``now`` seconds from the measurement bundles that ``data`` lists.
+    """Return the estimate of ``robot`` at ``now`` seconds from the bundles that ``data`` lists.
 
     The bundles may come from any of the journals, and their order of arrival does not matter. ``starts`` are the known
     initial poses that the robot used.

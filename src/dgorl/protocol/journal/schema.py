@@ -69,7 +69,7 @@ class Kind(IntEnum):
 
 @dataclass(frozen=True)
 class Run:
-    """One start of an agent: its supplied settings, known initial poses, team members and odometry run (``epoch``).
+    """One start of an agent: its supplied settings, known initial poses, team members and epoch.
 
     ``since`` is set if only the estimator was restarted, using the data after that time in seconds.
     """
@@ -163,7 +163,7 @@ def _quote(text: str) -> str:
 
 
 def facts_of(connection: sqlite3.Connection) -> dict[str, str]:
-    """Return the team, the robot and the number of its run that a journal belongs to.
+    """Return the team, the robot and the epoch that a journal belongs to.
 
     Raises JournalError if a newer version of dgorl wrote it.
     """
@@ -174,7 +174,7 @@ def facts_of(connection: sqlite3.Connection) -> dict[str, str]:
 
 
 def hexadecimal(epoch: int) -> str:
-    """Format the random number that identifies one run of a robot as 16 hexadecimal digits, as in all outputs."""
+    """Format an epoch as 16 hexadecimal digits, as in all outputs."""
     return f"{epoch:016x}"
 
 
@@ -186,9 +186,9 @@ PATTERN = re.compile(r"(?P<robot>\S+):(?P<epoch>[0-9a-f]{16})\.(?P<ranges>\d+-\d
 
 
 def data_column(accepted: Held) -> str:
-    """Describe a set of measurement bundles as sorted, space-separated ``robot:epoch.FIRST-LAST[+FIRST-LAST]`` items.
+    """Describe a set of bundles as sorted, space-separated ``robot:epoch.FIRST-LAST[+FIRST-LAST]`` items.
 
-    ``epoch`` identifies one run of the robot, and FIRST-LAST is a range of sequence numbers.
+    FIRST-LAST is a range of sequence numbers.
     """
     return " ".join(
         f"{robot}:{hexadecimal(epoch)}." + "+".join(f"{first}-{last}" for first, last in numbers)
@@ -198,7 +198,7 @@ def data_column(accepted: Held) -> str:
 
 
 def read_data_column(data: str) -> dict[tuple[str, int], Ranges]:
-    """Parse a list of measurement bundles into their sequence numbers, grouped by robot and epoch.
+    """Parse a list of bundles into their sequence numbers, grouped by robot and epoch.
 
     The list consists of ``robot:epoch.FIRST-LAST`` items. Raises JournalError if it is malformed.
     """
@@ -206,7 +206,9 @@ def read_data_column(data: str) -> dict[tuple[str, int], Ranges]:
     for word in data.split():
         match = PATTERN.fullmatch(word)
         if match is None:
-            raise JournalError(f"`{word}` is not robot:epoch.FIRST-LAST[+FIRST-LAST]")
+            raise JournalError(
+                f"`{word}` is not robot:epoch.FIRST-LAST[+FIRST-LAST]; pass the `data` of an estimate unchanged"
+            )
         intervals = [tuple(map(int, part.split("-"))) for part in match["ranges"].split("+")]
         found[match["robot"], int(match["epoch"], 16)] = Ranges((first, last) for first, last in intervals)
     return found
