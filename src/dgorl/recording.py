@@ -73,7 +73,8 @@ def record(localizer: Localizer, path: str | Path) -> Iterator[Recording]:
     """Record every measurement that is added inside a ``with`` block, and save them as the log folder ``path``.
 
     The log is also saved if the block ends with an exception or Ctrl-C. It includes the known initial poses and the
-    settings of the sensors. Raises DgorlError at the start if ``path`` exists or a log cannot hold a robot's name.
+    settings of the sensors. A block that adds nothing writes no log and gives a warning. Raises DgorlError at the start
+    if ``path`` exists or a log cannot hold a robot's name.
     """
     expect(localizer, Localizer, "record takes a Localizer, as record(localizer, 'my_log')")
     recording = Recording(localizer, Path(path).absolute())
@@ -89,6 +90,9 @@ def record(localizer: Localizer, path: str | Path) -> Iterator[Recording]:
         listeners.remove(listener)
         if recording._measurements:  # An empty log would only be in the way of the program's next start.
             recording.save()
+    if not recording._measurements:  # After an exception, this warning would distract from the cause.
+        remedy = "call `add` of the same localizer inside the `with` block"
+        warn(f"{recording.path}: no log was written, because no measurement was added; {remedy}", stacklevel=3)
 
 
 def _with_consecutive_epochs(steps: Iterable[Movement]) -> Iterator[Movement]:

@@ -96,7 +96,10 @@ def test_a_recording_that_could_not_be_saved_is_refused_at_the_start(tmp_path: P
     assert set(dgorl.open(tmp_path / "log").measurements) == set(DRIVE)
 
 
-def test_an_empty_recording_leaves_no_folder(tmp_path: Path) -> None:
-    with dgorl.record(Localizer("r1"), tmp_path / "log"):
-        pass
+def test_an_empty_recording_warns_and_leaves_no_folder(tmp_path: Path) -> None:
+    with pytest.warns(UserWarning, match="no log was written") as caught, dgorl.record(Localizer("r1"), tmp_path / "a"):
+        Localizer("r1").add(DRIVE[0])
+    assert [warning.filename for warning in caught] == [__file__]
+    with pytest.raises(KeyError), dgorl.record(Localizer("r1"), tmp_path / "b"):
+        raise KeyError
     assert not any(tmp_path.iterdir())
