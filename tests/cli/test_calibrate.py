@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import json
+import re
 from pathlib import Path
 from statistics import median
 
@@ -87,6 +88,10 @@ def test_a_range_offset_is_fitted_without_ground_truth(dgorl: Dgorl, lab: Path, 
     assert done.returncode == 0, done.stderr
     assert "ranging, individual fits" in done.stdout
     assert "Figure" not in done.stdout
+    written, details = done.stdout.split("They are not part of the settings.")
+    assert "devices, individual fits" in written
+    assert "scale" not in details, "the scales of each robot are printed once"
+    assert not re.search(r"^ +r\d +0 ", details, re.MULTILINE), "every fit has samples"
     assert yaml.safe_load(out.read_text(encoding="utf-8"))["ranging"]["offset"] == pytest.approx(-0.3, abs=0.1)
 
     def bias(*options: object) -> float:

@@ -25,6 +25,9 @@ from dgorl.replay import replay
 from dgorl.smoothing.smoother import smooth
 from dgorl.times import CHECKPOINT_INTERVAL
 
+MOUNTING = "sensor position and lag"
+"""The title of the table with the lever arms and the lag."""
+
 
 def checkpoint_estimates(log: Log) -> Iterator[Estimate]:
     """Run the estimator on a log, and yield every robot's estimate at each checkpoint."""
@@ -162,7 +165,7 @@ def _individual_fits(calibration: TeamCalibration, rows: Mapping[tuple[str, tupl
             selected = found.setdefault((_section(learned), robots), {})
             selected[learned.name] = interval(learned.value, Z_95 * learned.sigma)
     for (section, robots), values in sorted(found.items()):
-        whole, pair = section.partition(" ")[0], set(robots)
+        whole, pair = "motion" if section == MOUNTING else section.partition(" ")[0], set(robots)
         count = sum(
             n
             for (s, robots_involved), n in rows.items()
@@ -178,7 +181,7 @@ def _section(learned: LearnedParameter) -> str:
     """
     kind = BY_NAME.get(learned.name.partition("_")[0])
     if learned.name in MOUNTING_PARAMETERS:
-        return "sensor position and lag"
+        return MOUNTING
     if learned.name in MOTION_PARAMETERS and not learned.name.endswith("_scale"):
         return "motion drift"
     if kind is None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from rich import box
 from rich.console import Console
@@ -13,18 +14,51 @@ from dgorl.calibration.settings import interval_text, value_text
 from dgorl.cli.commands.config import field_docstrings
 from dgorl.cli.terminal import plain_text
 from dgorl.configuration import Configuration
+from dgorl.evaluation.sensors import NOISE
+from dgorl.kinds import KINDS
 
 ROWS = 30
 """The largest number of robots, pairs or data sets that a table lists."""
+DEVICE_SETTINGS = {"speed_scale": "linear_scale", "turn_scale": "angular_scale", "spot_turn_scale": "angular_scale"}
+"""The setting under ``devices`` that each of these calibration parameters becomes."""
 
 
 def show(fits: Sequence[Fit], console: Console) -> None:
-    """Print the fitted settings of the whole team, followed by the fits of individual robots and pairs."""
+    """Print the settings of the team and of each device, followed by the fits that do not become settings."""
     for fit in fits:
         if not fit.of:
             _show_settings(fit, console)
-    for section in dict.fromkeys(fit.section for fit in fits if fit.of):
-        _show_each([fit for fit in fits if fit.of and fit.section == section], console)
+    if devices := [fit for fit in fits if fit.section == "devices"]:
+        _show_each(devices, console)
+        console.print("  A robot's own scales replace those of `motion`, and its range_offset adds to the team's.\n")
+    if details := _details(fits):
+        console.print("The following fits are for information. They are not part of the settings.\n")
+    for section in dict.fromkeys(fit.section for fit in details):
+        _show_each([fit for fit in details if fit.section == section], console)
+
+
+def _details(fits: Sequence[Fit]) -> list[Fit]:
+    """Return the individual fits without the values that another table already shows.
+
+    These are the scales that became a device's settings, and a sensor's noise if it is the same for all links.
+    """
+    devices = {(fit.of, name) for fit in fits if fit.section == "devices" for name in fit.values}
+    individual = [fit for fit in fits if fit.of and fit.section != "devices"]
+    shared = set()
+    for kind in KINDS:
+        name = f"{kind.name}{NOISE}"
+        if len({value_text(fit.values[name]) for fit in individual if name in fit.values}) == 1:
+            shared.add(name)
+    details = []
+    for fit in individual:
+        values = {
+            name: value
+            for name, value in fit.values.items()
+            if name not in shared and (fit.of, DEVICE_SETTINGS.get(name)) not in devices
+        }
+        if values:
+            details.append(replace(fit, values=values))
+    return details
 
 
 def _table(title: str, *columns: str) -> Table:

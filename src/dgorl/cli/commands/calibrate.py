@@ -7,6 +7,7 @@ Examples:
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -64,6 +65,8 @@ def main(options: Options) -> None:
     if options.json:
         print(json_line({"log": str(options.log), "configuration": settings(fits), "fits": list(map(_plain, fits))}))
     elif options.out is None:
+        if sys.stdout.isatty():
+            print_line(errors, "These are the same settings as YAML. Add --out FILE to save them.")
         print(text, end="")
 
 
