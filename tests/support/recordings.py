@@ -8,7 +8,6 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 DATA = ROOT.parent / "shared" / "data"
-CASES = ROOT.parent / "shared" / "cases"
 
 
 def recording(name: str) -> Path:
@@ -16,12 +15,4 @@ def recording(name: str) -> Path:
     path = DATA / name
     if not path.exists():
         pytest.skip(f"{name} is not in ../shared/data; CONTRIBUTING says where to get it")
-    return path
-
-
-def case(name: str) -> Path:
-    """Return the path of a small regression input, or skip the test if it is missing."""
-    path = CASES / name
-    if not path.exists():
-        pytest.skip(f"{name} is not in ../shared/cases")
     return path

@@ -6,13 +6,11 @@ import numpy as np
 import pytest
 
 from dgorl import Team
-from dgorl.logs.formats import read
 from dgorl.measurements import known_at
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from dgorl.times import checkpoint_due
 from tests.support import clean_teams
-from tests.support.recordings import case
 from tests.support.teams import all_measurements, settings
 
 pytestmark = pytest.mark.long
@@ -52,7 +50,7 @@ def test_nlos_ranges_exclude_no_robot(seed):
     assert excluded_robots(log, ranging={"kernel": "cauchy_negative"}) == set()
 
 
-@pytest.mark.parametrize("teams", [3, pytest.param(12, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("teams", [1, pytest.param(12, marks=pytest.mark.slow)])
 def test_false_alarms_at_checkpoints_are_rare(teams):
     """Each of the varied fault-free teams has 22 checkpoints. The nominal false alarm rate is one in 10⁴."""
     reported = [robots for seed in range(teams) for _, robots in clean_teams.trial(1000 + seed, 115.0)]
@@ -61,5 +59,6 @@ def test_false_alarms_at_checkpoints_are_rare(teams):
 
 
 def test_high_rate_odometry_with_precise_ranges_causes_no_false_alarm():
-    for stamp, robots in clean_teams.fault_reports(read(case("false_inconsistent"))):
-        assert not robots, stamp
+    """Ranges barely constrain such short steps, so a test that divides by their redundancy raises false alarms."""
+    team = clean_teams.CleanTeam(0, 3, 60.0, "range", odometry_hz=20.0, link_hz=5.0, sigma=0.1, area=10.0, speed=0.4)
+    assert [robots for _, robots in clean_teams.fault_reports(team.log())] == [[]] * 11

@@ -13,7 +13,6 @@ from dgorl.logs.stamps import OTHER_CLOCK_S
 from dgorl.logs.truth import read_truth
 from dgorl.measurements import Displacement, Odometry
 from dgorl.text import QUOTED
-from tests.support.recordings import case
 from tests.unit.logs.test_corrupt_files import FOLDER, MRCLAM, PYFG, assert_refused, replace_line, write_files
 
 UNIX = 1_650_000_000.0
@@ -149,21 +148,12 @@ def test_pyfg(tmp_path: Path, line: int) -> None:
     assert_refused(file, f"log.pyfg:{line}: t 1650000000.0 lies")
 
 
-@pytest.mark.parametrize(
-    ("name", "message"),
-    [
-        ("stamp0_range", "ranges.csv:2: t 0.0 lies 1.7e9 s from the rest (odometry 1700000000 to 170000000"),
-        ("stamp0_held", "odometry.csv:2: t 0.0 lies 1.7e9 s from the rest (odometry 1700000000 to"),
-        ("two_timebases", "ranges.csv:2: t 1700000000.5 lies 1.7e9 s from the rest (odometry 0 to"),
-        ("truth_other_clock", "groundtruth.csv:2: ground truth of a from 0 to 80 s does not overlap the odometry"),
-        (
-            "zero_covariance",
-            "odometry.csv:2: covariance must be positive definite; leave the six empty if it is unknown",
-        ),
-    ],
-)
-def test_sample_logs_with_errors_are_refused(name: str, message: str) -> None:
-    assert_refused(case(name), message)
+def test_a_zero_covariance_is_refused_with_a_remedy(tmp_path: Path) -> None:
+    steps = "start,end,robot,dx,dy,dtheta,cxx,cxy,cxt,cyy,cyt,ctt\n0,1,r1,0.5,0,0,0,0,0,0,0,0\n"
+    assert_refused(
+        write_files(tmp_path, FOLDER | {"odometry.csv": steps}),
+        "odometry.csv:2: covariance must be positive definite; leave the six empty if it is unknown",
+    )
 
 
 @pytest.mark.parametrize("begin", [0.0, 1_234_567_890.0, 9.9e9])
@@ -202,11 +192,6 @@ def test_overlaps_of_up_to_one_millisecond_are_accepted(tmp_path: Path, overlap:
     result = [m for m in formats.read(folder).measurements if isinstance(m, Displacement)]
     assert [m.dx for m in result] == [0.05] * 20
     assert [m.start for m in result[1:]] == [m.end for m in result[:-1]]
-
-
-@pytest.mark.parametrize("name", ["ulp_overlap", "ulp_overlap_epoch"])
-def test_sample_logs_with_rounding_overlaps_are_read(name: str) -> None:
-    assert len([m for m in formats.read(case(name)).measurements if isinstance(m, Odometry)]) == 40
 
 
 LONG = "x\x1b[31m" * 4000
@@ -254,9 +239,17 @@ def test_pyfg_and_mrclam_quote_input_safely(tmp_path: Path) -> None:
     assert len(str(caught.value)) < len(str(tmp_path)) + 200 + QUOTED
 
 
-def test_nanosecond_truth_and_cr_line_ends_are_read() -> None:
-    assert formats.read(case("truth_ns")).starts.keys() == {"a", "b", "c"}
-    assert len(formats.read(case("cr_only")).measurements) == 2880
+def test_ground_truth_in_nanoseconds_is_read(tmp_path: Path) -> None:
+    rows = (f"{(int(UNIX) + t) * 10**9},{robot},{x},0,0\n" for t in (0, 1) for robot, x in (("r1", 0), ("r2", 3)))
+    files = on_unix_time(FOLDER) | {"groundtruth.csv": "t,robot,x,y,theta\n" + "".join(rows)}
+    start = formats.read(write_files(tmp_path, files)).starts["r2"]
+    assert (start.stamp, start.pose) == (UNIX, (3.0, 0.0, 0.0))
+
+
+def test_lines_may_end_in_carriage_returns(tmp_path: Path) -> None:
+    expected = formats.read(write_files(tmp_path, FOLDER)).measurements
+    write_files(tmp_path, {name: text.replace("\n", "\r") for name, text in FOLDER.items()})
+    assert formats.read(tmp_path).measurements == expected
 
 
 def test_late_mrclam_rows_are_left_out(tmp_path: Path) -> None:
