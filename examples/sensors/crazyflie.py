@@ -2,9 +2,15 @@
 
     python crazyflie.py radio://0/80/2M/E7E7E7E7E7 ranging.distance0=anchor0 | dgorl agent --robot r1 ... --stdin
 
+Run `pip install ".[crazyflie]"` in the source folder, and close cfclient, which would occupy the radio.
+
 An ID is the name of a log variable that holds a range. With the standard firmware and a Loco deck in TWR mode,
 `ranging.distance0` is the range to Loco anchor 0, not to another drone. Name the beacon or the ground robot that
-carries this anchor. Ranges between drones need custom firmware; give its variables, and their unit with --unit.
+carries this anchor. That mode serves one drone at a time. Ranges between drones need custom firmware; give its
+variables, and their unit with --unit.
+
+The odometry comes from the drone's own filter, which also uses the anchors' ranges. It is then not independent of them,
+and DGORL's covariances will be too small. If the anchors move, the firmware must not use them for its state estimate.
 
 The variables follow lpsTwrTag.c in github.com/bitcraze/crazyflie-firmware. The recipe does not read cfclient's CSV
 logs, because cfclient buffers them for many seconds.

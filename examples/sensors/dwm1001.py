@@ -2,8 +2,13 @@
 
     python dwm1001.py /dev/ttyACM0 1151=r2 0ca8=r3 | dgorl agent --robot r1 --team team.yaml --stdin
 
-With this firmware, tags measure ranges to anchors. Connect the recipe to a tag, and mount an anchor on each peer.
-An ID is the last four hexadecimal digits of an anchor's address.
+With this firmware, a tag measures ranges to up to four anchors. Connect the recipe to a tag, and mount an anchor on
+each peer. A robot that both measures and is measured carries one of each. An ID is the last four hexadecimal digits of
+an anchor's address.
+
+The shell command `lec` toggles the module's output, and the module remembers that state. The recipe therefore sends
+`lec` only while no ranges arrive, so you can restart the recipe or reset the module at any time. --tlv uses the binary
+interface instead, which reports millimeters.
 
 The formats follow the DWM1001 Firmware API Guide. The shell command `lec` prints `DIST,N`, followed by
 `AN0,ID,x,y,z,meters` for each anchor. The binary request `dwm_loc_get` (--tlv) returns type-length-value records.

@@ -2,8 +2,14 @@
 
     python esp32.py /dev/ttyUSB0 Robot2=r2 Robot3=r3 | dgorl agent --robot r1 --team team.yaml --stdin
 
-Each robot carries two boards. One is an access point (`ap Robot1 password`). The other is connected to this recipe and
-measures to the peers' access points in turn. An ID is the SSID of a peer's access point, and is case-sensitive.
+Flash https://github.com/espressif/esp-idf/tree/master/examples/wifi/ftm onto two boards per robot. On one board, start
+an access point with the console command `ap Robot1 PASSWORD`; the example does not restart it after a power cycle.
+Connect the other board to this recipe. An ID is the SSID of a peer's access point, and is case-sensitive.
+
+The recipe measures the peers in turn. If a session fails or times out, it prints a warning and continues with the next
+peer. The firmware scans again whenever the SSID changes, so expect a few seconds per range. FTM ranges can have a
+constant offset of several meters. Measure it at a known distance, and remove it on the access point with
+`ftm -R -o CENTIMETERS`.
 
 The console output follows examples/wifi/ftm/main/ftm_main.c in github.com/espressif/esp-idf.
 """

@@ -4,7 +4,7 @@
 
 In NAssistant, set the modules to DR_MODE and to the protocol Node_Frame2 or Node_Frame3. Every node then measures to
 every other node. Module numbers are unique only within a role, so an ID is the role and the number: N1 is node 1,
-A0 is anchor 0 and T2 is tag 2. A number alone means a node.
+A0 is anchor 0 and T2 is tag 2. A number alone means a node. Pass --baud if you changed the rate from 921600.
 
 The frame layout follows nlink_linktrack_nodeframe2.c and nodeframe3.c in github.com/nooploop-dev/nlink_unpack.
 """

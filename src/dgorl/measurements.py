@@ -278,7 +278,8 @@ class Bearing:
 class Height:
     """The height ``z`` of ``robot`` above the ground plane, in meters.
 
-    ``sigma`` defaults to 0.1 m. A robot that never reports a height is on the ground.
+    ``sigma`` defaults to 0.1 m. A robot that never reports a height is on the ground. All robots need the same zero
+    point, because a wrong one gives wrong positions with small covariances.
     """
 
     robot: str
