@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from playwright.sync_api import Browser, Page
 
 DESKTOP, PHONE = (1440, 900), (390, 844)
-TIMEOUT_MS = 60_000
-"""Generous, because a busy machine renders slowly."""
+TIMEOUT_MS = 600_000
+"""Only a page that hangs reaches this. A page needs seconds of CPU time, and gets a small share of a busy machine."""
 
 
 @contextmanager

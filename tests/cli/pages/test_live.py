@@ -20,6 +20,7 @@ from dgorl.plotting.page.snapshot import RobotView, snapshot
 from tests.cli.pages.browser import DESKTOP, PHONE, opened
 from tests.support.commandline import INTERRUPTED, command, error_line, killed_afterward
 from tests.support.live.live_team import live_team
+from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
 
@@ -43,7 +44,7 @@ def example_snapshot(x: float = 3.0, title: str = "lab") -> dict[str, Any]:
     return snapshot(title, TEAM, {"r1": r1, "r2": r2}, "2 of 4 robots are reporting", ["r4: silent <b>"])
 
 
-@pytest.mark.parametrize(("size", "scheme"), [(DESKTOP, "dark"), (PHONE, "light")], ids=["desktop", "phone"])
+@pytest.mark.parametrize(("size", "scheme"), [(PHONE, "light"), *slow((DESKTOP, "dark"))], ids=["phone", "desktop"])
 def test_the_page_shows_each_new_snapshot(browser: Browser, size: tuple[int, int], scheme: str) -> None:
     with served() as page, opened(browser, page.url, size, scheme, offline=False) as tab:
         page.show(example_snapshot())
@@ -106,7 +107,6 @@ def test_requests_without_the_token_are_refused() -> None:
         urllib.request.urlopen(page.url, timeout=5)
 
 
-@pytest.mark.long
 def test_a_live_team(browser: Browser, tmp_path: Path) -> None:
     """The page shows the statuses that running agents report, and Ctrl-C stops the monitor."""
     with live_team(tmp_path) as team:
@@ -118,10 +118,10 @@ def test_a_live_team(browser: Browser, tmp_path: Path) -> None:
             assert process.stdout is not None
             url = process.stdout.readline().split()[-1]
             assert url.endswith("#ego=r2")
-            with opened(browser, url, offline=False) as tab:
+            with opened(browser, url, scheme="dark", offline=False) as tab:
                 tab.locator("#peers li", has_text="tracked").wait_for()
                 assert tab.locator(".ego").first.inner_text() == "r2"
-                assert tab.locator("#summary").inner_text() == "2 of 3 robots are reporting"
+                tab.locator("#summary", has_text="2 of 3 robots are reporting").wait_for()
             process.send_signal(signal.SIGINT)
             _, errors = process.communicate(timeout=60)
             assert (process.returncode, errors) == (130, "interrupted\n")

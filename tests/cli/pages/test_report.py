@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-import shutil
+import re
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import numpy as np
 import pytest
 
-from dgorl import Scenario, simulate
-from dgorl.cli.main import main
-from dgorl.logs.log import Log
+from dgorl import Scenario, YawRate, simulate
 from dgorl.logs.writer import write_folder
-from dgorl.measurements import known_at
 from tests.cli.pages.browser import DESKTOP, PHONE, opened
 from tests.support.commandline import Dgorl
-from tests.support.curves import ROBOTS, measurements
+from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
 
@@ -35,6 +33,12 @@ def text(page: Page, selector: str) -> str:
     return page.locator(selector).first.inner_text()
 
 
+def go_to(page: Page, fragment: str, time: str) -> None:
+    """Change the URL's fragment, and wait until the page shows its time."""
+    page.evaluate("(fragment) => { location.hash = fragment }", fragment)
+    page.wait_for_function("(time) => document.getElementById('now').textContent === time", arg=time)
+
+
 @pytest.fixture(scope="module")
 def page(browser: Browser, results: Path) -> Iterator[Page]:
     """One open report for the tests that do not disturb each other, because drawing it takes seconds."""
@@ -42,14 +46,13 @@ def page(browser: Browser, results: Path) -> Iterator[Page]:
         yield ready(shown)
 
 
-@pytest.mark.parametrize(("size", "scheme"), [(DESKTOP, "light"), (PHONE, "dark")], ids=["desktop", "phone"])
+@pytest.mark.parametrize(("size", "scheme"), [(PHONE, "dark"), *slow((DESKTOP, "light"))], ids=["phone", "desktop"])
 def test_playback_and_viewpoint_selection(browser: Browser, results: Path, size: tuple[int, int], scheme: str) -> None:
     with opened(browser, (results / "report.html").as_uri(), size, scheme) as page:
         ready(page)
         assert text(page, "h1") == "small"
-        bar, chart, legend = (page.locator(part).bounding_box() for part in (".time", "#map", "#map-legend"))
+        bar, chart = (page.locator(part).bounding_box() for part in (".time", "#map"))
         assert bar["y"] + bar["height"] <= chart["y"], "the play bar covers the map"
-        assert size == PHONE or legend["y"] + legend["height"] <= size[1], "the legend is below the first screen"
         assert text(page, "#now") == "5.5 s"
         page.locator("#slider").press("Home")
         assert text(page, "#now") == "0.0 s"
@@ -71,15 +74,21 @@ def test_playback_and_viewpoint_selection(browser: Browser, results: Path, size:
         )
 
 
-def test_the_url_selects_a_pair_and_a_time(browser: Browser, results: Path) -> None:
-    address = (results / "report.html").as_uri()
-    with opened(browser, f"{address}#ego=r3&peer=r2&t=2.4") as page:
-        assert text(ready(page), ".selected-pair") == "r3 → r2"
-        assert text(page, "#now") == "2.5 s"
-        page.evaluate("() => { location.hash = '#ego=nobody&peer=<b>&t=x' }")
-        assert text(page, ".selected-pair") == "r3 → r1"
-        page.evaluate("() => { location.hash = '#ego=r1&t=0' }")
-        page.wait_for_function("() => document.getElementById('now').textContent === '0.0 s'")
+def test_the_map_and_its_legend_fit_the_first_screen_of_a_desktop(page: Page) -> None:
+    page.evaluate("() => scrollTo(0, 0)")
+    bar, chart, legend = (page.locator(part).bounding_box() for part in (".time", "#map", "#map-legend"))
+    assert bar["y"] + bar["height"] <= chart["y"], "the play bar covers the map"
+    assert legend["y"] + legend["height"] <= DESKTOP[1]
+    assert page.evaluate("() => document.documentElement.scrollWidth <= innerWidth")
+
+
+def test_the_url_selects_a_pair_and_a_time(page: Page) -> None:
+    go_to(page, "#ego=r3&peer=r2&t=2.4", "2.5 s")
+    assert text(page, ".selected-pair") == "r3 → r2"
+    page.evaluate("() => { location.hash = '#ego=nobody&peer=<b>&t=x' }")
+    page.locator(".selected-pair", has_text="r3 → r1").first.wait_for()
+    go_to(page, "#ego=r1&t=0", "0.0 s")
+    assert text(page, ".ego") == "r1"
 
 
 WHILE_DRAWING = """
@@ -104,6 +113,7 @@ def test_it_can_be_used_before_all_figures_are_drawn(browser: Browser, results: 
 
 def test_clicking_a_robot_selects_its_viewpoint(page: Page) -> None:
     """The screen position of r2 is computed from the map's scales."""
+    go_to(page, "#ego=r1&t=5.5", "5.5 s")
     x, y = page.evaluate("""() => {
         const { figure, robots } = window.report.map;
         const { x, y, name } = robots.source.data;
@@ -115,19 +125,6 @@ def test_clicking_a_robot_selects_its_viewpoint(page: Page) -> None:
     }""")
     page.mouse.click(x, y)
     page.wait_for_function("() => document.querySelector('.ego').textContent === 'r2'")
-
-
-def test_log_names_are_not_interpreted_as_html(browser: Browser, dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
-    name = "<img src=x onerror=alert(1)>{{data}}"
-    shutil.copytree(small, tmp_path / name)
-    done = dgorl("run", tmp_path / name, "--out", tmp_path / "out", "--ego", "r1")
-    assert done.returncode == 0, done.stderr
-    assert f"Report: {tmp_path / 'out' / 'report.html'}" in done.stdout
-    with opened(browser, (tmp_path / "out/report.html").as_uri()) as page:
-        assert text(ready(page), "h1") == name
-        assert page.locator("img").count() == 0
-        page.locator("summary").click()
-        assert name in text(page, "#configuration")
 
 
 def test_bounds_stay_inside_the_charts_while_a_peer_is_not_located(page: Page) -> None:
@@ -152,23 +149,45 @@ def test_the_report_can_be_printed(page: Page) -> None:
     assert page.pdf().startswith(b"%PDF")
 
 
-def test_a_smoothed_run_shows_its_trajectories_beside_the_other_methods(browser: Browser, tmp_path: Path) -> None:
-    write_folder(simulate(Scenario(robots=3, area=10.0, steps=40, sensors=("range",))), tmp_path / "log")
-    assert main(["run", str(tmp_path / "log"), "--smooth", "--initial", "known", "-o", str(tmp_path / "out")]) == 0
-    with opened(browser, (tmp_path / "out/report.html").as_uri(), DESKTOP, "light") as page:
-        ready(page)
-        assert page.locator("#trajectories figcaption").all_inner_texts() == [
-            "Dead reckoning",
-            "Live estimate",
-            "Smoothed",
-        ]
-        assert page.locator("#trajectories path").count() == 3 * 3 * 2
-
-
-def test_sensor_faults_are_listed(browser: Browser, page: Page, tmp_path: Path) -> None:
+def test_a_log_without_faults_has_no_list_of_them(page: Page) -> None:
     assert page.locator("#faults-section").is_hidden()
-    early = tuple(m for m in measurements(np.degrees) if known_at(m) <= 5.0)
-    write_folder(Log(Path("made"), ROBOTS, early), tmp_path / "log")
-    assert main(["run", str(tmp_path / "log"), "--ego", "r1", "-o", str(tmp_path / "out")]) == 0
-    with opened(browser, (tmp_path / "out/report.html").as_uri()) as shown:
-        assert "r1: since t = 0.0 s, the gyro reports deg/s" in text(ready(shown), "#faults")
+
+
+MARKUP = "<img src=x onerror=alert(1)>{{data}}"
+
+
+@pytest.fixture(scope="module")
+def unusual(browser: Browser, dgorl: Dgorl, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Page]:
+    """The report of a smoothed log with markup in its name and gyros in deg/s, opened at a pair and a time."""
+    folder = tmp_path_factory.mktemp("unusual")
+    log = simulate(Scenario(robots=3, area=10.0, steps=40, sensors=("range",), gyro=True))
+    wrong = (
+        replace(m, yaw_rate=float(np.degrees(m.yaw_rate))) if isinstance(m, YawRate) else m for m in log.measurements
+    )
+    write_folder(replace(log, measurements=tuple(wrong)), folder / MARKUP)
+    done = dgorl("run", folder / MARKUP, "--smooth", "--initial", "known", "--ego", "r3", "--out", folder / "out")
+    assert done.returncode == 0, done.stderr
+    assert f"Report: {folder / 'out' / 'report.html'}" in done.stdout
+    with opened(browser, f"{(folder / 'out/report.html').as_uri()}#ego=r3&peer=r2&t=2.4") as shown:
+        yield ready(shown)
+
+
+def test_a_shared_link_opens_at_its_pair_and_time(unusual: Page) -> None:
+    assert (text(unusual, ".selected-pair"), text(unusual, "#now")) == ("r3 → r2", "2.5 s")
+
+
+def test_log_names_are_not_interpreted_as_html(unusual: Page) -> None:
+    assert text(unusual, "h1") == MARKUP
+    assert unusual.locator("img").count() == 0
+    unusual.locator("summary").click()
+    assert MARKUP in text(unusual, "#configuration")
+
+
+def test_a_smoothed_run_shows_its_trajectories_beside_the_other_methods(unusual: Page) -> None:
+    captions = unusual.locator("#trajectories figcaption").all_inner_texts()
+    assert captions == ["Dead reckoning", "Live estimate", "Smoothed"]
+    assert unusual.locator("#trajectories path").count() == 3 * 3 * 2
+
+
+def test_sensor_faults_are_listed(unusual: Page) -> None:
+    assert re.search(r"r1: since t = 0\.\d s, the gyro reports deg/s", text(unusual, "#faults"))
