@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -19,6 +20,14 @@ from dgorl.evaluation.solvers.table import AGREEMENT, SolverTable
 from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
+
+
+@pytest.fixture(scope="module", autouse=True)
+def quick_compiler() -> Iterator[None]:
+    """Compile g2o's edges with little optimization, which takes half as long. No test here depends on their speed."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(compiled, "FLAGS", (*compiled.FLAGS, "-Og"))
+        yield
 
 
 @pytest.fixture(scope="module", params=["range", *slow("rssi")])

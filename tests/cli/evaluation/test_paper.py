@@ -11,11 +11,13 @@ import sys
 import time
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from dgorl.evaluation.experiment.experiments import Paper
 from dgorl.evaluation.experiment.results import read
 from tests.support.commandline import INTERRUPTED, Dgorl, error_line
+from tests.support.pictures import pixels
 
 pytestmark = pytest.mark.long
 
@@ -87,6 +89,8 @@ def test_everything_is_written(folder: Path) -> None:
         for end in ("png", "pdf")
     }
     assert written == {"claims.md", "claims.json", "report.html", "trials.parquet", "trials_timings.parquet"} | figures
+    for path in folder.glob("figures/*.png"):
+        assert (np.ptp(pixels(path), axis=2) > 0.2).mean() > 0.001, f"{path.name} has no colored curves"
     table = read(folder / "trials.parquet")
     assert len(table["step"]) == sum(len(t.estimators) * 5 * t.scenario.steps for t in Paper(trials=1, steps=6).plan())
 

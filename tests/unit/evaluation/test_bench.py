@@ -117,7 +117,7 @@ def test_benchmark_errors_match_a_replay() -> None:
         assert row.mean_ms > 0
 
 
-@pytest.mark.long
+@pytest.mark.slow  # In CI, the gate of `dgorl bench` compares these counts with the baseline.
 @pytest.mark.skipif(shutil.which("valgrind") is None, reason="valgrind is not installed")
 def test_only_the_solvers_instructions_are_counted() -> None:
     small, large = (solver_graphs(0, "range", Shape(keyframes=count))[0] for count in (10, 20))
