@@ -65,13 +65,15 @@ def _check_pair(a: str, b: str) -> None:
 
 
 def _check_robot(robot: str) -> None:
-    _require(isinstance(robot, str) and robot not in ("", WORLD), f"not a robot's name: {robot!r}")
+    if not isinstance(robot, str) or robot in ("", WORLD):
+        raise MeasurementError(f"not a robot's name: {robot!r}")
 
 
 def _check_sigma(sigma: float | None) -> None:
     if sigma is not None:
         _check_finite(sigma=sigma)
-        _require(sigma >= SMALLEST_SIGMA, f"sigma must be at least {SMALLEST_SIGMA}, got {sigma}")
+        if sigma < SMALLEST_SIGMA:
+            raise MeasurementError(f"sigma must be at least {SMALLEST_SIGMA}, got {sigma}")
 
 
 def _check_interval(robot: str, start: float, end: float, epoch: int) -> None:
@@ -248,13 +250,16 @@ class Range:
         _check_pair(self.robot, self.peer)
         _check_finite(stamp=self.stamp, range=self.range)
         for name in (self.from_antenna, self.to_antenna):
-            _require(name is None or valid_name(name), f"not an antenna's name: {name!r}")
+            if name is not None and not valid_name(name):
+                raise MeasurementError(f"not an antenna's name: {name!r}")
         if self.exchange is not None and not _is_integer(self.exchange):
             raise MeasurementError(f"exchange must be a whole number, got {self.exchange!r}")
-        _require(self.range >= 0, f"range must not be negative, got {self.range}")
+        if self.range < 0:
+            raise MeasurementError(f"range must not be negative, got {self.range}")
         if (probability := self.nlos_probability) is not None:
             _check_finite(nlos_probability=probability)
-            _require(0 <= probability <= 1, f"nlos_probability must be from 0 to 1, or be left out; got {probability}")
+            if not 0 <= probability <= 1:
+                raise MeasurementError(f"nlos_probability must be from 0 to 1, or be left out; got {probability}")
         _check_sigma(self.sigma)
 
 
@@ -361,8 +366,8 @@ def known_at(measurement: Measurement) -> float:
 
 
 def known_times(measurements: Iterable[Measurement]) -> Array:
-    """Return :func:`known_at` of each measurement as an array, without a function call for each."""
-    return np.array([m.end if isinstance(m, _MOVEMENTS) else m.stamp for m in measurements], dtype=float)
+    """Return :func:`known_at` of each measurement as an array."""
+    return np.fromiter([m.end if type(m) is Odometry else known_at(m) for m in measurements], float)
 
 
 LONGEST_NAME = 64

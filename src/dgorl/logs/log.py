@@ -193,15 +193,15 @@ def transform_measurements(log: Log, change: Callable[[tuple[Measurement, ...]],
 
 def in_order(measurements: Iterable[Measurement]) -> tuple[Measurement, ...]:
     """Sort measurements by the time at which they are complete. Ties are broken so that the order is unique."""
-    given = measurements if isinstance(measurements, list) else list(measurements)
-    stamps = known_times(given)
+    given = np.fromiter(measurements, object)
+    stamps = known_times(given.flat)
     order = np.argsort(stamps, kind="stable")
-    stamps, ordered = stamps[order], np.fromiter(given, object, len(given))[order]
+    stamps, ordered = stamps[order], given[order]
     # Full sort keys are slow and large, so only those ties get them that may be in the wrong order.
-    tied = np.flatnonzero(stamps[:-1] == stamps[1:])
+    tied, movements = np.flatnonzero(stamps[:-1] == stamps[1:]), (Odometry, Displacement)
     is_unsure = [
-        not (a.__class__ is b.__class__ and a.__class__ in (Odometry, Displacement) and a.robot < b.robot)
-        for a, b in zip(ordered[tied], ordered[tied + 1], strict=True)
+        not (type(a) is type(b) and type(a) in movements and a.robot < b.robot)
+        for a, b in zip(ordered[tied].tolist(), ordered[tied + 1].tolist(), strict=True)
     ]
     unsure = np.unique(stamps[tied[is_unsure]])
     result: list[Measurement] = ordered.tolist()

@@ -166,6 +166,8 @@ def _unit_hint(stamp: float, span: Span) -> str:
 
 def _groups(stamps: Array) -> NDArray[np.int_]:
     """Return a group number for each timestamp. Groups are more than a day apart, which suggests different clocks."""
+    if stamps.max() <= stamps.min() + OTHER_CLOCK_S:
+        return np.zeros(len(stamps), dtype=int)
     order = np.argsort(stamps, kind="stable")
     group = np.empty(len(stamps), dtype=int)
     group[order] = np.cumsum(np.append(0, np.diff(stamps[order]) > OTHER_CLOCK_S))

@@ -42,6 +42,8 @@ _HEADER_MARK = re.compile(r"^[ \ufeff]*(#+|%|//) *")
 _IRREGULAR = ('"', "#", "%", "//", "```", "\0")
 """Lines that contain any of these may have quoted fields, or may be comments or damaged."""
 _NUMBER_START = frozenset("0123456789+-.")
+_SHORT_TEXT = np.dtype("S8")
+"""Texts that fit into this type, as most robot names do, are handled as integers and never become Python objects."""
 _CHECKSUM_FACTOR = 0x2545F4914F6CDD1D
 """A large odd number, which mixes the bits of a row's values."""
 
@@ -253,7 +255,7 @@ def _find_header(path: Path, head: Sequence[str], layouts: Sequence[Layout], def
     for number, line in enumerate(head, start=1):
         if commented is not None and not _COMMENT.match(line) and _looks_like_data(line):
             break  # The data begin, so the comment was the header.
-        for separator in SEPARATORS:
+        for separator in (each for each in SEPARATORS if each in line or each == " "):
             names = _header_names(line, separator)
             if len(names) < 2 or 2 * _count_numbers(names) > len(names) + 1:
                 continue
@@ -335,12 +337,13 @@ class _Reader:
         ``first`` is the number of the first line.
         """
         text, sample = "".join(lines), _split(lines[0], self._separator)
+        longest = csv.field_size_limit() // 2  # Lines that are nearly too long for the csv module are left to it.
         if (
             self._format.decimal_mark != "."
             or len(sample) != self._width
             or not lines[-1].endswith("\n")
             or any(mark[0] in text and mark in text for mark in _IRREGULAR)
-            or max(map(len, lines)) > csv.field_size_limit()
+            or any(text.find("\n", k, k + longest) < 0 for k in range(0, len(text), longest))
             or any(len(title) == self._width and _count_numbers([title[self._key]]) for title in self._titles)
         ):
             return False
@@ -348,7 +351,11 @@ class _Reader:
         for column, position in self._positions.items():  # NumPy cannot read an empty field as a number.
             is_number = position == self._key or (column.type != "text" and sample[position])
             types[position] = "f8" if is_number else "O"
+            if column.type == "text" and len(sample[position]) < _SHORT_TEXT.itemsize - 1 and text.isascii():
+                types[position] = _SHORT_TEXT.str
         columns = parse_columns(lines, self._separator, types)
+        if columns is not None and any(map(_may_be_cut, columns)):
+            columns = parse_columns(lines, self._separator, ["O" if t == _SHORT_TEXT.str else t for t in types])
         if columns is None or not np.isfinite(columns[self._key]).all():
             return False
         self._add_chunk(columns.__getitem__, np.arange(first, first + len(lines)))
@@ -519,7 +526,7 @@ class _Reader:
                 empty = Texts([""], np.broadcast_to(np.intp(0), len(lines)))
                 chunks.append(empty if column.type == "text" else np.broadcast_to(nan, len(lines)))
             elif column.type == "text":
-                chunks.append(Texts.of(cells_at(position).tolist()).changed(str.strip))
+                chunks.append(_texts_of(cells_at(position)).changed(str.strip))
             else:
                 cells = cells_at(position)
                 values = self._numbers(column, cells.tolist(), lines) if cells.dtype == object else cells
@@ -566,6 +573,20 @@ class _Reader:
             units |= {column.name: 1.0 for column in self._present if column.type == "time"}
         lines = np.concatenate([np.empty(0, dtype=np.int64), *self._line_chunks])
         return Table(self._path, self._header.layout, lines, numbers, texts, units, frozenset(self._dates))
+
+
+def _may_be_cut(cells: NDArray[Any]) -> bool:
+    """Return whether a column of short texts has one that fills its field, so that the parser may have cut it."""
+    return cells.dtype == _SHORT_TEXT and bool(
+        cells.view(np.uint8)[_SHORT_TEXT.itemsize - 1 :: _SHORT_TEXT.itemsize].any()
+    )
+
+
+def _texts_of(cells: NDArray[Any]) -> Texts:
+    if cells.dtype != _SHORT_TEXT:
+        return Texts.of(cells.tolist())
+    distinct = np.unique(cells.view(np.int64))
+    return Texts(distinct.view(_SHORT_TEXT).astype(str).tolist(), distinct.searchsorted(cells.view(np.int64)))
 
 
 def _is_cut_short(cell: str, above: Sequence[str]) -> bool:

@@ -27,6 +27,8 @@ CHUNK_LINES = 10_000
 """Lines are converted to numbers in chunks of this size, because numbers need much less memory than their text."""
 
 _BLOCK_CHARACTERS = 65_536
+_OTHER_BREAKS = "\v\f\x1c\x1d\x1e\x85\u2028\u2029"
+"""``str.splitlines`` splits at these characters too, although they do not end a line of a file."""
 _BYTE_ORDER_MARKS = (
     (codecs.BOM_UTF32_LE, "utf-32"),
     (codecs.BOM_UTF32_BE, "utf-32"),
@@ -83,7 +85,8 @@ def line_blocks(path: Path) -> Generator[list[str], None, None]:
                 longest, number = LINE_BYTES.maximum, 0
                 # A block is shorter than the limit, so only its last line can be too long.
                 while block := text.read(min(_BLOCK_CHARACTERS, longest)):
-                    lines = io.StringIO(block).readlines()
+                    is_plain = not any(character in block for character in _OTHER_BREAKS)
+                    lines = block.splitlines(keepends=True) if is_plain else io.StringIO(block).readlines()
                     last = lines.pop()
                     number += len(lines) + 1
                     yield lines

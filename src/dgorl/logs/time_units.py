@@ -150,7 +150,8 @@ def unit_of_stamps(stamps: Array) -> tuple[int, str]:
 
 
 def _odometry_unit(table: Table) -> int:
-    robot = max(table.groups("robot").values(), key=len)
+    names = table.texts["robot"]
+    robot = table.take(np.flatnonzero(max(map(names.is_equal, names.first_rows()), key=np.count_nonzero)))
     stamps = _stamps(robot)
     unix, spacing = _unix_unit(stamps), typical_spacing(stamps)
     if spacing and np.ptp(stamps) < _SHORTEST_SPACING_S * len(stamps):

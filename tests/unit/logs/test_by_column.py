@@ -37,9 +37,25 @@ ODD_CELLS = (
         "/r1",
         " r2",
         "Zoë",
+        "robot_10",
+        "robot_100",
+        "r1\f",
     ),
 )
-ODD_LINES = ("", "  ", "# note", "% 1 2 3", "// x", "```", ",,,", "s,,m/s,rad/s", "1", "1 2 3 4 5 6 7 8", "\ufeff")
+ODD_LINES = (
+    "\f",
+    "",
+    "  ",
+    "# note",
+    "% 1 2 3",
+    "// x",
+    "```",
+    ",,,",
+    "s,,m/s,rad/s",
+    "1",
+    "1 2 3 4 5 6 7 8",
+    "\ufeff",
+)
 
 
 def damaged(rows: list[list[str]], separator: str, rng: random.Random) -> str:
