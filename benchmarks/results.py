@@ -45,13 +45,14 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser.add_argument("--seeds", type=int, help="Number of seeds per row. Each section has its own default.")
     parser.add_argument("--first-seed", type=int, default=0, help="The first random seed.")
     parser.add_argument("--seconds", type=float, default=inf, help="Shorten every log to this length, for a trial run.")
+    parser.add_argument("--peer", type=Path, help="The Python of another DGORL version, for the section `reading`.")
     parser.add_argument("--page", type=Path, default=PAGE, help="The page to rewrite.")
     given = parser.parse_args(arguments)
     if (given.seeds is not None and given.seeds < 1) or given.first_seed < 0 or not given.seconds >= 6:
         parser.error("--seeds must be at least 1, --first-seed at least 0, and --seconds at least 6")
     if given.data is None and NEEDS_DATA.intersection(given.only or ()):
         parser.error("the sections `recordings`, `smoothing`, `fleet` and `reading` need --data")
-    options = Options(given.data, given.seeds, given.first_seed, given.seconds)
+    options = Options(given.data, given.seeds, given.first_seed, given.seconds, given.peer)
     try:
         for name in given.only or SECTIONS:
             if name in NEEDS_DATA and options.data is None:
@@ -92,6 +93,7 @@ def _command(name: str, options: Options) -> str:
         arguments += f" --seeds {options.seeds}" if options.seeds else ""
         arguments += f" --first-seed {options.first_seed}" if options.first_seed else ""
     arguments += f" --seconds {options.seconds:g}" if options.seconds < inf else ""
+    arguments += " --peer PYTHON" if options.peer and name == "reading" else ""
     return f'make results {"DATA=data " if name in NEEDS_DATA else ""}ARGS="{arguments}"'
 
 

@@ -28,6 +28,7 @@ class Options:
     seeds: int | None = None
     first_seed: int = 0
     seconds: float = inf
+    peer: Path | None = None
 
     def seed_range(self, default_count: int) -> range:
         """Return the random seeds for one benchmark. ``default_count`` applies unless ``--seeds`` was given."""
