@@ -38,20 +38,23 @@ target_link_libraries(dgorl_core PUBLIC Eigen3::Eigen)
 target_compile_options(dgorl_core PRIVATE -O3 -Wall -Wextra -Wpedantic)
 target_compile_options(dgorl_core PUBLIC -ffp-contract=off -fno-math-errno $<$<CXX_COMPILER_ID:GNU>:-Wno-psabi>)
 target_compile_definitions(dgorl_core PUBLIC EIGEN_DONT_PARALLELIZE EIGEN_DONT_VECTORIZE)
+# Most sources include these headers, and parsing them takes longer than compiling a small source.
+target_precompile_headers(dgorl_core PRIVATE <Eigen/Core> <Eigen/LU>)
 
 file(GLOB binding_sources CONFIGURE_DEPENDS cpp/bindings/*.cpp)
 nanobind_add_module(_core STABLE_ABI NB_STATIC NOMINSIZE ${binding_sources})
 target_link_libraries(_core PRIVATE dgorl_core)
 
 # The build omits -g, which takes a third of the compile time. Reports therefore name functions but not lines.
-# The bindings are slow to compile and do little of the work, so they are not optimized.
+# The instrumented core takes much longer to compile than to test, so it is barely optimized. The bindings do little of
+# the work, so they are not optimized at all.
 if(DGORL_SANITIZE)
   foreach(target dgorl_core _core)
     target_compile_options(${target} PRIVATE -fno-omit-frame-pointer -fsanitize=address,undefined
                                              -fno-sanitize-recover=undefined)
     target_link_options(${target} PRIVATE -fsanitize=address,undefined)
   endforeach()
-  target_compile_options(dgorl_core PRIVATE -O1)
+  target_compile_options(dgorl_core PRIVATE -Og)
   target_compile_options(_core PRIVATE -O0)
 endif()
 
