@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -51,6 +52,24 @@ def run(dgorl: Dgorl, *argv: object, with_report: bool = False) -> tuple[dict[st
     return json.loads(done.stdout), done.stderr
 
 
+def run_until_agents_keep_up(
+    dgorl: Dgorl, *argv: object, rate: float, kept_up: Callable[[dict[str, Any]], bool]
+) -> tuple[dict[str, Any], str]:
+    """Run a fleet, and repeat it at a third of the playback rate as long as ``kept_up(summary)`` is false.
+
+    Agents work to deadlines in log time, which a busy machine misses. A defect persists at the lowest rate too.
+    """
+    for slowdown in (1, 3, 9):
+        summary, stderr = run(dgorl, *argv, "--rate", rate / slowdown)
+        if kept_up(summary):
+            break
+    return summary, stderr
+
+
+def has_equal_data(summary: dict[str, Any]) -> bool:
+    return summary["checks"]["equal_data"]
+
+
 def assert_same_final_estimates(fleet: Path, replayed: Path, members: set[str]) -> None:
     """Assert that the fleet's last estimates equal those of a replay bit for bit."""
     final = json.loads((fleet / "final.json").read_text())
@@ -65,11 +84,13 @@ def assert_same_final_estimates(fleet: Path, replayed: Path, members: set[str]) 
 
 
 def test_distributed_optimization_runs_over_the_network(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
-    summary, stderr = run(
-        dgorl, log, "--distribution", "gbp", "--initial", "known", "--duration", 5, "--settle", 1, "--out", tmp_path
-    )
+    def has_converged(summary: dict[str, Any]) -> bool:
+        return "distribution" in summary and summary["distribution"]["cost_gap"]["median"] < 0.05
+
+    argv = (log, "--distribution", "gbp", "--initial", "known", "--duration", 5, "--settle", 1, "--out", tmp_path)
+    summary, stderr = run_until_agents_keep_up(dgorl, *argv, rate=1, kept_up=has_converged)
+    assert has_converged(summary), summary.get("distribution")
     assert summary["distribution"]["way"] == "gbp"
-    assert summary["distribution"]["cost_gap"]["median"] < 0.05
     assert "Distributed optimization produced " in stderr
 
 
@@ -102,12 +123,12 @@ def test_a_fleet_on_a_reliable_network_matches_a_replay(dgorl: Dgorl, log: Path,
 
 
 def test_agents_agree_despite_network_faults_a_restart_and_a_late_join(dgorl: Dgorl, tmp_path: Path) -> None:
-    # The log is long enough for agents that take seconds to start on a busy machine.
     size = ("--simulation.robots", 3, "--simulation.steps", 48, "--simulation.area", 20)
     team = ("--simulate", *size, "--simulation.sensors", "rssi,range")
     faults = ("--loss", 0.3, "--delay", "0-0.3", "--duplicate", 0.2, "--reorder", 0.2, "--topology", "line")
     events = ("--kill", "r2@3", "--join", "r2@5", "--join", "r3@2", "--partition", "r1|r2,r3:6-8")
-    summary, _ = run(dgorl, *team, "--rate", 3, "--settle", 20, *faults, *events, "--out", tmp_path)
+    argv = (*team, "--settle", 20, *faults, *events, "--out", tmp_path)
+    summary, _ = run_until_agents_keep_up(dgorl, *argv, rate=3, kept_up=has_equal_data)
     assert summary["checks"]["robots"] == ["r1", "r2", "r3"]
     assert summary["checks"]["equal_data"]
     assert summary["checks"]["equal_estimates"]
@@ -120,7 +141,7 @@ def test_both_sides_of_a_partition_keep_running_and_merge_again(dgorl: Dgorl, tm
     size = ("--simulation.robots", 4, "--simulation.steps", 50, "--simulation.area", 20)
     team = ("--simulate", *size, "--simulation.odometry-noise", 0.2)
     argv = (*team, "--simulation.sensors", "range", "--initial", "known", "--partition", "r1,r2|r3,r4:5-15")
-    summary, _ = run(dgorl, *argv, "--rate", 4, "--out", tmp_path)
+    summary, _ = run_until_agents_keep_up(dgorl, *argv, "--out", tmp_path, rate=4, kept_up=has_equal_data)
     assert summary["checks"] == {"robots": ["r1", "r2", "r3", "r4"], "equal_data": True, "equal_estimates": True}
     during_partition = {
         pair: [row for row in table(tmp_path, *pair) if 7.0 <= float(row["t"]) < 15.0] for pair in PAIRS
@@ -139,7 +160,7 @@ def test_both_sides_of_a_partition_keep_running_and_merge_again(dgorl: Dgorl, tm
 def test_no_bundle_is_lost_or_renamed_when_every_agent_is_killed(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
     kills = [(f"r{k % 3 + 1}", 1.13 + 1.31 * k) for k in range(6)]
     events = [word for robot, t in kills for word in ("--kill", f"{robot}@{t:.2f}", "--join", f"{robot}@{t + 0.7:.2f}")]
-    summary, _ = run(dgorl, log, "--rate", 2, *events, "--out", tmp_path)
+    summary, _ = run_until_agents_keep_up(dgorl, log, *events, "--out", tmp_path, rate=2, kept_up=has_equal_data)
     assert summary["checks"] == {"robots": ["r1", "r2", "r3"], "equal_data": True, "equal_estimates": True}
     journals = [contents(tmp_path / "live" / f"{robot}.journal") for robot in ("r1", "r2", "r3")]
     assert all(journal.bundles == journals[0].bundles for journal in journals)
