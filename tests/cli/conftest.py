@@ -33,10 +33,9 @@ def dgorl(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Dgorl]:
 
 
 @pytest.fixture(scope="session")
-def help_of(tmp_path_factory: pytest.TempPathFactory) -> Help:
+def help_of(dgorl: Dgorl) -> Help:
     """Return a function that gives the cached ``--help`` output of a command, or of dgorl itself."""
-    folder = tmp_path_factory.mktemp("cwd")
-    return cache(lambda name: run_cold(*name.split(), "--help", cwd=folder))
+    return cache(lambda name: dgorl(*name.split(), "--help"))
 
 
 @pytest.fixture(scope="session")

@@ -44,7 +44,6 @@ def test_written_settings_are_accepted_by_run(dgorl: Dgorl, lab: Path, tmp_path:
     done = dgorl("run", lab, "--config", out, "--out", tmp_path / "results", "--json", "--ego", "r1", "--no-report")
     summary = json.loads(done.stdout)
     assert summary["configuration"]["ranging"]["sigma"] == fitted["ranging"]["sigma"]
-    assert dgorl("calibrate", lab, "--out", out).returncode == 0  # It replaces its own earlier output.
 
 
 def test_stdout_holds_only_the_settings(dgorl: Dgorl, lab: Path) -> None:
@@ -112,6 +111,7 @@ def test_an_rssi_survey_table_is_fitted(dgorl: Dgorl, tmp_path: Path) -> None:
     assert done.returncode == 0, done.stderr
     assert [line.split()[:2] for line in done.stdout.splitlines() if " 14 " in line] == [["hall", "14"], ["yard", "14"]]
     assert list(yaml.safe_load(out.read_text(encoding="utf-8"))) == ["radio"]
+    assert dgorl("calibrate", table, "--out", out).returncode == 0  # It replaces its own earlier output.
     assert "--truth" in error_line(dgorl("calibrate", table, "--truth", table))
 
 

@@ -40,7 +40,7 @@ def test_everything_is_written(results: Path) -> None:
 
 
 def test_table_and_summary_agree(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
-    done = dgorl("run", small, "--initial", "known", "--out", tmp_path)
+    done = dgorl("run", small, "--initial", "known", "--out", tmp_path, "--no-report")
     summary = json.loads((tmp_path / "summary.json").read_text(encoding="utf-8"))
     assert summary.keys() >= NAMES
     assert summary["ticks"] == 12
@@ -51,7 +51,6 @@ def test_table_and_summary_agree(dgorl: Dgorl, small: Path, tmp_path: Path) -> N
         assert set(summary["egos"][robot]["peers"]) == {"r1", "r2", "r3"} - {robot}
     for unit in ("[m]", "[°]", "[%]", "[ms]"):
         assert unit in done.stdout
-    assert "trajectories.png" in done.stdout
     assert done.stderr == ""
 
 
@@ -197,7 +196,7 @@ def test_without_ground_truth_the_errors_are_null(dgorl: Dgorl, small: Path, tmp
     shutil.copytree(small, log)
     truth = tmp_path / "truth.csv"
     (log / "groundtruth.csv").rename(truth)
-    unscored = dgorl("run", log, "--initial", "known", "--out", tmp_path / "o", "--json")
+    unscored = dgorl("run", log, "--initial", "known", "--out", tmp_path / "o", "--json", "--ego", "r1")
     team = json.loads(unscored.stdout)["team"]
     assert (team["position_rmse_m"], team["coverage_95"]) == (None, None)
     assert team["tracked_fraction"] > 0
@@ -220,7 +219,7 @@ def test_dead_reckoning_without_measurements(dgorl: Dgorl, small: Path, tmp_path
     known = dgorl("run", log, "--out", tmp_path / "o", "--initial", "known", "--no-report")
     assert known.returncode == 0, known.stderr
     assert "dead reckoning from the initial poses" in known.stdout
-    unknown = dgorl("run", log, "--out", tmp_path / "o")
+    unknown = dgorl("run", log, "--out", tmp_path / "o", "--ego", "r1")
     assert unknown.returncode == 0, unknown.stderr
     assert "no peer can be located" in unknown.stdout
 

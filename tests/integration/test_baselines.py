@@ -22,6 +22,7 @@ from dgorl.measurements import Displacement, Range, RelativePose, known_at
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
 
@@ -68,7 +69,7 @@ def test_measurements_and_terrain_reduce_the_error() -> None:
     assert pooled["trn"] < pooled["split-ci"]
 
 
-@pytest.mark.parametrize("name", ["ci", "split-ci", "trn"])
+@pytest.mark.parametrize("name", ["split-ci", *slow("ci", "trn")])
 def test_covariance_intersection_is_not_overconfident(name: str) -> None:
     inside = [position_nees(r) < 5.99 for r in run(name, team()).between_robots()]
     assert np.mean(inside) > 0.95

@@ -15,6 +15,7 @@ from dgorl.evaluation.records import collect
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Start
 from dgorl.replay import replay
+from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
 
@@ -52,7 +53,9 @@ def formation(
     return Log(Path(f"formation-{seed}"), tuple(truth), in_order(measurements), truth, starts=starts)
 
 
-@pytest.mark.parametrize(("positions", "noise", "sway"), [(COLUMN, 1.0, 0.0), (ABREAST, 0.35, 0.0), (WEDGE, 1.0, 0.2)])
+@pytest.mark.parametrize(
+    ("positions", "noise", "sway"), [(COLUMN, 1.0, 0.0), *slow((ABREAST, 0.35, 0.0), (WEDGE, 1.0, 0.2))]
+)
 def test_a_formation_is_never_overconfident_and_is_located_once_it_scatters(positions, noise, sway) -> None:
     """Odometry noise must not be mistaken for relative motion."""
     log = formation(1, positions, noise, sway, until=80.0)

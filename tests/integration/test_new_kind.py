@@ -99,7 +99,8 @@ CHANGES = {
 def patched_package(folder: Path) -> Path:
     """Return a copy of the package that supports ranges in feet."""
     package = folder / "dgorl"
-    shutil.copytree(Path(dgorl.__file__).parent, package, ignore=shutil.ignore_patterns("__pycache__"))
+    # The bytecode saves compiling the unchanged modules. Other processes may be writing temporary files beside it.
+    shutil.copytree(Path(dgorl.__file__).parent, package, ignore=shutil.ignore_patterns("*.pyc.*"))
     for name, changes in CHANGES.items():
         text = (package / name).read_text(encoding="utf-8")
         for before, after in changes:

@@ -19,6 +19,7 @@ from dgorl.evaluation.metrics import figures
 from dgorl.evaluation.records import Records, collect
 from dgorl.logs.log import Log, in_order
 from dgorl.replay import replay
+from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
 
@@ -106,7 +107,7 @@ def test_surveyed_beacons_determine_the_range_scale(scale: float, seconds: int) 
     assert estimated_value(records, "range_scale") == pytest.approx(scale, abs=0.01)
 
 
-@pytest.mark.parametrize(("beacons", "times"), [({}, 10), (BEACONS, 5)])
+@pytest.mark.parametrize(("beacons", "times"), [({}, 10), *slow((BEACONS, 5))])
 def test_understated_range_noise_does_not_prevent_initialization(beacons, times) -> None:
     """No hypothesis fits the stated noise, so the noise has to be estimated before any robots are merged."""
     log = team(beacons=beacons)

@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 from dgorl import Bearing, Configuration, Localizer, Odometry, Range, RelativePose, Team
 from dgorl.measurements import WORLD, Measurement, known_at
 from tests.support.driven import exact_values
+from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
 
@@ -101,7 +102,7 @@ def test_estimate_does_not_depend_on_earlier_update_times(discontinuities, step,
     assert_independent_of_updates(discontinuities, step, times, shift, window)
 
 
-@pytest.mark.parametrize("at", [10.0, 11.3, 12.5])
+@pytest.mark.parametrize("at", [10.0, 11.3, *slow(12.5)])
 @pytest.mark.parametrize("shift", [0.0, -CONTIGUOUS_S / 2])
 def test_measurement_at_the_start_of_an_epoch_belongs_to_the_new_epoch(at: float, shift: float) -> None:
     """This also holds if an update ran before the new epoch was known."""

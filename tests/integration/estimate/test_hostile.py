@@ -27,6 +27,7 @@ from dgorl.errors import MeasurementError
 from dgorl.estimator.store.tuning import STORE
 from dgorl.measurements import LARGEST, WORLD
 from tests.integration.estimate.test_edges import PRIOR, drive, ranges, start
+from tests.support.sweeps import slow
 from tests.support.work import count_calls
 
 ROBOTS = st.sampled_from(["r1", "r2", "r3"])
@@ -107,8 +108,7 @@ def test_large_clock_jump_does_not_slow_the_update(window):
     np.testing.assert_allclose(peer.pose[:2] ** 2 @ [1, 1], 9.0, rtol=0.05)
 
 
-@pytest.mark.parametrize("window", [30.0, "all"])
-@pytest.mark.parametrize("silence", [22.0, 380.0])
+@pytest.mark.parametrize(("window", "silence"), [("all", 22.0), (30.0, 380.0), *slow((30.0, 22.0), ("all", 380.0))])
 def test_skipping_a_silent_period_equals_computing_every_checkpoint(window, silence):
     measurements = [start("r1", 0, 0, 0), start("r2", 3, 0, 0), *drive("r1", 0, 20), *drive("r2", 0, 20)]
     resumed_at = 20.0 + silence

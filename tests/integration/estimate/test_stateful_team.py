@@ -14,7 +14,7 @@ from tests.support.team_machine import TeamMachine
 pytestmark = pytest.mark.long
 
 
-@pytest.mark.parametrize(("sequences", "steps"), [(10, 25), *slow((50, 50))])
+@pytest.mark.parametrize(("sequences", "steps"), [(6, 25), *slow((50, 50))])
 def test_invariants_hold_for_random_event_sequences(sequences: int, steps: int) -> None:
     run_state_machine_as_test(
         TeamMachine,

@@ -9,6 +9,7 @@ from dgorl import ClosedLoop, Configuration, Odometry, Range, Status, Team, se2
 from dgorl.configuration import merge
 from dgorl.estimator.output.tuning import OUTPUT
 from tests.support.driven import LOCATED, PERIOD, estimates_of, is_accurate, is_complete, log_of, update_times
+from tests.support.sweeps import slow
 from tests.support.teams import simulated
 
 STRAIGHT = np.array([0.5, 0.0])
@@ -39,7 +40,7 @@ def assert_ambiguous_throughout(estimates, reason):
                 np.testing.assert_array_equal(peer.pose, peer.hypotheses[0].pose)
 
 
-@pytest.mark.parametrize("robots", [2, 3, 4])
+@pytest.mark.parametrize("robots", [3, *slow(2, 4)])
 def test_stationary_team_is_never_located(robots):
     log = simulated(motion="static", sensors=("range",), robots=robots, steps=100)
     estimates = estimates_of(log, update_times(5.0, 50.0))
@@ -50,7 +51,7 @@ def test_stationary_team_is_never_located(robots):
         assert command not in ("", "stand still")
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", [0, *slow(1)])
 @pytest.mark.parametrize("robots", [2, 3])
 def test_a_team_that_drives_straight_is_never_located(robots, seed):
     """The robots drive straight in different directions, which leaves only the flip ambiguity."""

@@ -14,6 +14,7 @@ from dgorl.replay import known_starts
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from tests.support.driven import LOCATED, estimates_of, position_error, random_walk_log, update_times
+from tests.support.sweeps import slow
 from tests.support.teams import simulated
 
 pytestmark = pytest.mark.long
@@ -31,7 +32,7 @@ def is_within_sigmas(log, estimate, peer, sigmas=5.0):
 
 @pytest.mark.parametrize(
     ("robots", "seed"),
-    [(3, 0), (4, 1), *(pytest.param(n, k, marks=pytest.mark.slow) for n in (3, 4) for k in (2, 3, 4))],
+    [(3, 0), *slow((4, 1)), *(pytest.param(n, k, marks=pytest.mark.slow) for n in (3, 4) for k in (2, 3, 4))],
 )
 def test_kidnapped_robot_is_detected_and_relocalized(robots, seed):
     log = simulated(
@@ -48,7 +49,7 @@ def test_kidnapped_robot_is_detected_and_relocalized(robots, seed):
     assert all(is_within_sigmas(log, e, "r2") for e in relocalized)
 
 
-@pytest.mark.parametrize("seed", [5, 6, 7])
+@pytest.mark.parametrize("seed", [5, *slow(6, 7)])
 def test_kidnapped_robot_is_detected_before_the_next_checkpoint(seed):
     """The robot is kidnapped at 60.5 s. The checkpoint at 65 s would only report it at 66 s."""
     log = simulated(robots=4, steps=130, area=15.0, sensors=("range",), teleport="r2@60.5:9", seed=seed)
@@ -61,7 +62,11 @@ def test_kidnapped_robot_is_detected_before_the_next_checkpoint(seed):
 
 @pytest.mark.parametrize(
     ("at", "seed"),
-    [(59.5, 5), (58.0, 6), *(pytest.param(t, k, marks=pytest.mark.slow) for t in (59.5, 56.5) for k in (7, 9, 11))],
+    [
+        (59.5, 5),
+        *slow((58.0, 6)),
+        *(pytest.param(t, k, marks=pytest.mark.slow) for t in (59.5, 56.5) for k in (7, 9, 11)),
+    ],
 )
 def test_kidnapped_robot_is_detected_at_the_next_checkpoint(at, seed):
     """Only a few ranges of the last 5 s reveal it: the robust kernel rejects them, so no odometry step is distorted."""
@@ -73,9 +78,8 @@ def test_kidnapped_robot_is_detected_at_the_next_checkpoint(at, seed):
 
 @pytest.mark.parametrize(
     ("area", "at", "meters", "seed"),
-    [(12.0, 60.0, 6.0, 213), (12.0, 60.0, 6.0, 209),
-     *(pytest.param(12.0, 60.0, 6.0, k, marks=pytest.mark.slow) for k in (205, 208, 61, 116))],
-)  # fmt: skip
+    [(12.0, 60.0, 6.0, 213), *slow(*((12.0, 60.0, 6.0, k) for k in (205, 208, 209, 61, 116)))],
+)
 def test_kidnapped_robot_in_a_team_of_two_is_not_located_at_its_old_pose(area, at, meters, seed):
     """With a single link, the error can spread over the whole trajectory so that no odometry step is an outlier."""
     log = simulate(Scenario(robots=2, area=area, steps=round(2 * at + 120), sensors=("range",), seed=seed,
@@ -89,7 +93,7 @@ EXCLUDED_AT = KIDNAPPED_AT + 11.0
 """The time [s] at which the kidnapped robot is excluded: one second after the second checkpoint that follows."""
 
 
-@pytest.fixture(scope="module", params=range(2))
+@pytest.fixture(scope="module", params=[0, *slow(1)])
 def kidnapped_r3(request):
     """Return the log of four robots with low noise in which r3 is kidnapped, and the estimates of r1."""
     log = with_kidnapping(random_walk_log(SQUARE, 110.0, seed=request.param + 1), "r3", KIDNAPPED_AT, (7.0, -6.0, 2.0))
@@ -168,7 +172,7 @@ def test_false_alarms_are_rare_in_many_fault_free_runs():
 # ---- faulty measurements ----
 
 
-@pytest.mark.parametrize(("faulty", "seed"), [("r2", 0), ("r3", 1)])
+@pytest.mark.parametrize(("faulty", "seed"), [("r2", 0), *slow(("r3", 1))])
 def test_robot_with_biased_ranges_is_identified(faulty, seed):
     """All ranges of one robot are 5 m too long from 60 s on."""
     log = random_walk_log(SQUARE, 90.0, seed=seed)

@@ -17,6 +17,7 @@ from tests.support.driven import (
     random_walk_log,
     update_times,
 )
+from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
 
@@ -47,23 +48,28 @@ def restarted(log: Log, downtimes: Downtimes) -> Log:
     return replace(log, measurements=tuple(sorted(kept, key=known_at)))
 
 
-@pytest.mark.parametrize(
-    ("centers", "downtimes"),
-    [
-        (TRIANGLE[:2], {"r2": [(30.0, 31.0)]}),
-        (TRIANGLE, {"r1": [(15.0, 15.5)]}),
-        (TRIANGLE, {"r1": [(27.0, 30.0)]}),
-        (TRIANGLE, {"r1": [(12.0, 12.5), (24.0, 24.5), (37.0, 37.5), (49.0, 49.5)]}),
-        (TRIANGLE, {"r3": [(20.0, 21.0)], "r1": [(26.0, 31.0)], "r2": [(45.0, 45.5)]}),
-        (TRIANGLE, {robot: [(40.0, 42.0)] for robot in ("r1", "r2", "r3")}),
-        (SQUARE, {"r1": [(14.0, 14.5), (50.0, 53.0)], "r4": [(29.5, 30.0)]}),
-    ],
-    ids=["team of two", "while ambiguous", "once merged", "repeatedly", "one by one", "all at once", "two of four"],
-)
-@pytest.mark.parametrize("window", [10.0, 30.0])
-def test_robot_that_returns_in_a_new_epoch_is_relocalized(
-    centers: Sequence[Sequence[float]], downtimes: Downtimes, window: float
-):
+CASES: dict[str, tuple[Sequence[Sequence[float]], Downtimes]] = {
+    "team of two": (TRIANGLE[:2], {"r2": [(30.0, 31.0)]}),
+    "while ambiguous": (TRIANGLE, {"r1": [(15.0, 15.5)]}),
+    "once merged": (TRIANGLE, {"r1": [(27.0, 30.0)]}),
+    "repeatedly": (TRIANGLE, {"r1": [(12.0, 12.5), (24.0, 24.5), (37.0, 37.5), (49.0, 49.5)]}),
+    "one by one": (TRIANGLE, {"r3": [(20.0, 21.0)], "r1": [(26.0, 31.0)], "r2": [(45.0, 45.5)]}),
+    "all at once": (TRIANGLE, {robot: [(40.0, 42.0)] for robot in ("r1", "r2", "r3")}),
+    "two of four": (SQUARE, {"r1": [(14.0, 14.5), (50.0, 53.0)], "r4": [(29.5, 30.0)]}),
+}
+REGULAR = [
+    ("team of two", 10.0),
+    ("while ambiguous", 30.0),
+    ("once merged", 30.0),
+    ("repeatedly", 10.0),
+    ("all at once", 30.0),
+]
+OTHERS = [(case, window) for case in CASES for window in (10.0, 30.0) if (case, window) not in REGULAR]
+
+
+@pytest.mark.parametrize(("case", "window"), [*REGULAR, *slow(*OTHERS)])
+def test_robot_that_returns_in_a_new_epoch_is_relocalized(case: str, window: float):
+    centers, downtimes = CASES[case]
     last = max(resumed for times in downtimes.values() for _, resumed in times)
     log = restarted(random_walk_log(centers, last + RELOCALIZED_WITHIN_S, seed=len(downtimes)), downtimes)
     stamps = update_times(2.5, last + RELOCALIZED_WITHIN_S)

@@ -61,16 +61,23 @@ def clean(log):
     return run(log)
 
 
+@pytest.fixture(scope="module")
+def with_gyro():
+    """Return a log with gyros and its result."""
+    log = simulate(replace(WAREHOUSE, gyro=True))
+    return log, run(log)
+
+
 @pytest.mark.parametrize(("initial", "located"), [("known", 0.95), ("unknown", 0.5)])
-def test_blocked_links_cost_little_accuracy(initial, located):
+def test_blocked_links_cost_little_accuracy(with_gyro, initial, located):
     """Each link is blocked for 15 s out of 45 s, and some from the start."""
 
     def block(m: Range) -> Range:
         phase = (m.stamp + 7.0 * int(m.robot[1]) * int(m.peer[1])) % 45.0
         return replace(m, range=m.range + (phase < 15.0) * (1.2 + 0.3 * np.sin(phase / 3)))
 
-    log = simulate(replace(WAREHOUSE, gyro=True))
-    clear, result = run(log), run(with_ranges(log, block), initial)
+    log, clear = with_gyro
+    result = run(with_ranges(log, block), initial)
     assert result.located >= located
     assert result.rmse < 2 * clear.rmse
     assert result.inside > 0.85

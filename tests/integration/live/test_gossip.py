@@ -175,7 +175,7 @@ def test_a_new_robot_sends_more_until_it_has_met_all_peers() -> None:
     )
 
 
-@pytest.mark.parametrize(("name", "count"), [("line", 6), ("ring", 7)])
+@pytest.mark.parametrize(("name", "count"), [("line", 6), *slow(("ring", 7))])
 def test_bundles_are_relayed_over_several_hops(name: str, count: int) -> None:
     robots = [f"r{k + 1}" for k in range(count)]
     network = started(count, Faults(reaches=topology(name, robots), delay=(0.01, 0.03)))  # type: ignore[arg-type]

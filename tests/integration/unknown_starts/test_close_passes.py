@@ -19,6 +19,7 @@ from tests.support.driven import (
     update_times,
     walks,
 )
+from tests.support.sweeps import slow
 
 APPROACH_AFTER_S = 60.0
 """The time [s] after which the robots drive toward each other."""
@@ -104,7 +105,7 @@ def test_the_peer_is_located_again_after_turning(pair_run):
     assert position_error(log, estimates[-1], "r2")[1] < 5.0
 
 
-@pytest.mark.parametrize("seed", [2, 4, 5])
+@pytest.mark.parametrize("seed", [2, *slow(4, 5)])
 def test_a_third_robot_stays_located_during_a_close_pass(seed):
     """r3 drives beside r1 and has no link to r2. Only r2 is ambiguous, and r1 and r3 stay located to each other."""
     log = head_on(seed, robots=3, in_range=lambda a, b, stamp: {a, b} != {"r2", "r3"} or stamp < 50)

@@ -68,7 +68,7 @@ def test_heading_search_starts_with_the_first_step() -> None:
 
 @pytest.mark.parametrize("index", [0, *slow(2)])
 @pytest.mark.parametrize("seed", [0, *slow(1, 2)])
-@pytest.mark.parametrize("second_prior_at", [40.0, 52.0, 82.0])
+@pytest.mark.parametrize("second_prior_at", [52.0, *slow(40.0, 82.0)])
 def test_late_known_pose_of_a_stationary_robot_does_not_rotate_the_team(
     seed: int, index: int, second_prior_at: float
 ) -> None:

@@ -57,7 +57,7 @@ def assert_never_wrong(log: Log, estimates: Sequence[Estimate]) -> None:
 
 @pytest.mark.parametrize(
     ("robots", "gap", "seed"),
-    [(["r3"], 2.0, 1), (["r1"], 4.5, 2), (["r2"], 9.0, 3), (["r1", "r2", "r3", "r4"], 2.5, 6)],
+    [(["r3"], 2.0, 1), (["r1"], 4.5, 2), *slow((["r2"], 9.0, 3)), (["r1", "r2", "r3", "r4"], 2.5, 6)],
     ids=["a peer", "the ego, first by name", "long", "all robots at once"],
 )
 def test_after_a_gap_a_robot_is_not_located_until_relocalized(robots: list[str], gap: float, seed: int) -> None:

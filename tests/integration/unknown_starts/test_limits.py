@@ -10,6 +10,7 @@ import pytest
 from dgorl.times import KEYFRAMES_PER_SECOND, checkpoint_due
 from tests.integration.unknown_starts.test_unknown import TRIANGLE
 from tests.support.driven import localizers, random_walk_log, update_times
+from tests.support.sweeps import slow
 
 
 def checkpoint_distances(log, stamps, **changes):
@@ -30,7 +31,7 @@ def checkpoint_distances(log, stamps, **changes):
     return np.concatenate(result)
 
 
-@pytest.fixture(scope="module", params=range(3))
+@pytest.fixture(scope="module", params=[0, *slow(1, 2)])
 def unconstrained_run(request):
     """Return a log, its update times, and the distances that are estimated without limits."""
     log = random_walk_log(TRIANGLE, 60.0, seed=request.param)

@@ -9,6 +9,7 @@ import pytest
 
 from dgorl import Configuration, Odometry, Range, Team, se2
 from dgorl.times import KEYFRAMES_PER_SECOND
+from tests.support.sweeps import slow
 
 STEP, RETURNS_AT, CHECKPOINT = 0.5, 22.6, 25.0
 """The odometry period, the start of r1's new epoch, and the checkpoint where it joins a hypothesis set [s]."""
@@ -39,7 +40,7 @@ def run_past_checkpoint(seed: int) -> tuple[Team, dict[str, np.ndarray]]:
     return team, true_poses
 
 
-@pytest.mark.parametrize("seed", [0, 2, 6, 7])
+@pytest.mark.parametrize("seed", [0, *slow(2, 6, 7)])
 def test_relocalizing_a_returned_robot_preserves_the_relative_poses_of_the_others(seed: int) -> None:
     """The others are constrained only by their earlier ranges, which predate the first range to the new epoch."""
     team, true_poses = run_past_checkpoint(seed)

@@ -27,6 +27,7 @@ from tests.support.driven import (
     random_walk_log,
     update_times,
 )
+from tests.support.sweeps import slow
 from tests.support.teams import settings, simulated
 
 pytestmark = pytest.mark.long
@@ -59,7 +60,7 @@ def test_one_robot_has_no_peers():
     assert [dict(estimate) for estimate in estimates_of(log, update_times(1.0, 30.0))] == [{}] * 30
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
 @pytest.mark.parametrize("centers", [TRIANGLE[:2], TRIANGLE], ids=["two", "three"])
 def test_robots_are_located_from_ranges(centers, seed):
     log = random_walk_log(centers, 90.0, seed=seed)
@@ -95,7 +96,7 @@ def test_twelve_robots_each_have_a_pose_or_a_reason():
     assert sum(peer_estimate.status in LOCATED for peer_estimate in estimate.values()) >= 6
 
 
-@pytest.mark.parametrize("centers", [TRIANGLE[:2], TRIANGLE], ids=["two", "three"])
+@pytest.mark.parametrize("centers", [*slow((TRIANGLE[:2],)), TRIANGLE], ids=["two", "three"])
 def test_one_candidate_pose_per_robot_is_enough_to_initialize(centers):
     log = random_walk_log(centers, 90.0, seed=1)
     estimates = estimates_of(log, update_times(2.5, 90.0), candidates=1)
@@ -107,7 +108,7 @@ def test_one_candidate_pose_per_robot_is_enough_to_initialize(centers):
 
 
 @pytest.mark.parametrize("silence", [(8.0, 30.0), (40.0, 60.0)], ids=["while ambiguous", "once merged"])
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", [0, *slow(1)])
 def test_robots_are_located_despite_a_temporary_link_outage(silence, seed):
     """The link between r1 and r2 is down for a while, and r3 keeps its links to both."""
 
@@ -134,7 +135,9 @@ def test_pair_that_loses_contact_while_ambiguous_is_merged_afterwards():
 
 
 @pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.slow)])
-@pytest.mark.parametrize("centers", [TWO_PAIRS, (*TWO_PAIRS, [12, 16], [4, 8])], ids=["two and two", "three and three"])
+@pytest.mark.parametrize(
+    "centers", [TWO_PAIRS, *slow(((*TWO_PAIRS, [12, 16], [4, 8]),))], ids=["two and two", "three and three"]
+)
 def test_two_groups_are_merged_when_they_meet(centers, seed):
     """Each group is initialized separately, and the two are merged after they meet at 45 s."""
     group = {"r1", "r2"} if len(centers) == 4 else {"r1", "r2", "r6"}
@@ -250,7 +253,7 @@ def test_infrequent_updates_do_not_change_the_estimate(log, expected):
     assert estimates == [expected[stamp] for stamp in stamps]
 
 
-@pytest.mark.parametrize(("delayed", "seed"), [("links", 0), ("odometry", 1), ("both", 2)])
+@pytest.mark.parametrize(("delayed", "seed"), [("both", 2), *slow(("links", 0), ("odometry", 1))])
 def test_late_data_gives_the_same_final_estimate(log, expected, delayed, seed):
     """A tenth of the data of the first 40 s arrives up to 25 s late."""
     rng = random.Random(seed)

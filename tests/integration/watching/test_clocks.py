@@ -9,10 +9,12 @@ import pytest
 from dgorl.diagnostics.findings import Level
 from dgorl.live.transport.faults import Faults
 from tests.support.live.watched_team import ROBOTS, started
+from tests.support.sweeps import slow
 
 
-@pytest.mark.parametrize("clock_offset", [-20.0, -7.0, 33.0])
-@pytest.mark.parametrize("robots", [2, 3])
+@pytest.mark.parametrize(
+    ("robots", "clock_offset"), [(2, -20.0), (3, -7.0), (3, 33.0), *slow((2, -7.0), (2, 33.0), (3, -20.0))]
+)
 def test_a_clock_that_is_wrong_is_named(lab: type, clock_offset: float, robots: int) -> None:
     team = lab()
     for robot in ROBOTS[:robots]:

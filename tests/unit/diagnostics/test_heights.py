@@ -14,6 +14,7 @@ from dgorl.logs.log import Log
 from dgorl.measurements import Height, Measurement, Range
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from tests.support.sweeps import slow
 
 PLANAR = Scenario(robots=5, area=20.0, sensors=("range",), steps=120)
 FLYING = replace(PLANAR, drones=3)
@@ -27,7 +28,7 @@ def changed(log: Log, change: Callable[[Measurement], Measurement | None]) -> Lo
     return replace(log, measurements=tuple(m for m in map(change, log.measurements) if m is not None))
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", [0, *slow(1, 2, 3)])
 def test_ranges_that_contradict_a_plane(seed: int) -> None:
     flying = simulate(replace(FLYING, seed=seed))
     assert texts(flying) == []
@@ -37,7 +38,7 @@ def test_ranges_that_contradict_a_plane(seed: int) -> None:
     assert what.startswith("the ranges do not fit the reported heights")
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", [0, *slow(1, 2, 3)])
 def test_planar_teams_are_accepted(seed: int) -> None:
     planar = simulate(replace(PLANAR, seed=seed))
     assert texts(planar) == []

@@ -16,6 +16,7 @@ from dgorl.measurements import Bearing, Displacement, Measurement, Odometry, Ran
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from tests.support.recordings import recording
+from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
 
@@ -160,7 +161,7 @@ def with_clock_step(m: Measurement, robot: str, since: float, step_s: float, inc
 
 
 @pytest.mark.parametrize("includes_ranges", [False, True])
-@pytest.mark.parametrize(("robot", "since", "step_s"), [("r1", 30.0, 3.0), ("r3", 42.0, 8.0)])
+@pytest.mark.parametrize(("robot", "since", "step_s"), [("r1", 30.0, 3.0), *slow(("r3", 42.0, 8.0))])
 def test_a_clock_step_is_reported(team: Log, robot: str, since: float, step_s: float, includes_ranges: bool) -> None:
     stepped = changed(team, lambda m: with_clock_step(m, robot, since, step_s, includes_ranges))
     problems = [what for level, what, _ in complaints(stepped) if level == Level.PROBLEM]
@@ -171,7 +172,7 @@ def test_a_clock_step_is_reported(team: Log, robot: str, since: float, step_s: f
     assert [what.partition(":")[0] for what in problems] == [expected]
 
 
-@pytest.mark.parametrize(("robot", "since", "length"), [("r1", 30.0, 3.0), ("r3", 42.0, 8.0), ("r2", 25.0, 1.6)])
+@pytest.mark.parametrize(("robot", "since", "length"), [("r1", 30.0, 3.0), *slow(("r3", 42.0, 8.0), ("r2", 25.0, 1.6))])
 def test_a_gap_is_not_a_clock_step(team: Log, robot: str, since: float, length: float) -> None:
     """The ranges after such a gap fit the odometry as recorded."""
 
@@ -187,7 +188,7 @@ def test_a_gap_is_not_a_clock_step(team: Log, robot: str, since: float, length: 
     "name",
     [
         pytest.param("tiers/tiers.pyfg", marks=pytest.mark.slow),
-        "murp16",
+        pytest.param("murp16", marks=pytest.mark.slow),
         pytest.param("mrclam9", marks=pytest.mark.slow),
         pytest.param("mrclam5a.pyfg", marks=pytest.mark.slow),
         "tiers/two_robots",

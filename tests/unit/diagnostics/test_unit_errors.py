@@ -70,7 +70,7 @@ def test_a_clean_log_has_no_unit_error(team: Log) -> None:
     [
         (Range, lambda m: replace(m, range=100 * m.range, sigma=10.0)),
         (Range, lambda m: replace(m, range=1000 * m.range, sigma=None)),
-        (Range, lambda m: replace(m, range=m.range / 0.3048)),
+        pytest.param(Range, lambda m: replace(m, range=m.range / 0.3048), marks=pytest.mark.slow),
         (Odometry, lambda m: replace(m, v=3.6 * m.v)),
         pytest.param(Odometry, lambda m: replace(m, v=m.v / 0.44704), marks=pytest.mark.slow),
         pytest.param(Odometry, lambda m: replace(m, v=1000 * m.v), marks=pytest.mark.slow),

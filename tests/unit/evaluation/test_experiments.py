@@ -31,6 +31,7 @@ from dgorl.resources import Stopwatch, stage
 from dgorl.se2 import transform
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from tests.support.pictures import pixels
 from tests.support.work import CpuClock
 
 SMALL = Scenario(robots=3, steps=12, area=20.0)
@@ -293,15 +294,25 @@ def test_a_robot_process_is_measured_and_its_failure_is_reported() -> None:
         cost(running[0])
 
 
+@pytest.mark.slow  # The tests of `dgorl paper` draw these figures too.
 def test_figures_are_drawn(tmp_path: Path, errors: Columns, outcomes: list[Outcome]) -> None:
     timings = {name: np.concatenate([o.timings[name] for o in outcomes]) for name in outcomes[0].timings}
     drawn = write_paper_figures(Outcome(errors, timings), tmp_path)
+    assert drawn
+    for path in drawn:
+        assert_drawn(path)
+
+
+def assert_drawn(path: Path) -> None:
+    assert (np.ptp(pixels(path), axis=2) > 0.2).mean() > 0.001, "the figure has colored curves"
+    assert path.with_suffix(".pdf").read_bytes()[:5] == b"%PDF-"
+
+
+def test_sweeps_are_drawn(tmp_path: Path) -> None:
     names = ["shadowing_db=2", "shadowing_db=4"]
     swept = [run(Trial(replace(SMALL, shadowing_db=float(n[-1])), name=n, bound_every=5)).errors for n in names]
     plot_sweeps({name: np.concatenate([e[name] for e in swept]) for name in swept[0]}, tmp_path / "sweeps.png")
-    for path in (*drawn, tmp_path / "sweeps.png"):
-        assert path.read_bytes()[:4] == b"\x89PNG"
-        assert path.with_suffix(".pdf").read_bytes()[:5] == b"%PDF-"
+    assert_drawn(tmp_path / "sweeps.png")
 
 
 def test_the_plan_matches_the_paper() -> None:

@@ -26,6 +26,7 @@ from dgorl.plotting.style import ROBOTS, STATUSES, colors_of, picture
 from dgorl.plotting.trajectories import plot_trajectories
 from dgorl.se2 import Array, between, compose
 from tests.support.pictures import pixels, shows_color
+from tests.support.sweeps import slow
 
 UPDATES = 12
 
@@ -93,9 +94,15 @@ def unresolved(records: Records, peer: str, until: int = UPDATES) -> Records:
     return replace(records, pairs=pairs, last=last)
 
 
-@pytest.mark.parametrize("world", [True, False])
-@pytest.mark.parametrize("truth", [True, False])
-@pytest.mark.parametrize("located", [True, False])
+@pytest.mark.parametrize(
+    ("world", "truth", "located"),
+    [
+        *((True, True, False), (False, False, False), (True, False, True)),
+        *slow(
+            (True, True, True), (False, True, True), (False, True, False), (False, False, True), (True, False, False)
+        ),
+    ],
+)
 def test_figures_are_not_blank(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, world: bool, truth: bool, located: bool
 ) -> None:
@@ -106,8 +113,7 @@ def test_figures_are_not_blank(
         assert (pixels(path).min(axis=2) < 0.9).mean() > 0.005
 
 
-@pytest.mark.parametrize("until", [8, UPDATES])
-@pytest.mark.parametrize("truth", [True, False])
+@pytest.mark.parametrize(("until", "truth"), [(8, False), (UPDATES, True), *slow((8, True), (UPDATES, False))])
 def test_ambiguous_peers_are_drawn(tmp_path: Path, until: int, truth: bool) -> None:
     plain = records(2, world=False, truth=truth)
     paths = write_figures(unresolved(plain, "r02", until), tmp_path / "a")
@@ -162,7 +168,8 @@ def test_footnotes_give_the_reason_and_the_suggestion() -> None:
 
 
 def test_every_robot_is_drawn_in_its_color(tmp_path: Path) -> None:
-    trajectories = pixels(write_figures(records(), tmp_path)[0])
+    plot_trajectories(records(), tmp_path / "paths.png")
+    trajectories = pixels(tmp_path / "paths.png")
     for color in colors_of(list(team(3))).values():
         expected = np.array([int(color[k : k + 2], 16) for k in (1, 3, 5)]) / 255
         assert (np.abs(trajectories - expected).max(axis=2) < 0.02).sum() > 50

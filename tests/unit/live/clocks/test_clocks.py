@@ -25,6 +25,7 @@ from tests.support.own_clocks import (
     long_delay,
     short_delay,
 )
+from tests.support.sweeps import slow
 
 HISTORY = 180.0
 NAMES = ("r1", "r2", "r3", "r4")
@@ -207,7 +208,7 @@ def test_a_robot_that_joins_late_does_not_shift_the_other_clocks():
     assert abs(error(run(clocks, readings, every(72.0), "r4"), clocks, "r4", 72.0)) < 0.005
 
 
-@pytest.mark.parametrize("home", NAMES)
+@pytest.mark.parametrize("home", ["r1", "r4", *slow("r2", "r3")])
 def test_the_older_clock_remains_the_reference_when_groups_meet(home):
     """r3 and r4 start first, r1 and r2 start 30 s later, and the groups meet at 70 s."""
     rng = random.Random(7)
@@ -255,7 +256,10 @@ def test_team_time_continues_after_the_reference_leaves():
 
 @pytest.mark.parametrize(
     ("home", "jump"),
-    [*(("r1", jump) for jump in (0.06, 0.5, 2.0, -0.5, -2.0, 20.0, 3600.0)), *(("r2", jump) for jump in (0.5, -0.5))],
+    [
+        *(("r1", 0.06), ("r1", -2.0), ("r1", 3600.0), ("r2", 0.5)),
+        *slow(("r1", 0.5), ("r1", 2.0), ("r1", -0.5), ("r1", 20.0), ("r2", -0.5)),
+    ],
 )
 def test_a_stepped_clock_is_synchronized_again(home, jump):
     """Within 30 s the new offset fully replaces the old one, and the other clocks are unaffected."""
