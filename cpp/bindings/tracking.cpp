@@ -17,6 +17,11 @@ namespace {
 // Python stores the test of a link as one row of numbers, which begins with its key.
 constexpr std::size_t kLinkColumns = std::tuple_size_v<LinkKey> + sizeof(LinkTest) / sizeof(double);
 
+struct Filter {
+  TrackingStart start;
+  TrackingCache cache = TrackingCache();
+};
+
 std::vector<std::int64_t> checked_rows(const TrackingStart& start, const std::int64_t* first,
                                        std::size_t count) {
   if (std::any_of(first, first + count, [&](std::int64_t k) { return k < 0 || k >= start.root.rows(); }))
@@ -43,8 +48,8 @@ nb::object faults_of(nb::handle residuals, std::size_t members) {
   return to_numpy(find_faults(series, members));
 }
 
-void make_start(TrackingStart* self, double stamp, nb::handle covariance, nb::handle sensitivity,
-                nb::handle root, nb::handle odometry, nb::handle links, nb::handle aside_since) {
+void make_start(Filter* self, double stamp, nb::handle covariance, nb::handle sensitivity, nb::handle root,
+                nb::handle odometry, nb::handle links, nb::handle aside_since) {
   const RowArgument<1> aside("aside_since", aside_since);
   const nb::ssize_t n = aside.rows();
   const Argument<double> errors("root", root, {kAny, kAny});
@@ -64,11 +69,12 @@ void make_start(TrackingStart* self, double stamp, nb::handle covariance, nb::ha
     const LinkKey key = link_key(row, n);
     std::memcpy(static_cast<void*>(&start.links[key]), row + key.size(), sizeof(LinkTest));
   }
-  new (self) TrackingStart(std::move(start));
+  new (self) Filter{std::move(start)};
 }
 
-void add_source(TrackingStart& start, nb::handle offsets, std::array<std::int64_t, 3> shared,
-                double nlos_share, double inflation) {
+void add_source(Filter& filter, nb::handle offsets, std::array<std::int64_t, 3> shared, double nlos_share,
+                double inflation) {
+  TrackingStart& start = filter.start;
   const auto n = static_cast<nb::ssize_t>(start.aside_since.size());
   checked_rows(start, shared.data(), shared.size());
   start.sources.push_back(
@@ -94,11 +100,12 @@ nb::object rows_of(const std::vector<Rejection>& rejected) {
   return to_numpy(std::move(out), {rejected.size(), 4});
 }
 
-nb::tuple run(const TrackingStart& start, const Builder& builder, double low, double now) {
+nb::tuple run(Filter& filter, const Builder& builder, double low, double now) {
+  const TrackingStart& start = filter.start;
   Window window = builder.window(low, now, start.stamp);
   if (window.spans.size() != start.aside_since.size() || window.measurements.size() != start.sources.size())
     throw std::invalid_argument("component: must have the members and sources of the filter");
-  TrackingResult result = track(window, start, now);
+  TrackingResult result = track(window, start, now, filter.cache);
   Matrix covariance = result.covariance + result.considered;
   std::vector<std::int64_t> first;  // The start constrains these poses, as a prior would.
   for (std::size_t k = 0; k < window.spans.size(); ++k)
@@ -117,7 +124,7 @@ nb::tuple run(const TrackingStart& start, const Builder& builder, double low, do
 void bind_tracking(nb::module_& m) {
   m.attr("LINK_COLUMNS") = kLinkColumns;
   m.def("find_faults", &faults_of, "residuals"_a, "members"_a);
-  nb::class_<TrackingStart>(m, "TrackingFilter")
+  nb::class_<Filter>(m, "TrackingFilter")
       .def("__init__", &make_start, "stamp"_a, "covariance"_a, "sensitivity"_a, "root"_a, "odometry"_a,
            "links"_a, "aside_since"_a)
       .def("add_source", &add_source, "offsets"_a, "shared"_a, "nlos_share"_a, "inflation"_a)

@@ -632,7 +632,10 @@ class TrackingFilter:
     def run(
         self, component: Component, low: float, now: float
     ) -> tuple[_Array, _Array, Window, _Array, _Array, _Array, _Array, _Array, float, float, bool]:
-        """Filter the measurements from the checkpoint to ``now`` (seconds). The filter itself does not change.
+        """Filter the measurements from the checkpoint to ``now`` (seconds).
+
+        A call repeats only the keyframes whose data has changed since the last one. Every call must pass a component
+        with the same poses and calibration.
 
         The results are the poses and covariance of ``Window.propagate``; the window since ``low`` without the rejected
         measurements, its filtered poses (N, 3) and the covariance of the newest ones; the new ``links`` and

@@ -18,6 +18,7 @@ constexpr int kMaxGated = 3;
 constexpr double kMaxLinkMisfit = 25.0;  // limits the influence of one link on the consistency statistic
 constexpr double kNearest =
     0.3;  // Shorter distances [m] are raised to this value, because they are divided by.
+constexpr std::size_t kMaxCached = 16;  // keyframes, which is more than lie between two checkpoints
 constexpr Kernel kPoseKernel{KernelType::kCauchy, 2.0};
 
 // The period for which a member is set aside. It cannot end before the fault was detected.
@@ -37,24 +38,56 @@ struct Observation {
   double inflation = 1.0;  // see SourceParameters
 };
 
+struct Sums {
+  double innovations = 0.0, count = 0.0, of_calibration = 0.0;
+  double bearing_variance[2] = {};  // the largest so far of each member's bearing to the other
+  int gated = 0;
+};
+
+// The rows of a window that belong to one keyframe interval, for each source and then for the relative poses.
+using Batch = std::vector<std::pair<std::size_t, std::size_t>>;
+
+// Everything that a pass has computed. It holds no index into the window, so it stays valid in a longer one.
+struct State {
+  TeamFilter filter;
+  std::vector<Aside> aside;
+  LinkTests links;
+  std::vector<std::vector<Pose>> paths;  // each member's poses from the start on
+  std::vector<double> traveled;
+  std::vector<std::vector<char>> is_left_out;  // for each source and measurement after the start
+  std::map<LinkKey, Sums> sums = {};
+  std::vector<Rejection> rejected = {};
+  bool is_linear = true;
+};
+
+}  // namespace
+
+struct TrackingCache::Entry {
+  std::vector<double> inputs;  // see Pass::inputs
+  State after;
+};
+
+TrackingCache::TrackingCache() = default;
+TrackingCache::~TrackingCache() = default;
+
+namespace {
+
 // One run of the filter over a window.
 class Pass {
  public:
-  Pass(const Window& window, const TrackingStart& start, std::vector<Aside>& aside);
+  Pass(const Window& window, const TrackingStart& start, std::vector<Aside> aside);
 
-  // Returns false if it has stopped because a further member must be set aside.
-  bool run();
+  // Returns false if it has stopped because a further member must be set aside. It resumes from `cache`
+  // and updates it, unless that is null.
+  bool run(std::vector<TrackingCache::Entry>* cache);
   TrackingResult finish(double now);
-
-  std::vector<std::vector<char>> is_left_out;  // for each source and measurement
+  const State& state() const { return state_; }
 
  private:
-  struct Sums {
-    double innovations = 0.0, count = 0.0, of_calibration = 0.0;
-    double bearing_variance[2] = {};  // the largest so far of each member's bearing to the other
-    int gated = 0;
-  };
-
+  std::vector<Batch> batches() const;
+  // Returns every number of the window that `step` reads for a keyframe.
+  std::vector<double> inputs(std::int64_t keyframe, const Batch& batch) const;
+  bool step(std::int64_t keyframe, const Batch& batch);
   void move_to(std::int64_t keyframe);
   void take_measurement(std::size_t source, std::size_t row);
   void take_relative_pose(std::size_t row);
@@ -68,21 +101,30 @@ class Pass {
   std::int64_t odometry_parameter(int member, int k) const {
     return start_.odometry[member * OdometryCalibration::kSize + k];
   }
+  // Returns the index in the window of the pose from which a member starts, and that of its current pose.
+  std::int64_t first(int member) const {
+    return window_.spans[member].offset + static_cast<std::int64_t>(component_.members[member].poses.size()) -
+           1;
+  }
+  std::int64_t current(int member) const {
+    return first(member) + static_cast<std::int64_t>(state_.paths[member].size()) - 1;
+  }
+  // Returns the index of the member's pose that is current at a keyframe.
+  std::int64_t due(int member, std::int64_t keyframe) const {
+    const Window::Span& span = window_.spans[member];
+    return std::clamp(span.offset + keyframe - span.first, first(member), span.newest());
+  }
   bool is_current(std::int64_t pose) const {
-    return window_.member_of(pose) < 0 || current_[window_.member_of(pose)] == pose;
+    return window_.member_of(pose) < 0 || current(window_.member_of(pose)) == pose;
   }
 
   const Window& window_;
   const Component& component_;
   const TrackingStart& start_;
-  std::vector<Aside>& aside_;
   const int n_;
-  TeamFilter filter_;
-  std::vector<std::int64_t> current_;  // index of each member's current pose
-  std::vector<double> traveled_;
-  std::map<LinkKey, Sums> sums_;
+  const std::int64_t first_keyframe_;
+  State state_;
   RowVector direct_;
-  TrackingResult result_;
 };
 
 std::vector<Pose> last_poses(const Component& component) {
@@ -91,52 +133,114 @@ std::vector<Pose> last_poses(const Component& component) {
   return poses;
 }
 
-Pass::Pass(const Window& window, const TrackingStart& start, std::vector<Aside>& aside)
+Pass::Pass(const Window& window, const TrackingStart& start, std::vector<Aside> aside)
     : window_(window),
       component_(*window.component),
       start_(start),
-      aside_(aside),
       n_(static_cast<int>(window.spans.size())),
-      filter_(last_poses(component_), start.covariance, start.sensitivity),
-      traveled_(n_) {
-  for (int k = 0; k < n_; ++k)
-    current_.push_back(window.spans[k].offset +
-                       static_cast<std::int64_t>(component_.members[k].poses.size()) - 1);
-  for (const Vector3& pose : window.initial) result_.poses.emplace_back(pose.data());
-  for (const Measurements& each : window.measurements) is_left_out.emplace_back(each.stamp.size());
-  result_.links = start.links;
+      first_keyframe_(keyframe_before(start.stamp)),
+      state_{TeamFilter(last_poses(component_), start.covariance, start.sensitivity),
+             std::move(aside),
+             start.links,
+             {},
+             std::vector<double>(n_),
+             std::vector<std::vector<char>>(window.measurements.size())} {
+  for (int k = 0; k < n_; ++k) state_.paths.push_back({state_.filter.pose(k)});
 }
 
-bool Pass::run() {
-  std::int64_t last = keyframe_before(start_.stamp);
+std::vector<Batch> Pass::batches() const {
+  std::int64_t last = first_keyframe_;
   for (const Window::Span& span : window_.spans) last = std::max(last, span.first + span.count - 1);
-  std::vector<std::size_t> next(window_.measurements.size());
-  std::size_t next_pose = 0;
-  const RelativePoses& poses = window_.relative_poses;
-  for (std::int64_t keyframe = keyframe_before(start_.stamp); keyframe <= last; ++keyframe) {
-    move_to(keyframe);
-    const double end = static_cast<double>(keyframe + 1) / kKeyframesPerSecond;
-    for (; next_pose < poses.link.size() && component_.links[poses.link[next_pose]].stamp_b < end;
-         ++next_pose)
-      take_relative_pose(next_pose);
-    for (std::size_t source = 0; source < next.size(); ++source) {
-      const std::vector<double>& stamps = window_.measurements[source].stamp;
-      for (std::size_t& row = next[source]; row < stamps.size() && stamps[row] < end; ++row)
-        if (stamps[row] > start_.stamp) take_measurement(source, row);
+  std::vector<Batch> out(last - first_keyframe_ + 1);
+  const auto split = [&](std::size_t count, const auto& stamp) {
+    std::size_t row = 0;
+    while (row < count && stamp(row) <= start_.stamp) ++row;
+    for (std::size_t k = 0; k < out.size(); ++k) {
+      const double end =
+          static_cast<double>(first_keyframe_ + static_cast<std::int64_t>(k) + 1) / kKeyframesPerSecond;
+      const std::size_t begin = row;
+      while (row < count && stamp(row) < end) ++row;
+      out[k].emplace_back(begin, row);
     }
-    for (int k = 0; k < n_; ++k) result_.poses[current_[k]] = filter_.pose(k);
-    if (!update_suspects(end)) return false;
+  };
+  for (const Measurements& r : window_.measurements)
+    split(r.stamp.size(), [&](std::size_t k) { return r.stamp[k]; });
+  const RelativePoses& poses = window_.relative_poses;
+  split(poses.link.size(), [&](std::size_t k) { return component_.links[poses.link[k]].stamp_b; });
+  return out;
+}
+
+std::vector<double> Pass::inputs(std::int64_t keyframe, const Batch& batch) const {
+  std::vector<double> out;
+  const auto add = [&](auto... numbers) { (out.push_back(static_cast<double>(numbers)), ...); };
+  const auto add_all = [&](const auto&... arrays) {
+    (out.insert(out.end(), arrays.data(), arrays.data() + arrays.size()), ...);
+  };
+  const auto add_pose = [&](std::int64_t pose) {
+    const int member = window_.member_of(pose);
+    add(member, member < 0 ? 0 : pose - first(member));
+  };
+  for (int k = 0; k < n_; ++k) {
+    const std::int64_t begin = keyframe == first_keyframe_ ? first(k) : due(k, keyframe - 1);
+    add(due(k, keyframe) - begin);
+    for (std::int64_t pose = begin; pose < due(k, keyframe); ++pose) {
+      add_all(window_.delta[pose - k], window_.information[pose - k]);
+      if (start_.root.cols() > 0)
+        add_all(
+            motion_derivatives(component_.members[k], window_.base + window_.slots[pose], Vector3::Zero()));
+    }
+  }
+  for (std::size_t source = 0; source < window_.measurements.size(); ++source) {
+    const Measurements& r = window_.measurements[source];
+    add(batch[source].second - batch[source].first);
+    for (std::size_t k = batch[source].first; k < batch[source].second; ++k) {
+      add(r.stamp[k], r.key[k][1], r.value[k], r.sigma[k], r.height[k], r.antennas[k], r.nlos[k],
+          r.is_burst[k]);
+      for (const Ends* end : {&r.a, &r.b})
+        add_pose(end->pose[k]), add_all(end->at[k], end->body[k], end->twist[k]);
+    }
+  }
+  const RelativePoses& poses = window_.relative_poses;
+  for (std::size_t k = batch.back().first; k < batch.back().second; ++k) {
+    const PoseLink& link = component_.links[poses.link[k]];
+    add(link.stamp_b, link.is_measured), add_pose(poses.i[k]), add_pose(poses.j[k]);
+    add_all(poses.at_i[k], poses.at_j[k], link.delta, link.information);
+  }
+  return out;
+}
+
+bool Pass::run(std::vector<TrackingCache::Entry>* cache) {
+  const std::vector<Batch> all = batches();
+  const auto keyframe = [&](std::size_t k) { return first_keyframe_ + static_cast<std::int64_t>(k); };
+  std::size_t k = 0;
+  if (cache != nullptr) {
+    while (k < std::min(all.size(), cache->size()) && (*cache)[k].inputs == inputs(keyframe(k), all[k])) ++k;
+    if (k > 0) state_ = (*cache)[k - 1].after;
+    if (all.size() < cache->size()) cache = nullptr;  // A look back must not evict the newer states.
+  }
+  if (cache != nullptr) cache->erase(cache->begin() + static_cast<std::ptrdiff_t>(k), cache->end());
+  for (; k < all.size(); ++k) {
+    if (!step(keyframe(k), all[k])) return false;
+    if (cache != nullptr && k < kMaxCached) cache->push_back({inputs(keyframe(k), all[k]), state_});
   }
   return true;
+}
+
+bool Pass::step(std::int64_t keyframe, const Batch& batch) {
+  move_to(keyframe);
+  for (std::size_t row = batch.back().first; row < batch.back().second; ++row) take_relative_pose(row);
+  for (std::size_t source = 0; source < window_.measurements.size(); ++source)
+    for (std::size_t row = batch[source].first; row < batch[source].second; ++row)
+      take_measurement(source, row);
+  for (int k = 0; k < n_; ++k) state_.paths[k].back() = state_.filter.pose(k);
+  return update_suspects(static_cast<double>(keyframe + 1) / kKeyframesPerSecond);
 }
 
 void Pass::move_to(std::int64_t keyframe) {
   RowMatrix sensitivity;
   for (int k = 0; k < n_; ++k) {
-    const Window::Span& span = window_.spans[k];
     const Member& member = component_.members[k];
-    for (std::int64_t& pose = current_[k];
-         pose < span.newest() && window_.base + window_.slots[pose] < keyframe; ++pose) {
+    for (std::int64_t pose = current(k); pose < due(k, keyframe); ++pose) {
       if (!member.is_beacon) {
         sensitivity.setZero(3, start_.root.cols());
         if (sensitivity.size() > 0) {
@@ -147,10 +251,10 @@ void Pass::move_to(std::int64_t keyframe) {
               add_root(odometry_parameter(k, parameter), -by(axis, parameter), sensitivity.row(axis).data());
         }
         const Vector3& delta = window_.delta[pose - k];
-        filter_.move(k, Pose(delta.data()), window_.information[pose - k].inverse(), sensitivity);
-        traveled_[k] += delta.head<2>().norm();
+        state_.filter.move(k, Pose(delta.data()), window_.information[pose - k].inverse(), sensitivity);
+        state_.traveled[k] += delta.head<2>().norm();
       }
-      result_.poses[pose + 1] = filter_.pose(k);
+      state_.paths[k].push_back(state_.filter.pose(k));
     }
   }
 }
@@ -159,14 +263,14 @@ void Pass::take_measurement(std::size_t number, std::size_t k) {
   const Source& source = component_.sources[number];
   const SourceParameters& parameters = start_.sources[number];
   const Measurements& r = window_.measurements[number];
-  is_left_out[number][k] = r.is_burst[k];
+  state_.is_left_out[number].push_back(r.is_burst[k]);
   if (!is_current(r.a.pose[k]) || !is_current(r.b.pose[k])) return;
   const int a = window_.member_of(r.a.pose[k]), b = window_.member_of(r.b.pose[k]);
   const double value = source.unit * r.value[k], sigma = source.unit * r.sigma[k];
   const Vector2 at_a = r.a.at[k].head<2>(), at_b = r.b.at[k].head<2>();
   Row row;
   const auto evaluate = [&](const auto& factor) {
-    return factor(filter_.pose(a), filter_.pose(b), &row, nullptr)[0];
+    return factor(state_.filter.pose(a), state_.filter.pose(b), &row, nullptr)[0];
   };
   double residual, by_offset = 1.0 / r.sigma[k], by_gain = 0.0;
   if (source.type == FactorType::kRange) {
@@ -198,21 +302,22 @@ void Pass::take_measurement(std::size_t number, std::size_t k) {
   const Innovation innovation{
       r.stamp[k], -residual, 0.0, 0.0, parameters.nlos_share, radio_log_odds(r.nlos[k]), r.is_burst[k] != 0};
   if (!take({link, a, b, residual, row, source.kernel, innovation, parameters.inflation})) return;
-  is_left_out[number][k] = 1;
-  result_.rejected.push_back({r.key[k], a, b});
+  state_.is_left_out[number].back() = 1;
+  state_.rejected.push_back({r.key[k], a, b});
 }
 
 void Pass::take_relative_pose(std::size_t k) {
   const RelativePoses& poses = window_.relative_poses;
   const PoseLink& link = component_.links[poses.link[k]];
-  if (link.stamp_b <= start_.stamp || !is_current(poses.i[k]) || !is_current(poses.j[k])) return;
+  if (!is_current(poses.i[k]) || !is_current(poses.j[k])) return;
   const RelativePose factor(Pose(poses.at_i[k].data()), Pose(poses.at_j[k].data()), Pose(link.delta.data()),
                             link.information.llt().matrixU());
   direct_.setZero(start_.root.cols());
   bool is_rejected = false;
   for (int axis = 0; axis < 3; ++axis) {
     Row rows[3];
-    const double residual = factor(filter_.pose(link.a), filter_.pose(link.b), rows, nullptr)[axis];
+    const double residual =
+        factor(state_.filter.pose(link.a), state_.filter.pose(link.b), rows, nullptr)[axis];
     if (link.is_measured && link.a >= 0) {
       const LinkKey key{static_cast<std::int64_t>(component_.sources.size()), link.a, link.b, axis};
       is_rejected |= take({key,
@@ -224,34 +329,34 @@ void Pass::take_relative_pose(std::size_t k) {
                            {link.stamp_b, -residual, 0.0, 0.0, 0.0, 0.0, false}});
     } else {
       // Nothing tests a pose in the world frame, and one that is far from the estimate needs the graph.
-      const double variance = filter_.predict(link.a, link.b, rows[axis], direct_).of_poses;
-      result_.is_linear &= square(residual) < square(kGateSigmas) * (variance + 1.0);
-      filter_.correct(residual, 1.0);
+      const double variance = state_.filter.predict(link.a, link.b, rows[axis], direct_).of_poses;
+      state_.is_linear &= square(residual) < square(kGateSigmas) * (variance + 1.0);
+      state_.filter.correct(residual, 1.0);
     }
   }
-  if (is_rejected) result_.rejected.push_back({{link.stamp_b, link.delta.x()}, link.a, link.b});
+  if (is_rejected) state_.rejected.push_back({{link.stamp_b, link.delta.x()}, link.a, link.b});
 }
 
 // Returns the error [m] of a distance that the linearization ignores. An uncertain direction between two
 // members puts them on a circle, and so does an uncertain heading once its member has moved.
 double Pass::second_order_sigma(int a, int b, Sums& sums) const {
   const double distance =
-      std::max((filter_.pose(a).position() - filter_.pose(b).position()).norm(), kNearest);
-  const Vector2 across = filter_.transverse_variances(a, b);
+      std::max((state_.filter.pose(a).position() - state_.filter.pose(b).position()).norm(), kNearest);
+  const Vector2 across = state_.filter.transverse_variances(a, b);
   double variance = 0.5 * square(std::min(across.minCoeff() / distance, distance));
   for (int end = 0; end < 2; ++end) {
     double& largest = sums.bearing_variance[end];
     largest = std::max(largest, std::min(across[end] / square(distance), 2.0));
-    variance += square(traveled_[end == 0 ? a : b] * largest / 2.0);
+    variance += square(state_.traveled[end == 0 ? a : b] * largest / 2.0);
   }
   return std::sqrt(variance);
 }
 
 bool Pass::take(Observation o) {
-  LinkTest& test = result_.links[o.link];
-  Sums& sums = sums_[o.link];
+  LinkTest& test = state_.links[o.link];
+  Sums& sums = state_.sums[o.link];
   Innovation& v = o.innovation;
-  const TeamFilter::Prediction prediction = filter_.predict(o.a, o.b, o.row, direct_);
+  const TeamFilter::Prediction prediction = state_.filter.predict(o.a, o.b, o.row, direct_);
   v.per_metre = std::sqrt(square(o.row.j[0]) + square(o.row.j[1]));
   const double second_order = square(
       v.per_metre * second_order_sigma(static_cast<int>(o.link[1]), static_cast<int>(o.link[2]), sums));
@@ -259,7 +364,8 @@ bool Pass::take(Observation o) {
   const double size = square(o.residual) / (1.0 + v.predicted);
   v.excess *= o.inflation, v.per_metre *= o.inflation, v.predicted *= square(o.inflation);
   test.observe(v);
-  if (test.is_blocked() || aside_[o.a].holds_at(v.stamp) || aside_[o.b].holds_at(v.stamp)) return true;
+  if (test.is_blocked() || state_.aside[o.a].holds_at(v.stamp) || state_.aside[o.b].holds_at(v.stamp))
+    return true;
   if (v.is_burst) return false;
 
   const double per_sigma = 1.0 / std::sqrt(1.0 + prediction.of_poses + second_order);
@@ -269,11 +375,11 @@ bool Pass::take(Observation o) {
       sums.count += size > square(kGateSigmas) ? square(kGateSigmas) : 1.0;
   sums.of_calibration += std::sqrt(prediction.of_calibration) * per_sigma;
   sums.gated = size > square(kGateSigmas) ? sums.gated + 1 : 0;
-  result_.is_linear &= second_order < 1.0 && sums.gated < kMaxGated;
+  state_.is_linear &= second_order < 1.0 && sums.gated < kMaxGated;
   if (sums.gated > 0) return false;
 
   const double noise = 1.0 / KernelSum(o.kernel).add(o.residual, size).weight + second_order;
-  filter_.correct(o.residual, noise);
+  state_.filter.correct(o.residual, noise);
   const double gain = prediction.of_poses / (prediction.of_poses + noise);
   const double remaining =
       (1.0 - gain) * prediction.of_poses + square(1.0 - gain) * prediction.of_calibration + second_order;
@@ -283,22 +389,29 @@ bool Pass::take(Observation o) {
 
 bool Pass::update_suspects(double now) {
   std::vector<char> is_aside(n_);
-  for (int k = 0; k < n_; ++k) is_aside[k] = aside_[k].holds_at(now);
-  const std::vector<Blame> blames = blame_members(result_.links, is_aside, now);
+  for (int k = 0; k < n_; ++k) is_aside[k] = state_.aside[k].holds_at(now);
+  const std::vector<Blame> blames = blame_members(state_.links, is_aside, now);
   for (int k = 0; k < n_; ++k)
-    if (is_aside[k] && now > aside_[k].detected && blames[k].fits) aside_[k].until = now;
+    if (is_aside[k] && now > state_.aside[k].detected && blames[k].fits) state_.aside[k].until = now;
   bool is_unchanged = true;
   for (const int k : select_suspects(blames, is_aside)) {
-    if (now <= aside_[k].detected && aside_[k].since < kNever) continue;  // An earlier pass has decided this.
-    aside_[k] = {std::min(aside_[k].since, blames[k].onset), now, kNever};
+    if (now <= state_.aside[k].detected && state_.aside[k].since < kNever)
+      continue;  // An earlier pass has decided this.
+    state_.aside[k] = {std::min(state_.aside[k].since, blames[k].onset), now, kNever};
     is_unchanged = false;
   }
   return is_unchanged;
 }
 
 TrackingResult Pass::finish(double now) {
-  result_.covariance = filter_.covariance();
-  RowMatrix sensitivity = filter_.sensitivity();
+  TrackingResult result;
+  for (const Vector3& pose : window_.initial) result.poses.emplace_back(pose.data());
+  for (int k = 0; k < n_; ++k)
+    std::copy(state_.paths[k].begin(), state_.paths[k].end(), &result.poses[first(k)]);
+  result.links = std::move(state_.links), result.rejected = std::move(state_.rejected);
+  result.is_linear = state_.is_linear;
+  result.covariance = state_.filter.covariance();
+  RowMatrix sensitivity = state_.filter.sensitivity();
   for (int k = 0; k < n_; ++k) {
     // A longer lag moves the pose backward along its twist.
     const Segment& segment = *component_.members[k].segment;
@@ -306,31 +419,44 @@ TrackingResult Pass::finish(double now) {
     for (int axis = 0; axis < 3; ++axis)
       add_root(odometry_parameter(k, OdometryCalibration::kLag), -twist[axis],
                sensitivity.row(3 * k + axis).data());
-    result_.aside_since.push_back(aside_[k].until < kNever ? kNever : aside_[k].since);
+    result.aside_since.push_back(state_.aside[k].until < kNever ? kNever : state_.aside[k].since);
   }
-  result_.considered = sensitivity * sensitivity.transpose();
-  for (const auto& [link, sums] : sums_) {
+  RightHandSides rows(3 * n_, static_cast<int>(sensitivity.cols()));
+  rows.matrix() = sensitivity;
+  result.considered = square(rows, static_cast<int>(sensitivity.cols()));
+  for (const auto& [link, sums] : state_.sums) {
     if (sums.count == 0.0) continue;
-    result_.misfit +=
+    result.misfit +=
         std::min(square(sums.innovations) / (sums.count + square(sums.of_calibration)), kMaxLinkMisfit);
-    result_.freedom += 1.0;
+    result.freedom += 1.0;
   }
-  return std::move(result_);
+  return result;
 }
 
 }  // namespace
 
-TrackingResult track(Window& window, const TrackingStart& start, double now) {
+TrackingResult track(Window& window, const TrackingStart& start, double now, TrackingCache& cache) {
   std::vector<Aside> aside;
   for (const double since : start.aside_since)
     aside.push_back({since, since < kNever ? start.stamp : kNever});
-  while (true) {  // Every repetition moves the detection of some member to a later keyframe, so this ends.
+  // Every repetition moves the detection of some member to a later keyframe, so this ends.
+  for (auto* entries = &cache.entries;; entries = nullptr) {
     for (Aside& each : aside) each.until = kNever;
     Pass pass(window, start, aside);
-    if (!pass.run()) continue;
+    if (!pass.run(entries)) {
+      aside = pass.state().aside;
+      continue;
+    }
     TrackingResult result = pass.finish(now);
-    for (std::size_t source = 0; source < window.measurements.size(); ++source)
-      window.discard(source, pass.is_left_out[source]);
+    for (std::size_t source = 0; source < window.measurements.size(); ++source) {
+      const std::vector<double>& stamps = window.measurements[source].stamp;
+      const std::vector<char>& judged = pass.state().is_left_out[source];
+      std::vector<char> is_left_out(std::upper_bound(stamps.begin(), stamps.end(), start.stamp) -
+                                    stamps.begin());
+      is_left_out.insert(is_left_out.end(), judged.begin(), judged.end());
+      is_left_out.resize(stamps.size());
+      window.discard(source, is_left_out);
+    }
     return result;
   }
 }

@@ -59,11 +59,21 @@ struct TrackingResult {
   bool is_linear = true;  // whether one linearization per measurement was accurate enough
 };
 
+// The filter's state after each keyframe, with the inputs that led to it. A run resumes from the last state
+// whose inputs are unchanged, so the cache never affects a result. It serves one start and one calibration.
+struct TrackingCache {
+  TrackingCache();
+  TrackingCache(const TrackingCache&) = delete;
+  ~TrackingCache();
+  struct Entry;
+  std::vector<Entry> entries;
+};
+
 // Runs the filter over the measurements of a window after the start, and discards the rejected ones from it.
 //
 // A member whose links suggest a fault is set aside from the fault's onset on, and the filter runs again. Its
 // measurements are then only tested, until they fit again. Members that cannot be told apart are all set
 // aside.
-TrackingResult track(Window& window, const TrackingStart& start, double now);
+TrackingResult track(Window& window, const TrackingStart& start, double now, TrackingCache& cache);
 
 }  // namespace dgorl

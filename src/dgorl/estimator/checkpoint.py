@@ -17,7 +17,7 @@ from dgorl.estimator.graph.component import Component
 from dgorl.estimator.health.state import Health
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration, Sensors, Source
-from dgorl.estimator.tracking_filter import FilterMemory
+from dgorl.estimator.tracking_filter import FilterCache, FilterMemory
 
 
 @dataclass(frozen=True)
@@ -51,6 +51,7 @@ class Checkpoint:
     odometry: Mapping[str, OdometryFit] = field(default_factory=dict)
     """The noise model that fits the odometry of each robot."""
     memory: FilterMemory = field(default_factory=FilterMemory)
+    filters: FilterCache = field(default_factory=FilterCache, init=False, repr=False, compare=False)
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
 
     @property

@@ -33,6 +33,8 @@ class CheckpointCache:
 
         In a large team, a result is kept if the new measurements concern only robots that it does not estimate.
         """
+        for checkpoint in self._checkpoints.values():
+            checkpoint.filters.invalidate(since)
         if (
             self._ego is not None
             and self._store.exceeds_neighborhood
@@ -72,6 +74,9 @@ class CheckpointCache:
                     advance(checkpoint, self._store, self._ego) if quiet is None else replace(checkpoint, stamp=quiet)
                 )
             self._checkpoints[checkpoint.stamp] = checkpoint
+            for stamp, older in self._checkpoints.items():
+                if stamp < checkpoint.stamp - CHECKPOINT_INTERVAL:
+                    older.filters.clear()
         return checkpoint
 
     def _quiet_until(self, checkpoint: Checkpoint, g: float) -> float | None:

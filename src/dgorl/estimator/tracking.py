@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from math import inf, nextafter
@@ -27,6 +27,7 @@ from dgorl.estimator.sensors.models import Calibration, Source
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking_filter import (
+    Filtered,
     FilterMemory,
     TrackingFilter,
     combine_memories,
@@ -50,39 +51,64 @@ class Tracked(NamedTuple):
     store: MeasurementStore
 
 
-def start_filters(checkpoint: Checkpoint, store: MeasurementStore) -> Iterator[TrackingFilter]:
-    """Yield the tracking filter of each component of a checkpoint, unless it has an undetermined pose."""
-    suspects = checkpoint.health.in_state(HealthState.SUSPECTED)
-    for component in checkpoint.components:
-        with suppress(Undetermined):
-            yield TrackingFilter(store, component, checkpoint.stamp, checkpoint.memory, suspects)
+def start_filters(checkpoint: Checkpoint, store: MeasurementStore) -> list[TrackingFilter]:
+    """Return the tracking filter of each component of a checkpoint, unless it has an undetermined pose."""
+    cache = checkpoint.filters
+    if cache.started is None:
+        suspects = checkpoint.health.in_state(HealthState.SUSPECTED)
+        cache.started = _start(store, checkpoint.components, checkpoint.stamp, checkpoint.memory, suspects)
+    return cache.started
 
 
-def start_late_filters(
+def run_filters(checkpoint: Checkpoint, store: MeasurementStore, links: Sequence[Link], now: float) -> list[Filtered]:
+    """Filter the measurements from a checkpoint to ``now`` seconds. ``links`` holds the relative poses of that time."""
+    filters = *start_filters(checkpoint, store), *_start_late_filters(checkpoint, store, links, now)
+    return [each.run(store, links, now) for each in filters]
+
+
+def _start_late_filters(
     checkpoint: Checkpoint, store: MeasurementStore, links: Iterable[Link], now: float
-) -> Iterator[TrackingFilter]:
-    """Yield a tracking filter for each component that the known poses in ``links`` have formed since a checkpoint."""
-    merged = {key for component in checkpoint.components for key in component.segments}
-    stamps = [link.stamp_robot for link in links if link.pose.prior and link.robot not in merged]
-    if not stamps:
-        return
+) -> Sequence[TrackingFilter]:
+    """Return a tracking filter for each component that the known poses in ``links`` have formed since a checkpoint."""
+    merged, cache = {key for component in checkpoint.components for key in component.segments}, checkpoint.filters
+    known = [link for link in links if link.pose.prior and link.robot not in merged]
+    if not known:
+        return ()
     if not store.sensors.calibration.parameters:  # What the log declares says how large the sensor errors may be.
         unknown = Calibration(drift_share=find_provenance(store, now)[0].variance_share)
         store = store.with_calibration(replace(store.sensors, calibration=unknown))
-    # Odometry covers a time only once it has begun before it.
-    stamp, low = nextafter(max(stamps), inf), window_start(checkpoint.stamp, store.configuration.window)
-    for component in grow(store, checkpoint.components, low, stamp, checkpoint.health.valid_from):
-        if len(component.sequences) > 1 and merged.isdisjoint(component.segments):
-            with suppress(Undetermined):
-                yield TrackingFilter(store, component, stamp, checkpoint.memory, {})
+    if (inputs := (known, store.sensors.calibration.drift_share)) != cache.late_inputs:
+        # Odometry covers a time only once it has begun before it.
+        stamp = nextafter(max(link.stamp_robot for link in known), inf)
+        low = window_start(checkpoint.stamp, store.configuration.window)
+        grown = grow(store, checkpoint.components, low, stamp, checkpoint.health.valid_from)
+        new = [each for each in grown if len(each.sequences) > 1 and merged.isdisjoint(each.segments)]
+        cache.late, cache.late_inputs, cache.late_stamp = (
+            _start(store, new, stamp, checkpoint.memory, {}),
+            inputs,
+            stamp,
+        )
+    return cache.late
+
+
+def _start(
+    store: MeasurementStore,
+    components: Iterable[Component],
+    stamp: float,
+    memory: FilterMemory,
+    aside: Mapping[SegmentKey, float],
+) -> list[TrackingFilter]:
+    filters = []
+    for component in components:
+        with suppress(Undetermined):
+            filters.append(TrackingFilter(store, component, stamp, memory, aside))
+    return filters
 
 
 def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
     """Test the measurements since the checkpoint ``previous``, and optimize each component with those that pass."""
     now, segments = previous.stamp + CHECKPOINT_INTERVAL, {segment.key: segment for segment in store.segments}
-    links = find_links(store, segments, previous.stamp, now)
-    filters = *start_filters(previous, store), *start_late_filters(previous, store, links, now)
-    filtered = [each.run(store, links, now) for each in filters]
+    filtered = run_filters(previous, store, find_links(store, segments, previous.stamp, now), now)
     health = previous.health.after_filter({key: at for f in filtered for key, at in f.aside.items()}, segments, now)
     # A robot is relocalized from its newer data alone, which must then be judged afresh.
     removed = health.valid_from.keys() & previous.health.in_state(HealthState.SUSPECTED).keys()

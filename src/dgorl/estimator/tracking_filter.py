@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import lru_cache, partial
+from itertools import compress
 from math import floor, inf, nextafter, sqrt
+from typing import NamedTuple
 
 import numpy as np
 
@@ -69,6 +71,12 @@ class Filtered:
         excess = misfit / (freedom + HEALTH.widening_sigmas * sqrt(2 * freedom) + HEALTH.widening_sigmas**2)
         return min(excess**2, misfit / freedom) if excess > 1.0 else 1.0
 
+    @property
+    def is_calm(self) -> bool:
+        """Whether the innovations fit and the heading of every robot is known."""
+        headings = compress(self.state.covariance.diagonal()[2::3].tolist(), (not k.beacon for k in self.state.members))
+        return self.widening == 1.0 and max(headings, default=0.0) < GRAPH.unknown_heading_sigma_rad**2
+
 
 def find_blocked_in_hindsight(store: MeasurementStore, memory: FilterMemory, low: float, since: float) -> Array:
     """Return the rows of ``LeftOut`` from ``low`` seconds on for the stretches that a drop after ``since`` has ended.
@@ -124,18 +132,23 @@ class TrackingFilter:
         self._misfit = max(memory.misfits.get(key, (0.0, 0.0)) for key in keys)
         self._loaded: tuple[list[_core.Segment], _core.Component] | None = None
 
-        errors = _CalibrationErrors(store, component)
-        since = [aside.get(key, inf) for key in keys]
-        odometry = errors.rows([[Parameter(name, (key.robot,)) for name in ODOMETRY_PARAMETERS] for key in keys])
+        evidence = component.evidence
+        is_calibrated = bool(store.configuration.calibration) and len(keys) <= GRAPH.max_joint_segments
+        rows = _find_parameter_rows(keys, evidence.parameters if evidence else (), is_calibrated)
+        # The calibration's uncertainty is the effect of independent errors with unit variance.
+        covariance = expected_covariance(rows.parameters, store.sensors.calibration, store.configuration)
+        root = np.zeros((len(covariance) + 1, len(covariance)))
+        root[:-1] = _square_root(covariance)
+        moved = np.concatenate([component.moved[key][1] if evidence else np.zeros((3, 0)) for key in keys])
+        since, tests = [aside.get(key, inf) for key in keys], self._own_links(memory.links)
         self._core = _core.TrackingFilter(
-            stamp, component.covariance, errors.of_poses, errors.root, odometry, self._own_links(memory.links), since
+            stamp, component.covariance, moved @ root[: moved.shape[1]], root, rows.odometry, tests, since
         )
         for kind in KINDS:
             may_be_blocked = kind.link_model(store.configuration) is LinkModel.BURSTS
-            shared = errors.rows([[Parameter(name, ()) for name in SHARED.get(kind.name, ("", "", ""))]])[0].tolist()
             self._core.add_source(
-                errors.rows(_offsets(kind.name, keys)),
-                shared,
+                rows.offsets[kind.name],
+                rows.shared[kind.name],
                 may_be_blocked * component.nlos_share,
                 store.sensors.inflation.get(kind.name, 1.0),
             )
@@ -171,35 +184,69 @@ class TrackingFilter:
         return np.asarray(own)
 
 
-class _CalibrationErrors:
-    """The uncertain calibration of a component, as the effect of q independent errors with unit variance.
+@dataclass
+class FilterCache:
+    """The filters that have started from one checkpoint. Its updates and the next checkpoint share them.
 
-    ``root`` (p + 1, q) is their effect on its p parameters, and its last row is zero. ``of_poses`` (3n, q) is their
-    effect on its newest poses.
+    ``late`` holds those of the components that known poses have formed since the checkpoint. They depend on
+    ``late_inputs`` and on the measurements up to ``late_stamp`` seconds.
     """
 
-    def __init__(self, store: MeasurementStore, component: Component) -> None:
-        keys, evidence = component.segments, component.evidence
-        parameters = list(evidence.parameters if evidence else ())
-        known = len(parameters)
-        # The next measurements may involve parameters that none has involved so far.
-        if store.configuration.calibration and len(keys) <= GRAPH.max_joint_segments:
-            parameters += [
-                Parameter(name, (key.robot,)) for key in keys if not key.beacon for name in ODOMETRY_PARAMETERS
-            ]
-            names = {parameter.name for parameter in parameters}
-            for kind in [kind for kind, offset in OFFSETS.items() if offset.name in names] or OFFSETS:
-                parameters += [Parameter(name, ()) for name in SHARED.get(kind, ()) if name]
-                parameters += [each for a, row in enumerate(_offsets(kind, keys)) for each in row[:a] + row[a + 1 :]]
-        self._index = {parameter: k for k, parameter in enumerate(dict.fromkeys(parameters))}
-        covariance = expected_covariance(tuple(self._index), store.sensors.calibration, store.configuration)
-        self.root = np.pad(_square_root(covariance), ((0, 1), (0, 0)))
-        moved = [component.moved[key][1] if known else np.zeros((3, 0)) for key in keys]
-        self.of_poses = np.concatenate(moved) @ self.root[:known]
+    started: list[TrackingFilter] | None = None
+    late: Sequence[TrackingFilter] = ()
+    late_inputs: object = None
+    late_stamp: float = -inf
 
-    def rows(self, parameters: Sequence[Sequence[Parameter]]) -> Indices:
-        """Return the row of ``root`` for each entry in a table of parameters."""
-        return np.array([[self._index.get(each, len(self._index)) for each in row] for row in parameters])
+    def invalidate(self, since: float = -inf) -> None:
+        """Drop the late filters if they have started from data that changed at or after ``since`` seconds."""
+        if since <= self.late_stamp:
+            self.late, self.late_inputs = (), None
+
+    def clear(self) -> None:
+        """Drop all filters, which frees their memory."""
+        self.started = None
+        self.invalidate()
+
+
+class _ParameterRows(NamedTuple):
+    """The p calibration parameters of a component of n members, and the index of each by its role.
+
+    The index p means that there is no such parameter. ``odometry`` has the shape (n, 13). For each kind of measurement,
+    ``offsets`` has the shape (n, n), and ``shared`` follows ``SHARED``.
+    """
+
+    parameters: tuple[Parameter, ...]
+    odometry: Indices
+    offsets: Mapping[str, Indices]
+    shared: Mapping[str, list[int]]
+
+
+@lru_cache(maxsize=4)
+def _find_parameter_rows(
+    keys: tuple[SegmentKey, ...], known: tuple[Parameter, ...], is_calibrated: bool
+) -> _ParameterRows:
+    """List the parameters that earlier measurements have involved (``known``), and then those that the next ones may."""
+    odometry = [[Parameter(name, (key.robot,)) for name in ODOMETRY_PARAMETERS] for key in keys]
+    offsets = {kind.name: _offsets(kind.name, keys) for kind in KINDS}
+    shared = {kind: [Parameter(name, ()) for name in SHARED.get(kind, ("", "", ""))] for kind in offsets}
+    parameters = list(known)
+    if is_calibrated:
+        parameters += [each for key, own in zip(keys, odometry, strict=True) if not key.beacon for each in own]
+        names = {parameter.name for parameter in parameters}
+        for kind in [kind for kind, offset in OFFSETS.items() if offset.name in names] or OFFSETS:
+            parameters += [each for each in shared[kind] if each.name]
+            parameters += [each for a, row in enumerate(offsets[kind]) for each in row[:a] + row[a + 1 :]]
+    index = {parameter: k for k, parameter in enumerate(dict.fromkeys(parameters))}
+
+    def find(row: Sequence[Parameter]) -> list[int]:
+        return [index.get(each, len(index)) for each in row]
+
+    return _ParameterRows(
+        tuple(index),
+        np.array([find(row) for row in odometry]),
+        {kind: np.array([find(row) for row in table]) for kind, table in offsets.items()},
+        {kind: find(row) for kind, row in shared.items()},
+    )
 
 
 def _square_root(covariance: Array) -> Array:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
+from functools import cache
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -137,13 +138,19 @@ def _factors(store: MeasurementStore, robot: str, has_gyro: bool) -> Array:
 
     A noise that the user has supplied is only ever raised.
     """
+    factors = _model_variances(has_gyro) / _typical_variances(motion_settings(store.given, robot), has_gyro)
+    is_supplied = any(name.startswith("motion.") and "_per_" in name for name in supplied_names(store.given))
+    return np.maximum(factors, 1.0) if is_supplied else factors
+
+
+@cache
+def _model_variances(has_gyro: bool) -> Array:
+    """Return the variances (K, 3) of a typical drive under each model."""
     found = []
     for model in MODELS:
         rates: dict[str, Any] = dict(ODOMETRY_MODELS[model.type].motion)
         found.append(model.widened**2 * _typical_variances(replace(Motion(), **rates), has_gyro))
-    factors = np.array(found) / _typical_variances(motion_settings(store.given, robot), has_gyro)
-    is_supplied = any(name.startswith("motion.") and "_per_" in name for name in supplied_names(store.given))
-    return np.maximum(factors, 1.0) if is_supplied else factors
+    return np.array(found)
 
 
 def _typical_variances(m: Motion, has_gyro: bool) -> Array:

@@ -10,7 +10,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from itertools import compress
 
 from dgorl.configuration import Limits
 from dgorl.errors import Undetermined
@@ -29,7 +28,7 @@ from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, calibrati
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.tracking import start_filters, start_late_filters
+from dgorl.estimator.tracking import run_filters, start_filters
 from dgorl.estimator.tracking_filter import Filtered
 from dgorl.times import window_start
 
@@ -47,7 +46,7 @@ class Updates:
         self._optimizes = optimizes
         self.checkpoint, self._low = checkpoint, window_start(checkpoint.stamp, store.configuration.window)
         self._calibration = calibration_of(checkpoint, store.configuration.radio)
-        self._filters = list(start_filters(checkpoint, store.with_calibration(checkpoint.sensors(store.configuration))))
+        start_filters(checkpoint, store.with_calibration(checkpoint.sensors(store.configuration)))
         self._shortened: list[Component] | None = None
         self._segments: dict[SegmentKey, Segment] = {}
         self._idle: dict[frozenset[SegmentKey], HypothesisSetNow] = {}
@@ -65,8 +64,7 @@ class Updates:
         checkpoint = self.checkpoint
         links = find_links(store, self._segments, self._low, now)
         recent = [link for link in links if link.stamp_robot >= checkpoint.stamp]
-        filters = *self._filters, *start_late_filters(checkpoint, store, recent, now)
-        filtered = [each.run(store, recent, now) for each in filters]
+        filtered = run_filters(checkpoint, store, recent, now)
         suspects = frozenset(key for each in filtered for key in each.aside)
         found: list[TeamState | HypothesisSet] = [each.state for each in filtered]
         if not self._filters_suffice(store, filtered, links):
@@ -101,7 +99,10 @@ class Updates:
             return False
         if c.beacons and not (len(groups) == 1 and groups[0] >= self._segments.keys()):
             return False
-        return all(each.is_linear and (_is_large(each.state) or _is_calm(each, since)) for each in filtered)
+        return all(
+            each.is_linear and (_is_large(each.state) or (each.is_calm and not has_close_pass(each.state, since)))
+            for each in filtered
+        )
 
     def _hypothesis_set_at(
         self, store: MeasurementStore, hypothesis_set: HypothesisSet, now: float, faulty_robots: frozenset[SegmentKey]
@@ -167,14 +168,6 @@ class Updates:
 def _is_large(state: TeamState) -> bool:
     """Return whether a component is so large that it always has close passes, which only checkpoints then examine."""
     return len(state.core.spans) > GRAPH.max_joint_segments
-
-
-def _is_calm(filtered: Filtered, since: float) -> bool:
-    """Return whether a filter has met no misfit, no unknown heading, and no close pass after ``since`` seconds."""
-    state = filtered.state
-    headings = compress(state.covariance.diagonal()[2::3].tolist(), (not key.beacon for key in state.members))
-    has_headings = max(headings, default=0.0) < GRAPH.unknown_heading_sigma_rad**2
-    return filtered.widening == 1.0 and has_headings and not has_close_pass(state, since)
 
 
 def _widen(state: TeamState, filtered: Iterable[Filtered]) -> TeamState:
