@@ -51,10 +51,8 @@ bool Segment::uses_gyro(double stamp) const {
 }
 
 Vector3 Segment::corrected_motion(std::int64_t keyframe, const OdometryCalibration& calibration) const {
-  const KeyframeInterval& step = interval(keyframe);
-  return calibration
-      .with_turn_from(turn_source(step.gyro, static_cast<double>(keyframe + 1) / kKeyframesPerSecond))
-      .corrected_motion(step.delta, 1.0 / kKeyframesPerSecond);
+  return calibration.with_turn_from(turn_source_of(keyframe))
+      .corrected_motion(interval(keyframe).delta, 1.0 / kKeyframesPerSecond);
 }
 
 double Segment::covered_until(double stamp) const {

@@ -55,6 +55,10 @@ class Segment {
            : stamp < rested_at ? TurnSource::kGyroBeforeRest
                                : TurnSource::kGyro;
   }
+  // Returns the source of the turn from a keyframe to the next.
+  TurnSource turn_source_of(std::int64_t keyframe) const {
+    return turn_source(interval(keyframe).gyro, static_cast<double>(keyframe + 1) / kKeyframesPerSecond);
+  }
   // Returns the motion from a keyframe to the next, corrected with an odometry calibration.
   Vector3 corrected_motion(std::int64_t keyframe, const OdometryCalibration& calibration) const;
   // Returns the time, at most `stamp`, up to which odometry that started before `stamp` covers this segment.

@@ -2,16 +2,52 @@
 
 namespace dgorl {
 
-DGORL_CLONES void add_scaled(double* __restrict to, const double* __restrict from, double factor,
-                             Eigen::Index count) {
-  for (Eigen::Index k = 0; k < count; ++k) to[k] += factor * from[k];
+namespace {
+
+DGORL_CLONES void add_terms(double* __restrict to, const double* const* values, const double* factors,
+                            int terms, Eigen::Index count) {
+  Eigen::Index k = 0;
+  for (; k + 16 <= count; k += 16) {
+    Vector4 sums[4] = {load(to + k), load(to + k + 4), load(to + k + 8), load(to + k + 12)};
+    for (int term = 0; term < terms; ++term)
+      for (int part = 0; part < 4; ++part) sums[part] += factors[term] * load(values[term] + k + 4 * part);
+    for (int part = 0; part < 4; ++part) store(to + k + 4 * part, sums[part]);
+  }
+  for (int term = 0; term < terms; ++term)
+    for (Eigen::Index rest = k; rest < count; ++rest) to[rest] += factors[term] * values[term][rest];
+}
+
+// Subtracts factor * v * v' from a square matrix.
+DGORL_CLONES void subtract_outer(double* __restrict matrix, const double* __restrict v, double factor,
+                                 Eigen::Index count) {
+  for (Eigen::Index column = 0; column < count; ++column, matrix += count) {
+    const double gain = factor * v[column];
+    for (Eigen::Index row = 0; row < count; ++row) matrix[row] -= gain * v[row];
+  }
+}
+
+DGORL_CLONES double squared_norm(const double* values, Eigen::Index count) {
+  Vector4 sums = {};
+  Eigen::Index k = 0;
+  for (; k + 4 <= count; k += 4) sums += load(values + k) * load(values + k);
+  double total = (sums[0] + sums[1]) + (sums[2] + sums[3]);
+  for (; k < count; ++k) total += values[k] * values[k];
+  return total;
+}
+
+}  // namespace
+
+void Combination::add_to(double* to, Eigen::Index count) const {
+  add_terms(to, values_.data(), factors_.data(), size_, count);
 }
 
 TeamFilter::TeamFilter(std::vector<Pose> poses, const Matrix& covariance, const RowMatrix& sensitivity)
     : poses_(std::move(poses)),
       origin_(poses_.front().position()),
       covariance_(covariance),
-      sensitivity_(sensitivity) {
+      sensitivity_(sensitivity),
+      gains_(covariance.rows(), kMaxDeferred),
+      responses_(kMaxDeferred, sensitivity.cols()) {
   for (int k = 0; k < static_cast<int>(poses_.size()); ++k) {
     const Matrix3 map = to_error(k);
     covariance_.middleRows<3>(3 * k) = map.lazyProduct(covariance_.middleRows<3>(3 * k)).eval();
@@ -43,33 +79,47 @@ TeamFilter::Prediction TeamFilter::predict(int a, int b, const Row& row, const R
   const int ends[2] = {a, b};
   Vector3 h[2] = {{row.i[0], row.i[1], row.i[2]}, {row.j[0], row.j[1], row.j[2]}};
   cross_.setZero(covariance_.rows());
-  response_ = direct;
+  Combination cross, response;
+  std::array<double, kMaxDeferred> absorbed = {};
   for (int end = 0; end < 2; ++end) {
     if (ends[end] < 0) continue;
     h[end] = from_error(ends[end]).transpose() * h[end];
     for (int axis = 0, k = 3 * ends[end]; axis < 3; ++axis, ++k) {
-      add_scaled(cross_.data(), covariance_.col(k).data(), h[end][axis], cross_.size());
-      add_scaled(response_.data(), sensitivity_.row(k).data(), h[end][axis], response_.size());
+      cross.append(covariance_.col(k).data(), h[end][axis]);
+      response.append(sensitivity_.row(k).data(), h[end][axis]);
+      for (int each = 0; each < deferred_; ++each) absorbed[each] += h[end][axis] * gains_(k, each);
     }
   }
+  for (int each = 0; each < deferred_; ++each) response.append(responses_.row(each).data(), -absorbed[each]);
+  cross.add_to(cross_.data(), cross_.size());
+  responses_.row(deferred_) = direct;
+  double* const by_calibration = responses_.row(deferred_).data();
+  response.add_to(by_calibration, direct.size());
   of_poses_ = 0.0;
   for (int end = 0; end < 2; ++end)
     if (ends[end] >= 0) of_poses_ += h[end].dot(cross_.segment<3>(3 * ends[end]));
   of_poses_ = std::max(of_poses_, 0.0);
-  return {of_poses_, response_.squaredNorm()};
+  return {of_poses_, squared_norm(by_calibration, direct.size())};
 }
 
 void TeamFilter::correct(double residual, double noise) {
   const double per_total = 1.0 / (of_poses_ + noise);
-  for (Eigen::Index k = 0; k < cross_.size(); ++k) {
-    const double gain = cross_[k] * per_total;
-    add_scaled(covariance_.col(k).data(), cross_.data(), -gain, cross_.size());
-    add_scaled(sensitivity_.row(k).data(), response_.data(), -gain, response_.size());
-  }
+  subtract_outer(covariance_.data(), cross_.data(), per_total, cross_.size());
+  gains_.col(deferred_) = cross_ * per_total;
+  if (++deferred_ == kMaxDeferred) flush();
   for (int k = 0; k < static_cast<int>(poses_.size()); ++k) {
     const Vector3 step = from_error(k) * cross_.segment<3>(3 * k) * (-residual * per_total);
     poses_[k] = poses_[k].exp(step.x(), step.y(), step.z());
   }
+}
+
+void TeamFilter::flush() {
+  for (Eigen::Index k = 0; k < sensitivity_.rows(); ++k) {
+    Combination change;
+    for (int each = 0; each < deferred_; ++each) change.append(responses_.row(each).data(), -gains_(k, each));
+    change.add_to(sensitivity_.row(k).data(), sensitivity_.cols());
+  }
+  deferred_ = 0;
 }
 
 Vector2 TeamFilter::transverse_variances(int a, int b) const {

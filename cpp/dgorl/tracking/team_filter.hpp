@@ -5,6 +5,7 @@
 // error vector at every estimate, so relinearizing creates no false information about it.
 #pragma once
 
+#include <array>
 #include <vector>
 
 #include "dgorl/elimination/block_cholesky.hpp"
@@ -15,8 +16,20 @@ namespace dgorl {
 using RowMatrix = Eigen::Matrix<double, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
 using RowVector = Eigen::RowVectorXd;
 
-// Adds `factor` times `count` numbers to `to`.
-void add_scaled(double* to, const double* from, double factor, Eigen::Index count);
+// A short weighted sum of arrays. Adding it in one pass touches the target once instead of once per term.
+class Combination {
+ public:
+  static constexpr int kMaxTerms = 16;
+  void append(const double* values, double factor) {
+    if (factor != 0.0) values_.at(size_) = values, factors_[size_++] = factor;
+  }
+  void add_to(double* to, Eigen::Index count) const;
+
+ private:
+  std::array<const double*, kMaxTerms> values_;
+  std::array<double, kMaxTerms> factors_;
+  int size_ = 0;
+};
 
 class TeamFilter {
  public:
@@ -44,7 +57,10 @@ class TeamFilter {
   // position as b sees it.
   Vector2 transverse_variances(int a, int b) const;
 
-  // These return the quantities of the constructor for the current poses.
+  // Applies the deferred corrections of the sensitivity, which is faster for several at once.
+  void flush();
+
+  // These return the quantities of the constructor for the current poses. They need a flush() first.
   Matrix covariance() const;
   RowMatrix sensitivity() const;
 
@@ -58,10 +74,15 @@ class TeamFilter {
   Vector2 origin_;
   Matrix covariance_;
   RowMatrix sensitivity_;
-  // Results of the last prediction: P H', H P H', and the residual's derivative by the calibration errors.
+  // Results of the last prediction: P H' and H P H'.
   Vector cross_;
   double of_poses_ = 0.0;
-  RowVector response_;
+  // The sensitivity still lacks -gains_.col(k) * responses_.row(k) for each k below `deferred_`. The next row
+  // belongs to the last prediction.
+  static constexpr int kMaxDeferred = 8;
+  Matrix gains_;
+  RowMatrix responses_;
+  int deferred_ = 0;
 };
 
 }  // namespace dgorl

@@ -95,9 +95,7 @@ class Pass {
   bool take(Observation observation);
   double second_order_sigma(int a, int b, Sums& sums) const;
   bool update_suspects(double now);
-  void add_root(std::int64_t parameter, double factor, double* to) const {
-    if (factor != 0.0) add_scaled(to, start_.root.row(parameter).data(), factor, start_.root.cols());
-  }
+  const double* root(std::int64_t parameter) const { return start_.root.row(parameter).data(); }
   std::int64_t odometry_parameter(int member, int k) const {
     return start_.odometry[member * OdometryCalibration::kSize + k];
   }
@@ -185,9 +183,9 @@ std::vector<double> Pass::inputs(std::int64_t keyframe, const Batch& batch) cons
     add(due(k, keyframe) - begin);
     for (std::int64_t pose = begin; pose < due(k, keyframe); ++pose) {
       add_all(window_.delta[pose - k], window_.information[pose - k]);
-      if (start_.root.cols() > 0)
-        add_all(
-            motion_derivatives(component_.members[k], window_.base + window_.slots[pose], Vector3::Zero()));
+      const Segment& segment = *component_.members[k].segment;
+      const std::int64_t from = window_.base + window_.slots[pose];
+      add_all(segment.interval(from).delta), add(segment.turn_source_of(from));
     }
   }
   for (std::size_t source = 0; source < window_.measurements.size(); ++source) {
@@ -232,6 +230,7 @@ bool Pass::step(std::int64_t keyframe, const Batch& batch) {
   for (std::size_t source = 0; source < window_.measurements.size(); ++source)
     for (std::size_t row = batch[source].first; row < batch[source].second; ++row)
       take_measurement(source, row);
+  state_.filter.flush();
   for (int k = 0; k < n_; ++k) state_.paths[k].back() = state_.filter.pose(k);
   return update_suspects(static_cast<double>(keyframe + 1) / kKeyframesPerSecond);
 }
@@ -246,9 +245,12 @@ void Pass::move_to(std::int64_t keyframe) {
         if (sensitivity.size() > 0) {
           const MotionDerivatives by =
               motion_derivatives(member, window_.base + window_.slots[pose], Vector3::Zero());
-          for (int parameter = 0; parameter < by.cols(); ++parameter)
-            for (int axis = 0; axis < 3; ++axis)
-              add_root(odometry_parameter(k, parameter), -by(axis, parameter), sensitivity.row(axis).data());
+          for (int axis = 0; axis < 3; ++axis) {
+            Combination sum;
+            for (int parameter = 0; parameter < by.cols(); ++parameter)
+              sum.append(root(odometry_parameter(k, parameter)), -by(axis, parameter));
+            sum.add_to(sensitivity.row(axis).data(), sensitivity.cols());
+          }
         }
         const Vector3& delta = window_.delta[pose - k];
         state_.filter.move(k, Pose(delta.data()), window_.information[pose - k].inverse(), sensitivity);
@@ -284,17 +286,19 @@ void Pass::take_measurement(std::size_t number, std::size_t k) {
   } else {
     residual = evaluate(Bearing(r.a.at[k], at_b, value, sigma));
   }
-  direct_.setZero(start_.root.cols());
-  add_root(parameters.offsets[a * n_ + b], by_offset, direct_.data());
-  add_root(parameters.shift, by_offset, direct_.data());
-  add_root(parameters.gain, by_gain, direct_.data());
+  Combination direct;
+  direct.append(root(parameters.offsets[a * n_ + b]), by_offset);
+  direct.append(root(parameters.shift), by_offset);
+  direct.append(root(parameters.gain), by_gain);
   const Vector3 mounting[2] = {mounting_derivatives(window_, r.a, k, {row.i[0], row.i[1], row.i[2]}),
                                mounting_derivatives(window_, r.b, k, {row.j[0], row.j[1], row.j[2]})};
-  add_root(parameters.delay, mounting[0][0] + mounting[1][0], direct_.data());
+  direct.append(root(parameters.delay), mounting[0][0] + mounting[1][0]);
   for (int each = 0; each < 3; ++each) {
-    add_root(odometry_parameter(a, OdometryCalibration::kLag + each), mounting[0][each], direct_.data());
-    add_root(odometry_parameter(b, OdometryCalibration::kLag + each), mounting[1][each], direct_.data());
+    direct.append(root(odometry_parameter(a, OdometryCalibration::kLag + each)), mounting[0][each]);
+    direct.append(root(odometry_parameter(b, OdometryCalibration::kLag + each)), mounting[1][each]);
   }
+  direct_.setZero(start_.root.cols());
+  direct.add_to(direct_.data(), direct_.size());
   const auto id = static_cast<std::int64_t>(number);
   const bool is_swapped = source.type != FactorType::kBearing && a > b;
   const LinkKey link = is_swapped ? LinkKey{id, b, a, r.antennas[k] % 256 * 256 + r.antennas[k] / 256}
@@ -416,9 +420,8 @@ TrackingResult Pass::finish(double now) {
     // A longer lag moves the pose backward along its twist.
     const Segment& segment = *component_.members[k].segment;
     const Vector3 twist = segment.recent_twist(std::max(segment.covered_until(now), segment.begin));
-    for (int axis = 0; axis < 3; ++axis)
-      add_root(odometry_parameter(k, OdometryCalibration::kLag), -twist[axis],
-               sensitivity.row(3 * k + axis).data());
+    sensitivity.middleRows<3>(3 * k) -=
+        twist * start_.root.row(odometry_parameter(k, OdometryCalibration::kLag));
     result.aside_since.push_back(state_.aside[k].until < kNever ? kNever : state_.aside[k].since);
   }
   RightHandSides rows(3 * n_, static_cast<int>(sensitivity.cols()));
