@@ -166,8 +166,7 @@ class Team:
         if arrived := self._arrivals.take(self._last_checkpoint if defers else -np.inf, self._around):
             for team in self._sharing:
                 team._latest = None
-            for measurement in arrived:
-                self.history.add(measurement)
+            self.history.extend(arrived)
 
     def _update(self, now: float) -> TeamNow:
         g = checkpoint_due(now)

@@ -60,11 +60,12 @@ def test_close_passes_are_local_minima_of_the_distance(seed: int) -> None:
     np.testing.assert_allclose(_core.find_close_passes(spans, poses, 7, 3.0), sorted(expected))
 
 
-def side_by_side(first: int = 0, count: int = 1) -> _core.Component:
+def side_by_side(first: int = 0, count: int = 1, more=()) -> _core.Component:
     """Return two robots that drive for 2 s. Their poses are 3 m apart, but a precise range says 3.1 m."""
     store = MeasurementStore(Configuration())
     for m in (Odometry("a", 0.0, 2.0, 0.5, 0.0), Odometry("b", 0.0, 2.0, 0.5, 0.0), Range("a", "b", 2.0, 3.1, 1e-3)):
         store.add(m)
+    store.extend(more)
     store.accept(2.0, checkpoint_due=True)
     component = _core.Component(False, store.motion, (-40.0, 3.0))
     for segment, y in zip(store.segments, (0.0, 3.0), strict=True):
@@ -73,12 +74,27 @@ def side_by_side(first: int = 0, count: int = 1) -> _core.Component:
     return component
 
 
-def update(component: _core.Component, odometry=0, links=NO_LINKS, sources=1):
+def start_filter(odometry=0, links=NO_LINKS, sources=1):
     covariance, nothing = np.diag([0.0, 0.0, 0.0, 1e-4, 0.04, 1e-4]), np.zeros((6, 0))
     start = _core.TrackingFilter(0.0, covariance, nothing, nothing[:1], np.full((2, 13), odometry), links, [inf, inf])
     for _ in range(sources):
         start.add_source(np.zeros((2, 2), int), [0, 0, 0], 0.0, 1.0)
-    return start.run(component, 0.0, 2.0)
+    return start
+
+
+def update(component: _core.Component, **start):
+    return start_filter(**start).run(component, 0.0, 2.0)
+
+
+def test_a_resumed_filter_equals_a_fresh_one_after_late_and_withdrawn_ranges() -> None:
+    resumed, seen = start_filter(), []
+    early, later = Range("a", "b", 0.7, 3.2, 0.01), Range("b", "a", 1.2, 3.15, 0.01)
+    for more, now in (((), 1.0), ((later,), 2.0), ((early, later), 2.0), ((early,), 1.5), ((early,), 2.0), ((), 2.0)):
+        found, fresh = (each.run(side_by_side(more=more), 0.0, now) for each in (resumed, start_filter()))
+        for k in (0, 1, 3, 4, 5):
+            np.testing.assert_array_equal(found[k], fresh[k])
+        seen.append(found[1].tobytes())
+    assert len(set(seen)) == len(seen)
 
 
 def test_the_filter_extends_the_component_and_uses_its_measurements() -> None:

@@ -9,12 +9,24 @@ checkpoint instead of one per update.
 from __future__ import annotations
 
 from bisect import bisect_right, insort
-from collections import Counter
-from collections.abc import Callable
-from typing import NamedTuple
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable
+from dataclasses import fields
+from itertools import groupby
+from operator import attrgetter
+from typing import Any, NamedTuple, get_args
 
-from dgorl.measurements import Measurement, Movement, known_at
+from dgorl.kinds import base_class
+from dgorl.measurements import Measurement, Movement
 from dgorl.times import IMMEDIATE_RECOMPUTATIONS, LATE
+
+Batch = dict[type, list[Any]]
+"""Measurements by their built-in class. Each list is in the order in which they became available, and is not empty."""
+
+_CLASSES: tuple[type, ...] = get_args(Measurement)
+_BEGIN = {each: attrgetter("start" if issubclass(each, Movement) else "stamp") for each in _CLASSES}
+_END = {each: attrgetter("end" if issubclass(each, Movement) else "stamp") for each in _CLASSES}
+_VALUES = {each: attrgetter(*(field.name for field in fields(each))) for each in _CLASSES}
 
 
 class Ready(NamedTuple):
@@ -23,8 +35,8 @@ class Ready(NamedTuple):
     Those in ``late`` are over 10 s old and are accepted first.
     """
 
-    late: list[Measurement]
-    fresh: list[Measurement]
+    late: Batch
+    fresh: Batch
 
 
 class PendingQueue:
@@ -35,21 +47,28 @@ class PendingQueue:
 
     def __init__(self, history: float, rejected: Counter[str]) -> None:
         self._history, self._rejected = history, rejected
-        self._items: list[tuple[float, int, Measurement]] = []
-        self._count = 0
+        self._unsorted: list[Measurement] = []
+        self._waiting: Batch = defaultdict(list)
         self._at_once = IMMEDIATE_RECOMPUTATIONS
 
-    def __len__(self) -> int:
-        return len(self._items)
+    def extend(self, measurements: Iterable[Measurement]) -> None:
+        """Queue measurements. Each becomes available at its timestamp, or at its end time if it is odometry."""
+        self._unsorted.extend(measurements)
 
-    def add(self, measurement: Measurement) -> None:
-        """Queue a measurement. It becomes available at its timestamp, or at its end time if it is odometry."""
-        self._count += 1
-        item = (known_at(measurement), self._count, measurement)
-        if not self._items or item > self._items[-1]:
-            self._items.append(item)
-        else:
-            insort(self._items, item)
+    def _sort(self) -> None:
+        """Move the newly queued measurements to their places among the waiting ones."""
+        new: Batch = defaultdict(list)
+        for made, run in groupby(self._unsorted, type):
+            new[base_class(made)].extend(run)
+        self._unsorted = []
+        for kind, measured in new.items():
+            waiting = self._waiting[kind]
+            if len(waiting) > len(measured):
+                for m in measured:
+                    insort(waiting, m, key=_END[kind])
+            else:
+                waiting.extend(measured)
+                waiting.sort(key=_END[kind])
 
     def takes_late(self, checkpoint_due: bool) -> bool:
         """Return whether measurements that are over 10 s late can be accepted now, although they force a recomputation.
@@ -59,30 +78,31 @@ class PendingQueue:
         """
         return checkpoint_due or self._at_once > 0
 
-    def ready(self, now: float, checkpoint_due: bool, known: Callable[[Measurement], bool]) -> Ready:
+    def ready(self, now: float, checkpoint_due: bool, select_new: Callable[[type, list[Any]], list[Any]]) -> Ready:
         """Remove and return the measurements to accept at the time ``now`` in seconds.
 
-        ``known`` tests whether a measurement was already accepted. Such duplicates are dropped.
+        ``select_new`` returns those of some measurements of one class that have not been accepted before.
         """
-        takes_late = self.takes_late(checkpoint_due)
-        count = bisect_right(self._items, now, key=lambda item: item[0])
-        taken, waiting = self._items[:count], self._items[count:]
-        deferred = []
-        fresh: dict[Measurement, None] = {}
-        late: dict[Measurement, None] = {}
-        for item in taken:
-            stamp, _, measurement = item
-            if known(measurement):
+        self._sort()
+        ready = Ready({}, {})
+        for kind, waiting in self._waiting.items():
+            begin, end = _BEGIN[kind], _END[kind]
+            if not (count := bisect_right(waiting, now, key=end)):
                 continue
-            since = measurement.start if isinstance(measurement, Movement) else stamp
-            if now - since > self._history:
-                self._rejected["too late"] += 1
-            elif now - stamp > LATE and not takes_late:
-                deferred.append(item)
-            else:
-                (late if now - stamp > LATE else fresh)[measurement] = None
-        self._items = deferred + waiting
-        return Ready(list(late), list(fresh))
+            taken = waiting[:count]
+            del waiting[:count]
+            taken = select_new(kind, list(dict(zip(map(_VALUES[kind], taken), taken, strict=True)).values()))
+            if taken and now - min(map(begin, taken)) > self._history:
+                count, taken = len(taken), [m for m in taken if now - begin(m) <= self._history]
+                self._rejected["too late"] += count - len(taken)
+            late = sum(now - end(m) > LATE for m in taken) if taken and now - end(taken[0]) > LATE else 0
+            if late and self.takes_late(checkpoint_due):
+                ready.late[kind] = taken[:late]
+            elif late:
+                waiting[:0] = taken[:late]
+            if late < len(taken):
+                ready.fresh[kind] = taken[late:]
+        return ready
 
     def note_rewind(self, checkpoint_due: bool, late: bool) -> None:
         """Record whether ``late`` measurements forced a recomputation in this update, in order to limit their rate.
@@ -97,4 +117,6 @@ class PendingQueue:
 
     def forget_after(self, since: float) -> None:
         """Drop the measurements with a timestamp after ``since`` seconds."""
-        self._items = [item for item in self._items if item[0] <= since]
+        self._sort()
+        for kind, waiting in self._waiting.items():
+            del waiting[bisect_right(waiting, since, key=_END[kind]) :]

@@ -10,6 +10,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import replace
+from functools import partial
+from itertools import chain, filterfalse, islice
 from math import exp, inf, nextafter
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
@@ -22,11 +24,11 @@ from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.store.gyro import GyroRecord, StoredData
-from dgorl.estimator.store.pending import PendingQueue
+from dgorl.estimator.store.pending import Batch, PendingQueue
 from dgorl.estimator.store.segments import Segment, SegmentKey, Trajectory, find_pose_segments, motion_values
 from dgorl.estimator.store.selection import UNREPORTED, ScalarMeasurement
 from dgorl.estimator.store.tables import Rows, Table
-from dgorl.kinds import BY_CLASS, KINDS, OPTIONAL, Kind, base_class
+from dgorl.kinds import BY_CLASS, KINDS, OPTIONAL, Kind
 from dgorl.measurements import (
     WORLD,
     Displacement,
@@ -101,7 +103,11 @@ class MeasurementStore:
 
     def add(self, measurement: Measurement) -> None:
         """Queue a local or received measurement. Measurements may arrive in any order, and duplicates are harmless."""
-        self._pending.add(measurement)
+        self._pending.extend((measurement,))
+
+    def extend(self, measurements: Iterable[Measurement]) -> None:
+        """Queue several measurements, as :meth:`add` does."""
+        self._pending.extend(measurements)
 
     def takes_late(self, checkpoint_due: bool) -> bool:
         """Return whether ``accept`` would take measurements that are more than 10 s late.
@@ -117,8 +123,8 @@ class MeasurementStore:
         ``history`` are rejected. Those that are more than 10 s late usually wait until a checkpoint is due
         (``checkpoint_due``).
         """
-        late, fresh = self._pending.ready(now, checkpoint_due, self._has)
-        self.last_accepted = (*late, *fresh)
+        late, fresh = self._pending.ready(now, checkpoint_due, self._select_new)
+        self.last_accepted = list(chain(*late.values(), *fresh.values()))
         changed = self._take(late)
         self._pending.note_rewind(checkpoint_due, changed < inf)
         return min(changed, self._take(fresh))
@@ -267,14 +273,22 @@ class MeasurementStore:
         """Return the trajectory segments and timestamps of both robots of a relative pose, or None without odometry."""
         return find_pose_segments(pose, self.trajectories)
 
-    def _has(self, m: Measurement) -> bool:
-        """Return whether a measurement was accepted before.
+    def _select_new(self, of_class: type, measured: list[Any]) -> list[Any]:
+        """Return those of some time-ordered measurements of one class that were not accepted before.
 
-        The result is False for subsampled measurements and for numbered two-way ranges, which the tables deduplicate.
+        Subsampled measurements and numbered two-way ranges always count as new, because the tables deduplicate them.
         """
-        if (kind := BY_CLASS.get(base_class(type(m)))) is not None:
+        if (kind := BY_CLASS.get(of_class)) is not None:
             table = self.tables[kind.name]
-            return known_at(m) <= table.newest and any(map(table.has, self._calibrate(kind, [m])))
+            old = bisect.bisect_right(measured, table.newest, key=_STAMP)
+            return [m for m in measured[:old] if not any(map(table.has, self._calibrate(kind, [m])))] + measured[old:]
+        if issubclass(of_class, Movement):
+            ends = self.driven
+            return [m for m in measured if (m.robot in ends and m.end > ends[m.robot][1]) or not self._has(m)]
+        return list(filterfalse(self._has, measured))
+
+    def _has(self, m: Measurement) -> bool:
+        """Return whether a measurement that no table holds was accepted before."""
         if isinstance(m, RelativePose):
             index = bisect.bisect_left(self.poses, _pose_order(m), key=_pose_order)
             return self.poses[index : index + 1] == [m]
@@ -287,6 +301,7 @@ class MeasurementStore:
     def _calibrate(self, kind: Kind, measured: Iterable[Measurement]) -> Iterator[ScalarMeasurement]:
         """Yield measurements of one kind with their configured calibration applied, skipping unknown antennas."""
         values, calibrated, padding = kind.values, kind.calibrated, (None,) * (len(OPTIONAL) - len(kind.optional))
+        make = partial(tuple.__new__, ScalarMeasurement)  # The constructor would take three times as long.
         for m in measured:
             first, second, stamp, _, _, exchange, one, other, nlos = values(m) + padding
             value, sigma = calibrated(m, self.configuration)
@@ -296,17 +311,13 @@ class MeasurementStore:
                     a, b = list(self.mounted(first)).index(one or ""), list(self.mounted(second)).index(other or "")
                 except ValueError:
                     continue
-            yield ScalarMeasurement(
-                stamp, first, second, value, sigma, a, b, UNREPORTED if nlos is None else nlos, exchange
-            )
+            yield make((stamp, first, second, value, sigma, a, b, UNREPORTED if nlos is None else nlos, exchange))
 
-    def _take(self, fresh: list[Measurement]) -> float:
+    def _take(self, fresh: Batch) -> float:
         """Store new measurements, and return the earliest time in seconds that changed."""
         if not fresh:
             return inf
-        by_class: defaultdict[type, list[Any]] = defaultdict(list)
-        for m in fresh:
-            by_class[base_class(type(m))].append(m)
+        by_class = defaultdict(list, fresh)
         odometry = _by_robot(by_class[Odometry] + by_class[Displacement])
         earliest_change = [self._take_odometry(odometry, _by_robot(by_class[YawRate]))]
         earliest_change += [
@@ -315,7 +326,7 @@ class MeasurementStore:
         earliest_change += [
             self._take_scalars(kind, by_class[measurement_class])
             for measurement_class, kind in BY_CLASS.items()
-            if measurement_class in by_class
+            if measurement_class in fresh
         ]
         # The gyro checks consult the ranges and the peers' motion, so they come last.
         raw = [known_at(m) for kind in (Odometry, Displacement, YawRate) for m in by_class[kind]] if self._gyros else ()
@@ -341,12 +352,12 @@ class MeasurementStore:
         scalars = list(self._calibrate(kind, measured))
         if len(scalars) < len(measured):
             self.rejected["of an antenna that `antennas` does not name"] += len(measured) - len(scalars)
-        stamps = defaultdict(list)
-        for scalar in scalars:
-            stamps[scalar.a].append(scalar.stamp)
-            stamps[scalar.b].append(scalar.stamp)
-        for robot, own in stamps.items():
-            _widen(self.named, robot, min(own), max(own))
+        if scalars:  # They are in time order, so a dictionary keeps the last or the first timestamp of each robot.
+            stamps, *ends = islice(zip(*scalars, strict=True), 3)
+            for names in ends:
+                first = dict(zip(reversed(names), reversed(stamps), strict=True))
+                for robot, last in dict(zip(names, stamps, strict=True)).items():
+                    _widen(self.named, robot, first[robot], last)
         return self.tables[kind.name].add(scalars)
 
     def _take_odometry(self, odometry: dict[str, list[Movement]], yaw_rates: Mapping[str, list[YawRate]]) -> float:
@@ -423,7 +434,7 @@ class MeasurementStore:
         return start if start in [t.key.begin for t in trajectory.segments] else nextafter(start, inf)
 
 
-_START, _END = attrgetter("start"), attrgetter("end")
+_START, _END, _STAMP = attrgetter("start"), attrgetter("end"), attrgetter("stamp")
 
 
 def _by_robot(measured: Iterable[Any]) -> dict[str, list[Any]]:

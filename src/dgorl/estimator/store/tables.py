@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from copy import copy
 from math import ceil, inf, nextafter
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from typing import NamedTuple
 
 import numpy as np
@@ -25,6 +25,8 @@ from dgorl.se2 import Array
 
 UNCONTESTED_SLOT = ("each",)
 """The group of measurements that belong to no time bin or two-way ranging exchange, and are therefore all used."""
+
+_STAMP, _EXCHANGE = attrgetter("stamp"), attrgetter("exchange")
 
 
 class Rows(NamedTuple):
@@ -88,7 +90,7 @@ class Table:
         """Add measurements, and return the earliest timestamp in seconds at which rows changed, or infinity."""
         if not measurements:
             return inf
-        stamps = {measurement.stamp for measurement in measurements}
+        stamps = set(map(_STAMP, measurements))
         self.newest = max(self.newest, *stamps)
         if self._thinning > 0:
             return self._take(measurements)
@@ -97,8 +99,8 @@ class Table:
             and max(Counter(map(itemgetter(self._author), measurements)).values()) > STORE.max_rate_per_pair
         ):
             measurements = sample(list(measurements), lambda measurement: measurement.order, self._author)
-            stamps = {measurement.stamp for measurement in measurements}
-        if {measurement.exchange for measurement in measurements} == {None}:
+            stamps = set(map(_STAMP, measurements))
+        if set(map(_EXCHANGE, measurements)) == {None}:
             self.core.insert(set(measurements))
             earliest_change = min(stamps)
         else:
