@@ -219,7 +219,7 @@ class Configuration:
     """All settings of the estimator."""
 
     window: float | Literal["all"] = 30.0
-    """Length of the sliding window in seconds, as a multiple of 5, or all."""
+    """Greatest length of the sliding window in seconds, as a multiple of 5, or all."""
     history: float = 180.0
     """Measurements that arrive more than this many seconds late are rejected."""
     period: float = 0.5

@@ -10,21 +10,22 @@ from typing import NamedTuple
 
 from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.noise import NoiseLevel, estimate_noise
-from dgorl.estimator.calibration.odometry_types import OdometryFit, fit_odometry_types
+from dgorl.estimator.calibration.odometry_types import OdometryFit, fit_odometry_types, has_converged
 from dgorl.estimator.calibration.update import find_provenance
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.coarse_graph import smooth
-from dgorl.estimator.expansion.flips import resolve_flips, resolve_nearest_flip
+from dgorl.estimator.expansion.flips import may_have_flips, resolve_flips, resolve_nearest_flip
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Component, Link, Step, find_links, single_component, with_links
+from dgorl.estimator.graph.component import Component, Group, Link, Step, find_links, single_component, with_links
 from dgorl.estimator.graph.growth import grow
-from dgorl.estimator.graph.marginalization import excerpt, optimize_and_marginalize
+from dgorl.estimator.graph.marginalization import excerpt, optimize_and_marginalize, short_boundary
+from dgorl.estimator.graph.propagation import TeamState
 from dgorl.estimator.graph.stretches import leave_out_blocked_since_start
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.health.state import Health, HealthState
 from dgorl.estimator.sensors.models import Calibration, Source
-from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking_filter import (
     Filtered,
@@ -118,7 +119,9 @@ def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
     store = store.leaving_out(left_out.without_segments([segments[key].core.number for key in removed]))
     kept = (excerpt(each, [key for key in each.segments if key not in removed]) for each in previous.components)
 
-    tracker = _Tracker(previous, Step(store, segments, now, health.valid_from))
+    is_quiet = low > -inf and not (previous.hypothesis_sets or health.conditions)
+    settled = {each.state.members: each.state for each in filtered if is_quiet and _is_settled(each, previous, store)}
+    tracker = _Tracker(previous, Step(store, segments, now, health.valid_from), settled)
     for component in grow(store, [c for c in kept if len(c.sequences) > 1], low, now, health.valid_from):
         tracker.add(component)
     # Hypotheses that rest on data from before a fault are dropped.
@@ -136,11 +139,28 @@ def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
     )
 
 
-class _Tracker:
-    """Optimizes each component, and collects the results."""
+def _is_settled(filtered: Filtered, previous: Checkpoint, store: MeasurementStore) -> bool:
+    """Return whether the older poses of a component gain nothing from being linearized again.
 
-    def __init__(self, previous: Checkpoint, step: Step) -> None:
-        self.step, self._previous = step, previous
+    Marginalization freezes both their linearization and their sensor models, so both must have converged.
+    """
+    robots = (key.robot for key in filtered.state.members)
+    return (
+        filtered.is_linear
+        and filtered.is_calm
+        and (previous.solved_evidence is not None or not previous.calibration.parameters)
+        and has_converged(store.given, previous.odometry, robots)
+    )
+
+
+class _Tracker:
+    """Optimizes each component, and collects the results.
+
+    ``settled`` holds the filtered state of the settled components. They keep a short window, unless they flip.
+    """
+
+    def __init__(self, previous: Checkpoint, step: Step, settled: Mapping[Group, TeamState]) -> None:
+        self.step, self._previous, self._settled = step, previous, settled
         self.components: list[Component] = []
         self.reopened: list[HypothesisSet] = []
         self.separated: set[SegmentKey] = set()
@@ -153,9 +173,13 @@ class _Tracker:
                 step = self.step
                 judged = leave_out_blocked_since_start(step.store, with_links(step, component), step.low, step.g)
                 self.step = replace(step, store=judged)
-            resolved = self._resolve_flips(component)
+            state = self._settled.get(component.segments + (WORLD_KEY,) * component.has_world)
+            is_short = component.start >= self._previous.stamp - GRAPH.short_window_s
+            # The filter's window is cheaper to examine, and earlier checkpoints have examined the rest.
+            is_certain = state is not None and is_short and not may_have_flips(state, component.start)
+            resolved = component if is_certain else self._resolve_flips(component)
             if resolved is not None and len(resolved.sequences) > 1:
-                self._optimize(resolved)
+                self._optimize(resolved, is_settled=state is not None and resolved is component)
             elif resolved is not None and resolved.segments:
                 self.components.append(resolved)
         except Undetermined:
@@ -183,13 +207,16 @@ class _Tracker:
         self.separated.update(apart)
         return kept
 
-    def _optimize(self, component: Component) -> None:
+    def _optimize(self, component: Component, *, is_settled: bool) -> None:
         """Optimize a component, marginalize its past, and estimate its sensor noise."""
         step, store = self.step, self.step.store
-        done = optimize_and_marginalize(store, component, step.low, step.g, step.boundary)
+        boundary = max(step.boundary, short_boundary(component, step.g)) if is_settled else step.boundary
+        done = optimize_and_marginalize(store, component, step.low, step.g, boundary)
         if store.configuration.calibration is True:
             self.noise |= estimate_noise(store.configuration, done.window, done.poses, step.g, self._previous.noise)
-            self.odometry |= fit_odometry_types(store, done.window, done.poses, step.g, self._previous.odometry)
+            self.odometry |= fit_odometry_types(
+                store, done.window, done.poses, step.g, self._previous.odometry, is_settled=is_settled
+            )
         self.components += [done.component] if done.component.segments else []
 
     def _separate(self, keys: Iterable[SegmentKey]) -> None:

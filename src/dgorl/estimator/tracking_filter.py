@@ -225,7 +225,7 @@ class _ParameterRows(NamedTuple):
 def _find_parameter_rows(
     keys: tuple[SegmentKey, ...], known: tuple[Parameter, ...], is_calibrated: bool
 ) -> _ParameterRows:
-    """List the parameters that earlier measurements have involved (``known``), and then those that the next ones may."""
+    """List the ``known`` parameters, which measurements have involved, and then those that the next ones may."""
     odometry = [[Parameter(name, (key.robot,)) for name in ODOMETRY_PARAMETERS] for key in keys]
     offsets = {kind.name: _offsets(kind.name, keys) for kind in KINDS}
     shared = {kind: [Parameter(name, ()) for name in SHARED.get(kind, ("", "", ""))] for kind in offsets}

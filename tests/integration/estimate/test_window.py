@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from dgorl.configuration import Configuration, merge
+from dgorl.estimator import tracking
 from dgorl.estimator.graph import marginalization as marginal
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.growth import grow
@@ -73,7 +74,8 @@ def test_updates_are_close_to_optimizing_the_whole_checkpoint_window(monkeypatch
         ticks = replay(log, configuration, initial="known", egos=["r1"])
         return np.array([[tick.estimates["r1"][peer].pose for peer in ("r2", "r3", "r4")] for tick in ticks][80:])
 
+    monkeypatch.setattr(tracking, "_is_settled", lambda *_: False)
     short = poses()
-    monkeypatch.setattr(marginal, "GRAPH", replace(marginal.GRAPH, update_window_s=1e6))
+    monkeypatch.setattr(marginal, "GRAPH", replace(marginal.GRAPH, short_window_s=1e6))
     differences = np.hypot(*np.moveaxis((short - poses())[..., :2], -1, 0))
     assert 0.0 < np.sqrt(np.mean(differences**2)) < 0.05

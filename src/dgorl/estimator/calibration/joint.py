@@ -73,19 +73,19 @@ class ParameterLinearization(NamedTuple):
     """A window's calibration parameters, their linearization point (p,), and their blocks of the normal equations.
 
     ``whole`` covers all factors, and ``old`` only those that involve a pose that is about to be marginalized. ``drift``
-    (p,) holds the variances by which the parameters drift in the 5 s until the next checkpoint.
+    (p,) holds the variances by which the parameters drift during that marginalized time, or None if they do not.
     """
 
     parameters: tuple[Parameter, ...]
     at: Array
     whole: Sums
     old: Sums
-    drift: Array
+    drift: Array | None
 
     @classmethod
     def none(cls, size: int) -> ParameterLinearization:
         """Return the linearization of a window of ``size`` poses that has no calibration parameters."""
-        return cls((), np.zeros(0), Sums.zero(size, 0), Sums.zero(size, 0), np.zeros(0))
+        return cls((), np.zeros(0), Sums.zero(size, 0), Sums.zero(size, 0), None)
 
 
 def linearize_parameters(
@@ -115,7 +115,11 @@ def linearize_parameters(
     if Parameter("rssi_at_1m", ()) in index:
         with suppress(Undetermined):  # unconstrained poses have no finite volume
             _add_volume(window, poses, index, slot, (whole, old))
-    drift = drift_variances(tuple(index), store.configuration, store.sensors.calibration.drift_share)
+    begin, end = (each / KEYFRAMES_PER_SECOND // CALIBRATION.drift_step_s for each in (window.base, window.base + slot))
+    drift = None
+    if end > begin:
+        share = (end - begin) * CALIBRATION.drift_step_s / CHECKPOINT_INTERVAL * store.sensors.calibration.drift_share
+        drift = drift_variances(tuple(index), store.configuration, share)
     return ParameterLinearization(tuple(index), at, whole, old, drift)
 
 

@@ -7,14 +7,14 @@ is also tested on its own, which finds one that differs.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import cache
 from typing import Any, NamedTuple
 
 import numpy as np
 
-from dgorl.configuration import Motion, OdometryType, supplied_names
+from dgorl.configuration import Configuration, Motion, OdometryType, supplied_names
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window
@@ -65,6 +65,8 @@ class OdometryFit(NamedTuple):
     """The factors on the configured variances in x, y and heading."""
     spread: tuple[float, ...]
     """The relative uncertainty of the standard deviations that they give."""
+    repeats: int = 0
+    """How many tests in a row have confirmed the factors."""
 
     @property
     def is_overruled(self) -> bool:
@@ -73,16 +75,26 @@ class OdometryFit(NamedTuple):
 
 
 def fit_odometry_types(
-    store: MeasurementStore, window: Window, poses: Array, now: float, before: Mapping[str, OdometryFit]
+    store: MeasurementStore,
+    window: Window,
+    poses: Array,
+    now: float,
+    before: Mapping[str, OdometryFit],
+    *,
+    is_settled: bool = False,
 ) -> dict[str, OdometryFit]:
     """Return the updated fits of some robots of a window that ends at ``now`` seconds, and whose optimum is ``poses``.
 
-    Successive windows overlap, so the tests take turns. Raises Undetermined if a pose is undetermined.
+    Successive windows overlap, so the tests take turns. The short windows of a component that ``is_settled`` are
+    tested only if they do not overlap. Raises Undetermined if a pose is undetermined.
     """
-    configuration, turn = store.given, int(now // CHECKPOINT_INTERVAL)
+    configuration, is_large = store.given, len(window.layout) > GRAPH.max_joint_segments
+    stride = CALIBRATION.large_team_turns if is_large else CALIBRATION.settled_turns if is_settled else 1
+    turn, wait = divmod(int(now // CHECKPOINT_INTERVAL), stride)
+    if wait or not configuration.motion.learned_noise:
+        return {}
     newest = {key.robot: key for key in window.layout if not key.beacon and window.has_moved(key)}
-    is_large = len(window.layout) > GRAPH.max_joint_segments
-    if not configuration.motion.learned_noise or not newest or (is_large and turn % CALIBRATION.large_team_turns):
+    if not newest:
         return {}
     options = {robot: _factors(store, robot, store.core_of(key).uses_gyro(now)) for robot, key in newest.items()}
     i, j = window.problem.robot_odometry[:2]
@@ -102,15 +114,25 @@ def fit_odometry_types(
     groups: dict[OdometryType | None, list[str]] = {}
     for robot in newest:
         groups.setdefault(declared_type(configuration, robot), []).append(robot)
+    weight = 1.0 if is_settled else CALIBRATION.overlapping_window_weight
     for group in groups.values():
-        together |= dict.fromkeys(group, likelihood(group, together[group[0]], CALIBRATION.overlapping_window_weight))
+        together |= dict.fromkeys(group, likelihood(group, together[group[0]], weight))
     if not is_large:
         robot = list(newest)[turn % len(newest)]
         alone[robot] = likelihood([robot], alone[robot], 1.0)
-    return {
-        robot: _choose(declared_type(configuration, robot), together[robot], alone[robot], options[robot])
-        for robot in newest
-    }
+    fits = {}
+    for robot in newest:
+        fit = _choose(declared_type(configuration, robot), together[robot], alone[robot], options[robot])
+        is_repeated = robot in before and before[robot].factors == fit.factors
+        fits[robot] = fit._replace(repeats=before[robot].repeats + 1) if is_repeated else fit
+    return fits
+
+
+def has_converged(configuration: Configuration, fits: Mapping[str, OdometryFit], robots: Iterable[str]) -> bool:
+    """Return whether the odometry noise of these robots has stopped changing, or is not estimated at all."""
+    repeats = min((fits[robot].repeats for robot in robots if robot in fits), default=0)
+    is_estimated = configuration.calibration is True and configuration.motion.learned_noise
+    return repeats >= CALIBRATION.settled_turns or not is_estimated
 
 
 def _choose(declared: OdometryType | None, together: Array, alone: Array, options: Array) -> OdometryFit:

@@ -16,6 +16,7 @@ parameters explain the same effect.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
 from enum import Enum
 from itertools import compress, groupby, product
 from math import inf
@@ -151,15 +152,10 @@ def estimate_parameters(
         return Calibration(parameters, np.zeros(len(parameters)), usual * prior, drift_share=provenance.variance_share)
     information, pull, at = _sum_evidence(evidence, parameters)
     root, sigma = np.asarray(np.linalg.cholesky(prior), np.float64), np.sqrt(np.diag(prior))
-    # In units of the prior. Rounding, or curvature, may have made the information negative in some directions.
-    known, axes = np.linalg.eigh(root.T @ information @ root)
-    drawn = pull @ root @ axes * CALIBRATION.max_information / np.maximum(known, CALIBRATION.max_information)
-    known = np.clip(known, 0.0, CALIBRATION.max_information)
-    drawn = np.clip(
-        drawn, -CALIBRATION.max_information_vector * (1.0 + known), CALIBRATION.max_information_vector * (1.0 + known)
-    )
+    known, drawn = _limit_information(root.T @ information @ root, pull @ root)  # in units of the prior
+    widest = np.asarray(np.linalg.inv(known + np.eye(len(known))), float)  # the covariance under the widest prior
     groups, cases = list(_groups(parameters, configuration, provenance)), np.array(provenance.value)
-    mean, covariance = mixture_moments(axes * known @ axes.T, axes @ drawn, groups, cases)
+    mean, covariance = mixture_moments(widest, drawn, groups, cases)
     mean = np.clip(root @ mean, -CALIBRATION.max_value_sigmas * sigma, CALIBRATION.max_value_sigmas * sigma)
     at = np.where(np.isnan(at), mean, at)
     longest = CALIBRATION.max_step_sigmas * sigma * [PARAMETERS[parameter.name].tail for parameter in parameters]
@@ -168,13 +164,29 @@ def estimate_parameters(
         k = parameters.index(EXPONENT)
         values[k] = max(values[k], LEAST_EXPONENT - configuration.radio.path_loss_exponent)
     covariance = root @ covariance @ root.T + np.outer(mean - values, mean - values)
-    left = (root @ axes) ** 2 @ (1.0 / (1.0 + known))  # the variances under the widest prior
+    left = np.einsum("ij,ij->i", root @ widest, root)
     released = frozenset(compress(parameters, left < sigma**2 / 4))
     speeds = values[[parameter.name == "speed_scale" for parameter in parameters]]
     if len(speeds) and RANGE_SCALE in named - released:
         k = parameters.index(RANGE_SCALE)
         covariance[k, k] += (CALIBRATION.range_scale_share * speeds.mean()) ** 2
     return Calibration(parameters, values, (covariance + covariance.T) / 2, released, provenance.variance_share)
+
+
+def _limit_information(information: Array, pull: Array) -> tuple[Array, Array]:
+    """Return an information matrix (p, p) and vector (p,) without negative or excessive information in any direction.
+
+    Rounding or curvature can cause either. The eigenvalues are needed only then.
+    """
+    most, largest = CALIBRATION.max_information, CALIBRATION.max_information_vector
+    if information.trace() < most and np.abs(pull).max() < most:
+        with suppress(np.linalg.LinAlgError):
+            regular = information + NEGLIGIBLE * np.eye(len(pull))
+            np.linalg.cholesky(regular)
+            return regular, pull
+    known, axes = np.linalg.eigh(information)
+    drawn, known = pull @ axes * most / np.maximum(known, most), np.clip(known, 0.0, most)
+    return axes * known @ axes.T, axes @ np.clip(drawn, -largest * (1.0 + known), largest * (1.0 + known))
 
 
 def _sum_evidence(evidence: Sequence[ParameterEvidence], parameters: Sequence[Parameter]) -> tuple[Array, Array, Array]:
@@ -221,16 +233,16 @@ def _groups(parameters: Sequence[Parameter], configuration: Configuration, prove
         begin += 1 + len(more)
 
 
-def mixture_moments(information: Array, pull: Array, groups: Sequence[Group], cases: Array) -> tuple[Array, Array]:
+def mixture_moments(widest: Array, pull: Array, groups: Sequence[Group], cases: Array) -> tuple[Array, Array]:
     """Return the mean (p,) and covariance (p, p) of parameters s with the likelihood exp(hᵀs − ½ sᵀΛs).
 
-    ``information`` is the positive semi-definite Λ (p, p) and ``pull`` is h (p,). Every parameter is in one of
-    ``groups``, each of which has a Gaussian mixture prior. The mixture weights depend on how well the team was
+    ``widest`` (p, p) is (Λ + I)⁻¹ for the positive semi-definite Λ, and ``pull`` is h (p,). Every parameter is in one
+    of ``groups``, each of which has a Gaussian mixture prior. The mixture weights depend on how well the team was
     calibrated, and ``cases`` (C,) are the prior probabilities of these C possibilities.
     """
     prior = np.ones(len(pull))  # the information of the replacement priors
     votes = np.zeros((len(groups), len(cases)))  # log of each group's evidence for each case
-    covariance, wider = np.linalg.inv(information + np.diag(prior)), []
+    covariance, wider = widest.copy(), []
     for passes_left, (k, (rows, spreads, odds)) in product(
         reversed(range(CALIBRATION.mixture_passes)), enumerate(groups)
     ):
@@ -251,7 +263,7 @@ def mixture_moments(information: Array, pull: Array, groups: Sequence[Group], ca
         if not passes_left:
             apart = np.sqrt(weight) * ((variances - new) * drawn).T
             wider += [gain * np.sqrt(np.maximum(weight @ variances - new, 0.0)), gain @ apart]
-    covariance, root = np.linalg.inv(information + np.diag(prior)), np.hstack(wider)
+    root = np.hstack(wider)
     return covariance @ pull, covariance + root @ root.T
 
 

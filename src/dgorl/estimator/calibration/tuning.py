@@ -16,6 +16,8 @@ class CalibrationTuning:
 
     drift_time_s: float = 1000.0
     """A parameter drifts by its own standard deviation in this many seconds, as loads, floors and batteries change."""
+    drift_step_s: float = 20.0
+    """The drift is applied in steps of this many seconds, because each step inverts the parameters' information."""
     max_value_sigmas: float = 10.0
     """The limit of a parameter, in prior standard deviations.
 
@@ -38,9 +40,9 @@ class CalibrationTuning:
     max_skipped_s: float = 20.0
     """The calibration is solved for at least this often, because screening looks at each parameter on its own."""
     significant_change_sigmas: float = 1.0
-    """New evidence is significant if it would move one parameter by this many standard deviations."""
-    significant_information_factor: float = 1.5
-    """New evidence is also significant if it multiplies the information on one parameter by this factor."""
+    """New evidence is significant if it would move the parameters of one name by this many σ (RMS)."""
+    significant_information_factor: float = 2.0
+    """New evidence is also significant if it multiplies the information on them by this factor."""
 
     min_members_for_odometry: int = 3
     """The minimum number of trajectory segments, plus the world frame if known, that can calibrate odometry."""
@@ -87,6 +89,8 @@ class CalibrationTuning:
     """The noise of odometry models is compared for a drive at this pace."""
     typical_turn_per_metre: float = 0.4
     """The noise of odometry models is compared for a drive with this many radians of turning per meter."""
+    settled_turns: int = 3
+    """The checkpoints that a short window spans. Odometry noise has converged once as many tests have confirmed it."""
     large_team_turns: int = 6
     """A large component compares its odometry models only once in this many checkpoints."""
 

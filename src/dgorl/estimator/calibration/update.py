@@ -14,7 +14,7 @@ from dgorl.estimator.calibration.noise import NO_EVIDENCE, estimate_noise, share
 from dgorl.estimator.calibration.odometry_types import fit_odometry_types
 from dgorl.estimator.calibration.parameters import Provenance, estimate_parameters
 from dgorl.estimator.calibration.path_loss import initial_path_loss
-from dgorl.estimator.calibration.screening import is_significant, summarize_evidence
+from dgorl.estimator.calibration.screening import is_significant, largest_mean, summarize_evidence
 from dgorl.estimator.calibration.shadowing import estimate_shadowing, rssi_noise
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.checkpoint import Checkpoint
@@ -59,7 +59,7 @@ def calibrate(checkpoint: Checkpoint, components: Sequence[Component], store: Me
     )
     # After a large step, the evidence is linearized elsewhere, and the step itself may have been limited.
     step = calibration.values - checkpoint.calibration.values_of(calibration.parameters)
-    has_converged = (step**2 <= calibration.covariance.diagonal()).all()
+    has_converged = largest_mean(calibration.parameters, step**2 / calibration.covariance.diagonal()) <= 1.0
     solved = summarize_evidence(evidence, calibration, checkpoint.stamp) if has_converged else None
     return replace(checkpoint, calibration=calibration, solved_evidence=solved)
 

@@ -59,36 +59,44 @@ def optimize_and_marginalize(
     """
     pin = None if boundary == -np.inf else int(boundary * KEYFRAMES_PER_SECOND)
     window = assemble(store, component, low, g, pin)
-    solution = optimize_window(store.configuration, window, np.zeros(0, np.int64), GRAPH.checkpoint_tolerance)
+    newest = window.newest[[pin is None or first + count > pin for _, first, count in window.layout.values()]]
+    solution = optimize_window(store.configuration, window, newest, GRAPH.checkpoint_tolerance)
     priors = component.priors
     poses, linear = constrain(Linearization(window, priors, solution.poses), pin)
     parameters = linearize_parameters(store, *linear, pin)
     if pin is not None and pin > window.base:
         priors = marginalize(linear.window, priors, linear.poses, pin, parameters=parameters)
-    result = Component(split_poses(window, poses, pin), priors, nlos_share=nlos_share(window, component.nlos_share))
-    newest = window.newest[[key in result.sequences for key in window.layout]]
-    result = replace(result, covariance=native.covariance(linear.window.problem, linear.poses, newest))
-    result = with_evidence(result, linear.window, linear.poses, parameters, is_optimum=linear.window is window)
+    is_optimum = linear.window is window
+    result = Component(
+        split_poses(window, poses, pin),
+        priors,
+        covariance=solution.covariance
+        if is_optimum
+        else native.covariance(linear.window.problem, linear.poses, newest),
+        nlos_share=nlos_share(window, component.nlos_share),
+    )
+    result = with_evidence(result, linear.window, linear.poses, parameters, is_optimum=is_optimum)
     return OptimizedComponent(result, window, solution.poses, solution.cost)
 
 
-def shorten_for_updates(store: MeasurementStore, component: Component, low: float, g: float) -> Component:
-    """Marginalize all but the last seconds of a sliding window, so that updates between checkpoints are fast.
+def short_boundary(component: Component, g: float) -> float:
+    """Return the time in seconds from which a short window at ``g`` keeps poses. A silent robot keeps its newest."""
+    newest = min(component.sequences[key].last for key in component.segments)
+    return min(g - GRAPH.short_window_s, (newest - 1) / KEYFRAMES_PER_SECOND)
 
-    Poses more than ``GRAPH.update_window_s`` seconds before ``g`` become a prior, but a robot that has been silent for
-    longer keeps its newest pose. Nothing is marginalized if the setting ``window`` is ``all``. Raises Undetermined if a
-    pose is undetermined.
+
+def shorten_for_updates(store: MeasurementStore, component: Component, low: float, g: float) -> Component:
+    """Reduce the optimized component of the checkpoint at ``g`` seconds to a short window, for faster updates.
+
+    Nothing is marginalized if the setting ``window`` is ``all``. Raises Undetermined if a pose is undetermined.
     """
-    if store.configuration.window == "all":
+    boundary = short_boundary(component, g)
+    if store.configuration.window == "all" or boundary <= component.start:
         return component
-    newest = (s.last for key, s in component.sequences.items() if key != WORLD_KEY)
-    boundary = min(int((g - GRAPH.update_window_s) * KEYFRAMES_PER_SECOND), min(newest) - 1)
-    window = assemble(store, component, low, g, boundary)
-    if boundary <= window.base:
-        return component
-    solution = optimize_window(store.configuration, window, np.zeros(0, np.int64), GRAPH.update_tolerance)
-    poses, linear = constrain(Linearization(window, component.priors, solution.poses), boundary)
-    short = Component(split_poses(window, poses, boundary), marginalize(*linear, boundary))
+    pin = int(boundary * KEYFRAMES_PER_SECOND)
+    window = assemble(store, component, low, g, pin)
+    poses, linear = constrain(Linearization(window, component.priors, window.problem.initial), pin)
+    short = Component(split_poses(window, poses, pin), marginalize(*linear, pin))
     return replace(short, evidence=component.evidence, moved=component.moved)
 
 
@@ -135,6 +143,7 @@ def marginalize(
     if size:
         information[-size:, -size:] += linearized.old.information
         gradient[-size:] += linearized.old.gradient
+    if size and linearized.drift is not None:
         information, gradient = apply_drift(information, gradient, linearized.drift)
     names = {
         window.index(member, boundary): member

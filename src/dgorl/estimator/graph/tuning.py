@@ -9,15 +9,15 @@ from dataclasses import dataclass
 class GraphTuning:
     """Values that are the same for every team. Settings that users choose are in ``Configuration``."""
 
-    checkpoint_tolerance: float = 1e-9
+    checkpoint_tolerance: float = 1e-6
     """The optimization at a checkpoint ends when its step is below this size, in meters and radians."""
     update_tolerance: float = 1e-2
     """The optimization for an update ends when its step is below this size, in meters and radians.
 
     Convergence is quadratic, so the remaining error is much smaller. No checkpoint starts from this result.
     """
-    update_window_s: float = 10.0
-    """The updates that follow a checkpoint optimize the poses of this many seconds before the checkpoint again."""
+    short_window_s: float = 10.0
+    """A settled component keeps the poses of this many seconds, and so does an update that optimizes the graph."""
     constrained_tolerance: float = 0.03
     """The estimate of a formation has converged when its step is below this size, in meters and radians."""
     max_constrained_iterations: int = 8

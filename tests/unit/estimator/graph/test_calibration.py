@@ -168,7 +168,10 @@ def test_moments_approximate_the_exact_mixture(seed: int) -> None:
         second += weight * (np.diag(posterior) + (posterior @ information_vector) ** 2)
     sigma = np.sqrt(second / total - (first / total) ** 2)
     mean, covariance = mixture_moments(
-        information, information_vector, [Group(slice(k, k + 2), SHARES, ODDS[1:]) for k in (0, 2, 4)], cases
+        np.linalg.inv(information + np.eye(6)),
+        information_vector,
+        [Group(slice(k, k + 2), SHARES, ODDS[1:]) for k in (0, 2, 4)],
+        cases,
     )
     assert (np.abs(mean - first / total) < 0.5 * sigma).all()
     np.testing.assert_allclose(np.sqrt(np.diag(covariance)), sigma, rtol=0.35)
@@ -194,6 +197,9 @@ def test_nearly_collinear_parameter_groups_do_not_diverge(seed: int) -> None:
     jacobian = np.tile(rng.normal(0.0, 3.0, (6, 3)), 3) + rng.normal(size=(6, 9))
     information, information_vector = jacobian.T @ jacobian, rng.normal(0.0, 2.0, 6) @ jacobian
     mean, _ = mixture_moments(
-        information, information_vector, [Group(slice(k, k + 3), SHARES, ODDS[1:]) for k in (0, 3, 6)], np.ones(2) / 2
+        np.linalg.inv(information + np.eye(9)),
+        information_vector,
+        [Group(slice(k, k + 3), SHARES, ODDS[1:]) for k in (0, 3, 6)],
+        np.ones(2) / 2,
     )
     assert mean @ (information + np.eye(9)) @ mean <= information_vector @ mean + 1e-9
