@@ -25,6 +25,7 @@ from dgorl.live.clocks.team_time import ClockedTeam
 from dgorl.localizer import Team
 from dgorl.logs.journal import run_configuration
 from dgorl.logs.log import LiveStep, Log, Part
+from dgorl.measurement_arrays import known_times
 from dgorl.measurements import (
     ClockKey,
     Height,
@@ -32,7 +33,6 @@ from dgorl.measurements import (
     Movement,
     RelativePose,
     YawRate,
-    known_times,
     start_priors,
 )
 from dgorl.se2 import Array

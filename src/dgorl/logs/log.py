@@ -16,6 +16,7 @@ from dgorl.errors import LogError, expect_distinct_names, expect_leader
 from dgorl.estimate import same
 from dgorl.kinds import BY_NAME, KINDS, kind_of, robots_of, values_of
 from dgorl.logs.elevation import Altitude, Terrain
+from dgorl.measurement_arrays import known_times
 from dgorl.measurements import (
     Bearing,
     ClockKey,
@@ -29,7 +30,6 @@ from dgorl.measurements import (
     Scalar,
     Start,
     YawRate,
-    known_times,
 )
 from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array

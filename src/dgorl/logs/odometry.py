@@ -17,6 +17,7 @@ from dgorl.logs.account import ReadReport
 from dgorl.logs.pose_tables import planar_poses, with_checked_headings
 from dgorl.logs.table import HeaderError, Table, read_table
 from dgorl.logs.text import Row
+from dgorl.measurement_arrays import odometry_from_columns
 from dgorl.measurements import (
     LARGEST,
     LONGEST,
@@ -25,7 +26,6 @@ from dgorl.measurements import (
     Movement,
     Odometry,
     check_covariance,
-    odometry_from_columns,
 )
 from dgorl.motion.forms import Form
 from dgorl.motion.steps import MAX_TWIST_HOLD_S, Sample, Source, convert_recording, held_twists, roundings

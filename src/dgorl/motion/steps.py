@@ -14,7 +14,8 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import se2
-from dgorl.measurements import LONGEST, Displacement, Movement, Odometry, odometry_from_columns
+from dgorl.measurement_arrays import odometry_from_columns
+from dgorl.measurements import LONGEST, Displacement, Movement, Odometry
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.forms import Form, FormCheck, Step
 from dgorl.screening import PoseScreen, PoseVerdict

@@ -14,7 +14,8 @@ import pytest
 from dgorl.errors import LogError, MeasurementError
 from dgorl.logs import formats, table, text
 from dgorl.logs.log import _order, in_order
-from dgorl.measurements import Displacement, Odometry, Range, YawRate, odometry_from_columns
+from dgorl.measurement_arrays import odometry_from_columns
+from dgorl.measurements import Displacement, Odometry, Range, YawRate
 from dgorl.motion.forms import Form
 from dgorl.motion.steps import Sample, Source, convert_recording, held_twists
 
