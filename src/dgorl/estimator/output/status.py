@@ -26,6 +26,12 @@ def measure_uncertainty(pose: Array, covariance: Array, limits: StatusLimits) ->
     return sigma, max(limits.accuracy, limits.accuracy_per_metre * hypot(x, y)), degrees(sqrt(max(t, 0.0)))
 
 
+def is_tracked(pose: Array, covariance: Array, limits: StatusLimits) -> bool:
+    """Return whether a peer's position and heading are both certain enough. See :func:`measure_uncertainty`."""
+    sigma, accuracy, heading = measure_uncertainty(pose, covariance, limits)
+    return sigma <= accuracy and heading <= limits.heading
+
+
 def classify(
     ego: str, pose: Array, covariance: Array, configuration: Configuration, linear: Array | None = None
 ) -> tuple[Status, Reason]:

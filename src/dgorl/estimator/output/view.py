@@ -20,7 +20,13 @@ from dgorl.estimator.output.data_faults import clock_mismatch, last_discontinuit
 from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
 from dgorl.estimator.output.prediction import Twist, calibrated_twist, relative_velocity
 from dgorl.estimator.output.reasons import Reason, because
-from dgorl.estimator.output.status import classify, is_heading_outdated, own_prediction_noise, without_own_noise
+from dgorl.estimator.output.status import (
+    classify,
+    is_heading_outdated,
+    is_tracked,
+    own_prediction_noise,
+    without_own_noise,
+)
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
@@ -261,12 +267,15 @@ class View:
 
     def _classify(self, seen: Relative) -> tuple[Status, Reason]:
         """Classify a peer by its covariance, leaving out the effect of the ego's own slightly late odometry."""
+        configuration = self._store.configuration
+        if is_tracked(seen.pose, seen.covariance, configuration.status):
+            return Status.TRACKED, Reason()
         if self._own_noise is None:
             linear, covariance = first_order(seen.pose, seen.tangent), seen.covariance
         else:
             linear = without_own_noise(seen, self._own_noise)
             covariance = with_second_order(seen.pose, linear)
-        return classify(self._robot, seen.pose, covariance, self._store.configuration, linear)
+        return classify(self._robot, seen.pose, covariance, configuration, linear)
 
     def _fault(
         self, segment: Segment, faulty: frozenset[SegmentKey], code: ReasonCode = ReasonCode.INCONSISTENT
