@@ -11,7 +11,7 @@ from dgorl import Log, Measurement, Odometry, Range, Scenario, simulate
 from dgorl.evaluation.records import PairRecord
 from dgorl.measurements import known_at
 
-SEEDS = 3
+SEEDS = 5
 TEAM = Scenario(robots=5, area=24.0, steps=240, speed=0.7, sensors=("range",), route="warehouse", parked=3.0)
 ROBOT = "r3"
 KIDNAPPING_M, RANGE_OFFSET_M, OUTAGE_S = 8.0, 5.0, 10.0

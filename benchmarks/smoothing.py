@@ -18,7 +18,7 @@ from dgorl import Log, Scenario, simulate
 from dgorl.evaluation.records import PairRecord, collect
 from dgorl.logs.writer import write_folder
 
-SEEDS = 2
+SEEDS = 5
 RECORDINGS = (*recordings.RECORDINGS, recordings.Recording("MILUV", "miluv", "UWB and heights"))
 TEAMS = tuple(row for row in teams.ROWS if row[0] in ("Warehouse", "Warehouse with racks"))
 LONG = Scenario(robots=5, area=15.0, speed=0.15, sensors=("range",), range_bias=0.07)

@@ -34,6 +34,7 @@ TEAMS = (
     ("5 robots, UWB", "unknown", UWB),
     ("20 robots in 30 m, UWB", "known", replace(UWB, robots=20, steps=120)),
     ("20 robots in 120 m, UWB", "known", replace(UWB, robots=20, steps=120, area=120.0)),
+    ("50 robots in 120 m, UWB", "known", replace(UWB, robots=50, steps=120, area=120.0)),
 )
 
 
@@ -55,8 +56,8 @@ def measure(options: Options) -> str:
         "Initial poses",
         "Estimator",
         "Median (ms)",
+        "Mean (ms)",
         "Slowest (ms)",
-        "CPU (%)",
         "Memory (MB)",
         *SCORE_COLUMNS[:4],
     )
@@ -106,9 +107,8 @@ def _measure_updates(task: tuple[list[Scenario], str, str]) -> list[str]:
     memory = peak_rss_mb()  # The results of further seeds would add to the peak.
     runs += [run(simulate(scenario), initial, estimator, egos=["r1"]) for scenario in scenarios[1:]]
     seconds = np.concatenate([records.tick_s["r1"] for records in runs])
-    load = 100 * seconds.sum() / sum(scenario.duration for scenario in scenarios)
     accuracy = score([pair for records in runs for pair in records.between_robots()]).cells()[:4]
-    times = (number(value, 1) for value in (1e3 * np.median(seconds), 1e3 * seconds.max(), load))
+    times = (number(value, 1) for value in 1e3 * np.array([np.median(seconds), seconds.mean(), seconds.max()]))
     return [*times, number(memory, 0), *accuracy]
 
 
