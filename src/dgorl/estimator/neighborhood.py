@@ -101,7 +101,7 @@ def restrict_checkpoint(checkpoint: Checkpoint, members: frozenset[str]) -> Chec
 
 
 def _restrict_component(component: Component, members: Collection[str]) -> Component:
-    """Return a group of jointly optimized robots with those that are not named in ``members`` marginalized out."""
+    """Return a component with those that are not named in ``members`` marginalized out."""
     keys = [key for key in component.segments if key.robot in members]
     if len(keys) == len(component.segments):
         return component

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -119,7 +120,8 @@ def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
     store = store.leaving_out(left_out.without_segments([segments[key].core.number for key in removed]))
     kept = (excerpt(each, [key for key in each.segments if key not in removed]) for each in previous.components)
 
-    is_quiet = low > -inf and not (previous.hypothesis_sets or health.conditions)
+    # A search needs the long window, and a robot that enters a neighborhood brings older measurements for it.
+    is_quiet = low > -inf and previous.members is None and not (previous.hypothesis_sets or health.conditions)
     settled = {each.state.members: each.state for each in filtered if is_quiet and _is_settled(each, previous, store)}
     tracker = _Tracker(previous, Step(store, segments, now, health.valid_from), settled)
     for component in grow(store, [c for c in kept if len(c.sequences) > 1], low, now, health.valid_from):
@@ -142,11 +144,16 @@ def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
 def _is_settled(filtered: Filtered, previous: Checkpoint, store: MeasurementStore) -> bool:
     """Return whether the older poses of a component gain nothing from being linearized again.
 
-    Marginalization freezes both their linearization and their sensor models, so both must have converged.
+    Marginalization freezes both their linearization and their sensor models, so both must have converged. Without a
+    world frame, a flip can send the component back to the search, which needs the long window. Three links prevent
+    that.
     """
-    robots = (key.robot for key in filtered.state.members)
+    members, edges = filtered.state.members, previous.formation.edges if previous.formation else ()
+    robots = [key.robot for key in members if not key.beacon]
+    links = Counter(robot for edge in edges for robot in (edge.a, edge.b))
     return (
-        filtered.is_linear
+        (WORLD_KEY in members or all(links[robot] >= GRAPH.rigid_links for robot in robots))
+        and filtered.is_linear
         and filtered.is_calm
         and (previous.solved_evidence is not None or not previous.calibration.parameters)
         and has_converged(store.given, previous.odometry, robots)

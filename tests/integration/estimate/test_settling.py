@@ -1,5 +1,6 @@
 """A settled team keeps a short window and calibrates rarely, and it returns to the long window after a fault."""
 
+from dataclasses import replace
 from itertools import pairwise
 
 import numpy as np
@@ -50,6 +51,13 @@ def test_the_calibration_is_solved_less_often_as_it_converges(healthy):
     early, late = sum(stamp <= 30.0 for stamp in solved), sum(stamp > 70.0 for stamp in solved)
     assert 1 <= late < early
     assert np.diff(solved).max() <= 20.0
+
+
+def test_robots_that_could_flip_keep_the_long_window():
+    log = simulate(replace(TEAM, robots=3, steps=140))
+    ticks = replay(log, log.settings({}), initial="unknown", egos=["r1"])
+    *_, last = (ticks.checkpoint for _ in ticks)
+    assert last.stamp - last.components[0].start == 30.0
 
 
 def test_a_fault_restores_the_long_window(log, healthy):

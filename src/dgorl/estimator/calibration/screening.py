@@ -50,7 +50,7 @@ def is_significant(new: SolvedEvidence, solved: SolvedEvidence | None) -> bool:
     if solved is None or new.stamp >= solved.stamp + CALIBRATION.max_skipped_s:
         return True
     index = {parameter: k for k, parameter in enumerate(solved.parameters)}
-    rows = np.array([index.get(parameter, -1) for parameter in new.parameters])
+    rows = np.array([index.get(parameter, -1) for parameter in new.parameters], np.int64)
     # Only the offset of a new pair can wait, because its robots and the other pairs already predict it.
     names = {parameter.name for parameter in solved.parameters}
     if any(len(each.robots) < 2 or each.name not in names for each in compress(new.parameters, rows < 0)):

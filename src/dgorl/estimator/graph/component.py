@@ -231,7 +231,7 @@ Group = tuple[SegmentKey, ...]
 
 
 def restrict(component: Component, keys: Iterable[SegmentKey]) -> Component:
-    """Restrict a group of trajectories to those in ``keys``.
+    """Restrict a component to the segments in ``keys``.
 
     Priors that involve others are dropped, not marginalized.
     """
@@ -252,7 +252,7 @@ def links_within(component: Component, found: Iterable[Link]) -> tuple[Link, ...
 
 
 def with_links(step: Step, component: Component) -> Component:
-    """Return a group of jointly optimized robots with all known or measured relative poses between them attached."""
+    """Return a component with all known or measured relative poses between them attached."""
     return replace(
         component, links=links_within(component, find_links(step.store, step.segments, component.start, step.g))
     )

@@ -35,7 +35,7 @@ def grow(
     limit: float,
     valid_from: Mapping[SegmentKey, float] | None = None,
 ) -> list[Component]:
-    """Extend each group of jointly optimized robots (component) by odometry, and merge those with known relative poses.
+    """Extend each component by odometry, and merge those with known relative poses.
 
     The sliding window runs from ``low`` to ``limit`` seconds. Every trajectory segment with odometry in the window ends
     up in exactly one returned component, which is its own if nothing links it. For each segment that must be

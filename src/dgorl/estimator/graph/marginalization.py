@@ -191,7 +191,7 @@ def _use_moving_reference(prior: Prior, window: Window, before: Sequence[Prior])
 
 
 def excerpt(component: Component, keys: Collection[SegmentKey]) -> Component:
-    """Restrict a group of trajectories to those in ``keys`` and the world frame, and marginalize out the others."""
+    """Restrict a component to the segments in ``keys`` and the world frame, and marginalize out the others."""
     if {*keys, WORLD_KEY} >= component.sequences.keys():
         return component
     kept = {key: s for key, s in component.sequences.items() if key in keys or key == WORLD_KEY}

@@ -18,6 +18,8 @@ class GraphTuning:
     """
     short_window_s: float = 10.0
     """A settled component keeps the poses of this many seconds, and so does an update that optimizes the graph."""
+    rigid_links: int = 3
+    """The distances to this many others fix a robot's position in the plane, whatever its trajectory is."""
     constrained_tolerance: float = 0.03
     """The estimate of a formation has converged when its step is below this size, in meters and radians."""
     max_constrained_iterations: int = 8

@@ -8,10 +8,17 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, LinkState, Localizer, Odometry, Range, Ranging, Rssi, Team
+from dgorl.estimator import tracking
 from dgorl.estimator.graph.window import assemble
 from dgorl.measurements import Start, start_priors
 
 STAMPS = np.arange(1, 101) / 5
+
+
+@pytest.fixture(autouse=True)
+def long_window(monkeypatch):
+    """Keep the whole log in the graph, where the tests look for its ranges."""
+    monkeypatch.setattr(tracking, "_is_settled", lambda *_: False)
 
 
 def distance(t, speed=0.5):
