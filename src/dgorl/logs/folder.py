@@ -97,6 +97,9 @@ class _FolderReader:
                 row_counts[robot] += len(rows)
                 if steps := odometry_steps(robot, rows, self._report):
                     parts.setdefault(robot, []).append((file.path, steps))
+                elif len(rows) == 1:
+                    place = f"{file.path.name}:{rows.lines[0]}"
+                    self._report.note(f"{place}: one row of {robot} alone gives no odometry. Check the robot's name.")
         odometry = {robot: steps for robot, own in parts.items() if (steps := self._with_epochs(robot, own))}
         if not odometry:
             what = "holds no odometry; each robot needs at least two rows with different timestamps"
