@@ -33,7 +33,7 @@ class EstimationOptions:
     measurements: Annotated[tuple[Kind, ...], arg(help_behavior_hint="")] = ()
     """Use only these kinds of measurement, separated by commas. (default: all kinds in the log)"""
     window: Window = None
-    """Length of the sliding window, a multiple of 5 s. (default: 30)"""
+    """Greatest length of the sliding window, a multiple of 5 s. (default: 30)"""
     history: Seconds = None
     """Reject measurements that arrive more than this many seconds late. (default: 180)"""
     neighbourhood: Annotated[str | None, arg(metavar="N|all", help_behavior_hint="")] = None
