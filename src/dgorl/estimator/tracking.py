@@ -149,7 +149,7 @@ def _is_settled(filtered: Filtered, previous: Checkpoint, store: MeasurementStor
     that.
     """
     members, edges = filtered.state.members, previous.formation.edges if previous.formation else ()
-    robots = [key.robot for key in members if not key.beacon]
+    robots = [key.robot for key in members]
     links = Counter(robot for edge in edges for robot in (edge.a, edge.b))
     return (
         (WORLD_KEY in members or all(links[robot] >= GRAPH.rigid_links for robot in robots))
