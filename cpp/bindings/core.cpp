@@ -8,7 +8,6 @@
 #include "dgorl/motion/motion.hpp"
 #include "dgorl/solver/covariance.hpp"
 #include "dgorl/solver/evidence.hpp"
-#include "dgorl/solver/marginalize.hpp"
 #include "dgorl/solver/noise_evidence.hpp"
 #include "dgorl/solver/optimize.hpp"
 #include "dgorl/solver/sides.hpp"
@@ -113,44 +112,27 @@ nb::object pair_covariances(const Graph& graph, nb::handle poses, nb::handle fir
   return to_numpy(std::move(out), {pairs, 6, 6});
 }
 
-// Reorders the Hessian block (N, 3, p) between poses and calibration parameters into the layout's variable
-// order.
-RightHandSides coupling_columns(const Graph& graph, nb::handle coupling) {
+nb::object sum_variances(const Graph& graph, nb::handle poses, nb::handle ends, nb::handle jacobians,
+                         nb::handle sums, int count) {
   const Layout& layout = graph.layout();
-  const Argument<double> given("coupling", coupling, {layout.poses(), 3, kAny});
-  const auto p = static_cast<Eigen::Index>(given.extent(2));
-  RightHandSides out(static_cast<int>(p), layout.variables());
-  for (int k = 0; k < layout.poses(); ++k)
-    if (!layout.fixed(k))
-      out.matrix().middleCols<3>(layout.start(k)) += Eigen::Map<const Matrix>(given.data() + 3 * p * k, p, 3);
-  return out;
-}
-
-nb::tuple marginalize_slots(const Graph& graph, nb::handle poses, std::int64_t slot, nb::handle coupling) {
-  const RowArgument<3> at("poses", poses, graph.layout().poses());
-  RightHandSides columns =
-      coupling.is_none() ? RightHandSides(0, graph.layout().variables()) : coupling_columns(graph, coupling);
-  Marginal out;
+  const RowArgument<3> at("poses", poses, layout.poses());
+  const RowArgument<6> rows("jacobians", jacobians);
+  const Argument<std::int64_t> pairs("ends", ends, {rows.rows(), 2}), sum("sums", sums, {rows.rows()});
+  const std::vector<int> both = checked_selection(layout, {pairs.data(), 2 * rows.rows()}, "ends");
+  if (count < 0 ||
+      std::any_of(sum.data(), sum.data() + sum.rows(), [&](auto k) { return k < 0 || k >= count; }))
+    throw std::invalid_argument("sums: index out of range");
+  Vector out;
   {
     const nb::gil_scoped_release unlocked;
-    const std::vector<Pose> x = graph.poses(at, "poses");
-    out = marginalize(graph, x.data(), slot, std::move(columns));
+    RightHandSides combinations(count, layout.variables());
+    for (std::size_t k = 0; k < both.size(); ++k)
+      if (!layout.fixed(both[k]))
+        combinations.matrix().block<1, 3>(sum.data()[k / 2], layout.start(both[k])) +=
+            Eigen::RowVector3d(rows.data() + 3 * k);
+    out = combination_variances(graph, graph.poses(at, "poses").data(), std::move(combinations));
   }
-  return nb::make_tuple(to_numpy(std::vector<std::int64_t>(out.kept.begin(), out.kept.end())),
-                        to_numpy(out.information), to_numpy(out.gradient));
-}
-
-nb::tuple response_to(const Graph& graph, nb::handle poses, nb::handle coupling, nb::handle select) {
-  const RowArgument<3> at("poses", poses, graph.layout().poses());
-  const std::vector<int> selected = checked_selection(graph.layout(), IndexArgument("select", select));
-  RightHandSides columns = coupling_columns(graph, coupling);
-  Response out;
-  {
-    const nb::gil_scoped_release unlocked;
-    const std::vector<Pose> x = graph.poses(at, "poses");
-    out = Optimizer(graph).response(x, std::move(columns), selected);
-  }
-  return nb::make_tuple(to_numpy(out.lost_information), to_numpy(out.sensitivity));
+  return to_numpy(out);
 }
 
 nb::object side_log_odds_of(const Graph& graph, nb::handle poses, nb::handle owner, nb::handle first,
@@ -264,7 +246,7 @@ void bind_window(nb::module_& m);
 void bind_tracking(nb::module_& m);
 void bind_candidates(nb::module_& m);
 void bind_poses(nb::module_& m);
-void bind_parameter_sums(nb::module_& m);
+void bind_calibration(nb::module_& m, nb::class_<Graph>& graph);
 void bind_segments(nb::module_& m);
 
 // Raises dgorl.errors.Undetermined, so that callers can distinguish it from an invalid argument.
@@ -318,17 +300,16 @@ void bind(nb::module_& m) {
       .def("derivatives", &derivatives, "poses"_a, "group"_a)
       .def("covariance", &covariance, "poses"_a, "select"_a)
       .def("pair_covariances", &pair_covariances, "poses"_a, "first"_a, "second"_a)
-      .def("marginalize", &marginalize_slots, "poses"_a, "slot"_a, "coupling"_a = nb::none())
-      .def("response", &response_to, "poses"_a, "coupling"_a, "select"_a)
+      .def("sum_variances", &sum_variances, "poses"_a, "ends"_a, "jacobians"_a, "sums"_a, "count"_a)
       .def("side_log_odds", &side_log_odds_of, "poses"_a, "owner"_a, "first"_a, "second"_a)
       .def("gauss_newton_step", &gauss_newton_step, "poses"_a)
       .def("hessian", &hessian, "poses"_a, "exact"_a = false);
   bind_candidates(m);
   bind_poses(m);
-  bind_parameter_sums(m);
   bind_segments(m);
   bind_store(m);
   bind_window(m);
+  bind_calibration(m, graph);
   bind_tracking(m);
   m.def("chain", &chain_poses, "start"_a, "deltas"_a);
 }

@@ -22,13 +22,6 @@ struct Filter {
   TrackingCache cache = TrackingCache();
 };
 
-std::vector<std::int64_t> checked_rows(const TrackingStart& start, const std::int64_t* first,
-                                       std::size_t count) {
-  if (std::any_of(first, first + count, [&](std::int64_t k) { return k < 0 || k >= start.root.rows(); }))
-    throw std::invalid_argument("parameters: must be rows of root");
-  return {first, first + count};
-}
-
 LinkKey link_key(const double* row, nb::ssize_t members) {
   LinkKey key;
   for (std::size_t k = 0; k < key.size(); ++k) {
@@ -49,20 +42,22 @@ nb::object faults_of(nb::handle residuals, std::size_t members) {
 }
 
 void make_start(Filter* self, double stamp, nb::handle covariance, nb::handle sensitivity, nb::handle root,
-                nb::handle odometry, nb::handle links, nb::handle aside_since) {
-  const RowArgument<1> aside("aside_since", aside_since);
-  const nb::ssize_t n = aside.rows();
-  const Argument<double> errors("root", root, {kAny, kAny});
+                const ParameterRoles& roles, nb::handle sources, nb::handle links, nb::handle aside_since) {
+  const nb::ssize_t n = roles.members;
+  const RowArgument<1> aside("aside_since", aside_since, n);
+  const Argument<double> errors("root", root, {roles.count, kAny});
   const auto p = static_cast<nb::ssize_t>(errors.extent(1));
   const Argument<double> moved("sensitivity", sensitivity, {3 * n, p});
-  const Argument<std::int64_t> parameters("odometry", odometry, {n, OdometryCalibration::kSize});
   const Argument<double> tests("links", links, {kAny, kLinkColumns});
+  const RowArgument<2> given("sources", sources, static_cast<nb::ssize_t>(roles.sources.size()));
   TrackingStart start{stamp,
                       joint_covariance(covariance, n),
-                      Square(moved.data(), 3 * n, p),
-                      Square(errors.data(), errors.rows(), p),
+                      Square(moved.data(), 3 * n, p).cast<float>(),
+                      Square(errors.data(), errors.rows(), p).cast<float>(),
+                      roles,
                       {}};
-  start.odometry = checked_rows(start, parameters.data(), n * OdometryCalibration::kSize);
+  for (nb::ssize_t k = 0; k < given.rows(); ++k)
+    start.sources.push_back({given.data()[2 * k], given.data()[2 * k + 1]});
   start.aside_since.assign(aside.data(), aside.data() + n);
   for (const double* row = tests.data(); row != tests.data() + tests.rows() * kLinkColumns;
        row += kLinkColumns) {
@@ -70,16 +65,6 @@ void make_start(Filter* self, double stamp, nb::handle covariance, nb::handle se
     std::memcpy(static_cast<void*>(&start.links[key]), row + key.size(), sizeof(LinkTest));
   }
   new (self) Filter{std::move(start)};
-}
-
-void add_source(Filter& filter, nb::handle offsets, std::array<std::int64_t, 3> shared, double nlos_share,
-                double inflation) {
-  TrackingStart& start = filter.start;
-  const auto n = static_cast<nb::ssize_t>(start.aside_since.size());
-  checked_rows(start, shared.data(), shared.size());
-  start.sources.push_back(
-      {checked_rows(start, Argument<std::int64_t>("offsets", offsets, {n, n}).data(), n * n), shared[0],
-       shared[1], shared[2], nlos_share, inflation});
 }
 
 nb::object rows_of(const LinkTests& links) {
@@ -103,8 +88,7 @@ nb::object rows_of(const std::vector<Rejection>& rejected) {
 nb::tuple run(Filter& filter, const Builder& builder, double low, double now) {
   const TrackingStart& start = filter.start;
   Window window = builder.window(low, now, start.stamp);
-  if (window.spans.size() != start.aside_since.size() || window.measurements.size() != start.sources.size())
-    throw std::invalid_argument("component: must have the members and sources of the filter");
+  start.roles.expect_match(window);
   TrackingResult result = track(window, start, now, filter.cache);
   Matrix covariance = result.covariance + result.considered;
   std::vector<std::int64_t> first;  // The start constrains these poses, as a prior would.
@@ -125,9 +109,8 @@ void bind_tracking(nb::module_& m) {
   m.attr("LINK_COLUMNS") = kLinkColumns;
   m.def("find_faults", &faults_of, "residuals"_a, "members"_a);
   nb::class_<Filter>(m, "TrackingFilter")
-      .def("__init__", &make_start, "stamp"_a, "covariance"_a, "sensitivity"_a, "root"_a, "odometry"_a,
-           "links"_a, "aside_since"_a)
-      .def("add_source", &add_source, "offsets"_a, "shared"_a, "nlos_share"_a, "inflation"_a)
+      .def("__init__", &make_start, "stamp"_a, "covariance"_a, "sensitivity"_a, "root"_a, "roles"_a,
+           "sources"_a, "links"_a, "aside_since"_a)
       .def("run", &run, "component"_a, "low"_a, "now"_a);
 }
 

@@ -6,7 +6,6 @@
 
 #include "arguments.hpp"
 #include "builder.hpp"
-#include "dgorl/window/calibration_derivatives.hpp"
 #include "dgorl/window/close_passes.hpp"
 #include "dgorl/window/directions.hpp"
 #include "dgorl/window/update.hpp"
@@ -145,36 +144,6 @@ nb::tuple bodies(const Window& window, std::size_t source) {
                         nb::make_tuple(to_numpy(r.b.body), to_numpy(r.b.twist)));
 }
 
-nb::object odometry_derivatives_of(const Window& window, nb::handle errors) {
-  const std::vector<Member>& members = window.component->members;
-  nb::ssize_t steps = 0;
-  for (std::size_t k = 0; k < members.size(); ++k)
-    steps += members[k].is_beacon ? 0 : window.spans[k].count - 1;
-  const RowArgument<3> rows("errors", errors, steps);
-  const double* error = rows.data();
-  std::vector<double> out;
-  for (std::size_t k = 0; k < members.size(); ++k)
-    for (std::int64_t step = 0; !members[k].is_beacon && step + 1 < window.spans[k].count;
-         ++step, error += 3) {
-      const auto by = motion_derivatives(members[k], window.spans[k].first + step, Vector3(error));
-      for (int axis = 0; axis < 3; ++axis) out.insert(out.end(), by.row(axis).begin(), by.row(axis).end());
-    }
-  return to_numpy(std::move(out), {rows.extent(0), 3, OdometryCalibration::kLag});
-}
-
-nb::object mounting_derivatives_of(const Window& window, std::size_t source, nb::handle jacobians) {
-  const Measurements& r = window.measurements.at(source);
-  const RowArgument<6> rows("jacobians", jacobians, static_cast<nb::ssize_t>(r.stamp.size()));
-  std::vector<double> out;
-  for (std::size_t k = 0; k < r.stamp.size(); ++k)
-    for (int end = 0; end < 2; ++end) {
-      const Vector3 by =
-          mounting_derivatives(window, end ? r.b : r.a, k, Vector3(rows.data() + 6 * k + 3 * end));
-      out.insert(out.end(), by.begin(), by.end());
-    }
-  return to_numpy(std::move(out), {rows.extent(0), 6});
-}
-
 nb::list steps(const Window& window, std::int64_t initial_steps, std::int64_t since) {
   nb::list out;
   for (std::size_t k = 0; k < window.spans.size(); ++k) {
@@ -249,8 +218,6 @@ void bind_window(nb::module_& m) {
       .def("discarded", &discarded, "source"_a, "since"_a)
       .def("count_nlos", &count_nlos, "source"_a)
       .def("bodies", &bodies, "source"_a)
-      .def("odometry_derivatives", &odometry_derivatives_of, "errors"_a)
-      .def("mounting_derivatives", &mounting_derivatives_of, "source"_a, "jacobians"_a)
       .def("steps", &steps, "initial_steps"_a, "since"_a)
       .def("propagate", &propagate_window, "poses"_a, "covariance"_a, "considered"_a.none(),
            "external"_a.none(), "now"_a);

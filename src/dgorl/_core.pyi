@@ -251,27 +251,32 @@ class Graph:
         The poses of a pair must be in the same or adjacent slots, so that one pass over the slots serves all pairs.
         Raises ValueError for pairs that are farther apart, and Undetermined if the graph does not constrain every pose.
         """
-    def marginalize(
-        self, poses: ArrayLike, slot: int, coupling: ArrayLike | None = None
-    ) -> tuple[_Indices, _Array, _Array]:
-        """Marginalize the free poses before ``slot`` by a Schur complement of the factors that involve them.
+    def eliminate(
+        self,
+        poses: ArrayLike,
+        slot: int | None,
+        select: ArrayLike = (),
+        parameters: WindowParameters | None = None,
+        step_tolerance: float | None = None,
+        max_iterations: int = 50,
+    ) -> Eliminated:
+        """Marginalize the free poses before ``slot``, and then the rest unless ``select`` (m,) is empty.
 
-        The factors are linearized at the poses (N, 3) with their robust weights held constant. The first result lists,
-        in ascending order, the k free poses in ``slot`` or later that these factors involve. The other two are the
-        information (3k, 3k) and the gradient (3k,) of their right perturbations. Raises Undetermined if an eliminated
-        pose is not constrained.
-
-        ``coupling`` (N, 3, p) is the Hessian block of these factors between the poses and p calibration parameters. The
-        parameters are kept and come last in the information (3k + p, 3k + p) and the gradient (3k + p,). Their own
-        entries hold only the correction from the Schur complement.
+        With a ``step_tolerance``, the ``poses`` (N, 3) are optimized first. The factors are linearized with their
+        robust weights held constant. Raises Undetermined if a pose before ``slot`` is not constrained.
         """
-    def response(self, poses: ArrayLike, coupling: ArrayLike, select: ArrayLike) -> tuple[_Array, _Array]:
-        """Compute how the optimal poses (N, 3) depend on p calibration parameters.
+    def sensitivities(self, poses: ArrayLike, parameters: WindowParameters) -> _Array:
+        """Return the derivatives −H⁻¹S (N, 3, p) of the optimal poses by the calibration parameters.
 
-        ``coupling`` is S (N, 3, p), the Hessian block between poses and parameters, and H is the Gauss–Newton Hessian
-        of the poses. The first result is SᵀH⁻¹S (p, p), the information that the parameters lose because the poses are
-        unknown. The second is the sensitivity −H⁻¹S (3m, p) of the poses ``select`` (m,). Raises Undetermined if the
-        graph does not constrain every pose.
+        Raises Undetermined if the graph does not constrain every pose.
+        """
+    def sum_variances(
+        self, poses: ArrayLike, ends: ArrayLike, jacobians: ArrayLike, sums: ArrayLike, count: int
+    ) -> _Array:
+        """Return the variances (count,) that the uncertainty of the poses (N, 3) gives to sums of M linear terms.
+
+        A term has the ``jacobians`` (M, 6) by its two poses ``ends`` (M, 2), and belongs to the sum with the index
+        ``sums`` (M,). Raises Undetermined if the graph does not constrain every pose.
         """
     def side_log_odds(self, poses: ArrayLike, owner: ArrayLike, first: ArrayLike, second: ArrayLike) -> _Array:
         """Return for each of K close passes the log odds (K,) that its robots passed on the side that ``poses`` shows.
@@ -499,17 +504,6 @@ class Window:
         """Return the timestamp, the uncorrected value and the radio's probability of NLOS (M, 3) of measurements."""
     def count_nlos(self, source: int) -> tuple[int, int]:
         """Return how many measurements of table ``source`` were left out as NLOS bursts, and how many it has in all."""
-    def odometry_derivatives(self, errors: ArrayLike) -> _Array:
-        """Return the derivatives (M, 3, 10) of M odometry errors by the parameters that change each robot's motion.
-
-        ``errors`` (M, 3) holds the error pose of each odometry step of a robot, without the steps of beacons.
-        """
-    def mounting_derivatives(self, source: int, jacobians: ArrayLike) -> _Array:
-        """Return the derivatives (M, 6) of the residuals of table ``source`` by the mounting of both robots' sensors.
-
-        The columns are the odometry lag and the forward and left lever arm of the first robot, and then those of the
-        second. ``jacobians`` (M, 6) holds the derivatives of the same residuals by their two keyframe poses.
-        """
     def steps(self, initial_steps: int, since: int) -> list[tuple[float, float, float, float, int]]:
         """Return five statistics of the odometry steps between keyframes, for each trajectory segment in the window.
 
@@ -599,6 +593,71 @@ class Component:
     def window(self, low: float, limit: float) -> Window:
         """Build the sliding window with the measurements from ``low`` to ``limit`` (seconds)."""
 
+@final
+class ParameterRoles:
+    """The index of each of ``count`` calibration parameters by its role. The index ``count`` means that there is none.
+
+    ``odometry`` has the shape (n, 13) for a component of n members. For each table, ``sources`` holds the offset of
+    each pair of members (n, n), and the offset, gain and delay that all pairs share (3,).
+    """
+
+    def __init__(self, count: int, odometry: ArrayLike, sources: Iterable[tuple[ArrayLike, ArrayLike]]) -> None: ...
+
+@final
+class WindowParameters:
+    """The calibration parameters of a window, for a graph that begins with its odometry and its measurements.
+
+    For each prior of that graph, ``priors`` holds the indices (q,) of its parameters, their rows (q, 3m + q) of its
+    information, and their gradient (q,). ``has_scale`` says that known distances observe the scale of the ranges.
+    """
+
+    def __init__(
+        self,
+        window: Window,
+        roles: ParameterRoles,
+        priors: Iterable[tuple[ArrayLike, ArrayLike, ArrayLike]],
+        has_scale: bool,
+    ) -> None: ...
+
+@final
+class Eliminated:
+    """The results of :meth:`Graph.eliminate`.
+
+    H = LLᵀ, S and K are the Hessian blocks of the poses, of the poses and p parameters, and of the parameters. These
+    keep the information K − YᵀY, where Y = L⁻¹S. That product is left to NumPy, which computes it faster.
+    """
+
+    @property
+    def poses(self) -> _Array:
+        """The linearization point (N, 3)."""
+    @property
+    def cost(self) -> float | None:
+        """The cost there, if the poses were optimized."""
+    @property
+    def prior(self) -> tuple[_Indices, _Array, _Array]:
+        """The k free poses that share a factor with a marginalized one, and their information and gradient (3k + p,).
+
+        The parameters come last. Their block of the information is K of those factors.
+        """
+    @property
+    def old(self) -> list[slice]:
+        """The rows of Y that belong to the marginalized poses."""
+    @property
+    def covariance(self) -> _Array | None:
+        """The joint covariance (3m, 3m) of the selected poses, or None if there are none or a pose is unconstrained."""
+    @property
+    def sensitivity(self) -> _Array:
+        """The derivatives −H⁻¹S (3m, p) of the selected poses by the parameters."""
+    @property
+    def information(self) -> _Array:
+        """K (p, p)."""
+    @property
+    def gradient(self) -> _Array:
+        """The gradient (p,) of the parameters, after a Gauss–Newton step of the poses."""
+    @property
+    def whitened(self) -> _Array:
+        """Y, with one row for each variable and one column for each parameter."""
+
 LINK_COLUMNS: int
 """The number of values in which the tracking filter keeps its test of one link."""
 
@@ -608,8 +667,9 @@ class TrackingFilter:
 
     ``covariance`` (3n, 3n) is that of the members' last poses, given the calibration. The calibration has q independent
     errors of unit variance, whose effect on these poses is ``sensitivity`` (3n, q) and on the parameters ``root``
-    (p, q). ``odometry`` (n, 13) gives the rows of ``root`` for each member's odometry. ``links`` (L, LINK_COLUMNS) are
-    the tests of an earlier run. ``aside_since`` (n,) is the time since which a member is set aside, or infinity.
+    (p, q). For each table, ``sources`` holds the prior probability of NLOS, or 0 if it has none, and the factor by
+    which σ exceeds the scatter of single measurements. ``links`` (L, LINK_COLUMNS) are the tests of an earlier run.
+    ``aside_since`` (n,) is the time since which a member is set aside, or infinity.
     """
 
     def __init__(
@@ -618,17 +678,11 @@ class TrackingFilter:
         covariance: ArrayLike,
         sensitivity: ArrayLike,
         root: ArrayLike,
-        odometry: ArrayLike,
+        roles: ParameterRoles,
+        sources: ArrayLike,
         links: ArrayLike,
         aside_since: ArrayLike,
     ) -> None: ...
-    def add_source(self, offsets: ArrayLike, shared: Sequence[int], nlos_share: float, inflation: float) -> None:
-        """Describe the next table of the component.
-
-        ``offsets`` (n, n) gives the row of ``root`` for the offset of each pair, and ``shared`` those of the common
-        offset, gain and delay. ``nlos_share`` is the prior probability of NLOS, or 0 if the table has none.
-        ``inflation`` is the factor by which σ exceeds the scatter of single measurements.
-        """
     def run(
         self, component: Component, low: float, now: float
     ) -> tuple[_Array, _Array, Window, _Array, _Array, _Array, _Array, _Array, float, float, bool]:
@@ -682,16 +736,6 @@ def odometry(
     The results are the motions (K, 3) between successive keyframes and their information (K, 3, 3), concatenated over
     all segments. ``calibration`` (n, 13) is as in :func:`apply_calibration`. ``noise`` (n, 3) scales each segment's
     odometry variances in x, y and θ, but not the noise that is added for gaps in the odometry.
-    """
-
-def parameter_sums(
-    factors: Iterable[tuple[Any, ...]], leaving: ArrayLike, count: int
-) -> tuple[tuple[_Array, _Array, _Array], tuple[_Array, _Array, _Array]]:
-    """Accumulate the normal equations of ``count`` calibration parameters from ``calibration.joint.Factors``.
-
-    Each of the two results holds the Hessian block S (N, 3, count) between poses and parameters, the block K
-    (count, count) of the parameters, and their gradient (count,). The first result sums all factors. The second sums
-    those that involve a pose marked in ``leaving`` (N,), which is about to be marginalized.
     """
 
 def propagate(

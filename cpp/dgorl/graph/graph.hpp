@@ -54,6 +54,7 @@ class Graph {
                  const Square& information, const Column& gradient);
 
   const Layout& layout() const { return layout_; }
+  const std::vector<AnyGroup>& groups() const { return groups_; }
   std::vector<Pose> poses(const Rows<3>& rows, const char* name) const;
 
   double cost(const Pose* poses) const;

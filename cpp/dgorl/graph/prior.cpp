@@ -12,6 +12,13 @@ Eigen::Map<Matrix> scratch(Eigen::Index size) {
   return {values.data(), size, 3};
 }
 
+// Turns the identity and its negative into the derivatives of a member's internal delta by its pose and by
+// the reference.
+void differentiate(const Pose& x_ref, const Pose& x, Matrix3& by_member, Matrix3& by_reference) {
+  by_member.topLeftCorner<2, 2>() = x_ref.rotation().transpose() * x.rotation();
+  by_reference.topRightCorner<2, 1>() = -quarter_turn(x_ref.unrotate(x.position() - x_ref.position()));
+}
+
 }  // namespace
 
 Prior::Prior(const Layout& layout, int reference, std::vector<int> members, std::vector<Pose> relative,
@@ -55,6 +62,18 @@ Matrix Prior::residual(const Pose* poses) const {
   return out;
 }
 
+std::vector<Prior::Derivatives> Prior::derivatives(const Pose* poses) const {
+  std::vector<Derivatives> out;
+  for (std::size_t k = 0; k < members_.size(); ++k) {
+    Derivatives both{{{members_[k], Matrix3::Identity()}, {reference_, -Matrix3::Identity()}}};
+    differentiate(reference_ >= 0 ? poses[reference_] : Pose(), poses[members_[k]], both[0].second,
+                  both[1].second);
+    for (auto& each : both) each.second.topRows<2>().applyOnTheLeft(relative_[k].rotation().transpose());
+    out.push_back(both);
+  }
+  return out;
+}
+
 double Prior::cost(const Pose* poses) const {
   auto workspace = scratch(gradient_.size());
   auto d = workspace.col(0), product = workspace.col(1);
@@ -86,9 +105,7 @@ void Prior::linearize(const Pose* poses, bool newton, NormalEquations& normal) c
   kept.resize(2 * m, -Matrix3::Identity());
   Matrix3 *by_member = kept.data(), *by_reference = by_member + m;
   for (std::size_t a = 0; a < m; ++a) {
-    const Pose& x = poses[members_[a]];
-    by_member[a].topLeftCorner<2, 2>() = x_ref.rotation().transpose() * x.rotation();
-    by_reference[a].topRightCorner<2, 1>() = -quarter_turn(x_ref.unrotate(x.position() - x_ref.position()));
+    differentiate(x_ref, poses[members_[a]], by_member[a], by_reference[a]);
     if (layout_.fixed(members_[a])) continue;
     normal.gradient.segment<3>(layout_.start(members_[a])) +=
         by_member[a].transpose() * pull.segment<3>(3 * a);

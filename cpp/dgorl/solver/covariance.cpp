@@ -7,11 +7,8 @@
 namespace dgorl {
 namespace {
 
-// Returns L^-1 E, where E selects the given poses. In each chain, the blocks before the oldest selected pose
-// are zero and are omitted. `at` receives each block's first column, or -1 for an omitted block.
-RightHandSides selected(const Layout& layout, const BlockCholesky& cholesky, const std::vector<int>& select,
-                        std::vector<int>& at) {
-  at.assign(layout.blocks(), -1);
+// Fills `at` as described in Selection, and returns the number of columns.
+int place_blocks(const Layout& layout, const std::vector<int>& select, std::vector<int>& at) {
   for (int pose : select)
     if (!layout.fixed(pose)) at[layout.block(pose)] = 0;
   int variables = 0;
@@ -22,19 +19,34 @@ RightHandSides selected(const Layout& layout, const BlockCholesky& cholesky, con
     variables += p.size;
     if (p.next > 0) at[b + 1] = 0;
   }
-  // Fixed poses have no variance, so their columns of E stay zero.
-  RightHandSides y(static_cast<int>(3 * select.size()), variables);
-  for (std::size_t k = 0; k < select.size(); ++k)
-    if (const int pose = select[k]; !layout.fixed(pose))
-      y.matrix()
-          .block<3, 3>(static_cast<Eigen::Index>(3 * k), at[layout.block(pose)] + layout.column(pose))
-          .setIdentity();
-  for (int b = 0; b < layout.blocks(); ++b)
-    if (at[b] >= 0) cholesky.forward_block(y, b, at[b], at.back());
-  return y;
+  return variables;
 }
 
 }  // namespace
+
+Selection::Selection(const Layout& layout, const BlockCholesky& cholesky, const std::vector<int>& select)
+    : layout_(layout),
+      at_(layout.blocks(), -1),
+      values_(static_cast<int>(3 * select.size()), place_blocks(layout, select, at_)) {
+  // Fixed poses have no variance, so their columns of E stay zero.
+  for (std::size_t k = 0; k < select.size(); ++k)
+    if (const int pose = select[k]; !layout.fixed(pose))
+      values_.matrix()
+          .block<3, 3>(static_cast<Eigen::Index>(3 * k), at_[layout.block(pose)] + layout.column(pose))
+          .setIdentity();
+  for (int b = 0; b < layout.blocks(); ++b)
+    if (at_[b] >= 0) cholesky.forward_block(values_, b, at_[b], at_.back());
+}
+
+Matrix Selection::covariance() const { return square(values_, static_cast<int>(values_.matrix().cols())); }
+
+Matrix Selection::sensitivity(const RightHandSides& whitened) const {
+  RightHandSides out(values_.count(), whitened.count());
+  for (int b = 0; b < layout_.blocks(); ++b)
+    if (at_[b] >= 0)
+      out.subtract_inner(values_, at_[b], whitened, layout_.panel(b).start, layout_.panel(b).size);
+  return out.matrix();
+}
 
 void throw_undetermined(int pose) {
   throw Undetermined("the graph leaves pose " + std::to_string(pose) +
@@ -52,30 +64,22 @@ std::vector<int> checked_selection(const Layout& layout, const Indices& select, 
   return out;
 }
 
-// With H = L L', the covariance is E'H^-1 E = (L^-1 E)'(L^-1 E). Since L^-1 E is zero before the oldest
-// selected slot, only the end of the Cholesky factor is needed.
 Matrix joint_covariance(const Layout& layout, const NormalEquations& normal, BlockCholesky& cholesky,
                         const std::vector<int>& select) {
   const int failed = cholesky.factorize(normal.hessian, 0.0);
   if (failed >= 0) throw_undetermined(failed);
-  std::vector<int> at;
-  const RightHandSides y = selected(layout, cholesky, select, at);
-  return square(y, static_cast<int>(y.matrix().cols()));
+  return Selection(layout, cholesky, select).covariance();
 }
 
-// With H = L L', S'H^-1 S = (L^-1 S)'(L^-1 S), and the selected rows of H^-1 S are (L^-1 E)'(L^-1 S).
-Response response(const Layout& layout, const NormalEquations& normal, BlockCholesky& cholesky,
-                  RightHandSides coupling, const std::vector<int>& select) {
-  const int failed = cholesky.factorize(normal.hessian, 0.0);
-  if (failed >= 0) throw_undetermined(failed);
-  std::vector<int> at;
-  cholesky.forward(coupling);
-  const RightHandSides y = selected(layout, cholesky, select, at);
-  RightHandSides sensitivity(y.count(), coupling.count());
-  for (int b = 0; b < layout.blocks(); ++b)
-    if (at[b] >= 0)
-      sensitivity.subtract_inner(y, at[b], coupling, layout.panel(b).start, layout.panel(b).size);
-  return {square(coupling, layout.variables()), sensitivity.matrix()};
+Vector combination_variances(const Graph& graph, const Pose* poses, RightHandSides combinations) {
+  NormalEquations normal(graph.layout());
+  graph.linearize(poses, Weighting::kIrls, normal);
+  BlockCholesky cholesky(graph.layout());
+  if (const int failed = cholesky.factorize(normal.hessian, 0.0); failed >= 0) throw_undetermined(failed);
+  cholesky.forward(combinations);
+  Vector out = Vector::Zero(combinations.count());
+  for (const auto& column : combinations.matrix().colwise()) out += column.cwiseAbs2();
+  return out;
 }
 
 // Computes the blocks of S = H^-1 within the sparsity pattern of H, backward from the newest slot. Let H = L

@@ -26,16 +26,25 @@ Matrix joint_covariance(const Layout& layout, const NormalEquations& normal, Blo
 Matrix pair_covariances(const Layout& layout, const NormalEquations& normal, BlockCholesky& cholesky,
                         const std::vector<int>& first, const std::vector<int>& second);
 
-// Describes how the optimal poses depend on p calibration parameters.
-struct Response {
-  Matrix lost_information;  // S'H^-1 S (p x p), the information lost to the unknown poses
-  Matrix sensitivity;       // -H^-1 S (3m x p), the derivative of the selected poses by the parameters
+// L^-1 E, where H = L L' and E selects some poses. In each chain, the blocks before the oldest selected pose
+// are zero and are omitted, so only the end of the Cholesky factor is needed.
+class Selection {
+ public:
+  Selection(const Layout& layout, const BlockCholesky& cholesky, const std::vector<int>& select);
+  // Returns E'H^-1 E = (L^-1 E)'(L^-1 E).
+  Matrix covariance() const;
+  // Returns -E'H^-1 S = -(L^-1 E)'(L^-1 S), given the transpose of L^-1 S.
+  Matrix sensitivity(const RightHandSides& whitened) const;
+
+ private:
+  const Layout& layout_;
+  std::vector<int> at_;  // each block's first column in `values_`, or -1 for an omitted block
+  RightHandSides values_;
 };
 
-// `coupling` is S' (p x variables), the Hessian block between the parameters and the poses. Throws
-// Undetermined like joint_covariance.
-Response response(const Layout& layout, const NormalEquations& normal, BlockCholesky& cholesky,
-                  RightHandSides coupling, const std::vector<int>& select);
+// Returns the variance c'H^-1 c of each of some linear combinations c of the poses. Throws Undetermined like
+// joint_covariance.
+Vector combination_variances(const Graph& graph, const Pose* poses, RightHandSides combinations);
 
 // Converts pose indices to int. Throws std::invalid_argument, naming the argument, if one is out of range.
 std::vector<int> checked_selection(const Layout& layout, const Indices& select, const char* name = "select");

@@ -4,9 +4,8 @@
 
 namespace dgorl {
 
-Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, RightHandSides coupling) {
+Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, RightHandSides& coupling) {
   const Layout& layout = graph.layout();
-  slot = std::min(slot, kNoSlot - 1);  // Beacons are never eliminated.
 
   // Linearize only the factors that involve an eliminated pose. A partial Cholesky factorization then leaves
   // the Schur complement in the next block.
@@ -24,16 +23,13 @@ Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, R
   Marginal out;
   out.kept = graph.touched(slot);
   const Eigen::Index k = static_cast<Eigen::Index>(out.kept.size());
-  out.information.resize(3 * k + p, 3 * k + p);
+  out.information.setZero(3 * k + p, 3 * k + p);
   out.gradient.resize(3 * k + p);
-  // The calibration parameters s get -H_so H_oo^-1 H_os and -H_so H_oo^-1 g_o from the eliminated poses o.
-  RightHandSides own_information(p, p), own_gradient(p, 1);
+  // The calibration parameters s get -H_so H_oo^-1 g_o from the eliminated poses o.
+  RightHandSides own_gradient(p, 1);
   for (int b = 0; b < layout.blocks(); ++b)
-    if (const Panel& panel = layout.panel(b); panel.before(slot)) {
-      own_information.subtract_square(coupling, panel.start, panel.size);
+    if (const Panel& panel = layout.panel(b); panel.before(slot))
       own_gradient.subtract_inner(coupling, panel.start, gradient, panel.start, panel.size);
-    }
-  out.information.bottomRightCorner(p, p) = own_information.matrix().selfadjointView<Eigen::Lower>();
   out.gradient.tail(p) = own_gradient.matrix();
   // Copy the reduced information and gradient of the kept poses.
   for (Eigen::Index a = 0; a < k; ++a) {

@@ -189,10 +189,4 @@ Matrix Optimizer::pair_covariances(const std::vector<Pose>& poses, const std::ve
   return dgorl::pair_covariances(graph_.layout(), normal_, cholesky_, first, second);
 }
 
-Response Optimizer::response(const std::vector<Pose>& poses, RightHandSides coupling,
-                             const std::vector<int>& select) {
-  graph_.linearize(poses.data(), Weighting::kIrls, normal_);
-  return dgorl::response(graph_.layout(), normal_, cholesky_, std::move(coupling), select);
-}
-
 }  // namespace dgorl

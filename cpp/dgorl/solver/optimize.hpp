@@ -39,8 +39,6 @@ class Optimizer {
   // Returns the joint covariances of pose pairs in the same or adjacent slots. See covariance.hpp.
   Matrix pair_covariances(const std::vector<Pose>& poses, const std::vector<int>& first,
                           const std::vector<int>& second);
-  // Computes how the optimal poses depend on calibration parameters. See covariance.hpp.
-  Response response(const std::vector<Pose>& poses, RightHandSides coupling, const std::vector<int>& select);
 
  private:
   enum class Outcome { kSingular, kShort, kAccepted, kRejected };

@@ -1,20 +1,36 @@
 #include "dgorl/tracking/team_filter.hpp"
 
+#include <cstring>
+
 namespace dgorl {
 
 namespace {
 
-DGORL_CLONES void add_terms(double* __restrict to, const double* const* values, const double* factors,
-                            int terms, Eigen::Index count) {
-  Eigen::Index k = 0;
-  for (; k + 16 <= count; k += 16) {
-    Vector4 sums[4] = {load(to + k), load(to + k + 4), load(to + k + 8), load(to + k + 12)};
-    for (int term = 0; term < terms; ++term)
-      for (int part = 0; part < 4; ++part) sums[part] += factors[term] * load(values[term] + k + 4 * part);
-    for (int part = 0; part < 4; ++part) store(to + k + 4 * part, sums[part]);
-  }
+using Floats = float __attribute__((vector_size(32), aligned(4), may_alias));
+
+// Adds to `Parts` vectors from the entry k on.
+template <int Parts, class Lanes, class T>
+DGORL_INLINE void add_vectors(T* to, const T* const* values, const T* factors, int terms, Eigen::Index k) {
+  constexpr int kLanes = sizeof(Lanes) / sizeof(T);
+  Lanes sums[Parts], next;
+  for (int part = 0; part < Parts; ++part) std::memcpy(&sums[part], to + k + kLanes * part, sizeof(Lanes));
   for (int term = 0; term < terms; ++term)
-    for (Eigen::Index rest = k; rest < count; ++rest) to[rest] += factors[term] * values[term][rest];
+    for (int part = 0; part < Parts; ++part) {
+      std::memcpy(&next, values[term] + k + kLanes * part, sizeof(Lanes));
+      sums[part] += factors[term] * next;
+    }
+  for (int part = 0; part < Parts; ++part) std::memcpy(to + k + kLanes * part, &sums[part], sizeof(Lanes));
+}
+
+template <class T>
+DGORL_CLONES void add_terms(T* to, const T* const* values, const T* factors, int terms, Eigen::Index count) {
+  typedef T Lanes __attribute__((vector_size(32)));
+  constexpr int kLanes = sizeof(Lanes) / sizeof(T);
+  Eigen::Index k = 0;
+  for (; k + 8 * kLanes <= count; k += 8 * kLanes) add_vectors<8, Lanes>(to, values, factors, terms, k);
+  for (; k + 2 * kLanes <= count; k += 2 * kLanes) add_vectors<2, Lanes>(to, values, factors, terms, k);
+  for (; k + kLanes <= count; k += kLanes) add_vectors<1, Lanes>(to, values, factors, terms, k);
+  for (; k < count; ++k) add_vectors<1, T>(to, values, factors, terms, k);
 }
 
 // Subtracts factor * v * v' from a square matrix.
@@ -26,33 +42,49 @@ DGORL_CLONES void subtract_outer(double* __restrict matrix, const double* __rest
   }
 }
 
-DGORL_CLONES double squared_norm(const double* values, Eigen::Index count) {
-  Vector4 sums = {};
+DGORL_CLONES double squared_norm(const float* values, Eigen::Index count) {
+  Floats sums = {};
   Eigen::Index k = 0;
-  for (; k + 4 <= count; k += 4) sums += load(values + k) * load(values + k);
-  double total = (sums[0] + sums[1]) + (sums[2] + sums[3]);
+  for (; k + 8 <= count; k += 8) {
+    const Floats each = *reinterpret_cast<const Floats*>(values + k);
+    sums += each * each;
+  }
+  double total = 0.0;
+  for (int lane = 0; lane < 8; ++lane) total += sums[lane];
   for (; k < count; ++k) total += values[k] * values[k];
   return total;
 }
 
+// Adds `map` times three rows of `from` to three rows of `to`.
+void add_mapped(RowMatrix& to, Eigen::Index first, const Matrix3& map, const RowMatrix& from,
+                Eigen::Index source) {
+  for (int row = 0; row < 3; ++row) {
+    Combination<float> sum;
+    for (int k = 0; k < 3; ++k) sum.append(from.row(source + k).data(), map(row, k));
+    sum.add_to(to.row(first + row).data(), to.cols());
+  }
+}
+
 }  // namespace
 
-void Combination::add_to(double* to, Eigen::Index count) const {
+template <class T>
+void Combination<T>::add_to(T* to, Eigen::Index count) const {
   add_terms(to, values_.data(), factors_.data(), size_, count);
 }
+template class Combination<float>;
 
 TeamFilter::TeamFilter(std::vector<Pose> poses, const Matrix& covariance, const RowMatrix& sensitivity)
     : poses_(std::move(poses)),
       origin_(poses_.front().position()),
       covariance_(covariance),
-      sensitivity_(sensitivity),
+      sensitivity_(RowMatrix::Zero(sensitivity.rows(), sensitivity.cols())),
       gains_(covariance.rows(), kMaxDeferred),
       responses_(kMaxDeferred, sensitivity.cols()) {
   for (int k = 0; k < static_cast<int>(poses_.size()); ++k) {
     const Matrix3 map = to_error(k);
     covariance_.middleRows<3>(3 * k) = map.lazyProduct(covariance_.middleRows<3>(3 * k)).eval();
     covariance_.middleCols<3>(3 * k) = covariance_.middleCols<3>(3 * k).lazyProduct(map.transpose()).eval();
-    sensitivity_.middleRows<3>(3 * k) = map.lazyProduct(sensitivity_.middleRows<3>(3 * k)).eval();
+    add_mapped(sensitivity_, 3 * k, map, sensitivity, 3 * k);
   }
 }
 
@@ -72,14 +104,15 @@ void TeamFilter::move(int member, const Pose& delta, const Matrix3& noise, const
   poses_[member] = poses_[member] * delta;
   const Matrix3 map = to_error(member);
   covariance_.block<3, 3>(3 * member, 3 * member) += map * noise * map.transpose();
-  sensitivity_.middleRows<3>(3 * member) += map.lazyProduct(sensitivity);
+  add_mapped(sensitivity_, 3 * member, map, sensitivity, 0);
 }
 
 TeamFilter::Prediction TeamFilter::predict(int a, int b, const Row& row, const RowVector& direct) {
   const int ends[2] = {a, b};
   Vector3 h[2] = {{row.i[0], row.i[1], row.i[2]}, {row.j[0], row.j[1], row.j[2]}};
   cross_.setZero(covariance_.rows());
-  Combination cross, response;
+  Combination<double> cross;
+  Combination<float> response;
   std::array<double, kMaxDeferred> absorbed = {};
   for (int end = 0; end < 2; ++end) {
     if (ends[end] < 0) continue;
@@ -93,7 +126,7 @@ TeamFilter::Prediction TeamFilter::predict(int a, int b, const Row& row, const R
   for (int each = 0; each < deferred_; ++each) response.append(responses_.row(each).data(), -absorbed[each]);
   cross.add_to(cross_.data(), cross_.size());
   responses_.row(deferred_) = direct;
-  double* const by_calibration = responses_.row(deferred_).data();
+  float* const by_calibration = responses_.row(deferred_).data();
   response.add_to(by_calibration, direct.size());
   of_poses_ = 0.0;
   for (int end = 0; end < 2; ++end)
@@ -115,7 +148,7 @@ void TeamFilter::correct(double residual, double noise) {
 
 void TeamFilter::flush() {
   for (Eigen::Index k = 0; k < sensitivity_.rows(); ++k) {
-    Combination change;
+    Combination<float> change;
     for (int each = 0; each < deferred_; ++each) change.append(responses_.row(each).data(), -gains_(k, each));
     change.add_to(sensitivity_.row(k).data(), sensitivity_.cols());
   }
@@ -144,9 +177,9 @@ Matrix TeamFilter::covariance() const {
 }
 
 RowMatrix TeamFilter::sensitivity() const {
-  RowMatrix out(sensitivity_.rows(), sensitivity_.cols());
+  RowMatrix out = RowMatrix::Zero(sensitivity_.rows(), sensitivity_.cols());
   for (int k = 0; k < static_cast<int>(poses_.size()); ++k)
-    out.middleRows<3>(3 * k) = from_error(k).lazyProduct(sensitivity_.middleRows<3>(3 * k));
+    add_mapped(out, 3 * k, from_error(k), sensitivity_, 3 * k);
   return out;
 }
 

@@ -13,21 +13,24 @@
 
 namespace dgorl {
 
-using RowMatrix = Eigen::Matrix<double, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
-using RowVector = Eigen::RowVectorXd;
+// The sensitivities take most of the filter's time and memory. They only widen covariances, so single
+// precision suffices.
+using RowMatrix = Eigen::Matrix<float, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
+using RowVector = Eigen::RowVectorXf;
 
 // A short weighted sum of arrays. Adding it in one pass touches the target once instead of once per term.
+template <class T>
 class Combination {
  public:
   static constexpr int kMaxTerms = 16;
-  void append(const double* values, double factor) {
-    if (factor != 0.0) values_.at(size_) = values, factors_[size_++] = factor;
+  void append(const T* values, double factor) {
+    if (factor != 0.0) values_.at(size_) = values, factors_[size_++] = static_cast<T>(factor);
   }
-  void add_to(double* to, Eigen::Index count) const;
+  void add_to(T* to, Eigen::Index count) const;
 
  private:
-  std::array<const double*, kMaxTerms> values_;
-  std::array<double, kMaxTerms> factors_;
+  std::array<const T*, kMaxTerms> values_;
+  std::array<T, kMaxTerms> factors_;
   int size_ = 0;
 };
 

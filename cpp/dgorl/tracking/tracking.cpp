@@ -5,7 +5,6 @@
 
 #include "dgorl/links/nlos.hpp"
 #include "dgorl/tracking/blame.hpp"
-#include "dgorl/window/calibration_derivatives.hpp"
 
 namespace dgorl {
 namespace {
@@ -95,10 +94,8 @@ class Pass {
   bool take(Observation observation);
   double second_order_sigma(int a, int b, Sums& sums) const;
   bool update_suspects(double now);
-  const double* root(std::int64_t parameter) const { return start_.root.row(parameter).data(); }
-  std::int64_t odometry_parameter(int member, int k) const {
-    return start_.odometry[member * OdometryCalibration::kSize + k];
-  }
+  // Adds the derivatives by the calibration's independent errors, given those by its parameters.
+  void add_by_errors(const ParameterRow& row, float* to) const;
   // Returns the index in the window of the pose from which a member starts, and that of its current pose.
   std::int64_t first(int member) const {
     return window_.spans[member].offset + static_cast<std::int64_t>(component_.members[member].poses.size()) -
@@ -235,6 +232,12 @@ bool Pass::step(std::int64_t keyframe, const Batch& batch) {
   return update_suspects(static_cast<double>(keyframe + 1) / kKeyframesPerSecond);
 }
 
+void Pass::add_by_errors(const ParameterRow& row, float* to) const {
+  Combination<float> sum;
+  for (const auto& [parameter, value] : row) sum.append(start_.root.row(parameter).data(), value);
+  sum.add_to(to, start_.root.cols());
+}
+
 void Pass::move_to(std::int64_t keyframe) {
   RowMatrix sensitivity;
   for (int k = 0; k < n_; ++k) {
@@ -246,10 +249,10 @@ void Pass::move_to(std::int64_t keyframe) {
           const MotionDerivatives by =
               motion_derivatives(member, window_.base + window_.slots[pose], Vector3::Zero());
           for (int axis = 0; axis < 3; ++axis) {
-            Combination sum;
-            for (int parameter = 0; parameter < by.cols(); ++parameter)
-              sum.append(root(odometry_parameter(k, parameter)), -by(axis, parameter));
-            sum.add_to(sensitivity.row(axis).data(), sensitivity.cols());
+            ParameterRow row;
+            for (int each = 0; each < by.cols(); ++each)
+              row.append(start_.roles, start_.roles.of_odometry(k, each), -by(axis, each));
+            add_by_errors(row, sensitivity.row(axis).data());
           }
         }
         const Vector3& delta = window_.delta[pose - k];
@@ -270,42 +273,23 @@ void Pass::take_measurement(std::size_t number, std::size_t k) {
   const int a = window_.member_of(r.a.pose[k]), b = window_.member_of(r.b.pose[k]);
   const double value = source.unit * r.value[k], sigma = source.unit * r.sigma[k];
   const Vector2 at_a = r.a.at[k].head<2>(), at_b = r.b.at[k].head<2>();
-  Row row;
-  const auto evaluate = [&](const auto& factor) {
-    return factor(state_.filter.pose(a), state_.filter.pose(b), &row, nullptr)[0];
+  const auto at_poses = [&](const auto& factor) {
+    return evaluate(factor, state_.filter.pose(a), state_.filter.pose(b), component_);
   };
-  double residual, by_offset = 1.0 / r.sigma[k], by_gain = 0.0;
-  if (source.type == FactorType::kRange) {
-    residual = evaluate(Range(at_a, at_b, r.height[k], value, sigma));
-    by_gain = -value / sigma;
-  } else if (source.type == FactorType::kRssi) {
-    residual =
-        evaluate(Rssi(at_a, at_b, r.height[k], value, sigma, component_.rssi_at_1m, component_.exponent));
-    by_offset = -by_offset;
-    by_gain = (component_.rssi_at_1m - value + residual * sigma) / (component_.exponent * sigma);
-  } else {
-    residual = evaluate(Bearing(r.a.at[k], at_b, value, sigma));
-  }
-  Combination direct;
-  direct.append(root(parameters.offsets[a * n_ + b]), by_offset);
-  direct.append(root(parameters.shift), by_offset);
-  direct.append(root(parameters.gain), by_gain);
-  const Vector3 mounting[2] = {mounting_derivatives(window_, r.a, k, {row.i[0], row.i[1], row.i[2]}),
-                               mounting_derivatives(window_, r.b, k, {row.j[0], row.j[1], row.j[2]})};
-  direct.append(root(parameters.delay), mounting[0][0] + mounting[1][0]);
-  for (int each = 0; each < 3; ++each) {
-    direct.append(root(odometry_parameter(a, OdometryCalibration::kLag + each)), mounting[0][each]);
-    direct.append(root(odometry_parameter(b, OdometryCalibration::kLag + each)), mounting[1][each]);
-  }
+  const ScalarResidual e =
+      source.type == FactorType::kRange ? at_poses(Range(at_a, at_b, r.height[k], value, sigma))
+      : source.type == FactorType::kRssi
+          ? at_poses(Rssi(at_a, at_b, r.height[k], value, sigma, component_.rssi_at_1m, component_.exponent))
+          : at_poses(Bearing(r.a.at[k], at_b, value, sigma));
   direct_.setZero(start_.root.cols());
-  direct.add_to(direct_.data(), direct_.size());
+  add_by_errors(measurement_derivatives(window_, start_.roles, number, k, e), direct_.data());
   const auto id = static_cast<std::int64_t>(number);
   const bool is_swapped = source.type != FactorType::kBearing && a > b;
   const LinkKey link = is_swapped ? LinkKey{id, b, a, r.antennas[k] % 256 * 256 + r.antennas[k] / 256}
                                   : LinkKey{id, a, b, r.antennas[k]};
   const Innovation innovation{
-      r.stamp[k], -residual, 0.0, 0.0, parameters.nlos_share, radio_log_odds(r.nlos[k]), r.is_burst[k] != 0};
-  if (!take({link, a, b, residual, row, source.kernel, innovation, parameters.inflation})) return;
+      r.stamp[k], -e.value, 0.0, 0.0, parameters.nlos_share, radio_log_odds(r.nlos[k]), r.is_burst[k] != 0};
+  if (!take({link, a, b, e.value, e.by_poses, source.kernel, innovation, parameters.inflation})) return;
   state_.is_left_out[number].back() = 1;
   state_.rejected.push_back({r.key[k], a, b});
 }
@@ -420,12 +404,13 @@ TrackingResult Pass::finish(double now) {
     // A longer lag moves the pose backward along its twist.
     const Segment& segment = *component_.members[k].segment;
     const Vector3 twist = segment.recent_twist(std::max(segment.covered_until(now), segment.begin));
-    sensitivity.middleRows<3>(3 * k) -=
-        twist * start_.root.row(odometry_parameter(k, OdometryCalibration::kLag));
+    if (const std::int64_t lag = start_.roles.of_odometry(k, OdometryCalibration::kLag);
+        lag < start_.roles.count)
+      sensitivity.middleRows<3>(3 * k) -= twist.cast<float>() * start_.root.row(lag);
     result.aside_since.push_back(state_.aside[k].until < kNever ? kNever : state_.aside[k].since);
   }
   RightHandSides rows(3 * n_, static_cast<int>(sensitivity.cols()));
-  rows.matrix() = sensitivity;
+  rows.matrix() = sensitivity.cast<double>();
   result.considered = square(rows, static_cast<int>(sensitivity.cols()));
   for (const auto& [link, sums] : state_.sums) {
     if (sums.count == 0.0) continue;

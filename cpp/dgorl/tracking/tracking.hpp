@@ -4,6 +4,7 @@
 
 #include <map>
 
+#include "dgorl/calibration/derivatives.hpp"
 #include "dgorl/tracking/link_test.hpp"
 #include "dgorl/tracking/team_filter.hpp"
 #include "dgorl/window/window.hpp"
@@ -15,11 +16,8 @@ namespace dgorl {
 using LinkKey = std::array<std::int64_t, 4>;
 using LinkTests = std::map<LinkKey, LinkTest>;
 
-// The calibration parameters of one source, as rows of TrackingStart::root.
+// How the measurements of one source are tested.
 struct SourceParameters {
-  std::vector<std::int64_t> offsets;  // n x n, for each pair of members
-  // For all pairs: the RSSI at 1 m, the range scale or path-loss exponent, and the delay.
-  std::int64_t shift, gain, delay;
   double nlos_share;  // see Innovation
   // The standard deviations are raised by this factor, because successive errors are correlated. A single
   // measurement is tested without it.
@@ -32,8 +30,8 @@ struct TrackingStart {
   Matrix covariance;      // see TeamFilter
   RowMatrix sensitivity;  // see TeamFilter
   RowMatrix root;         // the derivatives of the calibration parameters by the same independent errors
-  std::vector<std::int64_t> odometry;  // n x OdometryCalibration::kSize rows of `root`
-  std::vector<SourceParameters> sources = {};
+  ParameterRoles roles;   // the rows of `root`
+  std::vector<SourceParameters> sources;
   LinkTests links = {};
   // For each member, the time [s] since which it is set aside, or infinity.
   std::vector<double> aside_since = {};

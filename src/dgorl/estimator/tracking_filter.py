@@ -9,23 +9,23 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import lru_cache, partial
+from functools import partial
 from itertools import compress
 from math import floor, inf, nextafter, sqrt
-from typing import NamedTuple
 
 import numpy as np
 
 from dgorl import _core
+from dgorl.estimator.calibration.roles import Roles, find_roles
 from dgorl.estimator.graph.component import Component, Link, PoseSequence, Step, links_within, with_links
 from dgorl.estimator.graph.marginalization import optimize_and_marginalize
 from dgorl.estimator.graph.propagation import TeamState
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import ANTENNAS, load_into_core, window_of
 from dgorl.estimator.health.tuning import HEALTH
-from dgorl.estimator.optimization.problem import Indices, Solution
+from dgorl.estimator.optimization.problem import Solution
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.sensors.models import ODOMETRY_PARAMETERS, OFFSETS, SHARED, Parameter, expected_covariance
+from dgorl.estimator.sensors.models import ODOMETRY_PARAMETERS, OFFSETS, Parameter, expected_covariance
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tables import Rows
@@ -133,25 +133,21 @@ class TrackingFilter:
         self._loaded: tuple[list[_core.Segment], _core.Component] | None = None
 
         evidence = component.evidence
-        is_calibrated = bool(store.configuration.calibration) and len(keys) <= GRAPH.max_joint_segments
-        rows = _find_parameter_rows(keys, evidence.parameters if evidence else (), is_calibrated)
+        roles = _find_roles(store, keys, evidence.parameters if evidence else ())
         # The calibration's uncertainty is the effect of independent errors with unit variance.
-        covariance = expected_covariance(rows.parameters, store.sensors.calibration, store.configuration)
-        root = np.zeros((len(covariance) + 1, len(covariance)))
-        root[:-1] = _square_root(covariance)
+        root = _square_root(expected_covariance(roles.parameters, store.sensors.calibration, store.configuration))
         moved = np.concatenate([component.moved[key][1] if evidence else np.zeros((3, 0)) for key in keys])
-        since, tests = [aside.get(key, inf) for key in keys], self._own_links(memory.links)
-        self._core = _core.TrackingFilter(
-            stamp, component.covariance, moved @ root[: moved.shape[1]], root, rows.odometry, tests, since
-        )
-        for kind in KINDS:
-            may_be_blocked = kind.link_model(store.configuration) is LinkModel.BURSTS
-            self._core.add_source(
-                rows.offsets[kind.name],
-                rows.shared[kind.name],
-                may_be_blocked * component.nlos_share,
+        sources = [
+            (
+                component.nlos_share * (kind.link_model(store.configuration) is LinkModel.BURSTS),
                 store.sensors.inflation.get(kind.name, 1.0),
             )
+            for kind in KINDS
+        ]
+        since, tests = [aside.get(key, inf) for key in keys], self._own_links(memory.links)
+        self._core = _core.TrackingFilter(
+            stamp, component.covariance, moved @ root[: moved.shape[1]], root, roles.core, sources, tests, since
+        )
 
     def run(self, store: MeasurementStore, links: Sequence[Link], now: float) -> Filtered:
         """Filter the measurements up to ``now`` seconds. ``links`` holds the relative poses since the checkpoint."""
@@ -208,45 +204,13 @@ class FilterCache:
         self.invalidate()
 
 
-class _ParameterRows(NamedTuple):
-    """The p calibration parameters of a component of n members, and the index of each by its role.
-
-    The index p means that there is no such parameter. ``odometry`` has the shape (n, 13). For each kind of measurement,
-    ``offsets`` has the shape (n, n), and ``shared`` follows ``SHARED``.
-    """
-
-    parameters: tuple[Parameter, ...]
-    odometry: Indices
-    offsets: Mapping[str, Indices]
-    shared: Mapping[str, list[int]]
-
-
-@lru_cache(maxsize=4)
-def _find_parameter_rows(
-    keys: tuple[SegmentKey, ...], known: tuple[Parameter, ...], is_calibrated: bool
-) -> _ParameterRows:
+def _find_roles(store: MeasurementStore, keys: tuple[SegmentKey, ...], known: tuple[Parameter, ...]) -> Roles:
     """List the ``known`` parameters, which measurements have involved, and then those that the next ones may."""
-    odometry = [[Parameter(name, (key.robot,)) for name in ODOMETRY_PARAMETERS] for key in keys]
-    offsets = {kind.name: _offsets(kind.name, keys) for kind in KINDS}
-    shared = {kind: [Parameter(name, ()) for name in SHARED.get(kind, ("", "", ""))] for kind in offsets}
-    parameters = list(known)
-    if is_calibrated:
-        parameters += [each for key, own in zip(keys, odometry, strict=True) if not key.beacon for each in own]
-        names = {parameter.name for parameter in parameters}
-        for kind in [kind for kind, offset in OFFSETS.items() if offset.name in names] or OFFSETS:
-            parameters += [each for each in shared[kind] if each.name]
-            parameters += [each for a, row in enumerate(offsets[kind]) for each in row[:a] + row[a + 1 :]]
-    index = {parameter: k for k, parameter in enumerate(dict.fromkeys(parameters))}
-
-    def find(row: Sequence[Parameter]) -> list[int]:
-        return [index.get(each, len(index)) for each in row]
-
-    return _ParameterRows(
-        tuple(index),
-        np.array([find(row) for row in odometry]),
-        {kind: np.array([find(row) for row in table]) for kind, table in offsets.items()},
-        {kind: find(row) for kind, row in shared.items()},
-    )
+    if not store.configuration.calibration or len(keys) > GRAPH.max_joint_segments:
+        return find_roles(keys, known, (), ())
+    names = {parameter.name for parameter in known}
+    kinds = [kind for kind, offset in OFFSETS.items() if offset.name in names] or OFFSETS
+    return find_roles(keys, known, ODOMETRY_PARAMETERS, tuple((kind, None) for kind in kinds))
 
 
 def _square_root(covariance: Array) -> Array:
@@ -254,12 +218,6 @@ def _square_root(covariance: Array) -> Array:
     sigma = np.sqrt(covariance.diagonal())
     correlation = covariance / np.outer(sigma, sigma)
     return np.asarray(sigma[:, None] * np.linalg.cholesky(correlation + 1e-6 * np.eye(len(sigma))))
-
-
-def _offsets(kind: str, keys: Sequence[SegmentKey]) -> list[list[Parameter]]:
-    """Return the offset parameter of this kind of measurement for each ordered pair of segments."""
-    name, of_pair = OFFSETS.get(kind, ("", False))
-    return [[Parameter(name, tuple(sorted((a.robot, b.robot))) if of_pair else (a.robot,)) for b in keys] for a in keys]
 
 
 def _from_keyframe(sequence: PoseSequence, first: int) -> PoseSequence:

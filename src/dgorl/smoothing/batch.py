@@ -15,10 +15,10 @@ import numpy as np
 
 from dgorl.configuration import Configuration
 from dgorl.errors import Undetermined
-from dgorl.estimator.calibration.joint import ParameterLinearization, linearize_parameters, with_evidence
+from dgorl.estimator.calibration.joint import WindowParameters, eliminate, find_parameters
 from dgorl.estimator.calibration.odometry_types import fit_odometry_types
 from dgorl.estimator.calibration.parameters import Provenance, estimate_parameters
-from dgorl.estimator.graph.component import Component
+from dgorl.estimator.formation.relative_motion import formation_labels
 from dgorl.estimator.graph.constrained import Linearization, constrain
 from dgorl.estimator.sensors.models import Calibration, Sensors, Source
 from dgorl.estimator.store.store import MeasurementStore
@@ -48,7 +48,7 @@ class Solution:
     graph: Graph
     fit: Fit
     linear: Linearization
-    parameters: ParameterLinearization | None
+    parameters: WindowParameters | None
 
     @property
     def paths(self) -> Paths:
@@ -94,16 +94,15 @@ def _solve(store: MeasurementStore, builder: GraphBuilder, paths: Paths, levels:
     spreads = (sqrt(level.white / level.variance) for source, level in levels.items() if source[0] == "range")
     graph = replace(builder.build(store, paths), spread=next(spreads, 1.0))
     fit = graph.fit(is_rough=not levels)
-    poses, linear = constrain(Linearization(fit.window, graph.priors, fit.poses), None)
-    return Solution(builder, graph, fit._replace(poses=poses), linear, linearize_parameters(store, *linear, None))
+    labels = formation_labels(fit.window, fit.window.problem.initial)
+    poses, linear = constrain(Linearization(fit.window, graph.priors, fit.poses), labels, None)
+    parameters = find_parameters(store, linear.window, linear.priors)
+    return Solution(builder, graph, fit._replace(poses=poses), linear, parameters)
 
 
 def _calibrate(solutions: Sequence[Solution], priors: Priors) -> Calibration | None:
     """Return the calibration after one Gauss–Newton step, or None if the groups say nothing about it."""
-    evidence = []
-    for each in solutions:
-        (window, _, poses), is_optimum = each.linear, each.linear.window is each.fit.window
-        evidence.append(with_evidence(Component({}), window, poses, each.parameters, is_optimum=is_optimum).evidence)
+    evidence = [eliminate(each.linear.window, each.linear.poses, None, each.parameters).evidence for each in solutions]
     known = [each for each in evidence if each is not None]
     return estimate_parameters(known, priors.configuration, (), priors.provenance) if known else None
 

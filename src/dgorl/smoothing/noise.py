@@ -132,10 +132,8 @@ def _sum_blocks(
     probes = int(rank.max()) + 1
     count, column = (int(part.probe.max()) + 1) * probes, part.probe * probes + rank
     signed = (weight * random.choice([-1.0, 1.0], len(first))[block])[:, None] * part.jacobian
-    cells = (3 * part.ends[..., None] + np.arange(3)).reshape(-1, 6) * count + column[:, None]
-    vectors = np.asarray(np.bincount(cells.ravel(), signed.ravel(), fit.poses.size * count), float)
-    response, _ = native.response(fit.window.problem, fit.poses, vectors.reshape(-1, 3, count), np.zeros(0, np.int64))
-    absorbed = np.diag(response).reshape(-1, probes).sum(axis=1) / np.maximum(np.bincount(part.probe[first]), 1)
+    fitted = native.graph(fit.window.problem).sum_variances(fit.poses, part.ends, signed, column, count)
+    absorbed = fitted.reshape(-1, probes).sum(axis=1) / np.maximum(np.bincount(part.probe[first]), 1)
     freedom = kept * np.clip(1.0 - part.pull * absorbed, 0.0, 1.0)[part.probe[first]]
 
     limit = SMOOTHING.max_block_square if part.loss is None else SMOOTHING.max_measurement_square

@@ -19,7 +19,6 @@ from dgorl.estimator.store.segments import Segment
 from dgorl.se2 import Array
 from dgorl.smoothing.batch import Solution
 from dgorl.smoothing.causal import WORLD_PIECE, Piece
-from dgorl.smoothing.sensitivity import pose_sensitivities
 from dgorl.times import KEYFRAMES_PER_SECOND
 
 
@@ -79,10 +78,9 @@ class RelativePoses:
         self._parameters: tuple[Parameter, ...] = ()
         self._moved = np.zeros((len(solution.fit.poses), 3, 0))
         """The derivative (N, 3, p) of every pose by the calibration parameters."""
-        if solution.parameters is not None and solution.parameters.parameters:
-            self._parameters, (linear, _, poses) = solution.parameters.parameters, solution.linear
-            assert window.world is not None
-            self._moved = pose_sensitivities(linear.problem, poses, solution.parameters.whole.coupling, window.world)
+        if solution.parameters is not None:
+            self._parameters, (linear, _, poses) = solution.parameters.roles.parameters, solution.linear
+            self._moved = native.graph(linear.problem).sensitivities(poses, solution.parameters.core)
 
     def _sample(self, piece: Piece, segment: Segment, stamps: Array) -> Samples:
         start = int(np.searchsorted(stamps, max(piece.first / KEYFRAMES_PER_SECOND, piece.key.begin)))

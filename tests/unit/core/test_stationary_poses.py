@@ -103,12 +103,13 @@ def test_solutions_match_dense_algebra(robots: int, beacons: int) -> None:
     nothing = np.zeros(0, np.int64)
     logdet, _ = graph.evidence(t.poses[None], nothing, nothing, np.zeros((0, 3)))
     assert logdet[0] == pytest.approx(np.linalg.slogdet(hessian)[1], abs=1e-6)
-    coupling = np.random.default_rng(0).normal(size=(len(t.poses), 3, 2))
-    lost, moved = graph.response(t.poses, coupling, np.arange(len(t.poses)))
-    columns = np.zeros((len(gradient), 2))
-    np.add.at(columns, rows, coupling.reshape(-1, 2))
-    np.testing.assert_allclose(lost, columns.T @ inverse @ columns, atol=1e-9 * np.abs(lost).max())
-    np.testing.assert_allclose(moved, (-inverse @ columns)[rows], atol=1e-9 * np.abs(moved).max())
+    jacobians, sums = np.random.default_rng(0).normal(size=(len(i), 6)), np.arange(len(i)) % 2
+    columns = np.zeros((len(full), 2))
+    np.add.at(columns, (pairs, sums[:, None]), jacobians)
+    variances = graph.sum_variances(t.poses, np.column_stack([i, j]), jacobians, sums, 2)
+    np.testing.assert_allclose(variances, np.diag(columns.T @ full @ columns), rtol=1e-7)
+    everything = graph.eliminate(t.poses, 2, np.arange(len(t.poses))).covariance
+    np.testing.assert_allclose(everything, full, atol=1e-9 * full.max())
 
 
 @SIZES
@@ -116,7 +117,7 @@ def test_marginalization_preserves_the_covariance(robots: int, beacons: int) -> 
     t = team(robots, beacons)
     whole, later = t.graph(), t.graph(first=2)
     t.add_prior_to(whole)
-    kept, information, gradient = whole.marginalize(t.poses, 2)
+    kept, information, gradient = whole.eliminate(t.poses, 2).prior
     assert set(kept.tolist()) == {t.pose(body, 2) for body in range(robots + beacons)}
     later.add_prior(-1, kept, t.poses[kept], information, gradient)
     newest = np.array([t.pose(body, SLOTS - 1) for body in range(robots + beacons)])

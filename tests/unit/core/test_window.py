@@ -76,10 +76,9 @@ def side_by_side(first: int = 0, count: int = 1, more=()) -> _core.Component:
 
 def start_filter(odometry=0, links=NO_LINKS, sources=1):
     covariance, nothing = np.diag([0.0, 0.0, 0.0, 1e-4, 0.04, 1e-4]), np.zeros((6, 0))
-    start = _core.TrackingFilter(0.0, covariance, nothing, nothing[:1], np.full((2, 13), odometry), links, [inf, inf])
-    for _ in range(sources):
-        start.add_source(np.zeros((2, 2), int), [0, 0, 0], 0.0, 1.0)
-    return start
+    roles = _core.ParameterRoles(0, np.full((2, 13), odometry), [(np.zeros((2, 2), int), [0, 0, 0])] * sources)
+    tests = np.tile([0.0, 1.0], (sources, 1))
+    return _core.TrackingFilter(0.0, covariance, nothing, nothing[:0], roles, tests, links, [inf, inf])
 
 
 def update(component: _core.Component, **start):
@@ -110,9 +109,9 @@ def test_the_filter_extends_the_component_and_uses_its_measurements() -> None:
         (lambda: update(side_by_side(first=-1)), "must be at keyframes"),
         (lambda: update(side_by_side(count=6)), "must be at keyframes"),
         (lambda: update(side_by_side(count=0)), "must be at keyframes"),
-        (lambda: update(side_by_side(), odometry=1), "must be rows of root"),
+        (lambda: update(side_by_side(), odometry=1), "odometry: index out of range"),
         (lambda: update(side_by_side(), links=np.full((1, _core.LINK_COLUMNS), 2.0)), "links: index out of range"),
-        (lambda: update(side_by_side(), sources=2), "must have the members and sources of the filter"),
+        (lambda: update(side_by_side(), sources=2), "must have the members and sources of the component"),
         (lambda: side_by_side().add_link((0, 2), (0.0, 0.0), (1.0, 0.0, 0.0), np.eye(3), True), "index out of range"),
         (lambda: _core.find_faults(np.full((1, 8), 2.0), 2), "links: index out of range"),
         (lambda: update(_core.Component(True, np.ones(15), (0.0, 1.0))), "must have at least one member"),
@@ -124,8 +123,6 @@ def test_the_filter_extends_the_component_and_uses_its_measurements() -> None:
             lambda: side_by_side().window(0.0, 2.0).propagate(np.zeros((9, 3)), np.eye(6), None, None, 2.0),
             "must have shape",
         ),
-        (lambda: update(side_by_side())[2].odometry_derivatives(np.zeros((7, 3))), "must have shape"),
-        (lambda: update(side_by_side())[2].mounting_derivatives(0, np.zeros((2, 6))), "must have shape"),
         (lambda: _core.invert_3x3(np.eye(4)), "must be matrices"),
         (lambda: _core.find_close_passes([(1, 0, 2)], np.zeros((2, 3)), 0, 1.0), "index out of range"),
     ],

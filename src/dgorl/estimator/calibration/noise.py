@@ -143,8 +143,8 @@ def _evaluate_blocks(
     ``chosen`` gives each block as an index into ``parts`` and the block's index within that element.
     """
     count = len(chosen)
-    columns = np.zeros((len(poses), 3, count))
     total, size, pull = np.zeros((3, count))
+    terms = []
     for p, part in enumerate(parts):
         place = np.full(len(part.names), -1)
         place[[b for q, b in chosen if q == p]] = [k for k, (q, _) in enumerate(chosen) if q == p]
@@ -154,11 +154,10 @@ def _evaluate_blocks(
         total += np.bincount(at, weight * part.residual[rows], count) ** 2 / kernel_variance_factor(part.loss)
         size += np.bincount(at, weight**2, count)
         pull += np.bincount(at, weight, count) / np.maximum(number, 1)
-        variables = 3 * np.column_stack([part.i[rows], part.j[rows]])[..., None] + np.arange(3)
-        cells = variables.reshape(-1, 6) * count + at[:, None]  # Flat indices are much faster in np.add.at.
-        np.add.at(columns.reshape(-1), cells.ravel(), (weight[:, None] * part.jacobian[rows]).ravel())
+        terms.append((np.column_stack([part.i[rows], part.j[rows]]), weight[:, None] * part.jacobian[rows], at))
     # This is the part of each sum's variance that the fit absorbs.
-    taken = np.diag(native.response(window.problem, poses, columns, np.zeros(0, np.int64))[0])
+    ends, jacobians, sums = map(np.concatenate, zip(*terms, strict=True))
+    taken = native.graph(window.problem).sum_variances(poses, ends, jacobians, sums, count)
     return [
         (square / whole, min(max(1.0 - fitted / whole, 0.0), parts[p].spare[b])) if whole > 0.0 else (0.0, 0.0)
         for (p, b), square, whole, fitted in zip(

@@ -13,7 +13,7 @@ from math import floor
 import numpy as np
 
 from dgorl.estimate import ReasonCode
-from dgorl.estimator.calibration.joint import linearize_parameters, with_evidence
+from dgorl.estimator.calibration.joint import eliminate, find_parameters, with_evidence
 from dgorl.estimator.expansion.agreement import agreement, is_compact, is_well_determined, select_rigid_pairs
 from dgorl.estimator.expansion.coarse_graph import CoarseGraph, coarsen
 from dgorl.estimator.expansion.guesses import candidate_graphs
@@ -41,7 +41,7 @@ from dgorl.estimator.expansion.straight import explain_ambiguity, find_curved_pa
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.relative_motion import Connectivity, find_connectivity
 from dgorl.estimator.graph.component import Component, Group, Step, with_links
-from dgorl.estimator.graph.marginalization import marginalize, split_poses
+from dgorl.estimator.graph.marginalization import replace_priors, split_poses
 from dgorl.estimator.graph.stretches import ignoring, without_blocked
 from dgorl.estimator.health.fit import Misfits, assess_fit, find_contradicted
 from dgorl.estimator.health.residuals import Residuals
@@ -273,11 +273,12 @@ def _shorten_hypothesis(step: Step, graph: HypothesisGraph, component: Component
     """
     poses = graph.start(component)
     window = without_blocked(graph.window, poses)
-    unknowns = linearize_parameters(step.store, window, component.priors, poses, pin) if likely else None
-    if pin > window.base:
-        priors = marginalize(window, component.priors, poses, pin, parameters=unknowns)
+    parameters = find_parameters(step.store, window, component.priors) if likely else None
+    found = eliminate(window, poses, pin, parameters, is_complete=parameters is not None)
+    if found.marginal is not None:
+        priors = replace_priors(window, component.priors, poses, pin, found.marginal)
         component = Component(split_poses(window, poses, pin), priors)
-    return with_evidence(component, window, poses, unknowns)
+    return with_evidence(component, window, found)
 
 
 def _mass(step: Step, groups: Sequence[Group], recent: Component) -> float:

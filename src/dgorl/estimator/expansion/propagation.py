@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.calibration.joint import linearize_parameters
+from dgorl.estimator.calibration.joint import find_parameters
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet, probabilities
 from dgorl.estimator.expansion.hypothesis_graph import hypothesis_graph_of
 from dgorl.estimator.graph.component import Component, Group, PoseSequence, Step, extend, restrict, with_links
@@ -40,8 +40,8 @@ def propagate_hypotheses(
         if len(inside.sequences) > 1:
             inside = with_links(step, inside)
             window = assemble(step.store, inside, inside.start, step.g, base)
-            unknowns = linearize_parameters(step.store, window, inside.priors, window.problem.initial, base)
-            priors += marginalize(window, inside.priors, window.problem.initial, base, parameters=unknowns)
+            parameters = find_parameters(step.store, window, inside.priors)
+            priors += marginalize(window, inside.priors, window.problem.initial, base, parameters)
     return [Component(_from_keyframe(component, base), tuple(priors)) for component in components]
 
 

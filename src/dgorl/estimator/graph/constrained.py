@@ -17,7 +17,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import se2
-from dgorl.estimator.formation.relative_motion import formation_labels
 from dgorl.estimator.graph.component import Prior
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window
@@ -36,7 +35,7 @@ class Linearization(NamedTuple):
     poses: Array
 
 
-def constrain(optimum: Linearization, boundary: int | None) -> tuple[Array, Linearization]:
+def constrain(optimum: Linearization, labels: Indices | None, boundary: int | None) -> tuple[Array, Linearization]:
     """Return the estimated poses (N, 3) of a window, and the linearization to marginalize them with.
 
     Usually both are those of the optimum. If robots drive in a rigid formation, ranges cannot observe its rotation, and
@@ -44,10 +43,11 @@ def constrain(optimum: Linearization, boundary: int | None) -> tuple[Array, Line
     minimize the cost, so they have no line search, and the optimal poses are kept if the steps do not converge. At the
     keyframe ``boundary``, the linearization point equals the estimate. Raises Undetermined if the graph leaves a pose
     undetermined.
+
+    ``labels`` are the ``formation_labels`` of the window's initial guess. At the optimum, a rotation that is fitted to
+    noise would look like relative motion.
     """
-    # Formations are detected in the previous estimate, because a rotation fitted to noise looks like relative motion.
     poses = optimum.window.problem.initial
-    labels = formation_labels(optimum.window, poses)
     if labels is None:
         return optimum.poses, optimum
     for _ in range(GRAPH.max_constrained_iterations):

@@ -9,14 +9,14 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.configuration import Configuration, Limits
-from dgorl.estimator.calibration.joint import ParameterLinearization, linearize_parameters, with_evidence
-from dgorl.estimator.calibration.parameters import apply_drift
+from dgorl.errors import Undetermined
+from dgorl.estimator.calibration.joint import Marginal, WindowParameters, eliminate, find_parameters, with_evidence
+from dgorl.estimator.formation.relative_motion import formation_labels
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence, Prior
 from dgorl.estimator.graph.constrained import Linearization, constrain
 from dgorl.estimator.graph.stretches import nlos_share
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
-from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Solution
 from dgorl.estimator.optimization.solver import solve
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
@@ -59,24 +59,27 @@ def optimize_and_marginalize(
     """
     pin = None if boundary == -np.inf else int(boundary * KEYFRAMES_PER_SECOND)
     window = assemble(store, component, low, g, pin)
-    newest = window.newest[[pin is None or first + count > pin for _, first, count in window.layout.values()]]
-    solution = optimize_window(store.configuration, window, newest, GRAPH.checkpoint_tolerance)
-    priors = component.priors
-    poses, linear = constrain(Linearization(window, priors, solution.poses), pin)
-    parameters = linearize_parameters(store, *linear, pin)
-    if pin is not None and pin > window.base:
-        priors = marginalize(linear.window, priors, linear.poses, pin, parameters=parameters)
-    is_optimum = linear.window is window
+    configuration, linear = store.configuration, Linearization(window, component.priors, window.problem.initial)
+    labels = formation_labels(window, linear.poses)
+    if labels is None and configuration.solver == "native" and configuration.limits == Limits():
+        parameters = find_parameters(store, window, linear.priors)
+        found = eliminate(window, linear.poses, pin, parameters, tolerance=GRAPH.checkpoint_tolerance)
+        poses, optimum, cost = found.poses, found.poses, found.cost
+    else:
+        solution = optimize_window(configuration, window, np.zeros(0, np.int64), GRAPH.checkpoint_tolerance)
+        optimum, cost = solution.poses, solution.cost
+        poses, linear = constrain(linear._replace(poses=optimum), labels, pin)
+        found = eliminate(linear.window, linear.poses, pin, find_parameters(store, linear.window, linear.priors))
+    if found.covariance is None or cost is None:
+        raise Undetermined("the graph leaves a pose undetermined: fix a pose of its component or add factors")
+    stays = np.repeat([pin is None or first + count > pin for _, first, count in window.layout.values()], 3)
     result = Component(
         split_poses(window, poses, pin),
-        priors,
-        covariance=solution.covariance
-        if is_optimum
-        else native.covariance(linear.window.problem, linear.poses, newest),
+        replace_priors(linear.window, component.priors, found.poses, pin, found.marginal),
+        covariance=found.covariance[stays][:, stays],
         nlos_share=nlos_share(window, component.nlos_share),
     )
-    result = with_evidence(result, linear.window, linear.poses, parameters, is_optimum=is_optimum)
-    return OptimizedComponent(result, window, solution.poses, solution.cost)
+    return OptimizedComponent(with_evidence(result, linear.window, found), window, optimum, cost)
 
 
 def short_boundary(component: Component, g: float) -> float:
@@ -95,7 +98,8 @@ def shorten_for_updates(store: MeasurementStore, component: Component, low: floa
         return component
     pin = int(boundary * KEYFRAMES_PER_SECOND)
     window = assemble(store, component, low, g, pin)
-    poses, linear = constrain(Linearization(window, component.priors, window.problem.initial), pin)
+    optimum = Linearization(window, component.priors, window.problem.initial)
+    poses, linear = constrain(optimum, formation_labels(window, optimum.poses), pin)
     short = Component(split_poses(window, poses, pin), marginalize(*linear, pin))
     return replace(short, evidence=component.evidence, moved=component.moved)
 
@@ -113,18 +117,26 @@ def split_poses(window: Window, poses: Array, first: int | None) -> Mapping[Segm
 
 
 def marginalize(
-    window: Window,
-    priors: Sequence[Prior],
-    poses: Array,
-    boundary: int,
-    parameters: ParameterLinearization | None = None,
+    window: Window, priors: Sequence[Prior], poses: Array, boundary: int, parameters: WindowParameters | None = None
 ) -> tuple[Prior, ...]:
     """Marginalize the poses before the keyframe ``boundary``, and return the priors that replace them.
 
-    The new prior is relative to the world, or else to a robot that has a pose at the boundary. ``priors`` are the
-    current priors, of which those on later poses are kept. ``poses`` (N, 3) is the optimum of the window.
-    Raises Undetermined if a pose before the boundary is undetermined.
+    ``poses`` (N, 3) is the optimum of the window. Raises Undetermined if a pose before the boundary is undetermined.
     """
+    found = eliminate(window, poses, boundary, parameters, is_complete=False)
+    return replace_priors(window, priors, poses, boundary, found.marginal)
+
+
+def replace_priors(
+    window: Window, priors: Sequence[Prior], poses: Array, boundary: int | None, marginal: Marginal | None
+) -> tuple[Prior, ...]:
+    """Return a window's priors after ``marginal`` has replaced its poses before the keyframe ``boundary``.
+
+    The new prior is relative to the world, or else to a robot that has a pose at the boundary. ``priors`` are the
+    current priors, of which those on later poses are kept.
+    """
+    if marginal is None or boundary is None:
+        return tuple(priors)
     at_boundary = {
         window.index(key, boundary): key
         for key, (_, first, count) in window.layout.items()
@@ -136,15 +148,12 @@ def marginalize(
     # A prior on relative poses does not depend on the component's frame. The world is the reference if it is known,
     # because a small rotation of a robot would move a distant origin by a large amount.
     reference, key = min(at_boundary.items()) if window.world is None else (window.world, WORLD_KEY)
-    linearized = parameters or ParameterLinearization.none(len(poses))
-    found = native.marginalize(window.problem, poses, boundary - window.base, reference, linearized.old.coupling)
-    members, relative, information, gradient = found
-    size = len(linearized.parameters)
-    if size:
-        information[-size:, -size:] += linearized.old.information
-        gradient[-size:] += linearized.old.gradient
-    if size and linearized.drift is not None:
-        information, gradient = apply_drift(information, gradient, linearized.drift)
+    kept, information, gradient = marginal[:3]
+    if not (is_member := kept != reference).all():  # The reference cannot move relative to itself.
+        rows = np.append(is_member.repeat(3), np.ones(len(marginal.at), bool)).nonzero()[0]
+        information, gradient = information.take(rows, 0).take(rows, 1), gradient[rows]
+    members = kept[is_member]
+    relative = se2.between(poses[reference], poses[members])
     names = {
         window.index(member, boundary): member
         for member, (_, first, n) in window.layout.items()
@@ -153,7 +162,7 @@ def marginalize(
     # A beacon has one pose for all keyframes, so it appears in the prior even if its segment has ended.
     ended = {offset: member for member, (offset, _, _) in window.layout.items() if member.beacon}
     keys = tuple(names.get(int(member)) or ended[int(member)] for member in members)
-    prior = Prior(boundary, key, keys, relative, information, gradient, linearized.parameters, linearized.at)
+    prior = Prior(boundary, key, keys, relative, information, gradient, marginal.parameters, marginal.at)
     removed = {member for member in keys if member not in names.values()}
     prior = _leave_out(prior, removed) if removed else prior
     return (_use_moving_reference(prior, window, priors), *staying) if prior.members else staying

@@ -7,7 +7,7 @@ from typing import get_args
 
 import numpy as np
 
-from dgorl import _core, se2
+from dgorl import _core
 from dgorl.configuration import Kernel
 from dgorl.estimator.optimization.problem import OUTLIERS, Indices, Loss, Problem, Scalars, Solution, select_factors
 from dgorl.estimator.optimization.residuals import MODELS
@@ -129,35 +129,3 @@ def add_measurements(g: _core.Graph, s: Scalars, radio: tuple[float, float]) -> 
             g.judge_stretches(s.stretches)
     else:
         g.add_rssi(*ends, value, np.full(len(value), radio[0]), np.full(len(value), radio[1]), sigma, *robust)
-
-
-def response(problem: Problem, poses: Array, coupling: Array, select: Indices) -> tuple[Array, Array]:
-    """Compute how the optimal poses (N, 3) depend on p calibration parameters.
-
-    ``coupling`` is S (N, 3, p), the Hessian block between poses and parameters, and H is the Hessian of the poses.
-    Returns SᵀH⁻¹S (p, p), the information that the parameters lose because the poses are unknown, and the sensitivity
-    −H⁻¹S (3m, p) of the m selected poses. Raises Undetermined if the graph does not constrain every pose.
-    """
-    return graph(problem).response(poses, coupling, select)
-
-
-def marginalize(
-    problem: Problem, poses: Array, slot: int, reference: int, coupling: Array
-) -> tuple[Indices, Array, Array, Array]:
-    """Marginalize the poses before keyframe ``slot`` of the sliding window into a prior on the poses at that keyframe.
-
-    The prior is relative to the pose with the index ``reference``, which is at that keyframe or fixed. Returns the
-    prior's pose indices (m,), their relative poses (m, 3), the information (3m + p, 3m + p) and the gradient (3m + p,).
-
-    ``coupling`` (N, 3, p) is the Hessian block of the marginalized factors between the poses and p calibration
-    parameters. These parameters come last in the result, and their own block holds only the negative correction from
-    the Schur complement. Raises Undetermined if a pose before that keyframe is not constrained.
-    """
-    kept, information, gradient = graph(problem).marginalize(poses, slot, coupling)
-    kept = np.asarray(kept)
-    # The reference cannot move relative to itself, so its rows are dropped.
-    members = kept[kept != reference]
-    rows = (3 * np.flatnonzero(kept != reference)[:, None] + np.arange(3)).ravel()
-    rows = np.append(rows, 3 * len(kept) + np.arange(coupling.shape[2]))
-    relative = se2.between(poses[reference], poses[members])
-    return members, relative, information[np.ix_(rows, rows)], gradient[rows]

@@ -102,8 +102,11 @@ def remove_scale_evidence(evidence: ParameterEvidence, exponent: float) -> Param
     if ranging.RANGE_SCALE in evidence.parameters or not speeds.any():
         return evidence
     larger = speeds + at_1m * 10.0 * exponent / np.log(10.0)
-    rest = np.eye(len(names)) - np.outer(larger, speeds / speeds.sum())
-    return evidence._replace(information=rest.T @ evidence.information @ rest, gradient=rest.T @ evidence.gradient)
+    # The projection I − larger · meanᵀ has rank one, which is much cheaper than a matrix product.
+    mean, pulled = speeds / speeds.sum(), evidence.information @ larger
+    cross = np.outer(pulled - mean * (larger @ pulled) / 2, mean)
+    gradient = evidence.gradient - mean * (larger @ evidence.gradient)
+    return evidence._replace(information=evidence.information - (cross + cross.T), gradient=gradient)
 
 
 def group_of(name: str) -> str:

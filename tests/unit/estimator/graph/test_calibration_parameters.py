@@ -8,7 +8,7 @@ from functools import cache
 import numpy as np
 import pytest
 
-from dgorl import Configuration, Team
+from dgorl import Configuration, Team, se2
 from dgorl.configuration import merge
 from dgorl.estimator.calibration import joint
 from dgorl.estimator.graph.component import Component
@@ -53,7 +53,8 @@ def cost(team: Team, component: Component, calibration: Calibration) -> float:
 def test_gradient_and_information_match_finite_differences(
     sensors: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(joint, "_add_volume", lambda *_: None)  # Not part of the optimal cost.
+    # The volume is not part of the optimal cost.
+    monkeypatch.setattr(joint, "_differentiate_volume", lambda window, poses, index, slot: np.zeros((2, len(index))))
     monkeypatch.setattr(joint, "remove_scale_evidence", lambda evidence, _: evidence)
     team, component, calibration = merged_team(sensors)
     assert any(prior.parameters for prior in component.priors)
@@ -81,6 +82,49 @@ def test_gradient_and_information_match_finite_differences(
         assert evidence.information[column, column] == pytest.approx(
             curvature, rel=0.9 if is_approximate else 0.15, abs=1e-5
         )
+
+
+@pytest.mark.parametrize("sensors", [("range", "bearing"), ("rssi",)])
+def test_marginalizing_on_the_way_changes_neither_evidence_nor_sensitivities(sensors: tuple[str, ...]) -> None:
+    team, component, calibration = merged_team(sensors)
+    store = team.history.with_calibration(Sensors(calibration))
+    window = assemble(store, component, WINDOW_START, NOW, None)
+    parameters = joint.find_parameters(store, window, component.priors)
+    plain = joint.eliminate(window, window.problem.initial, None, parameters, tolerance=1e-9)
+    passing = joint.eliminate(window, plain.poses, window.base + 20, parameters)
+    assert plain.marginal is None
+    assert passing.marginal.parameters == plain.evidence.parameters
+    everywhere = native.graph(window.problem).sensitivities(plain.poses, parameters.core)
+    for found, expected in (
+        (passing.covariance, plain.covariance),
+        (passing.evidence.information, plain.evidence.information),
+        (passing.evidence.gradient, plain.evidence.gradient),
+        (passing.moved, plain.moved),
+        (everywhere[window.newest].reshape(plain.moved.shape), plain.moved),
+    ):
+        np.testing.assert_allclose(found, expected, atol=1e-6 * np.abs(expected).max())
+
+
+def test_sensitivities_predict_how_the_optimum_follows_a_range_bias() -> None:
+    team, component, calibration = merged_team(("range", "bearing"))
+    bias = next(each for each in calibration.parameters if each.name == "range_bias")
+    found = []
+    for step in (0.0, 1e-3):
+        values = calibration.values + step * np.array([each == bias for each in calibration.parameters])
+        store = team.history.with_calibration(Sensors(replace(calibration, values=values)))
+        window = assemble(store, component, WINDOW_START, NOW, None)
+        parameters = joint.find_parameters(store, window, component.priors)
+        found.append(joint.eliminate(window, window.problem.initial, None, parameters, tolerance=1e-10))
+    moved = se2.between(found[0].poses, found[1].poses)[window.newest].ravel() / 1e-3
+    np.testing.assert_allclose(found[1].moved[:, parameters.roles.indices[bias]], moved, atol=0.05 * abs(moved).max())
+
+
+def test_the_core_refuses_the_parameters_of_another_window() -> None:
+    team, component, calibration = merged_team(("rssi",))
+    store = team.history.with_calibration(Sensors(calibration))
+    window, other = (assemble(store, component, low, NOW, None) for low in (WINDOW_START, NOW - 2.0))
+    with pytest.raises(ValueError, match="must be those of this graph"):
+        joint.eliminate(window, window.problem.initial, None, joint.find_parameters(store, other, component.priors))
 
 
 @pytest.mark.parametrize("sensors", [("range", "bearing"), ("rssi",)])

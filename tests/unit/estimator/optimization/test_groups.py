@@ -28,15 +28,15 @@ def graph(request: pytest.FixtureRequest) -> SolverGraph:
 def queries(graph: SolverGraph) -> dict[str, Callable[[], Array]]:
     problem, newest = graph.problem, graph.newest
     poses = problem.initial
-    shared = np.random.default_rng(0).normal(size=(len(poses), 3, 4))
+    ends, jacobians = np.column_stack([newest, newest - 1]), np.random.default_rng(0).normal(size=(len(newest), 6))
     return {
         "optimum": lambda: native.solve(problem, newest, 1e-9, 3).poses,
         "covariance": lambda: native.covariance(problem, poses, newest),
         "pairs": lambda: native.pair_covariances(problem, poses, newest, newest - 1),
         "pairs of two": lambda: native.pair_covariances(problem, poses, newest, np.roll(newest, 1)),
-        "response": lambda: np.concatenate([part.ravel() for part in native.response(problem, poses, shared, newest)]),
+        "sums": lambda: native.graph(problem).sum_variances(poses, ends, jacobians, newest % 2, 2),
         "determinant": lambda: np.array(native.graph(problem).log_dets(poses, 3)),
-        "prior": lambda: native.marginalize(problem, poses, 6, len(poses) - 1, shared)[2],
+        "prior": lambda: native.graph(problem).eliminate(poses, 6).prior[1],
     }
 
 
