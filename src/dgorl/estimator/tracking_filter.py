@@ -25,7 +25,7 @@ from dgorl.estimator.graph.window import ANTENNAS, load_into_core, window_of
 from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.optimization.problem import Solution
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.sensors.models import ODOMETRY_PARAMETERS, OFFSETS, Parameter, expected_covariance
+from dgorl.estimator.sensors.models import ODOMETRY_PARAMETERS, OFFSETS, Parameter
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tables import Rows
@@ -135,7 +135,7 @@ class TrackingFilter:
         evidence = component.evidence
         roles = _find_roles(store, keys, evidence.parameters if evidence else ())
         # The calibration's uncertainty is the effect of independent errors with unit variance.
-        root = _square_root(expected_covariance(roles.parameters, store.sensors.calibration, store.configuration))
+        root = store.sensors.calibration.root_of(roles.parameters, store.configuration)
         moved = np.concatenate([component.moved[key][1] if evidence else np.zeros((3, 0)) for key in keys])
         sources = [
             (
@@ -211,13 +211,6 @@ def _find_roles(store: MeasurementStore, keys: tuple[SegmentKey, ...], known: tu
     names = {parameter.name for parameter in known}
     kinds = [kind for kind, offset in OFFSETS.items() if offset.name in names] or OFFSETS
     return find_roles(keys, known, ODOMETRY_PARAMETERS, tuple((kind, None) for kind in kinds))
-
-
-def _square_root(covariance: Array) -> Array:
-    """Return L with L Lᵀ = ``covariance``, whose correlation matrix may be singular."""
-    sigma = np.sqrt(covariance.diagonal())
-    correlation = covariance / np.outer(sigma, sigma)
-    return np.asarray(sigma[:, None] * np.linalg.cholesky(correlation + 1e-6 * np.eye(len(sigma))))
 
 
 def _from_keyframe(sequence: PoseSequence, first: int) -> PoseSequence:

@@ -11,6 +11,9 @@ combinations are too many to list, so their mean and covariance are approximated
 
 The replacement has zero mean. Expectation propagation, whose replacements have a mean, creates false evidence where two
 parameters explain the same effect.
+
+Most parameters belong to one robot or one pair, and the prior links only those of one group. It is therefore applied
+block by block.
 """
 
 from __future__ import annotations
@@ -18,13 +21,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from enum import Enum
-from itertools import compress, groupby, product
+from itertools import compress, groupby
 from math import inf
 from typing import NamedTuple
 
 import numpy as np
 
 from dgorl.configuration import Configuration
+from dgorl.estimator.calibration.matrices import BlockDiagonal, invert_definite
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.sensors.models import (
     ODOMETRY_PARAMETERS,
@@ -35,6 +39,7 @@ from dgorl.estimator.sensors.models import (
     group_of,
     prior_covariance,
     prior_factor,
+    select,
     supplied_groups,
 )
 from dgorl.estimator.sensors.range import RANGE_SCALE
@@ -121,10 +126,19 @@ def apply_drift(information: Array, gradient: Array, variances: Array) -> tuple[
 
     ``variances`` (p,) are those of the parameters' random walk.
     """
-    p, steps = len(variances), np.diag(1.0 / variances)
-    taken = np.linalg.solve(information[-p:, -p:] + steps, np.column_stack([information[-p:], gradient[-p:]]))
-    left = information - information[:, -p:] @ taken[:, :-1]
-    return (left + left.T) / 2, gradient - information[:, -p:] @ taken[:, -1]
+    p, steps = len(variances), 1.0 / variances
+    own, coupling = information[-p:, -p:], information[-p:, :-p]
+    try:
+        inverse = invert_definite(own + np.diag(steps))
+    except np.linalg.LinAlgError:  # Rounding has left negative information.
+        inverse = np.asarray(np.linalg.inv(own + np.diag(steps)), float)
+    kept = steps[:, None] * inverse  # the share of the information on the parameters that remains
+    left = np.empty_like(information)
+    left[:-p, :-p] = information[:-p, :-p] - coupling.T @ inverse @ coupling
+    left[-p:] = kept @ information[-p:]
+    left[:-p, -p:] = left[-p:, :-p].T
+    pulled = np.append(gradient[:-p] - coupling.T @ (inverse @ gradient[-p:]), kept @ gradient[-p:])
+    return (left + left.T) / 2, pulled
 
 
 def estimate_parameters(
@@ -150,22 +164,23 @@ def estimate_parameters(
     if configuration.calibration == "priors":
         usual = np.minimum([PARAMETERS[parameter.name].odds for parameter in parameters], 1.0)
         return Calibration(parameters, np.zeros(len(parameters)), usual * prior, drift_share=provenance.variance_share)
+    groups, sigma = list(_groups(parameters, configuration, provenance)), np.sqrt(prior.diagonal())
+    root = BlockDiagonal([(g.rows, np.asarray(np.linalg.cholesky(prior[g.rows, g.rows]), float)) for g in groups])
     information, pull, at = _sum_evidence(evidence, parameters)
-    root, sigma = np.asarray(np.linalg.cholesky(prior), np.float64), np.sqrt(np.diag(prior))
-    known, drawn = _limit_information(root.T @ information @ root, pull @ root)  # in units of the prior
-    widest = np.asarray(np.linalg.inv(known + np.eye(len(known))), float)  # the covariance under the widest prior
-    groups, cases = list(_groups(parameters, configuration, provenance)), np.array(provenance.value)
-    mean, covariance = mixture_moments(widest, drawn, groups, cases)
-    mean = np.clip(root @ mean, -CALIBRATION.max_value_sigmas * sigma, CALIBRATION.max_value_sigmas * sigma)
+    # The mixture is solved in units of the prior.
+    widest, drawn = _invert_information(root.transposed().transform(information), root.transposed().times(pull))
+    mean, covariance = mixture_moments(widest, drawn, groups, np.array(provenance.value))
+    mean = np.clip(root.times(mean), -CALIBRATION.max_value_sigmas * sigma, CALIBRATION.max_value_sigmas * sigma)
     at = np.where(np.isnan(at), mean, at)
     longest = CALIBRATION.max_step_sigmas * sigma * [PARAMETERS[parameter.name].tail for parameter in parameters]
     values = np.clip(mean, at - longest, at + longest)  # the remainder widens the covariance
     if EXPONENT in named:  # the next checkpoint must linearize at the exponent that it really uses
         k = parameters.index(EXPONENT)
         values[k] = max(values[k], LEAST_EXPONENT - configuration.radio.path_loss_exponent)
-    covariance = root @ covariance @ root.T + np.outer(mean - values, mean - values)
-    left = np.einsum("ij,ij->i", root @ widest, root)
-    released = frozenset(compress(parameters, left < sigma**2 / 4))
+    covariance = root.transform(covariance)
+    if (remainder := mean - values).any():
+        covariance += np.outer(remainder, remainder)
+    released = frozenset(compress(parameters, root.transform_diagonal(widest) < sigma**2 / 4))
     speeds = values[[parameter.name == "speed_scale" for parameter in parameters]]
     if len(speeds) and RANGE_SCALE in named - released:
         k = parameters.index(RANGE_SCALE)
@@ -173,20 +188,20 @@ def estimate_parameters(
     return Calibration(parameters, values, (covariance + covariance.T) / 2, released, provenance.variance_share)
 
 
-def _limit_information(information: Array, pull: Array) -> tuple[Array, Array]:
-    """Return an information matrix (p, p) and vector (p,) without negative or excessive information in any direction.
+def _invert_information(information: Array, pull: Array) -> tuple[Array, Array]:
+    """Return the covariance (p, p) under the widest prior and the information vector (p,), in units of the prior.
 
-    Rounding or curvature can cause either. The eigenvalues are needed only then.
+    Rounding or curvature can cause negative or excessive information in some direction, which is then removed. The
+    eigenvalues are needed only in that case.
     """
-    most, largest = CALIBRATION.max_information, CALIBRATION.max_information_vector
+    most, largest, identity = CALIBRATION.max_information, CALIBRATION.max_information_vector, np.eye(len(pull))
     if information.trace() < most and np.abs(pull).max() < most:
         with suppress(np.linalg.LinAlgError):
-            regular = information + NEGLIGIBLE * np.eye(len(pull))
-            np.linalg.cholesky(regular)
-            return regular, pull
+            np.linalg.cholesky(information + NEGLIGIBLE * identity)
+            return invert_definite(information + (1.0 + NEGLIGIBLE) * identity), pull
     known, axes = np.linalg.eigh(information)
     drawn, known = pull @ axes * most / np.maximum(known, most), np.clip(known, 0.0, most)
-    return axes * known @ axes.T, axes @ np.clip(drawn, -largest * (1.0 + known), largest * (1.0 + known))
+    return axes / (1.0 + known) @ axes.T, axes @ np.clip(drawn, -largest * (1.0 + known), largest * (1.0 + known))
 
 
 def _sum_evidence(evidence: Sequence[ParameterEvidence], parameters: Sequence[Parameter]) -> tuple[Array, Array, Array]:
@@ -195,16 +210,17 @@ def _sum_evidence(evidence: Sequence[ParameterEvidence], parameters: Sequence[Pa
     Returns the information matrix (p, p), the information vector (p,), and the linearization point (p,), which is NaN
     for a parameter that no likelihood covers.
     """
-    index = {parameter: k for k, parameter in enumerate(parameters)}
     information = np.zeros((len(parameters), len(parameters)))
     pull, at = np.zeros(len(parameters)), np.full(len(parameters), np.nan)
-    for each in evidence:
-        rows = [index[parameter] for parameter in each.parameters]
-        information[np.ix_(rows, rows)] += each.information
-        pull[rows] += each.information @ each.at - each.gradient
-        at[rows] = each.at
     learned = np.array([PARAMETERS[parameter.name].odds < inf for parameter in parameters])
-    return information * np.outer(learned, learned), pull * learned, at
+    for each in evidence:
+        index = {parameter: k for k, parameter in enumerate(each.parameters)}
+        rows = np.array([index.get(parameter, -1) for parameter in parameters])
+        used = (rows >= 0) & learned
+        information += select(each.information, np.where(used, rows, -1))
+        pull[used] += (each.information @ each.at - each.gradient)[rows[used]]
+        at[rows >= 0] = each.at[rows[rows >= 0]]
+    return information, pull, at
 
 
 def _group_of(parameter: Parameter) -> str:
@@ -237,34 +253,40 @@ def mixture_moments(widest: Array, pull: Array, groups: Sequence[Group], cases: 
     """Return the mean (p,) and covariance (p, p) of parameters s with the likelihood exp(hᵀs − ½ sᵀΛs).
 
     ``widest`` (p, p) is (Λ + I)⁻¹ for the positive semi-definite Λ, and ``pull`` is h (p,). Every parameter is in one
-    of ``groups``, each of which has a Gaussian mixture prior. The mixture weights depend on how well the team was
-    calibrated, and ``cases`` (C,) are the prior probabilities of these C possibilities.
+    of ``groups``, which are in the order of their rows. Each has a Gaussian mixture prior. The mixture weights depend
+    on how well the team was calibrated, and ``cases`` (C,) are the prior probabilities of these C possibilities.
     """
     prior = np.ones(len(pull))  # the information of the replacement priors
     votes = np.zeros((len(groups), len(cases)))  # log of each group's evidence for each case
-    covariance, wider = widest.copy(), []
-    for passes_left, (k, (rows, spreads, odds)) in product(
-        reversed(range(CALIBRATION.mixture_passes)), enumerate(groups)
-    ):
-        # 1. In the eigenbasis of the information without the prior, all three covariances are diagonal.
-        own, axes = np.linalg.eigh(covariance[rows, rows])
-        gain = covariance[:, rows] @ axes / own
-        known, drawn = np.maximum(1.0 / own - prior[rows], 0.0), pull @ gain
-        # 2. The other groups give the probability of each case, and so the odds of the three shares.
-        variances = 1.0 / (known + spreads[:, None] ** -2)
-        likely = _shares((variances * drawn**2 - np.log1p(known * spreads[:, None] ** 2)).sum(axis=1) / 2)
-        weight = (cases * _shares(votes.sum(axis=0) - votes[k])) @ odds * likely
-        weight, votes[k] = weight / weight.sum(), np.log(odds @ likely)
-        # 3. All other unknowns follow the group as they are correlated with it.
-        tried, pulled = (spreads[0] * (spreads[-1] / spreads[0]) ** TRIED_SHARES) ** 2, drawn**2 + 1e-6
-        prior[rows] = 1.0 / np.interp(weight @ variances @ pulled, 1.0 / (known + 1.0 / tried[:, None]) @ pulled, tried)
-        new = 1.0 / (known + prior[rows])
-        covariance += gain * (new - own) @ gain.T
-        if not passes_left:
-            apart = np.sqrt(weight) * ((variances - new) * drawn).T
-            wider += [gain * np.sqrt(np.maximum(weight @ variances - new, 0.0)), gain @ apart]
-    root = np.hstack(wider)
-    return covariance @ pull, covariance + root @ root.T
+    # Each group adds gain · diag(change) · gainᵀ to the covariance. These terms are applied once per pass.
+    covariance, gains, changes = widest, np.zeros_like(widest), np.zeros(len(pull))
+    for passes_left in reversed(range(CALIBRATION.mixture_passes)):
+        wider, apart = np.zeros(len(pull)), []
+        for k, (rows, spreads, odds) in enumerate(groups):
+            # 1. In the eigenbasis of the information without the prior, all three covariances are diagonal.
+            done = slice(rows.start)
+            current = covariance[rows] + (gains[done, rows].T * changes[done]) @ gains[done]
+            own, axes = np.linalg.eigh(current[:, rows])
+            gain = gains[rows] = (axes / own).T @ current
+            known, drawn = np.maximum(1.0 / own - prior[rows], 0.0), gain @ pull
+            # 2. The other groups give the probability of each case, and so the odds of the three shares.
+            variances = 1.0 / (known + spreads[:, None] ** -2)
+            likely = _shares((variances * drawn**2 + np.log(variances / spreads[:, None] ** 2)).sum(axis=1) / 2)
+            weight = (cases * _shares(votes.sum(axis=0) - votes[k])) @ odds * likely
+            weight, votes[k] = weight / weight.sum(), np.log(odds @ likely)
+            # 3. All other unknowns follow the group as they are correlated with it.
+            tried, pulled = (spreads[0] * (spreads[-1] / spreads[0]) ** TRIED_SHARES) ** 2, drawn**2 + 1e-6
+            mixed = weight @ variances
+            prior[rows] = 1.0 / np.interp(mixed @ pulled, 1.0 / (known + 1.0 / tried[:, None]) @ pulled, tried)
+            new = 1.0 / (known + prior[rows])
+            changes[rows] = new - own
+            if not passes_left:
+                wider[rows] = np.maximum(mixed - new, 0.0)
+                apart.append((np.sqrt(weight)[:, None] * (variances - new) * drawn) @ gain)
+        mean = covariance @ pull + (changes * (gains @ pull)) @ gains
+        covariance = covariance + (gains.T * (changes + wider)) @ gains
+    root = np.vstack(apart)
+    return mean, covariance + root.T @ root
 
 
 def _shares(logarithms: Array) -> Array:

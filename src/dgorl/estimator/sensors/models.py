@@ -15,6 +15,7 @@ from math import sqrt
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from dgorl.configuration import Configuration, Priors, Radio, supplied_names
 from dgorl.estimator.sensors import bearing, gyro, odometry, rssi
@@ -133,10 +134,12 @@ def prior_covariance(parameters: Sequence[Parameter], configuration: Configurati
         rows.setdefault(parameter.name, []).append(k)
     for name, own in rows.items():
         model = PARAMETERS[name]
-        robots = sorted({robot for k in own for robot in parameters[k].robots})
-        belongs = np.array([[robot in parameters[k].robots for robot in robots] for k in own], dtype=float)
-        variance = model.common**2 + model.robot**2 * belongs @ belongs.T + model.own**2 * np.eye(len(own))
-        covariance[np.ix_(own, own)] = scales.get(model.scaled_by or name, 1.0) ** 2 * variance
+        variance = model.common**2 + model.own**2 * np.eye(len(own))
+        if model.robot:
+            robots = sorted({robot for k in own for robot in parameters[k].robots})
+            belongs = np.array([[robot in parameters[k].robots for robot in robots] for k in own], dtype=float)
+            variance += model.robot**2 * belongs @ belongs.T
+        covariance[np.array(own)[:, None], own] = scales.get(model.scaled_by or name, 1.0) ** 2 * variance
     if (driving := rows.get("turn_scale")) and (spot := rows.get("spot_turn_scale")):
         shared = PARAMETERS["turn_scale"].common * PARAMETERS["spot_turn_scale"].common * scales["turn_scale"] ** 2
         covariance[np.ix_(driving, spot)] = covariance[np.ix_(spot, driving)] = odometry.TURN_SCALE_CORRELATION * shared
@@ -144,14 +147,23 @@ def prior_covariance(parameters: Sequence[Parameter], configuration: Configurati
         a, b = parameters.index(rssi.REFERENCE_POWER), parameters.index(rssi.EXPONENT)
         covariance[a, b] = covariance[b, a] = rssi.PATH_LOSS_CORRELATION * sqrt(covariance[a, a] * covariance[b, b])
     factors = np.array([prior_factor(parameter, configuration) for parameter in parameters])
-    return np.asarray(covariance * np.outer(factors, factors))
+    return covariance if (factors == 1.0).all() else np.asarray(covariance * np.outer(factors, factors))
 
 
 def prior_factor(parameter: Parameter, configuration: Configuration | None) -> float:
     """Return by how much a robot's declared odometry type narrows the prior of one of its parameters."""
-    if configuration is None or parameter.name not in ODOMETRY_PARAMETERS:
+    if configuration is None or not configuration.odometry or parameter.name not in ODOMETRY_PARAMETERS:
         return 1.0
     return odometry.odometry_model(configuration, parameter.robots[0]).prior_factors.get(parameter.name, 1.0)
+
+
+def select(matrix: Array, rows: NDArray[np.int64]) -> Array:
+    """Return the same rows and columns (k, k) of a square matrix. The index −1 gives zeros."""
+    if not matrix.size:
+        return np.zeros((len(rows), len(rows)))
+    selected = matrix.take(rows, 0).take(rows, 1)
+    selected[rows < 0] = selected[:, rows < 0] = 0.0
+    return selected
 
 
 @dataclass(frozen=True)
@@ -165,6 +177,7 @@ class Calibration:
     """The parameters whose standard deviation the measurements have at least halved."""
     drift_share: float = 1.0
     """The factor on the variance of the parameters' drift. It is below 1 if the sensors are probably calibrated."""
+    _roots: dict[tuple[Parameter, ...], Array] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     @cached_property
     def _index(self) -> Mapping[tuple[str, tuple[str, ...]], int]:
@@ -182,11 +195,7 @@ class Calibration:
     def covariance_of(self, parameters: Sequence[Parameter]) -> Array:
         """Return the covariance (k, k) of some parameters. It is zero for those that are not estimated."""
         rows = np.array([self._index.get(parameter, -1) for parameter in parameters], np.int64)
-        return self._padded_covariance.take(rows, 0).take(rows, 1)
-
-    @cached_property
-    def _padded_covariance(self) -> Array:
-        return np.pad(self.covariance, (0, 1))
+        return select(self.covariance, rows)
 
     def path_loss_sigma(self) -> float:
         """Return the largest σ, in dB, of the RSSI that the path-loss model predicts at usual distances."""
@@ -204,18 +213,20 @@ class Calibration:
             path_loss_exponent=max(exponent, rssi.LEAST_EXPONENT),
         )
 
+    def root_of(self, parameters: tuple[Parameter, ...], configuration: Configuration) -> Array:
+        """Return L (k, k) for which L Lᵀ is the covariance of some parameters, or their prior if not estimated.
 
-def expected_covariance(parameters: Sequence[Parameter], known: Calibration, configuration: Configuration) -> Array:
-    """Return the covariance (p, p) of parameters, with the prior for those that ``known`` has not estimated."""
-    covariance = known.covariance_of(parameters)
-    new = np.flatnonzero(covariance.diagonal() == 0.0)
-    if len(new):
-        missing = [parameters[k] for k in new.tolist()]
-        usual = np.sqrt([min(PARAMETERS[parameter.name].odds, 1.0) for parameter in missing])
-        covariance[np.ix_(new, new)] = (
-            known.drift_share * np.outer(usual, usual) * prior_covariance(missing, configuration)
-        )
-    return covariance
+        It is cached, because several checkpoints share one calibration.
+        """
+        if parameters not in self._roots:
+            covariance = self.covariance_of(parameters)
+            new = np.flatnonzero(covariance.diagonal() == 0.0)
+            missing = [parameters[k] for k in new.tolist()]
+            usual = np.sqrt([self.drift_share * min(PARAMETERS[parameter.name].odds, 1.0) for parameter in missing])
+            covariance[new[:, None], new] = usual[:, None] * prior_covariance(missing, configuration) * usual
+            covariance.flat[:: len(covariance) + 1] *= 1.0 + 1e-6  # The correlation matrix may be singular.
+            self._roots[parameters] = np.asarray(np.linalg.cholesky(covariance), float)
+        return self._roots[parameters]
 
 
 @dataclass(frozen=True)
