@@ -48,10 +48,9 @@ MotionDerivatives motion_derivatives(const Member& member, std::int64_t keyframe
   return out;
 }
 
-// The noise of a range scales with it.
 ScalarResidual evaluate(const Range& factor, const Pose& a, const Pose& b, const Component&) {
   ScalarResidual out = linearize(factor, a, b);
-  out.by_gain = -(factor.range * factor.weight + out.value);
+  out.by_gain = -factor.range * factor.weight;
   return out;
 }
 

@@ -72,7 +72,8 @@ struct Accumulator {
       const Edge& edge = group.edges[k];
       if (!is_due(edge.first_slot)) continue;
       ScalarResidual e = evaluate(group.factors[k], poses[edge.i], poses[edge.j], *of.window.component);
-      if (std::is_same_v<Factor, Range> && !of.has_scale) e.by_gain = 0.0;
+      // The noise of a range scales with it.
+      if (std::is_same_v<Factor, Range>) e.by_gain = of.has_scale ? e.by_gain - e.value : 0.0;
       add_row(edge, e.by_poses, measurement_derivatives(of.window, of.roles, source, k, e), e.value,
               KernelSum(group.kernel).add(e.value, square(e.value)).weight);
     }
