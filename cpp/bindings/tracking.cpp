@@ -52,8 +52,8 @@ void make_start(Filter* self, double stamp, nb::handle covariance, nb::handle se
   const RowArgument<2> given("sources", sources, static_cast<nb::ssize_t>(roles.sources.size()));
   TrackingStart start{stamp,
                       joint_covariance(covariance, n),
-                      Square(moved.data(), 3 * n, p).cast<float>(),
-                      Square(errors.data(), errors.rows(), p).cast<float>(),
+                      padded(Square(moved.data(), 3 * n, p)),
+                      padded(Square(errors.data(), errors.rows(), p)),
                       roles,
                       {}};
   for (nb::ssize_t k = 0; k < given.rows(); ++k)

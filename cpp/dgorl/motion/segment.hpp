@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <limits>
 #include <memory>
 #include <vector>
@@ -100,7 +101,7 @@ class Segment {
   };
 
   std::int64_t first_;
-  std::vector<Piece> pieces_;
+  std::deque<Piece> pieces_;
   std::vector<KeyframeInterval> intervals_;
   // motion since the last keyframe, with all noise and with only the noise of bridged gaps
   UncertainMotion open_, open_bridged_;

@@ -67,6 +67,12 @@ void add_mapped(RowMatrix& to, Eigen::Index first, const Matrix3& map, const Row
 
 }  // namespace
 
+RowMatrix padded(const Square& matrix) {
+  RowMatrix out = RowMatrix::Zero(matrix.rows(), (matrix.cols() + 15) / 16 * 16);
+  out.leftCols(matrix.cols()) = matrix.cast<float>();
+  return out;
+}
+
 template <class T>
 void Combination<T>::add_to(T* to, Eigen::Index count) const {
   add_terms(to, values_.data(), factors_.data(), size_, count);

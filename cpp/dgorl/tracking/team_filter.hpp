@@ -18,6 +18,9 @@ namespace dgorl {
 using RowMatrix = Eigen::Matrix<float, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
 using RowVector = Eigen::RowVectorXf;
 
+// Converts a matrix, and appends zero columns until each row fills whole vector registers.
+RowMatrix padded(const Square& matrix);
+
 // A short weighted sum of arrays. Adding it in one pass touches the target once instead of once per term.
 template <class T>
 class Combination {

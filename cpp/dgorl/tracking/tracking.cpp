@@ -167,6 +167,9 @@ std::vector<Batch> Pass::batches() const {
 
 std::vector<double> Pass::inputs(std::int64_t keyframe, const Batch& batch) const {
   std::vector<double> out;
+  std::size_t rows = 0;
+  for (const auto& [begin, end] : batch) rows += end - begin;
+  out.reserve(32 * (rows + n_));
   const auto add = [&](auto... numbers) { (out.push_back(static_cast<double>(numbers)), ...); };
   const auto add_all = [&](const auto&... arrays) {
     (out.insert(out.end(), arrays.data(), arrays.data() + arrays.size()), ...);
@@ -190,7 +193,7 @@ std::vector<double> Pass::inputs(std::int64_t keyframe, const Batch& batch) cons
     add(batch[source].second - batch[source].first);
     for (std::size_t k = batch[source].first; k < batch[source].second; ++k) {
       add(r.stamp[k], r.key[k][1], r.value[k], r.sigma[k], r.height[k], r.antennas[k], r.nlos[k],
-          r.is_burst[k]);
+          r.was_burst[k]);
       for (const Ends* end : {&r.a, &r.b})
         add_pose(end->pose[k]), add_all(end->at[k], end->body[k], end->twist[k]);
     }
@@ -268,7 +271,7 @@ void Pass::take_measurement(std::size_t number, std::size_t k) {
   const Source& source = component_.sources[number];
   const SourceParameters& parameters = start_.sources[number];
   const Measurements& r = window_.measurements[number];
-  state_.is_left_out[number].push_back(r.is_burst[k]);
+  state_.is_left_out[number].push_back(0);
   if (!is_current(r.a.pose[k]) || !is_current(r.b.pose[k])) return;
   const int a = window_.member_of(r.a.pose[k]), b = window_.member_of(r.b.pose[k]);
   const double value = source.unit * r.value[k], sigma = source.unit * r.sigma[k];
@@ -288,7 +291,7 @@ void Pass::take_measurement(std::size_t number, std::size_t k) {
   const LinkKey link = is_swapped ? LinkKey{id, b, a, r.antennas[k] % 256 * 256 + r.antennas[k] / 256}
                                   : LinkKey{id, a, b, r.antennas[k]};
   const Innovation innovation{
-      r.stamp[k], -e.value, 0.0, 0.0, parameters.nlos_share, radio_log_odds(r.nlos[k]), r.is_burst[k] != 0};
+      r.stamp[k], -e.value, 0.0, 0.0, parameters.nlos_share, radio_log_odds(r.nlos[k]), r.was_burst[k] != 0};
   if (!take({link, a, b, e.value, e.by_poses, source.kernel, innovation, parameters.inflation})) return;
   state_.is_left_out[number].back() = 1;
   state_.rejected.push_back({r.key[k], a, b});
@@ -439,10 +442,9 @@ TrackingResult track(Window& window, const TrackingStart& start, double now, Tra
     for (std::size_t source = 0; source < window.measurements.size(); ++source) {
       const std::vector<double>& stamps = window.measurements[source].stamp;
       const std::vector<char>& judged = pass.state().is_left_out[source];
-      std::vector<char> is_left_out(std::upper_bound(stamps.begin(), stamps.end(), start.stamp) -
-                                    stamps.begin());
-      is_left_out.insert(is_left_out.end(), judged.begin(), judged.end());
-      is_left_out.resize(stamps.size());
+      const auto before = std::upper_bound(stamps.begin(), stamps.end(), start.stamp) - stamps.begin();
+      std::vector<char> is_left_out = window.measurements[source].is_burst;
+      for (std::size_t k = 0; k < judged.size(); ++k) is_left_out[before + k] |= judged[k];
       window.discard(source, is_left_out);
     }
     return result;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <stdexcept>
+#include <utility>
 
 namespace dgorl {
 namespace {
@@ -64,23 +65,36 @@ void reserve(std::size_t size, Vectors&... vectors) {
   (vectors.reserve(size), ...);
 }
 
-// Returns the NLOS and stale label of each measurement. A link filter revises its recent labels, so each
-// label is read from the newest measurement of the same link whose label history still includes it. Only the
-// window's own rows are used, so later measurements cannot change the result.
-std::vector<LinkLabels> labels_of(const std::vector<const Measurement*>& rows, const Table& table) {
-  std::vector<LinkLabels> labels(rows.size());
+struct Labels {
+  bool nlos = false, stale = false, early_nlos = false;  // see Measurements::was_burst
+};
+
+// Returns the labels of each measurement. A link filter revises its recent labels, so each label is read from
+// the newest measurement of the same link whose label history still includes it. Only the window's own rows
+// are used, so later measurements cannot change the result.
+std::vector<Labels> labels_of(const std::vector<const Measurement*>& rows, const Table& table) {
+  std::vector<Labels> labels(rows.size());
   if (table.model() != LinkModel::kBursts) return labels;
-  constexpr int kLength = LinkLabels::kLength;
+  struct Later {
+    std::array<LinkLabels, LinkLabels::kLength> ring;
+    int count = 0, in_keyframe = 0;
+    std::int64_t keyframe = 0;
+  };
   std::vector<int> dense(table.link_count(), -1);
-  std::vector<std::vector<LinkLabels>> later;  // for each link, newest first
+  std::vector<Later> links;
   for (std::size_t k = rows.size(); k-- > 0;) {
     int& link = dense[rows[k]->link];
-    if (link < 0) link = static_cast<int>(later.size()), later.emplace_back();
-    std::vector<LinkLabels>& own = later[link];
-    own.push_back(rows[k]->result.labels);
-    const std::size_t lag = std::min<std::size_t>(own.size(), kLength) - 1;
-    const LinkLabels& known = own[own.size() - 1 - lag];
-    labels[k] = {known.nlos >> lag & 1U, known.stale >> lag & 1U};
+    if (link < 0) link = static_cast<int>(links.size()), links.emplace_back();
+    Later& own = links[link];
+    const std::int64_t keyframe = keyframe_before(rows[k]->stamp);
+    own.in_keyframe = std::exchange(own.keyframe, keyframe) == keyframe ? own.in_keyframe + 1 : 1;
+    own.ring[own.count++ % LinkLabels::kLength] = rows[k]->result.labels;
+    const auto label = [&](std::uint32_t LinkLabels::* kind, int known) {
+      const int lag = std::min(known, LinkLabels::kLength) - 1;
+      return (own.ring[(own.count - 1 - lag) % LinkLabels::kLength].*kind >> lag & 1U) != 0;
+    };
+    labels[k] = {label(&LinkLabels::nlos, own.count), label(&LinkLabels::stale, own.count),
+                 label(&LinkLabels::nlos, own.in_keyframe)};
   }
   return labels;
 }
@@ -216,16 +230,16 @@ Measurements Window::read(const Source& source, double low, double limit, double
       inside.push_back(&*row);
   }
   reserve(inside.size(), out.stamp, out.value, out.sigma, out.height, out.antennas, out.nlos, out.key,
-          out.is_burst);
+          out.is_burst, out.was_burst);
   for (Ends* ends : {&out.a, &out.b}) reserve(inside.size(), ends->pose, ends->at, ends->body, ends->twist);
   const bool antennas = source.type != FactorType::kBearing;
-  const std::vector<LinkLabels> labels = labels_of(inside, *source.table);
+  const std::vector<Labels> labels = labels_of(inside, *source.table);
   for (std::size_t k = 0; k < inside.size(); ++k) {
     const Measurement* row = inside[k];
     const int a = member_at(row->a), b = member_at(row->b);
     const RowKey key{row->stamp, row->value};
     if (labels[k].stale || (labels[k].nlos && row->stamp <= judged_until) || is_left_out(*component, key)) {
-      out.discarded.push_back({a, b, row->stamp, labels[k].stale != 0});
+      out.discarded.push_back({a, b, row->stamp, labels[k].stale});
       out.bursts += labels[k].nlos;
       continue;
     }
@@ -239,6 +253,7 @@ Measurements Window::read(const Source& source, double low, double limit, double
     out.nlos.push_back(row->nlos);
     out.key.push_back(key);
     out.is_burst.push_back(static_cast<char>(labels[k].nlos));
+    out.was_burst.push_back(static_cast<char>(labels[k].early_nlos));
     const std::vector<Height>&heights_a = component->members[a].heights,
           &heights_b = component->members[b].heights;
     if (!antennas || (heights_a.empty() && heights_b.empty())) continue;
@@ -263,11 +278,13 @@ std::int64_t Window::index(std::int64_t member, std::int64_t keyframe) const {
 }
 
 void Window::discard(std::size_t source, const std::vector<char>& is_left_out) {
+  if (std::find(is_left_out.begin(), is_left_out.end(), 1) == is_left_out.end()) return;
   Measurements& r = measurements[source];
   for (std::size_t k = 0; k < r.stamp.size(); ++k)
     if (is_left_out[k])
       r.discarded.push_back({member_of(r.a.pose[k]), member_of(r.b.pose[k]), r.stamp[k], false});
-  erase_marked(is_left_out, r.stamp, r.value, r.sigma, r.height, r.antennas, r.nlos, r.key, r.is_burst);
+  erase_marked(is_left_out, r.stamp, r.value, r.sigma, r.height, r.antennas, r.nlos, r.key, r.is_burst,
+               r.was_burst);
   for (Ends* ends : {&r.a, &r.b}) erase_marked(is_left_out, ends->pose, ends->at, ends->body, ends->twist);
 }
 

@@ -157,7 +157,7 @@ class TrackingFilter:
             component = replace(component, links=links_within(component, links))
             self._loaded = [] if links else segments, load_into_core(store, component)
         poses, covariance, core, filtered, newest, tests, since, rejected, *misfit, is_linear = self._core.run(
-            self._loaded[1], self._stamp - OUTPUT.edge_age_s, now
+            self._loaded[1], min(self._stamp, now - OUTPUT.edge_age_s), now
         )
         solution = Solution(filtered, 0.0, 0, "filtered", newest)
         state = TeamState(
