@@ -173,8 +173,9 @@ def form_graph(store: MeasurementStore, low: float, g: float) -> TeamFormation:
     graph: Rpmg[str] = rpmg(newest, {key.robot for key in segments})
     moving = {key.robot for key, segment in segments.items() if not is_stationary(segment, low, g)}
     kept = erpmg(graph, {edge: DEGREES_OF_FREEDOM for edge in graph.edges if moving & set(edge)}).graph
+    kept_edges = set(kept.edges)
     edges = tuple(
-        FormationEdge(a, b, weight, (a, b) in kept.edges)
+        FormationEdge(a, b, weight, (a, b) in kept_edges)
         for (a, b), weight in zip(graph.edges, graph.weights.tolist(), strict=True)
     )
     size, parts = len(graph.names), len(kept.components)
