@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field, fields, is_dataclass, replace
+from dataclasses import dataclass, field, fields, is_dataclass
 from enum import StrEnum
 from functools import partial
 from math import inf, isfinite
@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from dgorl.deferred import Deferring, changed, deferrable
 from dgorl.se2 import Array
 
 
@@ -99,8 +100,9 @@ class PeerHypothesis:
     __eq__ = same
 
 
+@deferrable("reason", "resolve_by")
 @dataclass(frozen=True)
-class PeerEstimate:
+class PeerEstimate(Deferring):
     """The estimate of one peer in the body frame (x forward, y left) of the estimating robot, called the ego.
 
     ``pose`` is (x, y, theta) in meters and radians, or None if there is no guess. ``covariance`` (3, 3) describes it in
@@ -278,13 +280,15 @@ class Maneuver(NamedTuple):
     duration: float
 
 
+@deferrable("calibration", "maneuvers")
 @dataclass(frozen=True, eq=False)
-class Estimate(Mapping[str, PeerEstimate]):
+class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """The estimate that ``robot`` has of its peers at the time ``stamp``, as a mapping by name.
 
     The robot's own name is not listed, but looking it up gives the origin. ``rejected`` counts the rejected
     measurements by reason. ``clocks`` is filled if clocks are estimated. ``formation`` and ``calibration`` are those of
-    the last checkpoint, or None if there are none.
+    the last checkpoint, or None if there are none. The graph, the calibration, the maneuvers and the peers' texts are
+    computed when they are first read, from the data of this update.
     """
 
     robot: str
@@ -340,7 +344,7 @@ class Estimate(Mapping[str, PeerEstimate]):
     def of_team(self, robots: Iterable[str]) -> Estimate:
         """Return an estimate that lists all of ``robots`` as peers. Robots without data get the status ``isolated``."""
         unheard = {name: NO_DATA_ESTIMATE for name in sorted(robots) if name != self.robot and name not in self.peers}
-        return replace(self, peers={**self.peers, **unheard}) if unheard else self
+        return changed(self, peers={**self.peers, **unheard}) if unheard else self
 
     def to_dict(self) -> dict[str, Any]:
         """Return the estimate as data that JSON can hold, without the graph.

@@ -35,6 +35,7 @@ from dgorl import (
     simulate,
 )
 from dgorl.configuration import Limits
+from dgorl.estimator.maneuvers import planner
 from dgorl.estimator.maneuvers.situation import Situation
 from dgorl.live.telemetry.report import maneuvers_of
 
@@ -242,6 +243,26 @@ def test_a_team_with_relative_motion_gets_no_weave() -> None:
     last = list(localize(log, {"maneuvers": {"warning": 0.01}}, initial="known", egos=["r1"]))[-1].estimates["r1"]
     assert last["r2"].status is Status.TRACKED
     assert not last.maneuvers
+
+
+def test_maneuvers_and_texts_are_planned_only_when_read_and_do_not_depend_on_when(monkeypatch) -> None:
+    plans, make_plan = [], planner._make_plan
+    monkeypatch.setattr(planner, "_make_plan", lambda *inputs: plans.append(1) or make_plan(*inputs))
+    log = simulate(Scenario(robots=3, area=10.0, steps=100, sensors=("range",)))
+
+    def estimates():
+        localizer = Localizer("r1", log.settings({"history": 10.0, "window": 10.0}))
+        for measurement in log.measurements:
+            localizer.add(measurement)
+        for now in np.arange(1.0, 50.0).tolist():
+            yield localizer.update(now)
+            yield localizer.predict(now + 0.1)
+
+    unread = list(estimates())
+    assert not plans
+    at_once = [each.to_dict() for each in estimates()]
+    assert any(each["maneuvers"] for each in at_once)
+    assert [each.to_dict() for each in unread] == at_once
 
 
 def test_the_planner_measures_uncertainty_as_the_status_does() -> None:

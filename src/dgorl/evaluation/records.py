@@ -160,6 +160,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
                 calibrations[estimate.calibration.stamp] = estimate.calibration
             for peer, peer_estimate in estimate.items():
                 rows.setdefault((ego, peer), {})[len(stamps) - 1] = peer_estimate
+                vars(peer_estimate)  # This computes its texts. Unread, they would keep the whole update in memory.
     t = np.array(stamps)
     pairs = {
         (a, b): _record(a, b, t, [estimates.get(k, NO_DATA_ESTIMATE) for k in range(len(t))], truth)

@@ -3,12 +3,14 @@
 A plan depends only on the data up to its checkpoint. Robots therefore agree on it
 although they update at different times and have not received each other's newest measurements. It also stays the same
 until the next checkpoint is used, so a controller that applies the latest maneuver at every update drives whole arcs.
+An update only copies the inputs. The plan and the maneuvers are computed when somebody reads them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache, partial
 from math import ceil, floor
 
 from dgorl.estimate import Maneuver
@@ -16,7 +18,7 @@ from dgorl.estimator.maneuvers.clearance import Maneuvers, is_clear, keep_clear,
 from dgorl.estimator.maneuvers.exploration import Command, find_unresolved, initial_circles, plan_exploration
 from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Pair, Situation, active_segments
 from dgorl.estimator.maneuvers.tuning import TUNING
-from dgorl.estimator.maneuvers.weave import plan_weaves
+from dgorl.estimator.maneuvers.weave import mean_command, plan_weaves
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
@@ -44,33 +46,39 @@ class Planner:
 
     def __init__(self, checkpoint: float) -> None:
         self._checkpoint = checkpoint
-        self._plan: _Plan | None = None
+        self._plan: Callable[[], _Plan] | None = None
 
-    def maneuvers(
+    def prepare(
         self, store: MeasurementStore, team: TeamNow, now: float, team_at: Callable[[float], TeamNow]
-    ) -> dict[str, Maneuver]:
-        """Return the maneuvers for the state ``team`` at ``now`` seconds, by robot name.
+    ) -> Callable[[], dict[str, Maneuver]]:
+        """Return a function that returns the maneuvers for the state ``team`` at ``now`` seconds, by robot name.
 
-        ``team_at`` returns the team's state at another time. It is called only once, to make the plan.
+        ``team_at`` returns the team's state at another time. It is called only once, for the plan.
         """
         if not store.given.maneuvers.enabled:
-            return {}
+            return dict
         if self._plan is None:
-            self._plan = _make_plan(Situation(store, team_at(self._checkpoint), self._checkpoint))
-        plan = self._plan
-        robots = [each for each in active_segments(store, now) if not each.key.beacon]
-        unlinked, rests = {each.key for each in robots} - plan.linked, _find_rests(store, robots, now)
-        if not (plan.arcs or plan.weaves or unlinked or rests):
-            return {}
-        situation, elapsed = Situation(store, team, now), now - self._checkpoint - DELAY
-        found = _weave(situation, plan, elapsed) | _explore(situation, plan, unlinked, rests, elapsed)
-        return {key.robot: maneuver for key, maneuver in sorted(found.items())}
+            stamp = self._checkpoint
+            driven = {each.key: mean_command(each, stamp) for each in active_segments(store, stamp)}
+            self._plan = cache(partial(_make_plan, Situation(store, team_at(stamp), stamp), driven))
+        rests = _find_rests(store, [each for each in active_segments(store, now) if not each.key.beacon], now)
+        return partial(_follow, self._plan, Situation(store, team, now), rests, now - self._checkpoint - DELAY)
 
 
-def _make_plan(situation: Situation) -> _Plan:
+def _follow(
+    get_plan: Callable[[], _Plan], situation: Situation, rests: Mapping[SegmentKey, float], elapsed: float
+) -> dict[str, Maneuver]:
+    """Return the maneuvers by robot name, ``elapsed`` seconds after the start of a plan."""
+    plan = get_plan()
+    unlinked = {key for key in situation.segments if not key.beacon} - plan.linked
+    found = _weave(situation, plan, elapsed) | _explore(situation, plan, unlinked, rests, elapsed)
+    return {key.robot: maneuver for key, maneuver in sorted(found.items())}
+
+
+def _make_plan(situation: Situation, driven: Mapping[SegmentKey, Command]) -> _Plan:
     linked = frozenset(key for pair in situation.links if UNIDENTIFIED not in pair for key in pair)
     unresolved, movers = find_unresolved(situation)
-    weaves, limit = plan_weaves(situation, movers), TUNING.resolved_uncertainty
+    weaves, limit = plan_weaves(situation, movers, driven), TUNING.resolved_uncertainty
     if not unresolved:
         (unresolved, movers), limit = find_unresolved(situation, TUNING.marginal_uncertainty), 1.0
     arcs = plan_exploration(situation, unresolved, movers) if unresolved else {}

@@ -16,12 +16,13 @@ from dgorl.estimator.graph.propagation import Relative, TeamState
 from dgorl.estimator.maneuvers.paths import positions
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.optimization.residuals import distances, slopes
-from dgorl.estimator.output.prediction import Twist, calibrated_twist
+from dgorl.estimator.output.prediction import calibrated_twist
 from dgorl.estimator.output.status import measure_uncertainty
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.tables import Rows
 from dgorl.kinds import DEFAULT_RANGE_SIGMA
 from dgorl.se2 import Array
 
@@ -97,42 +98,38 @@ _Hypotheses = Sequence[tuple[float, _AllPairs]]
 class Situation:
     """The inputs for planning maneuvers at ``now`` seconds: measured distances, twists and possible relative poses.
 
-    Each is computed on first use.
+    It copies what it needs from the store, so it stays valid when that changes. The rest is computed on first use.
+    ``segments`` lists, in sorted order, the robots and beacons whose odometry has not timed out.
     """
 
     def __init__(self, store: MeasurementStore, team: TeamNow, now: float) -> None:
-        self.configuration, self.now = store.given, now
-        self._store, self._team = store, team
+        self.configuration, self.now, self._team = store.given, now, team
+        active = sorted(active_segments(store, now))
+        self.segments = dict.fromkeys(each.key for each in active).keys()
+        self.twists = {each.key: calibrated_twist(each, team.parameters, now) for each in active}
+        self.twists[UNIDENTIFIED] = (0.0, 0.0, 0.0)
+        since, self._radio, self._numbers = now - TUNING.link_window_s, store.configuration.radio, dict(store.numbers)
+        self._rows = {k: t.between(since, now, ends=False) for k, t in store.tables.items() if t.newest >= since}
+        self._sensors = store.sensors
         self._odometry_variance: dict[SegmentKey, float] = {}
-
-    @cached_property
-    def segments(self) -> Mapping[SegmentKey, Segment]:
-        """The trajectory segments of the robots and beacons whose odometry has not timed out, in sorted order."""
-        return dict(sorted((segment.key, segment) for segment in active_segments(self._store, self.now)))
-
-    @cached_property
-    def twists(self) -> Mapping[SegmentKey, Twist]:
-        """The latest twist of every robot whose odometry has not timed out."""
-        found = {key: calibrated_twist(each, self._team.parameters, self.now) for key, each in self.segments.items()}
-        return {**found, UNIDENTIFIED: (0.0, 0.0, 0.0)}
 
     @cached_property
     def links(self) -> Mapping[Pair, Link]:
         """A summary of the newest measurements of each pair of robots, from the most accurate sensor of that pair."""
         found: dict[Pair, Link] = {}
-        for kind, table in self._store.tables.items():
-            for pair, link in self._links_of(kind) if table.newest >= self.now - TUNING.link_window_s else ():
+        robots = tuple(key.robot for key in self._numbers)
+        for kind, rows in self._rows.items():
+            for pair, link in self._links_of(kind, rows.corrected(kind, self._sensors, robots)):
                 if pair not in found or link.variance < found[pair].variance:
                     found[pair] = link
         return dict(sorted(found.items()))
 
-    def _links_of(self, kind: str) -> Iterator[tuple[Pair, Link]]:
-        rows = self._store.rows(kind, self.now - TUNING.link_window_s, self.now, ends=False)
+    def _links_of(self, kind: str, rows: Rows) -> Iterator[tuple[Pair, Link]]:
         if not len(rows.stamp):
             return
-        keys, radio = [*self.segments, UNIDENTIFIED], self._store.configuration.radio
-        rank = np.full(len(self._store.numbers) + 1, len(keys) - 1)
-        rank[[self._store.numbers[key] for key in self.segments]] = range(len(keys) - 1)
+        keys, radio = [*self.segments, UNIDENTIFIED], self._radio
+        rank = np.full(len(self._numbers) + 1, len(keys) - 1)
+        rank[[self._numbers[key] for key in self.segments]] = range(len(keys) - 1)
         a, b = rank[rows.segment_a], rank[rows.segment_b]
         code = np.minimum(a, b) * len(keys) + np.maximum(a, b)
         order, counts = np.argsort(code, kind="stable"), np.bincount(code)

@@ -6,7 +6,7 @@ rotation δ changes that range by s δ. A weave takes one robot out of its slot 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from math import floor, inf
 from typing import NamedTuple
 
@@ -43,11 +43,13 @@ class _Weave(NamedTuple):
     remaining: float
 
 
-def plan_weaves(situation: Situation, exploring: Sequence[SegmentKey]) -> dict[SegmentKey, tuple[Command, ...]]:
+def plan_weaves(
+    situation: Situation, exploring: Sequence[SegmentKey], driven: Mapping[SegmentKey, Command]
+) -> dict[SegmentKey, tuple[Command, ...]]:
     """Plan a brief detour (a weave) for one robot of each formation whose uncertainty has reached the warning level.
 
     The result holds a speed and a turn rate for each second. The robots in ``exploring`` have other maneuvers, and
-    belong to no formation.
+    belong to no formation. ``driven`` holds the :func:`mean_command` of each robot.
     """
     warning, found = situation.configuration.maneuvers.warning, {}
     excluded = situation.faulty.union(exploring, [UNIDENTIFIED])
@@ -57,7 +59,7 @@ def plan_weaves(situation: Situation, exploring: Sequence[SegmentKey]) -> dict[S
     for group in ({keys[k] for k in each} for each in connected_sets((index[a], index[b]) for a, b in links)):
         worst = max(situation.uncertainty(*pair) for pair in links if pair[0] in group)
         leader, *followers = sorted(group, key=lambda key: (key.robot != situation.configuration.maneuvers.leader, key))
-        if not warning < worst < inf or (command := _common_command(situation, leader, followers)) is None:
+        if not warning < worst < inf or (command := _common_command(situation, leader, followers, driven)) is None:
             continue
         # Followers take turns, so that each has a whole plan under its own controller to return to its slot.
         turn = floor(situation.now / CHECKPOINT_INTERVAL) % 2
@@ -75,18 +77,20 @@ def plan_weaves(situation: Situation, exploring: Sequence[SegmentKey]) -> dict[S
     return found
 
 
-def _common_command(situation: Situation, leader: SegmentKey, followers: Sequence[SegmentKey]) -> Command | None:
+def _common_command(
+    situation: Situation, leader: SegmentKey, followers: Sequence[SegmentKey], driven: Mapping[SegmentKey, Command]
+) -> Command | None:
     """Return the leader's mean speed and turn rate if all followers drive like it, and None otherwise."""
-    speed, turn_rate = _mean_command(situation.segments[leader], situation.now)
+    speed, turn_rate = driven[leader]
     is_formation = abs(speed) > TUNING.formation_speed_m_s and all(
         any(abs(seen.pose[2]) < TUNING.formation_heading_rad for _, seen in situation.hypotheses(leader, key))
-        and abs(_mean_command(situation.segments[key], situation.now)[0] / speed - 1) < TUNING.formation_speed_share
+        and abs(driven[key][0] / speed - 1) < TUNING.formation_speed_share
         for key in followers
     )
     return (speed, turn_rate) if is_formation else None
 
 
-def _mean_command(segment: Segment, now: float) -> Command:
+def mean_command(segment: Segment, now: float) -> Command:
     """Return a robot's mean speed in m/s and turn rate in rad/s over the 5 s before ``now`` seconds.
 
     A detour from its formation cancels over this time.

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import numpy as np
 
+from dgorl.deferred import changed
 from dgorl.estimate import PeerEstimate, PeerHypothesis
 from dgorl.estimator.graph.propagation import first_order
 from dgorl.estimator.output.modes import UNIFORM_ANGLE_VARIANCE
@@ -19,7 +19,7 @@ def without_heading(peer: PeerEstimate) -> PeerEstimate:
         for h in peer.hypotheses
     )
     pose, covariance, tangent = _any_heading(peer.pose, peer.covariance, peer.tangent_covariance)
-    return replace(peer, pose=pose, covariance=covariance, tangent_covariance=tangent, hypotheses=hypotheses)
+    return changed(peer, pose=pose, covariance=covariance, tangent_covariance=tangent, hypotheses=hypotheses)
 
 
 def _any_heading(pose: Any, covariance: Any, tangent: Any) -> tuple[Any, Any, Any]:

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import islice
 from math import cos, sin
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 
 from dgorl import se2
 from dgorl.configuration import Configuration
+from dgorl.deferred import changed, defer
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status, remaining_maneuvers
 from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, hold_twist, move_covariance
@@ -21,8 +22,6 @@ from dgorl.estimator.output.status import classify, without_own_noise
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
-
-T = TypeVar("T")
 
 _RANK = {Status.TRACKED: 0, Status.POSITION: 1, Status.UNOBSERVABLE: 2}
 _AT_REST = Step(np.zeros(3), (0.0, 0.0, 0.0), np.zeros((3, 3)), np.zeros((3, 3)))
@@ -58,7 +57,7 @@ class Predictor(NamedTuple):
         for name, peer in estimate.peers.items():
             age, is_fixed = peer.age + elapsed, name in configuration.beacons or name == WORLD
             if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
-                peers[name] = _with(peer, age=age)
+                peers[name] = changed(peer, age=age)
                 continue
             twist = _twist_of(peer.pose, peer.velocity, estimate.twist)
             step = _AT_REST if is_fixed else self.dead_reckoning.step(name, now, twist, elapsed)
@@ -79,8 +78,8 @@ class Predictor(NamedTuple):
                 seen, *hypotheses = islice(moved, len(each.poses))
                 peer = _moved_peer(peers[name], seen, hypotheses, own, each)
                 peers[name] = self._lower_status(peer, seen, own, elapsed)
-        maneuvers = remaining_maneuvers(estimate.maneuvers, elapsed)
-        return _with(estimate, stamp=now, peers=peers, twist=own.twist, maneuvers=maneuvers)
+        predicted = changed(estimate, stamp=now, peers=peers, twist=own.twist)
+        return defer(predicted, maneuvers=lambda: remaining_maneuvers(estimate.maneuvers, elapsed))
 
     def _lower_status(self, peer: PeerEstimate, seen: Relative, own: Step, elapsed: float) -> PeerEstimate:
         """Return a peer at the predicted pose ``seen`` with a lower status if it has become too uncertain."""
@@ -96,7 +95,7 @@ class Predictor(NamedTuple):
             status, reason = classify(ego, pose, with_second_order(pose, linear), configuration, linear)
         if _RANK[status] <= _RANK[peer.status]:
             return peer
-        return _with(peer, status=status, reason=reason.text, reason_code=reason.code, resolve_by=_WAIT)
+        return changed(peer, status=status, reason=reason.text, reason_code=reason.code, resolve_by=_WAIT)
 
 
 _WAIT = "wait for an update"
@@ -111,13 +110,6 @@ class _Moving(NamedTuple):
     poses: list[tuple[Array, Array]]
     step: Step
     age: float
-
-
-def _with(frozen: T, **changes: object) -> T:
-    """Return a changed copy of a frozen dataclass. ``dataclasses.replace`` would take a third of a prediction."""
-    copy = object.__new__(type(frozen))
-    vars(copy).update(vars(frozen), **changes)
-    return copy
 
 
 def _without_pose(peer: PeerEstimate, status: Status, reason: Reason, age: float) -> PeerEstimate:
@@ -160,7 +152,7 @@ def _moved_peer(
     """Return a peer with its predicted pose ``seen`` and those of its hypotheses."""
     pose, covariance, tangent = seen
     probabilities = (h.probability for h in peer.hypotheses if h.tangent_covariance is not None)
-    return _with(
+    return changed(
         peer,
         pose=pose,
         covariance=covariance,

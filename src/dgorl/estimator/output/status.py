@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from math import degrees, hypot, isfinite, radians, sqrt
+from typing import NamedTuple
 
 from dgorl import se2
 from dgorl.configuration import Configuration, StatusLimits
@@ -32,6 +33,19 @@ def is_tracked(pose: Array, covariance: Array, limits: StatusLimits) -> bool:
     return sigma <= accuracy and heading <= limits.heading
 
 
+class _Directions(NamedTuple):
+    """The arguments of ``weak_directions``, which is called only if a text needs them."""
+
+    ego: str
+    pose: Array
+    covariance: Array
+    position_limit: float
+    heading_limit: float
+
+    def __str__(self) -> str:
+        return ", then ".join(weak_directions(*self)) or f"its bearing from {self.ego}"
+
+
 def classify(
     ego: str, pose: Array, covariance: Array, configuration: Configuration, linear: Array | None = None
 ) -> tuple[Status, Reason]:
@@ -43,8 +57,7 @@ def classify(
     limits = configuration.status
     sigma, accuracy, heading = measure_uncertainty(pose, covariance, limits)
     if not (isfinite(sigma) and isfinite(heading)) or sigma > accuracy:
-        weak = weak_directions(ego, pose, covariance if linear is None else linear, accuracy, radians(limits.heading))
-        directions = ", then ".join(weak) or f"its bearing from {ego}"
+        directions = _Directions(ego, pose, covariance if linear is None else linear, accuracy, radians(limits.heading))
         reason = because(ReasonCode.POSITION_UNCERTAIN, sigma=sigma, limit=accuracy, directions=directions)
         return Status.UNOBSERVABLE, reason
     if heading > limits.heading:

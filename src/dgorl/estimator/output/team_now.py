@@ -10,6 +10,7 @@ from types import MappingProxyType
 import numpy as np
 
 from dgorl.configuration import Radio
+from dgorl.deferred import Deferring, deferrable
 from dgorl.estimate import (
     ClockState,
     Edge,
@@ -54,8 +55,9 @@ class HypothesisSetNow:
     """The two segments of a close pass whose flip ambiguity is unresolved."""
 
 
+@deferrable("calibration", "maneuvers")
 @dataclass(frozen=True)
-class TeamNow:
+class TeamNow(Deferring):
     """The estimate of the whole team at one time, before it is expressed in the frame of any robot."""
 
     merged: tuple[TeamState, ...]

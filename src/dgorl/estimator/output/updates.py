@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 
 from dgorl.configuration import Limits
+from dgorl.deferred import changed, defer
 from dgorl.errors import Undetermined
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.flips import has_close_pass, may_have_flips, resolve_flips
@@ -45,7 +46,9 @@ class Updates:
     def __init__(self, checkpoint: Checkpoint, store: MeasurementStore, *, optimizes: bool = False) -> None:
         self._optimizes = optimizes
         self.checkpoint, self._low = checkpoint, window_start(checkpoint.stamp, store.configuration.window)
-        self._calibration = calibration_of(checkpoint, store.configuration.radio)
+        # Estimates keep this function, so it must not keep the checkpoint's graphs.
+        sensors = replace(checkpoint, components=(), hypothesis_sets=())
+        self._calibration = cache(partial(calibration_of, sensors, store.configuration.radio))
         start_filters(checkpoint, store.with_calibration(checkpoint.sensors(store.configuration)))
         self._shortened: list[Component] | None = None
         self._segments: dict[SegmentKey, Segment] = {}
@@ -57,8 +60,8 @@ class Updates:
         store = store.with_calibration(self.checkpoint.sensors(store.configuration))
         self._segments = {segment.key: segment for segment in store.segments}
         team = self._team_at(store, now)
-        maneuvers = self._planner.maneuvers(store, team, now, partial(self._team_at, store))
-        return replace(team, maneuvers=maneuvers) if maneuvers else team
+        maneuvers = self._planner.prepare(store, team, now, partial(self._team_at, store))
+        return defer(changed(team), calibration=self._calibration, maneuvers=maneuvers)
 
     def _team_at(self, store: MeasurementStore, now: float) -> TeamNow:
         checkpoint = self.checkpoint
@@ -81,7 +84,6 @@ class Updates:
             suspects,
             frozenset(checkpoint.health.in_state(HealthState.EXCLUDED)),
             formation=checkpoint.formation,
-            calibration=self._calibration,
             members=checkpoint.members,
             parameters=checkpoint.calibration,
             jumps=checkpoint.jumps,

@@ -9,6 +9,7 @@ from math import inf, radians, sqrt
 
 import numpy as np
 
+from dgorl.deferred import changed, defer
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status
 from dgorl.estimator.formation.contacts import contacts
 from dgorl.estimator.formation.formation import rpmg
@@ -52,6 +53,7 @@ _RESOLVED_BY_MOTION = frozenset(
 )
 
 _AT_REST: Twist = (0.0, 0.0, 0.0)
+_TRACKED, _NO_REASON = PeerEstimate(None, None, Status.TRACKED, 1.0, 0.0), Reason()
 
 
 class View:
@@ -97,12 +99,10 @@ class View:
         if store.heights:
             peers = {name: self._with_height(name, peer) for name, peer in peers.items()}
         graph = partial(optimized_graph, self._robot, self._own, self._state, self._relative)
-        rejected = dict(store.rejected)
-        return Estimate(
-            *(self._robot, self._now, peers, rejected, graph, team.clocks, team.formation, team.calibration),
-            twist=self._twist,
-            maneuvers=dict(team.maneuvers),
+        estimate = Estimate(
+            self._robot, self._now, peers, dict(store.rejected), graph, team.clocks, team.formation, twist=self._twist
         )
+        return defer(estimate, calibration=lambda: team.calibration, maneuvers=lambda: dict(team.maneuvers))
 
     def _outside(self, members: frozenset[str]) -> dict[str, PeerEstimate]:
         """Return, by name, an estimate without a pose for each robot outside the nearby robots ``members``."""
@@ -131,7 +131,7 @@ class View:
             return peer
         known = [(sign, *heights[robot].at(now, self._now)) for robot, sign in signs.items()]
         z, variance = sum(sign * float(z[0]) for sign, z, _ in known), sum(float(v[0]) for _, _, v in known)
-        return replace(peer, z=z, z_sigma=sqrt(variance))
+        return changed(peer, z=z, z_sigma=sqrt(variance))
 
     def _peer(self, segment: Segment) -> PeerEstimate:
         store, own, name = self._store, self._own, segment.key.robot
@@ -189,7 +189,7 @@ class View:
         if not reason.remedy:
             reason = replace(reason, after=last_discontinuity(self._store, (segment, own), self._now))
         peer = self._with_pose(segment, seen, Status.AMBIGUOUS, reason, age)
-        return replace(peer, probability=best.probability, hypotheses=modes)
+        return changed(peer, probability=best.probability, hypotheses=modes)
 
     def _ambiguity(self, hypothesis_set: HypothesisSetNow, own: Segment, segment: Segment, modes: int) -> Reason:
         """Return why the hypotheses leave a peer's pose ambiguous.
@@ -233,32 +233,31 @@ class View:
         self, segment: Segment | None, seen: Relative, status: Status, reason: Reason, age: float
     ) -> PeerEstimate:
         twist = _AT_REST if segment is None else calibrated_twist(segment, self._team.parameters, self._now)
-        remedy = self._remedy(WORLD if segment is None else segment.key.robot, reason)
-        return PeerEstimate(
-            *(seen.pose, seen.covariance, status, 1.0, age, reason.text, remedy),
+        peer = changed(  # The constructor of a frozen dataclass takes three times as long.
+            _TRACKED,
+            pose=seen.pose,
+            covariance=seen.covariance,
+            status=status,
+            age=age,
             tangent_covariance=seen.tangent,
             velocity=relative_velocity(seen.pose, self._twist, twist),
             reason_code=reason.code,
             jumps=0 if segment is None else self._jumps(segment.key.robot),
         )
+        return self._with_texts(peer, WORLD if segment is None else segment.key.robot, reason)
 
     def _without_pose(self, name: str, reason: Reason, age: float, status: Status = Status.ISOLATED) -> PeerEstimate:
-        return replace(
-            _isolated(reason, age), status=status, resolve_by=self._remedy(name, reason), jumps=self._jumps(name)
-        )
+        peer = PeerEstimate(None, None, status, 0.0, age, reason_code=reason.code, jumps=self._jumps(name))
+        return self._with_texts(peer, name, reason)
+
+    def _with_texts(self, peer: PeerEstimate, name: str, reason: Reason) -> PeerEstimate:
+        if reason.code is ReasonCode.NONE:
+            return peer
+        advice = partial(_advise, self._team, name, self._robot, reason)
+        return defer(peer, reason=lambda: reason.text, resolve_by=advice)
 
     def _jumps(self, name: str) -> int:
         return self._team.jumps.get((min(name, self._robot), max(name, self._robot)), 0)
-
-    def _remedy(self, peer: str, reason: Reason) -> str:
-        """Return the advice to the user on how to get a peer tracked.
-
-        If motion helps, it says how both robots should move.
-        """
-        if reason.code not in _RESOLVED_BY_MOTION:
-            return reason.remedy
-        robots = reason.data.get("robot", peer), peer, self._robot
-        return describe(self._team.maneuvers, robots) or reason.remedy or KEEP_MOVING
 
     def _stationary(self, *segments: Segment) -> str | None:
         """Return the name of the first stationary robot among these trajectory segments, or None."""
@@ -269,7 +268,7 @@ class View:
         """Classify a peer by its covariance, leaving out the effect of the ego's own slightly late odometry."""
         configuration = self._store.configuration
         if is_tracked(seen.pose, seen.covariance, configuration.status):
-            return Status.TRACKED, Reason()
+            return Status.TRACKED, _NO_REASON
         if self._own_noise is None:
             linear, covariance = first_order(seen.pose, seen.tangent), seen.covariance
         else:
@@ -281,6 +280,8 @@ class View:
         self, segment: Segment, faulty: frozenset[SegmentKey], code: ReasonCode = ReasonCode.INCONSISTENT
     ) -> Reason | None:
         """Return the reason to report if the peer's or the observer's trajectory segment is in ``faulty``, or None."""
+        if not faulty:
+            return None
         robot = next((t.key.robot for t in (segment, self._own) if t is not None and t.key in faulty), None)
         return None if robot is None else because(code, robot=robot)
 
@@ -288,6 +289,13 @@ class View:
     def _in_contact(self) -> tuple[tuple[SegmentKey, ...], ...]:
         """The groups of robots that the stored measurements connect, directly or through other robots."""
         return rpmg(contacts(self._store, self._store.horizon(self._now), self._now)).components
+
+
+def _advise(team: TeamNow, peer: str, ego: str, reason: Reason) -> str:
+    """Return the advice to the user on how to get a peer tracked. If motion helps, it says how both should move."""
+    if reason.code not in _RESOLVED_BY_MOTION:
+        return reason.remedy
+    return describe(team.maneuvers, (reason.data.get("robot", peer), peer, ego)) or reason.remedy or KEEP_MOVING
 
 
 def _isolated(reason: Reason, age: float) -> PeerEstimate:

@@ -12,7 +12,7 @@ from copy import copy
 from dataclasses import replace
 from functools import partial
 from itertools import chain, filterfalse, islice
-from math import exp, inf, nextafter
+from math import inf, nextafter
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
@@ -214,13 +214,9 @@ class MeasurementStore:
         ``ends`` has the same meaning as in :meth:`Table.between`.
         """
         rows = self.tables[kind].between(low, high, ends=ends)
-        if not len(rows.stamp) or not (self.sensors.noise or self.sensors.calibration.parameters):
-            return rows
         robots = tuple(key.robot for key in self.numbers)  # The order is that of the segment numbers.
-        offset, factor = self.sensors.corrections(kind, robots)[:, rows.segment_a, rows.segment_b]
-        scale = exp(self.sensors.calibration.value(f"{kind}_scale"))
-        rows = rows._replace(value=scale * (rows.value - offset), sigma=rows.sigma * factor)
-        if not (ends and self.sensors.odometry_parameters):
+        rows = rows.corrected(kind, self.sensors, robots)
+        if not (ends and len(rows.stamp) and self.sensors.odometry_parameters):
             return rows
         calibrations, since = (
             self.sensors.odometry_parameters_of(robots),

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Sequence
 from copy import copy
-from math import ceil, inf, nextafter
+from math import ceil, exp, inf, nextafter
 from operator import attrgetter, itemgetter
 from typing import NamedTuple
 
@@ -18,6 +18,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import _core
+from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.selection import Exchanges, Order, ScalarMeasurement, sample, second, select_excess
 from dgorl.estimator.store.tuning import STORE
 from dgorl.kinds import Kind, LinkModel
@@ -49,6 +50,14 @@ class Rows(NamedTuple):
     antenna_b: NDArray[np.int64]
     twist_a: Array
     twist_b: Array
+
+    def corrected(self, kind: str, sensors: Sensors, robots: tuple[str, ...]) -> Rows:
+        """Return the rows with calibrated values and noise. ``robots`` names the robot of each segment number."""
+        if not len(self.stamp) or not (sensors.noise or sensors.calibration.parameters):
+            return self
+        offset, factor = sensors.corrections(kind, robots)[:, self.segment_a, self.segment_b]
+        scale = exp(sensors.calibration.value(f"{kind}_scale"))
+        return self._replace(value=scale * (self.value - offset), sigma=self.sigma * factor)
 
 
 class Table:
