@@ -19,6 +19,7 @@ from warnings import warn
 
 import numpy as np
 
+from dgorl.blas import one_blas_thread
 from dgorl.configuration import Configuration
 from dgorl.errors import expect, expect_distinct_names, expect_leader
 from dgorl.estimate import Estimate
@@ -110,6 +111,7 @@ class Team:
         """Return the team time at which a robot's clock shows ``local_now``. With a shared clock, they are equal."""
         return local_now
 
+    @one_blas_thread
     def prepare(self, now: float) -> bool:
         """Compute one checkpoint for ``update(now)``, and return if more remain.
 
@@ -125,6 +127,7 @@ class Team:
             self._updates_of(checkpoint)
         return checkpoint.stamp < g
 
+    @one_blas_thread
     def anticipate(self, now: float, *, defer_late: bool = False) -> None:
         """Compute in advance the checkpoint that ``update(now)`` will need.
 
@@ -168,6 +171,7 @@ class Team:
                 team._latest = None
             self.history.extend(arrived)
 
+    @one_blas_thread
     def _update(self, now: float) -> TeamNow:
         g = checkpoint_due(now)
         with stage(FORMATION):
@@ -230,6 +234,7 @@ class Team:
         """Return the time of the last checkpoint that no measurement accepted from ``now`` on can change."""
         return checkpoint_settled(now, self.configuration.history)
 
+    @one_blas_thread
     def receive(self, now: float) -> None:
         """Accept the measurements up to ``now`` seconds into the store without estimating anything.
 

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from dgorl.blas import one_blas_thread
 from dgorl.configuration import Configuration
 from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.joint import WindowParameters, eliminate, find_parameters
@@ -65,6 +66,7 @@ class Batch:
     levels: Mapping[Source, Level]
 
 
+@one_blas_thread
 def optimize_batch(
     store: MeasurementStore, sensors: Sensors, priors: Priors, guesses: Sequence[tuple[GraphBuilder, Paths]]
 ) -> Batch:
