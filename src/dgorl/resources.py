@@ -144,6 +144,18 @@ def gc_paused() -> Iterator[None]:
             gc.enable()
 
 
+@contextmanager
+def gc_frozen() -> Iterator[None]:
+    """Hide all present objects from the garbage collector, which would scan a log's measurements again and again."""
+    was_frozen = gc.get_freeze_count() > 0
+    gc.freeze()
+    try:
+        yield
+    finally:
+        if not was_frozen:
+            gc.unfreeze()
+
+
 _TCP_HEADER_BYTES = 52
 """The size of the IPv4 and TCP headers of one segment, including the timestamp option."""
 _TCP_INFO = struct.Struct("=136xI60xQ")

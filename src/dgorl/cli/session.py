@@ -32,6 +32,7 @@ from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import Losses
 from dgorl.plotting.page.html import write_report
 from dgorl.replay import Replay, Tick, replay
+from dgorl.resources import gc_frozen
 from dgorl.smoothing.smoother import Smoother
 from dgorl.text import json_line
 
@@ -171,7 +172,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
     figures: list[Path] = []
     # The journals that a fleet left in live/ are recordings, and may even be the input of this run.
     writing = output_folder(session.out, RESULTS, planned=planned, earlier=unrecorded_results, retain=["live/*"])
-    with writing as folder, _with_live_view(ticks, session) as shown:
+    with gc_frozen(), writing as folder, _with_live_view(ticks, session) as shown:
         updates = _with_progress(shown, len(ticks), errors)
         if smoother is None:
             records = collect(updates, log.truth)
