@@ -13,6 +13,7 @@ from dgorl import Log, Scenario
 from dgorl.evaluation.metrics import CHI2_95_2DOF, position_nees
 from dgorl.evaluation.records import PairRecord, Records, collect
 from dgorl.replay import replay
+from dgorl.resources import gc_frozen
 from dgorl.se2 import Array
 
 WRONG_SIGMAS, WRONG_M = 5.0, 2.0
@@ -59,7 +60,8 @@ def run(
     log: Log, initial: str, estimator: str = "dgorl", egos: Sequence[str] | None = None, **settings: object
 ) -> Records:
     """Replay a log as ``dgorl run`` does, and pair the estimates with the ground truth."""
-    return collect(replay(log, log.settings(settings), initial=initial, estimator=estimator, egos=egos), log.truth)
+    with gc_frozen():
+        return collect(replay(log, log.settings(settings), initial=initial, estimator=estimator, egos=egos), log.truth)
 
 
 def score(pairs: Sequence[PairRecord], since: float = -inf) -> Score:
