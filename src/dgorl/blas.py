@@ -1,4 +1,4 @@
-"""Keeps NumPy's linear algebra library (BLAS) on one thread while the estimator runs.
+"""Keeps NumPy's linear algebra library, OpenBLAS, on one thread while the estimator runs.
 
 The estimator's matrices are too small to gain from more threads, which then wait busily and double its CPU time. They
 would also make the last digits of an estimate depend on the number of cores.
@@ -22,7 +22,9 @@ class _OneThread(ContextDecorator):
 
     @cached_property
     def _libraries(self) -> list[Any]:
-        return list(ThreadpoolController().select(user_api="blas").lib_controllers)
+        # This is the BLAS of NumPy's wheels. Others may keep a separate limit for each thread.
+        found = ThreadpoolController().select(internal_api="openblas").lib_controllers
+        return [library for library in found if library.threading_layer == "pthreads"]
 
     def __enter__(self) -> None:
         with self._lock:
@@ -41,6 +43,9 @@ class _OneThread(ContextDecorator):
         for library, before, count in zip(self._libraries, self._before, counts, strict=True):
             if before != 1:
                 library.set_num_threads(count)
+                # Recent versions of threadpoolctl ignore all other threads until this one gives up control.
+                if hasattr(library, "clear_controlling_thread"):
+                    library.clear_controlling_thread()
 
 
 one_blas_thread = _OneThread()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 from threadpoolctl import threadpool_info, threadpool_limits
 
@@ -10,18 +12,29 @@ from dgorl.blas import one_blas_thread
 
 
 def threads():
-    return {library["num_threads"] for library in threadpool_info() if "numpy" in library["filepath"]}
+    return {each["num_threads"] for each in threadpool_info() if "numpy" in each["filepath"]}
 
 
 @pytest.fixture
 def two_threads():
     with threadpool_limits(2, "blas"):
         if threads() != {2}:
-            pytest.skip("the threads of this BLAS cannot be controlled")
+            pytest.skip("NumPy does not use the OpenBLAS of its wheels")
         yield
 
 
-def test_the_last_user_restores_the_number_of_threads(two_threads):
+def test_the_limit_applies_in_every_thread_until_the_last_one_leaves(two_threads):
+    with ThreadPoolExecutor(1) as worker:
+        with one_blas_thread:
+            worker.submit(one_blas_thread.__enter__).result()
+        assert threads() == {1}
+        worker.submit(one_blas_thread.__exit__).result()
+        assert threads() == {2}
+        assert worker.submit(one_blas_thread(threads)).result() == {1}
+    assert threads() == {2}
+
+
+def test_an_exception_restores_the_number_of_threads(two_threads):
     with one_blas_thread:
         with pytest.raises(KeyError), one_blas_thread:
             raise KeyError
