@@ -370,9 +370,9 @@ def _plain(value: Any) -> Any:
     if isinstance(value, np.ndarray):
         return (value[np.triu_indices(3)] if value.ndim == 2 else value).tolist()
     if is_dataclass(value):
-        told = {f.name: _plain(getattr(value, f.name)) for f in fields(value)}
-        if isinstance(value, TeamCalibration):
-            del told["covariance"]  # The matrix grows quadratically with the team, so it is too large for a JSON line.
+        # The calibration's matrix grows quadratically with the team, so it is too large for a JSON line.
+        omitted = "covariance" if isinstance(value, TeamCalibration) else None
+        told = {f.name: _plain(getattr(value, f.name)) for f in fields(value) if f.name != omitted}
         return {name: item for name, item in told.items() if item is not None or name not in ("z", "z_sigma")}
     if isinstance(value, Maneuver):
         return value._asdict()

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import json
+
 import numpy as np
 import pytest
 
+from dgorl import Localizer, Scenario, simulate
 from dgorl.configuration import Configuration, Radio
 from dgorl.estimator.calibration.noise import NoiseLevel
 from dgorl.estimator.calibration.parameters import estimate_parameters
@@ -63,3 +66,13 @@ def test_noise_is_reported_as_a_factor_on_sigma() -> None:
 
 def test_a_checkpoint_without_calibration_reports_none() -> None:
     assert calibration_of(Checkpoint(5.0), Radio()) is None
+
+
+def test_an_estimate_with_noise_levels_but_no_parameters_converts_to_json() -> None:
+    localizer = Localizer("r1")
+    for measurement in simulate(Scenario(robots=3, area=20.0, sensors=("rssi",), steps=24)).measurements:
+        localizer.add(measurement)
+    calibration = json.loads(json.dumps(localizer.update(10.0).to_dict()))["calibration"]
+    assert calibration["parameters"] == []
+    assert calibration["noise"]
+    assert "covariance" not in calibration
