@@ -85,10 +85,12 @@ nb::object rows_of(const std::vector<Rejection>& rejected) {
   return to_numpy(std::move(out), {rejected.size(), 4});
 }
 
-nb::tuple run(Filter& filter, const Builder& builder, double low, double now) {
+nb::tuple run(Filter& filter, const Builder& builder, double low, double now, bool in_hindsight) {
   const TrackingStart& start = filter.start;
   Window window = builder.window(low, now, start.stamp);
   start.roles.expect_match(window);
+  if (in_hindsight)
+    for (Measurements& each : window.measurements) each.was_burst = each.is_burst;
   TrackingResult result = track(window, start, now, filter.cache);
   Matrix covariance = result.covariance + result.considered;
   std::vector<std::int64_t> first;  // The start constrains these poses, as a prior would.
@@ -111,7 +113,7 @@ void bind_tracking(nb::module_& m) {
   nb::class_<Filter>(m, "TrackingFilter")
       .def("__init__", &make_start, "stamp"_a, "covariance"_a, "sensitivity"_a, "root"_a, "roles"_a,
            "sources"_a, "links"_a, "aside_since"_a)
-      .def("run", &run, "component"_a, "low"_a, "now"_a);
+      .def("run", &run, "component"_a, "low"_a, "now"_a, "in_hindsight"_a = false);
 }
 
 }  // namespace dgorl::bindings

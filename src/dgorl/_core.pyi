@@ -684,12 +684,13 @@ class TrackingFilter:
         aside_since: ArrayLike,
     ) -> None: ...
     def run(
-        self, component: Component, low: float, now: float
+        self, component: Component, low: float, now: float, in_hindsight: bool = False
     ) -> tuple[_Array, _Array, Window, _Array, _Array, _Array, _Array, _Array, float, float, bool]:
         """Filter the measurements from the checkpoint to ``now`` (seconds).
 
         A call repeats only the keyframes whose data has changed since the last one. Every call must pass a component
-        with the same poses and calibration.
+        with the same poses and calibration. A range counts as an NLOS burst if it did at the end of its keyframe
+        interval, or with ``in_hindsight`` if it does at ``now``.
 
         The results are the poses and covariance of ``Window.propagate``; the window since ``low`` without the rejected
         measurements, its filtered poses (N, 3) and the covariance of the newest ones; the new ``links`` and

@@ -87,8 +87,8 @@ struct Measurements {
   std::vector<double> nlos;            // the probability of NLOS that the radio reports
   std::vector<RowKey> key;
   std::vector<char> is_burst;  // whether the link filter labeled it as NLOS; see `judged_until`
-  // That label at the end of its keyframe interval. The tracking filter uses it, because it would have to go
-  // back for every later revision.
+  // That label at the end of its keyframe interval. Updates use it, because their tracking filter would have
+  // to go back for every later revision.
   std::vector<char> was_burst;
   Ends a, b;
 };

@@ -62,10 +62,12 @@ def start_filters(checkpoint: Checkpoint, store: MeasurementStore) -> list[Track
     return cache.started
 
 
-def run_filters(checkpoint: Checkpoint, store: MeasurementStore, links: Sequence[Link], now: float) -> list[Filtered]:
+def run_filters(
+    checkpoint: Checkpoint, store: MeasurementStore, links: Sequence[Link], now: float, *, in_hindsight: bool = False
+) -> list[Filtered]:
     """Filter the measurements from a checkpoint to ``now`` seconds. ``links`` holds the relative poses of that time."""
     filters = *start_filters(checkpoint, store), *_start_late_filters(checkpoint, store, links, now)
-    return [each.run(store, links, now) for each in filters]
+    return [each.run(store, links, now, in_hindsight=in_hindsight) for each in filters]
 
 
 def _start_late_filters(
@@ -110,7 +112,7 @@ def _start(
 def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
     """Test the measurements since the checkpoint ``previous``, and optimize each component with those that pass."""
     now, segments = previous.stamp + CHECKPOINT_INTERVAL, {segment.key: segment for segment in store.segments}
-    filtered = run_filters(previous, store, find_links(store, segments, previous.stamp, now), now)
+    filtered = run_filters(previous, store, find_links(store, segments, previous.stamp, now), now, in_hindsight=True)
     health = previous.health.after_filter({key: at for f in filtered for key, at in f.aside.items()}, segments, now)
     # A robot is relocalized from its newer data alone, which must then be judged afresh.
     removed = health.valid_from.keys() & previous.health.in_state(HealthState.SUSPECTED).keys()

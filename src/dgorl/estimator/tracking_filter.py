@@ -149,15 +149,21 @@ class TrackingFilter:
             stamp, component.covariance, moved @ root[: moved.shape[1]], root, roles.core, sources, tests, since
         )
 
-    def run(self, store: MeasurementStore, links: Sequence[Link], now: float) -> Filtered:
-        """Filter the measurements up to ``now`` seconds. ``links`` holds the relative poses since the checkpoint."""
+    def run(
+        self, store: MeasurementStore, links: Sequence[Link], now: float, *, in_hindsight: bool = False
+    ) -> Filtered:
+        """Filter the measurements up to ``now`` seconds. ``links`` holds the relative poses since the checkpoint.
+
+        With ``in_hindsight``, the filter goes back for the NLOS labels that later ranges have revised. A checkpoint
+        needs that, because its decisions last.
+        """
         component, keys = self._component, self._component.segments
         segments = [store.core_of(key) for key in keys]
         if links or store.heights or self._loaded is None or self._loaded[0] != segments:
             component = replace(component, links=links_within(component, links))
             self._loaded = [] if links else segments, load_into_core(store, component)
         poses, covariance, core, filtered, newest, tests, since, rejected, *misfit, is_linear = self._core.run(
-            self._loaded[1], min(self._stamp, now - OUTPUT.edge_age_s), now
+            self._loaded[1], min(self._stamp, now - OUTPUT.edge_age_s), now, in_hindsight
         )
         solution = Solution(filtered, 0.0, 0, "filtered", newest)
         state = TeamState(
