@@ -85,12 +85,11 @@ def fit_odometry_types(
 ) -> dict[str, OdometryFit]:
     """Return the updated fits of some robots of a window that ends at ``now`` seconds, and whose optimum is ``poses``.
 
-    Successive windows overlap, so the tests take turns. Once the fits have converged, they become so rare that the
-    short windows of a component that ``is_settled`` do not overlap. Raises Undetermined if a pose is undetermined.
+    Successive windows overlap, so the tests take turns. The short windows of a component that ``is_settled`` are
+    tested only if they do not overlap. Raises Undetermined if a pose is undetermined.
     """
     configuration, is_large = store.given, len(window.layout) > GRAPH.max_joint_segments
-    is_rare = is_settled or has_converged(configuration, before, (key.robot for key in window.layout))
-    stride = CALIBRATION.large_team_turns if is_large else CALIBRATION.settled_turns if is_rare else 1
+    stride = CALIBRATION.large_team_turns if is_large else CALIBRATION.settled_turns if is_settled else 1
     turn, wait = divmod(int(now // CHECKPOINT_INTERVAL), stride)
     if wait or not configuration.motion.learned_noise:
         return {}
