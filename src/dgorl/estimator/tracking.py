@@ -222,9 +222,7 @@ class _Tracker:
         boundary = max(step.boundary, short_boundary(component, step.g)) if is_settled else step.boundary
         done = optimize_and_marginalize(store, component, step.low, step.g, boundary)
         if store.configuration.calibration is True:
-            self.noise |= estimate_noise(
-                store.configuration, done.window, done.poses, step.g, self._previous.noise, is_settled=is_settled
-            )
+            self.noise |= estimate_noise(store.configuration, done.window, done.poses, step.g, self._previous.noise)
             self.odometry |= fit_odometry_types(
                 store, done.window, done.poses, step.g, self._previous.odometry, is_settled=is_settled
             )

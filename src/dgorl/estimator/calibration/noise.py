@@ -73,23 +73,13 @@ class Blocks(NamedTuple):
 
 
 def estimate_noise(
-    configuration: Configuration,
-    window: Window,
-    poses: Array,
-    g: float,
-    before: Mapping[Source, NoiseLevel],
-    *,
-    is_settled: bool = False,
+    configuration: Configuration, window: Window, poses: Array, g: float, before: Mapping[Source, NoiseLevel]
 ) -> Mapping[Source, NoiseLevel]:
     """Return updated estimates of the sensors' noise, from the residuals of a sliding window that ends at ``g`` s.
 
-    ``poses`` (N, 3) is the window's optimum, and ``before`` holds the previous estimates. The short windows of a
-    component that ``is_settled`` are examined only if they do not overlap. Raises Undetermined if a pose is
-    undetermined.
+    ``poses`` (N, 3) is the window's optimum, and ``before`` holds the previous estimates. Raises Undetermined if a pose
+    is undetermined.
     """
-    stride = CALIBRATION.settled_turns if is_settled else 1
-    if (g // CHECKPOINT_INTERVAL + 1) % stride:  # The odometry is tested at the checkpoint after this one.
-        return {}
 
     def due(number: int, source: Source) -> bool:
         return before.get(source, NO_EVIDENCE).last_block < number < g // CHECKPOINT_INTERVAL
@@ -97,7 +87,7 @@ def estimate_noise(
     parts = list(_blocks(window, poses))
     waiting = [(*name, p, b) for p, part in enumerate(parts) for b, name in enumerate(part.names) if due(*name)]
     chosen = sorted(waiting)[: CALIBRATION.max_noise_blocks]
-    fade = float(np.exp(-stride * CHECKPOINT_INTERVAL / CALIBRATION.noise_memory_s))
+    fade = float(np.exp(-CHECKPOINT_INTERVAL / CALIBRATION.noise_memory_s))
     sums = {source: [fade * known.squares, fade * known.freedom, known.last_block] for source, known in before.items()}
     evaluated = _evaluate_blocks(window, poses, parts, [(p, b) for _, _, p, b in chosen]) if chosen else []
     for (number, source, _, _), (square, freedom) in zip(chosen, evaluated, strict=True):
