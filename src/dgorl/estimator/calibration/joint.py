@@ -28,7 +28,8 @@ from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.tuning import OPTIMIZATION
 from dgorl.estimator.sensors.models import (
     GYRO_PARAMETERS,
-    ODOMETRY_PARAMETERS,
+    MOTION_PARAMETERS,
+    MOUNTING_PARAMETERS,
     Parameter,
     ParameterEvidence,
     remove_scale_evidence,
@@ -38,8 +39,6 @@ from dgorl.estimator.sensors.rssi import EXPONENT, REFERENCE_POWER
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.se2 import Array
 from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
-
-_WITHOUT_GYRO = tuple(name for name in ODOMETRY_PARAMETERS if name not in GYRO_PARAMETERS)
 
 
 class WindowParameters(NamedTuple):
@@ -88,7 +87,8 @@ def find_parameters(store: MeasurementStore, window: Window, priors: Sequence[Pr
         (s.kind, tuple(np.bincount(n * owner[s.i] + owner[s.j]).nonzero()[0].tolist())) for s in window.problem.scalars
     )
     known = tuple(chain.from_iterable(prior.parameters for prior in priors))
-    names = ODOMETRY_PARAMETERS if _uses_gyro(store, window) else _WITHOUT_GYRO
+    names = MOTION_PARAMETERS if _uses_gyro(store, window) else MOTION_PARAMETERS[: -len(GYRO_PARAMETERS)]
+    names += MOUNTING_PARAMETERS if links else ()  # Relative poses have no derivatives by these.
     roles = find_roles(tuple(window.layout), known, names, links)
     at, rows = calibration.values_of(roles.parameters), []
     for prior in priors:
