@@ -13,8 +13,8 @@
 
 namespace dgorl {
 
-// The sensitivities take most of the filter's time and memory. They only widen covariances, so single
-// precision suffices.
+// The sensitivities take most of the filter's time and memory. They enter only variances, those of the
+// innovations and of the result, so single precision suffices.
 using RowMatrix = Eigen::Matrix<float, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
 using RowVector = Eigen::RowVectorXf;
 

@@ -233,7 +233,7 @@ class View:
         self, segment: Segment | None, seen: Relative, status: Status, reason: Reason, age: float
     ) -> PeerEstimate:
         twist = _AT_REST if segment is None else calibrated_twist(segment, self._team.parameters, self._now)
-        peer = changed(  # The constructor of a frozen dataclass takes three times as long.
+        peer = changed(  # This is faster than the constructor of a frozen dataclass.
             _TRACKED,
             pose=seen.pose,
             covariance=seen.covariance,
