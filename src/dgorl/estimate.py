@@ -166,7 +166,7 @@ class OptimizedGraph:
 
     ``edges`` holds the newest measurement of each kind between each pair of robots. ``readings`` holds all measurements
     of the last 5 s that were used. ``adjacency`` (n, n) counts the measurements between the robots, which are sorted by
-    name.
+    name. It covers the update's own window, which is usually about 5 s long and longer if the graph was optimized.
     """
 
     poses: Mapping[str, Array]
