@@ -16,7 +16,7 @@ from math import inf
 from pathlib import Path
 
 import dgorl
-from benchmarks import active, faults, live, paper, reading, recordings, smoothing, speed, teams
+from benchmarks import active, faults, live, paper, population, reading, recordings, smoothing, speed, teams
 from benchmarks.scoring import Options
 from dgorl.output_files import atomic_file
 
@@ -24,6 +24,7 @@ PAGE = Path(__file__).parents[1] / "docs" / "results.md"
 SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "recordings": recordings.measure,
     "teams": teams.measure,
+    "population": population.measure,
     "smoothing": smoothing.measure,
     "paper": paper.measure,
     "faults": faults.measure,
@@ -42,7 +43,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.results", description=__doc__)
     parser.add_argument("--data", type=Path, help="Folder of recordings. Sections that need it are skipped otherwise.")
     parser.add_argument("--only", nargs="+", choices=list(SECTIONS), help="Measure only these sections.")
-    parser.add_argument("--seeds", type=int, help="Number of seeds per row. Each section has its own default.")
+    parser.add_argument("--seeds", type=int, help="Number of seeds or teams per row. Each section has a default.")
     parser.add_argument("--first-seed", type=int, default=0, help="The first random seed.")
     parser.add_argument("--seconds", type=float, default=inf, help="Shorten every log to this length, for a trial run.")
     parser.add_argument("--peer", type=Path, help="The Python of another DGORL version, for the section `reading`.")

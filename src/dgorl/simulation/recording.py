@@ -33,7 +33,11 @@ def simulate(scenario: Scenario) -> Log:
     and device offsets are never declared.
     """
     expect(scenario, Scenario, "simulate takes a Scenario")
-    team = move(scenario)
+    return record_motion(scenario, move(scenario))
+
+
+def record_motion(scenario: Scenario, team: Trajectories) -> Log:
+    """Return the log that the scenario's sensors record while the robots follow the trajectories ``team``."""
     stamps: Array = np.arange(scenario.steps + 1, dtype=float) * scenario.period
     measurements: list[Measurement] = []
     for k, robot in enumerate(scenario.names):
