@@ -83,4 +83,11 @@ nb::object to_numpy(const Eigen::MatrixXd& matrix);
 nb::object to_numpy(const Eigen::VectorXd& vector);
 nb::object to_numpy(std::vector<std::int64_t> values);
 
+template <std::size_t Columns>
+nb::object to_numpy(const std::vector<std::array<double, Columns>>& rows) {
+  std::vector<double> values;
+  for (const auto& row : rows) values.insert(values.end(), row.begin(), row.end());
+  return to_numpy(std::move(values), {rows.size(), Columns});
+}
+
 }  // namespace dgorl::bindings

@@ -77,14 +77,6 @@ nb::object rows_of(const LinkTests& links) {
   return to_numpy(std::move(out), {links.size(), kLinkColumns});
 }
 
-nb::object rows_of(const std::vector<Rejection>& rejected) {
-  std::vector<double> out;
-  for (const Rejection& each : rejected)
-    out.insert(out.end(),
-               {each.key[0], each.key[1], static_cast<double>(each.a), static_cast<double>(each.b)});
-  return to_numpy(std::move(out), {rejected.size(), 4});
-}
-
 nb::tuple run(Filter& filter, const Builder& builder, double low, double now, bool in_hindsight) {
   const TrackingStart& start = filter.start;
   Window window = builder.window(low, now, start.stamp);
@@ -101,7 +93,7 @@ nb::tuple run(Filter& filter, const Builder& builder, double low, double now, bo
   const Team team = propagate_team(window, result.poses, covariance, now);
   return nb::make_tuple(to_numpy(team.poses), to_numpy(team.covariance), std::move(window),
                         to_numpy(result.poses), to_numpy(result.covariance), rows_of(result.links),
-                        to_numpy(std::move(result.aside_since)), rows_of(result.rejected), result.misfit,
+                        to_numpy(std::move(result.aside_since)), to_numpy(result.rejected), result.misfit,
                         result.freedom, result.is_linear);
 }
 

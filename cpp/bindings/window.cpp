@@ -82,10 +82,10 @@ void add_link(Builder& builder, std::array<int, 2> members, std::array<double, 2
 }
 
 void leave_out(Builder& builder, nb::handle keys) {
-  const RowArgument<2> given("keys", keys);
+  const RowArgument<6> given("keys", keys);
   std::vector<RowKey>& all = builder.open().left_out;
   for (nb::ssize_t k = 0; k < given.rows(); ++k)
-    all.push_back({given.data()[2 * k], given.data()[2 * k + 1]});
+    std::copy_n(given.data() + 6 * k, 6, all.emplace_back().begin());
   if (!std::is_sorted(all.begin(), all.end())) std::sort(all.begin(), all.end());
 }
 
@@ -104,11 +104,9 @@ nb::tuple relative_poses(const Window& window) {
                         to_numpy(information), to_numpy(std::move(is_measured)));
 }
 
-nb::object reported(const Window& window, std::size_t source) {
+nb::tuple reported(const Window& window, std::size_t source) {
   const Measurements& r = window.measurements.at(source);
-  std::vector<Vector3> out;
-  for (std::size_t k = 0; k < r.key.size(); ++k) out.emplace_back(r.key[k][0], r.key[k][1], r.nlos[k]);
-  return to_numpy(out);
+  return nb::make_tuple(to_numpy(r.key), to_numpy(r.nlos));
 }
 
 nb::list spans(const Window& window) {

@@ -500,8 +500,8 @@ class Window:
         """
     def relative_poses(self) -> tuple[_Indices, _Indices, _Array, _Array, _Array, _Array, _Indices] | tuple[()]:
         """Return the fields of ``problem.RelativePoses``, with 0 or 1 for ``measured``, or () if there are none."""
-    def reported(self, source: int) -> _Array:
-        """Return the timestamp, the uncorrected value and the radio's probability of NLOS (M, 3) of measurements."""
+    def reported(self, source: int) -> tuple[_Array, _Array]:
+        """Return the measurements' keys (M, 6) for ``Component.leave_out``, and their probability of NLOS (M,)."""
     def count_nlos(self, source: int) -> tuple[int, int]:
         """Return how many measurements of table ``source`` were left out as NLOS bursts, and how many it has in all."""
     def steps(self, initial_steps: int, since: int) -> list[tuple[float, float, float, float, int]]:
@@ -589,7 +589,11 @@ class Component:
         ``members`` holds the index of the reference, or −1 for the world, and that of the robot.
         """
     def leave_out(self, keys: ArrayLike) -> None:
-        """Omit the measurements with these timestamps and uncorrected values (K, 2). A relative pose's value is x."""
+        """Omit the measurements with these keys (K, 6).
+
+        A key is a timestamp, the uncorrected value, the numbers of both segments, the pair of antennas and the source.
+        A relative pose has the value x and the source −1.
+        """
     def window(self, low: float, limit: float) -> Window:
         """Build the sliding window with the measurements from ``low`` to ``limit`` (seconds)."""
 
@@ -694,7 +698,7 @@ class TrackingFilter:
 
         The results are the poses and covariance of ``Window.propagate``; the window since ``low`` without the rejected
         measurements, its filtered poses (N, 3) and the covariance of the newest ones; the new ``links`` and
-        ``aside_since``; the timestamp, uncorrected value and both members (K, 4) of each rejected measurement; the χ²
+        ``aside_since``; the key (K, 6) of each rejected measurement; the χ²
         statistic of the innovations and its degrees of freedom; and whether the linearization was accurate.
         """
 

@@ -55,7 +55,7 @@ struct State {
   std::vector<double> traveled;
   std::vector<std::vector<char>> is_left_out;  // for each source and measurement after the start
   std::map<LinkKey, Sums> sums = {};
-  std::vector<Rejection> rejected = {};
+  std::vector<RowKey> rejected = {};
   bool is_linear = true;
 };
 
@@ -294,7 +294,7 @@ void Pass::take_measurement(std::size_t number, std::size_t k) {
       r.stamp[k], -e.value, 0.0, 0.0, parameters.nlos_share, radio_log_odds(r.nlos[k]), r.was_burst[k] != 0};
   if (!take({link, a, b, e.value, e.by_poses, source.kernel, innovation, parameters.inflation})) return;
   state_.is_left_out[number].back() = 1;
-  state_.rejected.push_back({r.key[k], a, b});
+  state_.rejected.push_back(r.key[k]);
 }
 
 void Pass::take_relative_pose(std::size_t k) {
@@ -325,7 +325,7 @@ void Pass::take_relative_pose(std::size_t k) {
       state_.filter.correct(residual, 1.0);
     }
   }
-  if (is_rejected) state_.rejected.push_back({{link.stamp_b, link.delta.x()}, link.a, link.b});
+  if (is_rejected) state_.rejected.push_back(component_.key_of(link));
 }
 
 // Returns the error [m] of a distance that the linearization ignores. An uncertain direction between two

@@ -37,12 +37,6 @@ struct TrackingStart {
   std::vector<double> aside_since = {};
 };
 
-// A measurement between members a and b that the next checkpoint must not use.
-struct Rejection {
-  RowKey key;
-  int a, b;
-};
-
 struct TrackingResult {
   std::vector<Pose>
       poses;          // for each pose of the window, the estimate from the measurements up to its interval
@@ -50,7 +44,7 @@ struct TrackingResult {
   Matrix considered;  // what the calibration's uncertainty adds at the current time
   LinkTests links;
   std::vector<double> aside_since;
-  std::vector<Rejection> rejected;
+  std::vector<RowKey> rejected;  // the measurements that the next checkpoint must not use
   // The sum over the links of the squared, normalized sum of their innovations, and the number of these
   // links.
   double misfit = 0.0, freedom = 0.0;

@@ -181,7 +181,7 @@ void Window::add_member(const Member& member, std::int64_t last) {
 // Attaches a relative pose to the keyframes of its members, unless the window does not reach its time.
 void Window::add_link(std::size_t number, double limit) {
   const PoseLink& link = component->links[number];
-  if (link.is_measured && is_left_out(*component, {link.stamp_b, link.delta.x()})) return;
+  if (link.is_measured && is_left_out(*component, component->key_of(link))) return;
   const auto locate = [&](int k, double stamp) -> std::pair<std::int64_t, Vector3> {
     if (k < 0) return {index(k, 0), Vector3::Zero()};
     const Member& member = component->members.at(k);
@@ -237,7 +237,13 @@ Measurements Window::read(const Source& source, double low, double limit, double
   for (std::size_t k = 0; k < inside.size(); ++k) {
     const Measurement* row = inside[k];
     const int a = member_at(row->a), b = member_at(row->b);
-    const RowKey key{row->stamp, row->value};
+    const std::int64_t pair = std::int64_t{256} * row->a.antenna + row->b.antenna;
+    const RowKey key{row->stamp,
+                     row->value,
+                     static_cast<double>(row->a.segment),
+                     static_cast<double>(row->b.segment),
+                     static_cast<double>(pair),
+                     static_cast<double>(&source - component->sources.data())};
     if (labels[k].stale || (labels[k].nlos && row->stamp <= judged_until) || is_left_out(*component, key)) {
       out.discarded.push_back({a, b, row->stamp, labels[k].stale});
       out.bursts += labels[k].nlos;
@@ -249,7 +255,7 @@ Measurements Window::read(const Source& source, double low, double limit, double
     out.sigma.push_back(row->sigma * source.noise(a, b) * inflation);
     out.height.push_back(sensors[a].append(row->a, row->stamp, antennas, out.a) -
                          sensors[b].append(row->b, row->stamp, antennas, out.b));
-    out.antennas.push_back(std::int64_t{256} * row->a.antenna + row->b.antenna);
+    out.antennas.push_back(pair);
     out.nlos.push_back(row->nlos);
     out.key.push_back(key);
     out.is_burst.push_back(static_cast<char>(labels[k].nlos));

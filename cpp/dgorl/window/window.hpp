@@ -48,8 +48,9 @@ struct PoseLink {
   bool is_measured;
 };
 
-// Identifies a measurement by its timestamp and its reported value, which is x for a relative pose.
-using RowKey = std::array<double, 2>;
+// Identifies a measurement by its timestamp, its reported value, the numbers of its two segments, its pair of
+// antennas and its source. A relative pose has the value x and the source -1.
+using RowKey = std::array<double, 6>;
 
 // The inputs of a sliding window. `world` is true if the component is also localized in the world frame.
 // `rssi_at_1m` [dBm] and `exponent` are the path-loss model.
@@ -61,6 +62,13 @@ struct Component {
   std::vector<Source> sources = {};
   std::vector<PoseLink> links = {};
   std::vector<RowKey> left_out = {};  // sorted measurements that tests have rejected
+
+  RowKey key_of(const PoseLink& link) const {
+    const auto number = [&](int k) {
+      return k < 0 ? -1.0 : static_cast<double>(members.at(k).segment->number);
+    };
+    return {link.stamp_b, link.delta.x(), number(link.a), number(link.b), 0.0, -1.0};
+  }
 };
 
 // One end of each measurement: the index of its keyframe pose, the sensor and body poses in that keyframe's

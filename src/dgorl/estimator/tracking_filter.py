@@ -25,6 +25,7 @@ from dgorl.estimator.graph.window import ANTENNAS, load_into_core, window_of
 from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.optimization.problem import Solution
 from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import ODOMETRY_PARAMETERS, OFFSETS, Parameter
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
@@ -83,16 +84,14 @@ def find_blocked_in_hindsight(store: MeasurementStore, memory: FilterMemory, low
 
     No obstacle shortens a range, so a link whose ranges drop for good was blocked until then.
     """
-    found = [np.zeros((0, 4))]
-    for _, a, b, antennas, begin, end in memory.links[memory.links[:, 5] > since, :6].tolist():
+    found = [LeftOut().rows]
+    for source, a, b, antennas, begin, end in memory.links[memory.links[:, 5] > since, :6].tolist():
         rows = Rows(*store.tables["range"].core.between(max(begin, low), nextafter(end, -inf), None, True))
-        is_forward = (
-            (rows.segment_a == a) & (rows.segment_b == b) & (ANTENNAS * rows.antenna_a + rows.antenna_b == antennas)
-        )
-        is_back = (
-            (rows.segment_b == a) & (rows.segment_a == b) & (ANTENNAS * rows.antenna_b + rows.antenna_a == antennas)
-        )
-        found.append(np.column_stack([rows.stamp, rows.value, rows.segment_a, rows.segment_b])[is_forward | is_back])
+        forward, back = ANTENNAS * rows.antenna_a + rows.antenna_b, ANTENNAS * rows.antenna_b + rows.antenna_a
+        is_forward = (rows.segment_a == a) & (rows.segment_b == b) & (forward == antennas)
+        is_back = (rows.segment_b == a) & (rows.segment_a == b) & (back == antennas)
+        keys = np.broadcast_arrays(rows.stamp, rows.value, rows.segment_a, rows.segment_b, forward, source)
+        found.append(np.column_stack(keys)[is_forward | is_back])
     return np.concatenate(found)
 
 
@@ -169,10 +168,7 @@ class TrackingFilter:
         state = TeamState(
             now, self._members, poses, covariance, core, solution, partial(window_of, store, component, core)
         )
-        tests[:, 1:3], rejected[:, 2:] = (
-            self._numbers[tests[:, 1:3].astype(int)],
-            self._numbers[rejected[:, 2:].astype(int)],
-        )
+        tests[:, 1:3] = self._numbers[tests[:, 1:3].astype(int)]
         total = HEALTH.misfit_fading * self._misfit[0] + misfit[0], HEALTH.misfit_fading * self._misfit[1] + misfit[1]
         aside = {key: onset for key, onset in zip(keys, since.tolist(), strict=True) if onset < inf}
         return Filtered(state, is_linear, aside, rejected, FilterMemory(tests, dict.fromkeys(keys, total)))

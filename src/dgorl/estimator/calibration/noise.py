@@ -77,9 +77,11 @@ def estimate_noise(
 ) -> Mapping[Source, NoiseLevel]:
     """Return updated estimates of the sensors' noise, from the residuals of a sliding window that ends at ``g`` s.
 
-    ``poses`` (N, 3) is the window's optimum, and ``before`` holds the previous estimates. Raises Undetermined if a pose
-    is undetermined.
+    ``poses`` (N, 3) is the window's optimum, and ``before`` holds the previous estimates. The result covers only the
+    robots of this window. Raises Undetermined if a pose is undetermined.
     """
+    robots = {key.robot for key in window.layout}
+    before = {source: level for source, level in before.items() if robots.issuperset(source[1:])}
 
     def due(number: int, source: Source) -> bool:
         return before.get(source, NO_EVIDENCE).last_block < number < g // CHECKPOINT_INTERVAL

@@ -143,16 +143,15 @@ def _with_noise_of_misfits(checkpoint: Checkpoint, store: MeasurementStore) -> C
         if not each.misfits.unfit or each.segments & merged:
             continue
         window = with_stretches(store, _window(store, each.hypotheses[0].component, now))
-        poses, robots = window.problem.initial, {key.robot for key in each.segments}
+        poses = window.problem.initial
         window = without_blocked(window, poses)
-        before = {source: level for source, level in noise.items() if robots.issuperset(source[1:])}
         with suppress(Undetermined):  # residuals mean nothing while a pose is undetermined
             for robot, fit in fit_odometry_types(store, window, poses, now, odometry).items():
                 x, y, heading = map(max, fit.factors, store.sensors.odometry_noise(robot))
                 odometry[robot] = fit._replace(factors=(x, y, heading))
             if len(each.segments) < CALIBRATION.min_members_for_odometry:
                 continue
-            levels = estimate_noise(store.configuration, window, poses, now, before)
+            levels = estimate_noise(store.configuration, window, poses, now, noise)
             for source, level in levels.items():
                 shared = shared_level(other.variance for name, other in levels.items() if name[0] == source[0])
                 variance = max(min(shared, CALIBRATION.max_misfit_inflation * max(level.least, 1.0)), 1.0)

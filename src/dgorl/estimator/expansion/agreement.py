@@ -7,9 +7,12 @@ from collections.abc import Sequence
 import numpy as np
 
 from dgorl import se2
+from dgorl.configuration import StatusLimits
 from dgorl.estimator.expansion.hypothesis_graph import Optima
 from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.graph.component import Component
 from dgorl.estimator.optimization.problem import Indices
+from dgorl.estimator.store.segments import SegmentKey
 from dgorl.se2 import Array
 
 
@@ -54,6 +57,23 @@ def agreement(optima: Optima, probability: Array, a: int, b: int) -> float:
     difference = se2.between(T_best, se2.between(optima.relative[:, a], optima.relative[:, b]))
     square = np.einsum("bi,ij,bj->b", difference, np.linalg.inv(covariance), difference)
     return float(probability[square <= SEARCH.same_optimum_sigmas**2].sum())
+
+
+def has_same_position(
+    old: Component, new: Component, pair: tuple[SegmentKey, SegmentKey], limits: StatusLimits
+) -> bool:
+    """Return whether two solutions agree on where one robot of a pair sees the other, within the status ``limits``.
+
+    They are compared at the newest keyframes of ``old``. One direction is enough, because the heading of a stationary
+    robot is arbitrary.
+    """
+    ends = [(old.sequences[key], new.sequences[key]) for key in pair]
+    if any(not present.first <= past.last <= present.last for past, present in ends):
+        return False
+    poses = np.array([(past.poses[-1], present.at(past.last)) for past, present in ends])
+    seen = se2.between(poses, poses[::-1])[..., :2]
+    accuracy = max(limits.accuracy, limits.accuracy_per_metre * float(np.hypot(*seen[0, 0])))
+    return bool(np.hypot(*(seen[:, 0] - seen[:, 1]).T).min() <= accuracy)
 
 
 def is_well_determined(optima: Optima, a: int, b: int) -> bool:

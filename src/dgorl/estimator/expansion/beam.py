@@ -14,7 +14,13 @@ import numpy as np
 
 from dgorl.estimate import ReasonCode
 from dgorl.estimator.calibration.joint import eliminate, find_parameters, with_evidence
-from dgorl.estimator.expansion.agreement import agreement, is_compact, is_well_determined, select_rigid_pairs
+from dgorl.estimator.expansion.agreement import (
+    agreement,
+    has_same_position,
+    is_compact,
+    is_well_determined,
+    select_rigid_pairs,
+)
 from dgorl.estimator.expansion.coarse_graph import CoarseGraph, coarsen
 from dgorl.estimator.expansion.guesses import candidate_graphs
 from dgorl.estimator.expansion.guesses.candidate_graphs import (
@@ -206,7 +212,7 @@ def build_hypothesis_set(
     best = Residuals.of(graph.window, optima.poses[0])
     can_merge = not needs_path_loss(step, graph) and not find_contradicted(best, graph.bodies)
     pairs = _find_agreed_pairs(step, graph, optima, groups) if can_merge else []
-    agreed = {pair: 1 + (0 if before is None else before.agreed.get(pair, 0)) for pair in pairs}
+    agreed = {pair: 1 + _count_confirmations(step, before, hypotheses[0].component, pair) for pair in pairs}
     if motion not in (ReasonCode.NO_MOTION, ReasonCode.NOISY_ODOMETRY) and (groups.observed != groups.connected).any():
         motion = ReasonCode.NO_RELATIVE_MOTION
     misfits = Misfits()
@@ -219,6 +225,16 @@ def build_hypothesis_set(
         close_pass = None
     first_checkpoint = step.index if before is None else before.first_checkpoint
     return HypothesisSet(base, graph.bodies, tuple(hypotheses), agreed, motion, misfits, close_pass, first_checkpoint)
+
+
+def _count_confirmations(
+    step: Step, before: HypothesisSet | None, best: Component, pair: tuple[SegmentKey, SegmentKey]
+) -> int:
+    """Return how many searches in a row have agreed on the relative pose that a pair has in the hypothesis ``best``."""
+    if before is None or pair not in before.agreed:
+        return 0
+    is_same = has_same_position(before.hypotheses[0].component, best, pair, step.store.configuration.status)
+    return before.agreed[pair] if is_same else 0
 
 
 def _find_agreed_pairs(

@@ -75,7 +75,7 @@ class HypothesisSet:
         """
         if self.misfits.is_recent:
             return []
-        fit = self.segments - self.misfits.unfit.keys()
+        fit = self.segments - self.misfits.unfit.keys() - self.misfits.blamed.keys()
         return [
             pair
             for pair, checkpoints in sorted(self.agreed.items())

@@ -36,13 +36,13 @@ def with_stretches(store: MeasurementStore, window: Window) -> Window:
     for k, s in enumerate(scalars):
         if s.kind != "range" or s.loss != OUTLIERS or not store.configuration.ranging.link_model:
             continue
-        stamp, _, reported = window.core.reported(RANGES).T
+        keys, reported = window.core.reported(RANGES)
         bursts, total = window.core.count_nlos(RANGES)
         if bursts + np.count_nonzero(reported > UNREPORTED) < GRAPH.obstructed_share * total:
             break
         a, b, antennas = window.links(s)
         link = (a * len(window.layout) + b) * ANTENNAS**2 + antennas
-        scalars[k] = replace(s, stretches=np.column_stack([link, stamp, reported]))
+        scalars[k] = replace(s, stretches=np.column_stack([link, keys[:, 0], reported]))
         return replace(window, problem=replace(window.problem, scalars=tuple(scalars)))
     return window
 
@@ -80,11 +80,7 @@ def leave_out_blocked(store: MeasurementStore, component: Component, low: float,
     found = _find_blocked(window, native.solve(window.problem, np.zeros(0, np.int64), GRAPH.update_tolerance).poses)
     assert found is not None
     assert window.core is not None
-    s, numbers = window.problem.scalars[found[0]], np.array([store.core_of(key).number for key in window.layout])
-    rows = np.column_stack(
-        [window.core.reported(RANGES)[:, :2], numbers[window.owner[s.i]], numbers[window.owner[s.j]]]
-    )
-    return store.leaving_out(store.sensors.left_out.adding(rows[found[1]]))
+    return store.leaving_out(store.sensors.left_out.adding(window.core.reported(RANGES)[0][found[1]]))
 
 
 def leave_out_blocked_since_start(

@@ -133,7 +133,7 @@ def load_into_core(store: MeasurementStore, component: Component) -> _core.Compo
         core.add_measurements(
             store.tables[name].core, factor, unit, KERNELS[sensor.kernel], sensor.width, exp(scale), *corrections
         )
-    core.leave_out(sensors.left_out.since(start).rows[:, :2])
+    core.leave_out(sensors.left_out.since(start).rows)
     number = {WORLD_KEY: -1} | {key: k for k, key in enumerate(keys)}
     for link in sorted(component.links, key=lambda link: (link.stamp_robot, link.reference, link.robot, link.pose.x)):
         xx, xy, xt, yy, yt, tt = link.pose.covariance

@@ -14,18 +14,18 @@ from dgorl.se2 import Array
 class LeftOut:
     """Blocked ranges, and the measurements of robots that were set aside.
 
-    Each of the sorted ``rows`` (K, 4) holds a measurement's timestamp and reported value, which identify it, and the
-    numbers of its two segments.
+    Each of the sorted ``rows`` (K, 6) identifies a measurement by its timestamp, its reported value, the numbers of its
+    two segments, its pair of antennas and its kind.
     """
 
-    rows: Array = field(default_factory=lambda: np.zeros((0, 4)))
+    rows: Array = field(default_factory=lambda: np.zeros((0, 6)))
 
     def adding(self, *more: Array) -> LeftOut:
-        """Return these measurements together with further rows (K, 4)."""
+        """Return these measurements together with further rows (K, 6)."""
         if not any(map(len, more)):
             return self
         rows = np.concatenate([self.rows, *more])
-        return LeftOut(rows[np.lexsort((rows[:, 1], rows[:, 0]))])
+        return LeftOut(rows[np.lexsort(rows.T[::-1])])
 
     def since(self, stamp: float) -> LeftOut:
         """Return the measurements from ``stamp`` seconds on."""
@@ -33,4 +33,4 @@ class LeftOut:
 
     def without_segments(self, numbers: Sequence[int]) -> LeftOut:
         """Return the measurements that involve none of the segments with these numbers."""
-        return LeftOut(self.rows[~np.isin(self.rows[:, 2:], numbers).any(axis=1)]) if numbers else self
+        return LeftOut(self.rows[~np.isin(self.rows[:, 2:4], numbers).any(axis=1)]) if numbers else self

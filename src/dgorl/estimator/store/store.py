@@ -92,7 +92,7 @@ class MeasurementStore:
         """Return a view of the same measurements that applies this sensor calibration."""
         known = object.__new__(MeasurementStore)  # Every update calls this, and copy.copy is ten times slower.
         vars(known).update(vars(self))
-        known.sensors, known.configuration = sensors, sensors.applied_to(self.configuration)
+        known.sensors, known.configuration = sensors, sensors.applied_to(self.given)
         return known
 
     def leaving_out(self, rows: LeftOut) -> MeasurementStore:

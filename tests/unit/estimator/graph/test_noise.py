@@ -72,3 +72,15 @@ def test_time_correlated_errors_increase_the_estimated_variance() -> None:
     """Ten ranges with a shared error as large as their σ are worth about two. The ideal variance factor is 11."""
     assert over_seeds(5, shared_sigma=0.1) > 4.0
     assert over_seeds(5, sigma=0.3) > 4.0
+
+
+def test_a_window_leaves_the_noise_of_other_components_alone() -> None:
+    rng = np.random.default_rng(0)
+    problem = anchored(rng, 0.1 * rng.normal(size=3 * STEPS), np.full(3, 0.1), "none")
+    layout = {SegmentKey(f"a{n}", 0, 0.0): (n, 0, 1) for n in range(3)} | {SegmentKey("r1", 0, 0.0): (3, 0, STEPS)}
+    window = Window(problem, layout, None, 0, (np.tile(np.arange(STEPS) / 2 + 0.1, 3),))
+    poses = native.solve(problem, np.zeros(0, np.int64), 1e-9).poses
+    noisy = {("range", "x", "y"): NoiseLevel(900.0, 100.0, 0, 9.0, 8.0)}
+    assert estimate_noise(Configuration(), window, poses, 30.0, noisy) == estimate_noise(
+        Configuration(), window, poses, 30.0, {}
+    )
