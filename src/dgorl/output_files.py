@@ -14,6 +14,7 @@ is not in the manifest, if it has been edited since, or if it is a symbolic link
 
 from __future__ import annotations
 
+import ctypes
 import errno
 import fcntl
 import hashlib
@@ -43,6 +44,8 @@ _Manifest = dict[str, dict[str, list[str]]]
 
 _DISK_FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 _MAX_NAMES_IN_MESSAGE = 5
+_SIGACTION_BYTES = 512
+"""More than the size of ``struct sigaction`` on any system."""
 
 
 @contextmanager
@@ -106,7 +109,7 @@ def new_path(path: Path, *, remedy: str = CHOOSE_ANOTHER) -> Iterator[Path]:
             (new / MANIFEST).unlink(missing_ok=True)  # Without a manifest, no later command replaces these files.
         else:
             _flush_to_disk(new)
-        with _locked(staging.parent), _signals_deferred():
+        with _locked(staging.parent), signals_deferred():
             check_new(path, remedy=remedy)
             if not fills_folder:
                 new.rename(path)
@@ -228,7 +231,7 @@ def _publish(
     moves += [(folder / file, staging / "old" / file) for file in removed]
     # Top-level files such as summary.json go last, because other programs wait for them.
     moves += [(source / file, folder / file) for file in sorted(new, key=lambda file: (-file.count("/"), file))]
-    with _signals_deferred():
+    with signals_deferred():
         try:
             _move_all(moves)
             with suppress(OSError):  # If this fails, the interim manifest stays, which is also valid.
@@ -345,7 +348,7 @@ def _staging(folder: Path) -> Iterator[Path]:
         created = [path for path in (folder, *folder.parents) if not os.path.lexists(path)]
         staging = None
         try:
-            with _signals_deferred():
+            with signals_deferred():
                 folder.mkdir(parents=True, exist_ok=True)
                 staging = Path(tempfile.mkdtemp(prefix=STAGING_PREFIX, dir=folder))
             with _locked(staging):
@@ -353,7 +356,7 @@ def _staging(folder: Path) -> Iterator[Path]:
                 yield staging
             _remove_abandoned_staging(folder)
         finally:
-            with _signals_deferred():
+            with signals_deferred():
                 if staging is not None:
                     shutil.rmtree(staging, ignore_errors=True)
                 _remove_empty_folders(created)
@@ -393,7 +396,7 @@ def _flush_to_disk(path: Path) -> None:
 
 
 @contextmanager
-def _signals_deferred() -> Iterator[None]:
+def signals_deferred() -> Iterator[None]:
     """Delay Ctrl-C and termination signals until the block ends, so that they cannot interrupt a series of renames."""
     if threading.current_thread() is not threading.main_thread():  # Python runs handlers only in the main thread.
         yield
@@ -401,6 +404,11 @@ def _signals_deferred() -> Iterator[None]:
     received: list[int] = []
     numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGALRM)
     handlers = {number: handler for number in numbers if (handler := signal.getsignal(number)) is not None}
+    # A C library such as rclpy installs handlers that `signal` does not know, and so could not restore.
+    sigaction = ctypes.CDLL(None).sigaction
+    native = {number: ctypes.create_string_buffer(_SIGACTION_BYTES) for number in handlers}
+    for number, action in native.items():
+        sigaction(number, None, action)
     try:
         for number in handlers:
             signal.signal(number, lambda number, _frame: received.append(number))
@@ -408,5 +416,6 @@ def _signals_deferred() -> Iterator[None]:
     finally:
         for number, handler in handlers.items():
             signal.signal(number, handler)
+            sigaction(number, native[number], None)
         for pending in received:
             signal.raise_signal(pending)

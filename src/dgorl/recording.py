@@ -1,117 +1,167 @@
-"""Records the measurements that a program gives to a ``Localizer``, and saves them as a log folder."""
+"""Records the measurements that a program gives to a ``Localizer`` as a log folder, while the program runs."""
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections import defaultdict, deque
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
-from threading import Lock
+from threading import Event, Lock, Thread
 from warnings import warn
 
-from dgorl import se2
-from dgorl.configuration import supplied_settings
-from dgorl.errors import LogError, expect
+from dgorl.configuration import Configuration, supplied_settings
+from dgorl.errors import DgorlError, LogError, expect
 from dgorl.kinds import robots_of
 from dgorl.localizer import Localizer
-from dgorl.logs.log import Log, in_order
-from dgorl.logs.team_yaml import SECTIONS
-from dgorl.logs.writer import write_folder
-from dgorl.measurements import WORLD, Displacement, Measurement, Movement, Odometry, RelativePose, Start, valid_name
-from dgorl.output_files import check_new
+from dgorl.logs.appender import FolderAppender
+from dgorl.logs.log import in_order
+from dgorl.logs.odometry_timeline import OdometryTimeline, as_displacement
+from dgorl.logs.team_yaml import SECTIONS, TeamYaml
+from dgorl.measurements import WORLD, Displacement, Measurement, Movement, Range, RelativePose, Rssi, valid_name
+from dgorl.output_files import signals_deferred
+from dgorl.radio import antennas_of
+from dgorl.resources import before_termination
 
+WRITE_PERIOD_S = 1.0
+"""The time between two writes, and so about the most that a power loss or SIGKILL can cost."""
 _NAME_RULE = "a log folder needs names of letters, digits, `_`, `-` and dots"
 
 
 class Recording:
-    """The measurements that a localizer has received since :func:`record` began. They are kept in memory."""
+    """The log folder into which :func:`record` writes the measurements that a localizer receives."""
 
     def __init__(self, localizer: Localizer, path: Path) -> None:
         self.path = path
         """The log folder."""
-        self._localizer = localizer
-        self._measurements: list[Measurement] = []
-        self._saving = Lock()
+        self._configuration = configuration = localizer.team.configuration
+        self._names = {localizer.robot, *localizer.robots, *configuration.antennas, *configuration.odometry}
+        self._added: deque[Measurement] = deque()
+        self._odometry: dict[str, OdometryTimeline] = defaultdict(OdometryTimeline)
+        self._has_displacements = False
+        self._starts: dict[str, RelativePose] = {}
+        self._is_reported: dict[str, bool] = {}
+        """For each reason for leaving measurements out, whether ``save`` has warned of it."""
+        self._is_empty = True
+        self._writing = Lock()
+        self._folder = FolderAppender(path, self._team())
 
     def save(self) -> None:
-        """Write everything that was recorded so far. Raises DgorlError if that fails, and keeps the earlier files."""
-        with self._saving:
-            write_folder(self._log(), self.path)
+        """Write everything that was recorded so far. Raises DgorlError if that fails, and may then be called again."""
+        self._write(settle_overlaps=True)
+        for reason, is_reported in self._is_reported.copy().items():
+            if not is_reported:
+                self._is_reported[reason] = True
+                warn(f"{self.path}: {reason}", stacklevel=2)
 
-    def _log(self) -> Log:
-        configuration = self._localizer.team.configuration
-        unique = set(self._measurements.copy())  # Other threads may be adding to the list.
-        names = {name for measurement in unique for name in robots_of(measurement)} - {WORLD}
-        if invalid := {name for name in names if not valid_name(name)}:
-            warn(f"{self.path}: the measurements of {sorted(invalid)} are left out; {_NAME_RULE}", stacklevel=3)
-        measurements: list[Measurement] = []
-        odometry: dict[str, list[Movement]] = defaultdict(list)
-        starts: dict[str, Start] = {}
-        for m in in_order(m for m in unique if invalid.isdisjoint(robots_of(m))):
-            if isinstance(m, Movement):
-                odometry[m.robot].append(m)
-            elif not isinstance(m, RelativePose):
-                measurements.append(m)
-            elif m.reference != WORLD:
-                measurements.append(replace(m, prior=False))
-            elif m.robot not in starts:
-                starts[m.robot] = Start(float(m.stamp), (float(m.x), float(m.y), float(m.theta)))
-            else:
-                warn(f"{self.path}: a log holds only the first known pose of {m.robot}", stacklevel=3)
-        steps = [step for own in odometry.values() for step in _with_consecutive_epochs(own)]
+    def _write_until(self, stop: Event) -> None:
+        has_failed = False
+        while not stop.wait(WRITE_PERIOD_S):
+            try:
+                self._write()
+            except DgorlError as error:
+                if not has_failed:
+                    warn(f"{error} The measurements stay in memory until they can be written.", stacklevel=1)
+                has_failed = True
+
+    def _write(self, *, settle_overlaps: bool = False) -> None:
+        # Ctrl-C would lose the measurements in hand, and the handler of SIGTERM would wait for this lock forever.
+        with signals_deferred(), self._writing:
+            added = dict.fromkeys(self._added.popleft() for _ in range(len(self._added)))
+            usable = in_order(filter(self._accept, added))
+            self._add_odometry([m for m in usable if isinstance(m, Movement)], settle_overlaps)
+            others = (m for m in usable if not isinstance(m, Movement))
+            self._folder.add([replace(m, prior=False) if isinstance(m, RelativePose) else m for m in others])
+            self._folder.team = self._team()
+            self._is_empty &= not added
+            if not self._is_empty:
+                self._folder.flush()
+
+    def _accept(self, m: Measurement) -> bool:
+        """Note a measurement's robots, and return whether it belongs in a table. Known poses go into team.yaml."""
+        is_start = isinstance(m, RelativePose) and m.reference == WORLD
+        names = robots_of(m)[is_start:]
+        if problem := _find_problem(m, names, self._configuration):
+            self._is_reported.setdefault(problem, False)
+            return False
+        self._names.update(names)
+        if is_start and isinstance(m, RelativePose) and (first := self._starts.setdefault(m.robot, m)) != m:
+            self._starts[m.robot] = m if m.stamp < first.stamp else first
+            self._is_reported.setdefault(f"a log holds only the first known pose of {m.robot}", False)
+        return not is_start
+
+    def _add_odometry(self, steps: Sequence[Movement], settle_overlaps: bool) -> None:
+        by_robot: dict[str, list[Movement]] = defaultdict(list)
+        for step in steps:
+            by_robot[step.robot].append(step)
+        rows = [part for robot, own in by_robot.items() for part in self._odometry[robot].extend(own)]
         # One table holds the odometry of all robots, so it has either twists or displacements.
-        measurements += map(_as_displacement, steps) if Displacement in set(map(type, steps)) else steps
-        names |= {self._localizer.robot, *self._localizer.robots, *configuration.antennas, *configuration.odometry}
-        robots = tuple(sorted(filter(valid_name, names - {"default", *configuration.beacons})))
-        settings = {name: value for name, value in supplied_settings(configuration).items() if name in SECTIONS}
-        return Log(self.path, robots, in_order(measurements), starts=starts, configuration=settings)
+        is_rewritten = not self._has_displacements and any(isinstance(step, Displacement) for step in steps)
+        self._has_displacements |= is_rewritten
+        for timeline in self._odometry.values():
+            if settle_overlaps and timeline.needs_rebuild:
+                timeline.rebuild()
+                is_rewritten = True
+        if is_rewritten:
+            rows = [step for timeline in self._odometry.values() for step in timeline.steps]
+        table = in_order(map(as_displacement, rows) if self._has_displacements else rows)
+        self._folder.add(table, replace=is_rewritten)
+
+    def _team(self) -> TeamYaml:
+        starts = sorted(self._starts.items())
+        return TeamYaml(
+            tuple(sorted(filter(valid_name, self._names - {"default", *self._configuration.beacons}))),
+            {robot: tuple(sorted(own.restarts)) for robot, own in sorted(self._odometry.items()) if own.restarts},
+            {robot: (float(m.x), float(m.y), float(m.theta)) for robot, m in starts},
+            {robot: float(m.stamp) for robot, m in starts},
+            {name: value for name, value in supplied_settings(self._configuration).items() if name in SECTIONS},
+        )
 
 
 @contextmanager
 def record(localizer: Localizer, path: str | Path) -> Iterator[Recording]:
-    """Record every measurement that is added inside a ``with`` block, and save them as the log folder ``path``.
+    """Record every measurement that is added inside a ``with`` block as the log folder ``path``.
 
-    The log is also saved if the block ends with an exception or Ctrl-C. It includes the known initial poses and the
-    settings of the sensors. A block that adds nothing writes no log and gives a warning. Raises DgorlError at the start
-    if ``path`` exists or a log cannot hold a robot's name.
+    A thread writes the log every second. The rest is written when the block ends, also by an exception, Ctrl-C or
+    SIGTERM. The log includes the known initial poses and the settings of the sensors. A block that adds nothing leaves
+    no log and gives a warning. Raises DgorlError at the start if ``path`` exists or a log cannot hold a robot's name.
     """
     expect(localizer, Localizer, "record takes a Localizer, as record(localizer, 'my_log')")
-    recording = Recording(localizer, Path(path).absolute())
-    check_new(recording.path, remedy="choose another path for the log")
+    path = Path(path).absolute()
     for name in (localizer.robot, *localizer.robots):
         if not valid_name(name):
-            raise LogError(recording.path, None, f"{_NAME_RULE}; rename the robot {name!r}")
-    listeners, listener = localizer.team.listeners, recording._measurements.append
-    listeners.append(listener)
-    try:
-        yield recording
-    finally:
-        listeners.remove(listener)
-        if recording._measurements:  # An empty log would only be in the way of the program's next start.
+            raise LogError(path, None, f"{_NAME_RULE}; rename the robot {name!r}")
+    recording, stop = Recording(localizer, path), Event()
+    writer = Thread(target=recording._write_until, args=(stop,), name="dgorl-record", daemon=True)
+    listeners, listener = localizer.team.listeners, recording._added.append
+
+    with before_termination(recording.save):
+        writer.start()
+        listeners.append(listener)
+        try:
+            yield recording
+        finally:
+            listeners.remove(listener)
+            stop.set()
             recording.save()
-    if not recording._measurements:  # After an exception, this warning would distract from the cause.
+            writer.join()
+            if recording._is_empty:  # An empty log would only be in the way of the program's next start.
+                recording._folder.remove_empty_log()
+    if recording._is_empty:  # After an exception, this warning would distract from the cause.
         remedy = "call `add` of the same localizer inside the `with` block"
-        warn(f"{recording.path}: no log was written, because no measurement was added; {remedy}", stacklevel=3)
+        warn(f"{path}: no log was written, because no measurement was added; {remedy}", stacklevel=3)
 
 
-def _with_consecutive_epochs(steps: Iterable[Movement]) -> Iterator[Movement]:
-    """Number the epochs of one robot's sorted odometry from zero, as a log folder does.
-
-    The first steps of an epoch are left out if they overlap the previous epoch.
-    """
-    number, previous = 0, None
-    for step in steps:
-        if previous is not None and step.epoch != previous.epoch:
-            if step.start < previous.end:
-                continue
-            number += 1
-        previous = step
-        yield replace(step, start=float(step.start), epoch=number)  # YAML cannot hold a NumPy number.
-
-
-def _as_displacement(step: Movement) -> Displacement:
-    if not isinstance(step, Odometry):
-        return step
-    motion = se2.arc((step.v, 0.0, step.omega), step.end - step.start)
-    return Displacement(step.robot, step.start, step.end, *motion, None, step.epoch, step.gyro_aided)
+def _find_problem(m: Measurement, names: Sequence[str], configuration: Configuration) -> str | None:
+    """Return why the reader of log folders would refuse a measurement of the robots ``names``, or None."""
+    for name in names:
+        if not valid_name(name):
+            return f"the measurements of {name!r} are left out; {_NAME_RULE}"
+    is_start = isinstance(m, RelativePose) and m.reference == WORLD
+    if names[0] in configuration.beacons and not (is_start or isinstance(m, Range | Rssi)):
+        return f"each {type(m).__name__} of {names[0]} is left out, because it is a beacon; check the setting `beacons`"
+    antennas: Mapping[str, str | None] = {m.robot: m.from_antenna, m.peer: m.to_antenna} if isinstance(m, Range) else {}
+    for name, antenna in antennas.items():
+        if antenna and antenna not in antennas_of(configuration, name):
+            return f"the ranges of the antenna {antenna!r} of {name} are left out; add it to the setting `antennas`"
+    return None

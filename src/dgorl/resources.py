@@ -19,8 +19,8 @@ import struct
 import sys
 import threading
 import time
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from contextvars import ContextVar, Token
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -130,7 +130,10 @@ def limit_heap_growth() -> None:
 
 @contextmanager
 def gc_paused() -> Iterator[None]:
-    """Pause the garbage collector, which otherwise takes 40 % of the time to create millions of long-lived objects."""
+    """Pause the garbage collector, which otherwise takes 40 % of the time to create millions of long-lived objects.
+
+    This and :func:`gc_frozen` affect the whole process, so they are for commands. The library must not call them.
+    """
     before = gc.isenabled()
     gc.disable()
     try:
@@ -267,3 +270,55 @@ class StopSignals:
             signal.signal(number, handler)
         if error is None and signal.SIGINT in self.received:
             raise KeyboardInterrupt
+
+
+class _Termination:
+    """Lets SIGTERM call some functions before it terminates the process, unless the program handles it itself."""
+
+    def __init__(self) -> None:
+        self._callbacks: list[Callable[[], None]] = []
+        self._native_handler: int | None = None
+        if hasattr(os, "register_at_fork"):
+            os.register_at_fork(after_in_child=self._callbacks.clear)
+
+    @contextmanager
+    def __call__(self, callback: Callable[[], None]) -> Iterator[None]:
+        is_main_thread = threading.current_thread() is threading.main_thread()
+        if is_main_thread and _native_sigterm_handler() is None:
+            signal.signal(signal.SIGTERM, self._handle)
+            self._native_handler = _native_sigterm_handler()
+        self._callbacks.append(callback)
+        try:
+            yield
+        finally:
+            if callback in self._callbacks:  # A forked child has none.
+                self._callbacks.remove(callback)
+            if not self._callbacks and is_main_thread and self._is_installed():
+                signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+    def _is_installed(self) -> bool:
+        return signal.getsignal(signal.SIGTERM) == self._handle and _native_sigterm_handler() == self._native_handler
+
+    def _handle(self, number: int, _frame: object) -> None:
+        if not self._is_installed():  # A later handler of the program has passed the signal on, and is in charge.
+            return
+        with ExitStack() as stack:  # It calls every function, even if one of them fails.
+            stack.callback(signal.raise_signal, number)
+            stack.callback(signal.signal, number, signal.SIG_DFL)
+            for callback in self._callbacks:
+                stack.callback(callback)
+
+
+def _native_sigterm_handler() -> int | None:
+    """Return the address of the handler of SIGTERM, or None for the default action.
+
+    Unlike ``signal.getsignal``, this also sees a handler that a C library has installed, as rclpy does.
+    """
+    address: int | None = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.c_int)(("PyOS_getsig", ctypes.pythonapi))(
+        signal.SIGTERM
+    )
+    return address
+
+
+before_termination = _Termination()
+"""A context manager that calls its argument if SIGTERM is about to terminate the process."""

@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
+import errno
+import os
+import signal
+import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 import dgorl
 from dgorl import Configuration, DgorlError, Displacement, Localizer, Odometry, Range, Ranging, RelativePose, Scenario
-from dgorl.measurements import Measurement, start_priors
+from dgorl.measurements import Bearing, Height, Measurement, Rssi, start_priors
 
 DRIVE = [Odometry(robot, k / 2, (k + 1) / 2, 0.5, 0.2) for robot in ("r1", "r2") for k in range(4)]
 COVARIANCE = (0.01, 0.0, 0.0, 0.01, 0.0, 0.01)
@@ -67,7 +74,9 @@ def test_twists_become_displacements_if_the_team_has_both(tmp_path: Path) -> Non
 def test_any_epoch_numbers_are_saved_as_restarts(tmp_path: Path) -> None:
     steps = [replace(step, epoch=epoch) for step, epoch in zip(DRIVE, (7, 7, 2**50, 3), strict=False)]
     overlapping = Odometry("r1", 0.9, 1.1, 0.0, 0.0, epoch=2**50)
-    assert [step.epoch for step in recorded([*steps, overlapping], tmp_path / "log").measurements] == [0, 0, 1, 2]
+    saved = recorded([*steps, overlapping], tmp_path / "log").measurements
+    # As in the estimator, the new epoch begins where the old one ends, with the rest of the overlapping step.
+    assert [(step.start, step.epoch) for step in saved] == [(0.0, 0), (0.5, 0), (1.0, 1), (1.1, 1), (1.5, 2)]
 
 
 def test_numpy_values_are_saved_as_numbers(tmp_path: Path) -> None:
@@ -103,3 +112,132 @@ def test_an_empty_recording_warns_and_leaves_no_folder(tmp_path: Path) -> None:
     with pytest.raises(KeyError), dgorl.record(Localizer("r1"), tmp_path / "b"):
         raise KeyError
     assert not any(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("step", [Odometry("r1", 0, 1, 0.5, 0.2), Displacement("r1", 0, 1, 0.2, 0.0, 0.1, COVARIANCE)])
+def test_overlapping_odometry_is_saved_as_the_estimator_uses_it(tmp_path: Path, step: Odometry | Displacement) -> None:
+    intervals = (0.0, 0.5), (0.497, 1.0), (0.6, 0.9), (0.8, 1.5), (1.5, 2.0)
+    measurements = [RelativePose("world", "r1", 0.0, 0.0, 0.0, 0.0, COVARIANCE, prior=True)]
+    measurements += [replace(step, start=start, end=end) for start, end in intervals]
+    live = Localizer("r1")
+    for measurement in measurements:
+        live.add(measurement)
+    *_, last = dgorl.localize(recorded(measurements, tmp_path / "log"), initial="known")
+    np.testing.assert_allclose(last.estimates["r1"]["world"].pose, live.update(2.0)["world"].pose, atol=1e-9)
+
+
+@settings(max_examples=40, deadline=None, derandomize=True)
+@given(
+    st.lists(
+        st.tuples(st.integers(0, 20), st.integers(1, 6), st.integers(0, 1)),
+        min_size=1,
+        max_size=10,
+        unique_by=lambda row: row[:2],
+    )
+)
+def test_the_log_is_readable_after_every_write_and_in_the_end_independent_of_the_order(
+    tmp_path_factory: pytest.TempPathFactory, rows: list[tuple[int, int, int]]
+) -> None:
+    steps = [Odometry("r1", start / 4, (start + length) / 4, 0.5, start / 20, epoch) for start, length, epoch in rows]
+    folder, localizer = tmp_path_factory.mktemp("order"), Localizer("r1")
+    with dgorl.record(localizer, folder / "singly") as recording:
+        for count, step in enumerate(steps, start=1):
+            localizer.add(step)
+            recording._write()
+            assert len(dgorl.open(recording.path).measurements) <= count
+    assert dgorl.open(folder / "singly").measurements == recorded(steps[::-1], folder / "at_once").measurements
+
+
+def test_robots_sensors_and_columns_may_appear_after_the_first_write(tmp_path: Path) -> None:
+    first = [DRIVE[0], Range("r1", "r2", 0.1, 2.0)]
+    later = [Range("r3", "r1", 0.6, 2.5, 0.1, 7, nlos_probability=0.2), Rssi("r1", "r3", 0.7, -50.0)]
+    later.append(Displacement("r3", 0.0, 1.0, 0.1, 0.2, 0.3, COVARIANCE, gyro_aided=True))
+    localizer = Localizer("r1")
+    with dgorl.record(localizer, tmp_path / "log") as recording:
+        for measurement in (*first, *later):
+            localizer.add(measurement)
+            recording.save()
+    log = dgorl.open(tmp_path / "log")
+    assert (log.measurements[0], *log.measurements[2:]) == (first[1], *later)
+    assert (log.robots, log.measurements[1].dtheta, log.skipped) == (("r1", "r2", "r3"), 0.1, {})
+
+
+@pytest.mark.parametrize(
+    "refused",
+    [
+        Range("r1", "r2", 1.0, 2.0, to_antenna="left"),
+        Range("r1", "world", 1.0, 2.0),
+        Bearing("b1", "r1", 1.0, 0.5),
+        Height("b1", 1.0, 2.0, 0.1),
+        Odometry("b1", 0.0, 1.0, 0.0, 0.0),
+    ],
+)
+def test_a_measurement_that_the_reader_would_refuse_is_left_out(tmp_path: Path, refused: Measurement) -> None:
+    with pytest.warns(UserWarning, match="left out"):
+        log = recorded([*DRIVE, refused], tmp_path / "log", Configuration(beacons={"b1": None}))
+    assert set(log.measurements) == set(DRIVE)
+
+
+def test_a_path_is_taken_as_soon_as_its_recording_begins(tmp_path: Path) -> None:
+    localizer = Localizer("r1")
+    with dgorl.record(localizer, tmp_path / "log"):
+        with pytest.raises(DgorlError, match="already exists"):
+            recorded(DRIVE, tmp_path / "log")
+        localizer.add(DRIVE[0])
+    assert dgorl.open(tmp_path / "log").measurements == (DRIVE[0],)
+
+
+def test_a_failed_write_loses_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(_: int) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    localizer = Localizer("r1")
+    with dgorl.record(localizer, tmp_path / "log") as recording:
+        for step in DRIVE:
+            localizer.add(step)
+            with monkeypatch.context() as full:
+                full.setattr(os, "fsync", fail)
+                with pytest.raises(DgorlError, match="No space left"):
+                    recording.save()
+            if step.end == 1.0:
+                recording.save()
+    log = dgorl.open(tmp_path / "log")
+    assert (set(log.measurements), log.skipped) == (set(DRIVE), {})
+
+
+PROGRAM = """
+import ctypes, os, signal, sys, time, dgorl
+localizer = dgorl.Localizer("r1")
+{before}
+with dgorl.record(localizer, "log") as recording, dgorl.record(localizer, "second"):
+    localizer.add(dgorl.Odometry("r1", 0.0, 0.5, 0.5, 0.2))
+    {inside}
+"""
+TERMINATE = "signal.raise_signal(signal.SIGTERM)"
+NATIVE_HANDLER = "libc = ctypes.CDLL(None); libc.signal(signal.SIGTERM, libc.abs)"
+WAIT_FOR_BOTH = "while not (os.path.exists('log/ranges.csv') and os.path.exists('second/ranges.csv')): time.sleep(0.01)"
+
+
+@pytest.mark.parametrize(
+    ("before", "inside", "exit_code"),
+    [
+        ("", TERMINATE, -signal.SIGTERM),
+        ("", f"{WAIT_FOR_BOTH}\n    signal.raise_signal(signal.SIGKILL)", -signal.SIGKILL),
+        ("signal.signal(signal.SIGTERM, lambda *_: sys.exit(3))", TERMINATE, 3),
+        (NATIVE_HANDLER, f"recording.save(); {TERMINATE}", 0),
+        ("", f"{NATIVE_HANDLER}; recording.save(); {TERMINATE}", 0),
+    ],
+    ids=["terminated", "killed", "own handler", "earlier C handler", "later C handler"],
+)
+def test_a_signal_leaves_the_log_and_has_its_usual_effect(
+    tmp_path: Path, before: str, inside: str, exit_code: int
+) -> None:
+    command = [sys.executable, "-c", PROGRAM.format(before=before, inside=inside)]
+    assert subprocess.run(command, cwd=tmp_path, timeout=120).returncode == exit_code
+    assert dgorl.open(tmp_path / "log").measurements == dgorl.open(tmp_path / "second").measurements == (DRIVE[0],)
+
+
+def test_sigterm_has_its_previous_handler_after_the_block(tmp_path: Path) -> None:
+    before = signal.getsignal(signal.SIGTERM)
+    recorded(DRIVE, tmp_path / "log")
+    assert signal.getsignal(signal.SIGTERM) == before

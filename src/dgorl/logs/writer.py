@@ -12,7 +12,17 @@ from dgorl.kinds import KINDS, Kind, base_class, values_of
 from dgorl.logs.log import Log
 from dgorl.logs.team_yaml import SECTIONS, TeamYaml, team_text
 from dgorl.logs.terrain import terrain_bytes
-from dgorl.measurements import Displacement, Height, Movement, Odometry, RelativePose, Scalar, YawRate, valid_name
+from dgorl.measurements import (
+    Displacement,
+    Height,
+    Measurement,
+    Movement,
+    Odometry,
+    RelativePose,
+    Scalar,
+    YawRate,
+    valid_name,
+)
 from dgorl.output_files import output_folder
 
 FILES = (
@@ -41,7 +51,7 @@ def write_folder(log: Log, path: str | Path, comment: str = "") -> None:
         for name, (header, rows) in tables.items():
             with (staging / name).open("w", encoding="utf-8", newline="\n") as file:
                 file.write(f"{header}\n")
-                file.writelines(",".join(map(_cell, row)) + "\n" for row in rows)
+                file.writelines(map(csv_line, rows))
         if log.terrain is not None:
             (staging / "terrain.npz").write_bytes(terrain_bytes(log.terrain))
 
@@ -87,20 +97,34 @@ def _epochs(log: Log) -> Mapping[str, tuple[float, ...]]:
 
 def _tables(log: Log, path: Path) -> Iterator[tuple[str, _Table]]:
     """Yield the name and the content of every table that the log needs."""
+    if any(isinstance(m, RelativePose) and m.prior for m in log.measurements):
+        raise LogError(path, None, "a log folder holds known initial poses only in team.yaml; remove the priors")
+    if {Odometry, Displacement} <= set(map(base_class, set(map(type, log.measurements)))):
+        raise LogError(path, None, "a log folder holds either twists or displacements as odometry, not both")
+    yield from measurement_tables(log.measurements)
+    if log.altitudes:
+        yield "altitude.csv", ("t,robot,height,sigma", [(m.stamp, m.robot, m.height, m.sigma) for m in log.altitudes])
+    if truth := [(t, robot, *pose) for robot, rows in log.truth.items() for t, *pose in rows.tolist()]:
+        yield "groundtruth.csv", ("t,robot,x,y,theta", truth)
+
+
+def measurement_tables(
+    measurements: Iterable[Measurement], *, all_columns: bool = False
+) -> Iterator[tuple[str, _Table]]:
+    """Yield the name and the content of each table for these measurements, whose odometry must be of one class.
+
+    With ``all_columns``, the optional columns are written even if they are unused, so that later rows fit as well.
+    """
     by_class: dict[type, list[Any]] = defaultdict(list)
-    for m in log.measurements:
+    for m in measurements:
         by_class[base_class(type(m))].append(m)
     poses = by_class[RelativePose]
-    if any(pose.prior for pose in poses):
-        raise LogError(path, None, "a log folder holds known initial poses only in team.yaml; remove the priors")
-    if by_class[Odometry] and by_class[Displacement]:
-        raise LogError(path, None, "a log folder holds either twists or displacements as odometry, not both")
-    yield "odometry.csv", _odometry(by_class[Odometry] or by_class[Displacement])
+    yield "odometry.csv", _odometry(by_class[Odometry] or by_class[Displacement], all_columns)
     # The reader needs one table of measurements between robots, even if it is empty.
     is_empty = not poses and not any(by_class[kind.measurement] for kind in KINDS)
     for kind in KINDS:
         if by_class[kind.measurement] or (is_empty and kind.name == "range"):
-            yield kind.file, _between_robots(kind, by_class[kind.measurement])
+            yield kind.file, _between_robots(kind, by_class[kind.measurement], all_columns)
     optional: dict[str, tuple[str, list[Sequence[object]]]] = {
         "relative_poses.csv": (
             f"t,from,to,x,y,theta,{_COVARIANCE}",
@@ -108,18 +132,18 @@ def _tables(log: Log, path: Path) -> Iterator[tuple[str, _Table]]:
         ),
         "heights.csv": ("t,robot,z,sigma", [(m.stamp, m.robot, m.z, m.sigma) for m in by_class[Height]]),
         "imu.csv": ("t,robot,yaw_rate", [(m.stamp, m.robot, m.yaw_rate) for m in by_class[YawRate]]),
-        "altitude.csv": ("t,robot,height,sigma", [(m.stamp, m.robot, m.height, m.sigma) for m in log.altitudes]),
-        "groundtruth.csv": (
-            "t,robot,x,y,theta",
-            [(t, robot, *pose) for robot, rows in log.truth.items() for t, *pose in rows.tolist()],
-        ),
     }
     yield from ((name, table) for name, table in optional.items() if table[1])
 
 
-def _odometry(steps: Sequence[Movement]) -> _Table:
-    has_covariance = any(isinstance(m, Displacement) and m.covariance is not None for m in steps)
-    has_gyro = any(m.gyro_aided for m in steps)
+def csv_line(row: Sequence[object]) -> str:
+    """Return a row of a table as text, with its line break."""
+    return ",".join(map(_cell, row)) + "\n"
+
+
+def _odometry(steps: Sequence[Movement], all_columns: bool) -> _Table:
+    has_covariance = any(isinstance(m, Displacement) and (all_columns or m.covariance is not None) for m in steps)
+    has_gyro = all_columns or any(m.gyro_aided for m in steps)
     header = "start,end,robot," + ("v,omega" if steps and isinstance(steps[0], Odometry) else "dx,dy,dtheta")
 
     def row(m: Movement) -> list[object]:
@@ -133,10 +157,10 @@ def _odometry(steps: Sequence[Movement]) -> _Table:
     return header + f",{_COVARIANCE}" * has_covariance + ",gyro_aided" * has_gyro, map(row, steps)
 
 
-def _between_robots(kind: Kind, measurements: Sequence[Scalar]) -> _Table:
+def _between_robots(kind: Kind, measurements: Sequence[Scalar], all_columns: bool) -> _Table:
     """Return the CSV table of ranges, RSSI or bearings.
 
-    Columns for exchange numbers, antennas and NLOS probabilities appear only if used.
+    Columns for exchange numbers, antennas and NLOS probabilities appear only if used, or with ``all_columns``.
     """
     rows = list(map(values_of, measurements))
     optional = ["sigma"] if "sigma" in kind.fields else []
@@ -146,6 +170,7 @@ def _between_robots(kind: Kind, measurements: Sequence[Scalar]) -> _Table:
         optional += "from_antenna", "to_antenna"
     if any(row.nlos_probability is not None for row in rows):
         optional.append("nlos_probability")
+    optional = [name for name, *_ in kind.optional] if all_columns else optional
     header = ",".join(["t", "from", "to", kind.name, *optional])
     return header, ((r.stamp, r.first, r.second, r.value, *(getattr(r, name) for name in optional)) for r in rows)
 
