@@ -26,10 +26,10 @@ TRIALS = 3
 _READ = """
 import gc, sys, time
 from pathlib import Path
-from dgorl.logs import formats
+from dgorl.cli.reading import read
 from dgorl.resources import peak_rss_mb
 started = time.process_time()
-measurements = tuple(formats.read(Path(sys.argv[1])).measurements)
+measurements = tuple(read(Path(sys.argv[1])).measurements)
 gc.collect(0)
 print(time.process_time() - started, peak_rss_mb() or "nan")
 """

@@ -14,6 +14,7 @@ from dgorl.cli.terminal import print_line, terminal
 from dgorl.logs import formats
 from dgorl.logs.bags.read import BagOptions
 from dgorl.logs.log import Log
+from dgorl.resources import gc_paused
 
 T = TypeVar("T")
 
@@ -27,7 +28,8 @@ def read(
 ) -> Log:
     """Read a log, or several bags as one log, and print the reader's notes to standard error. Raises DgorlError."""
     first = path if isinstance(path, Path) else path[0]
-    log = formats.read(path, bag=bag_options(first, bag_map, msgs), landmarks=landmarks, config=config)
+    with gc_paused():
+        log = formats.read(path, bag=bag_options(first, bag_map, msgs), landmarks=landmarks, config=config)
     for note in log.notes:
         print_line(terminal(stderr=True), note)
     return log

@@ -18,7 +18,7 @@ from dgorl.logs.folder_files import TableFile, find_files
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.names import Roster, similar_name, with_robot_column
 from dgorl.logs.odometry import odometry_steps, read_odometry_table
-from dgorl.logs.stamps import LogStamps, Span, check_within, odometry_span
+from dgorl.logs.stamps import LogStamps, Span, active_spans, check_within, odometry_span
 from dgorl.logs.table import HeaderError, Table, read_table
 from dgorl.logs.team_yaml import TeamYaml, read_team
 from dgorl.logs.terrain import read_terrain
@@ -27,6 +27,7 @@ from dgorl.logs.time_units import Timebase
 from dgorl.logs.truth import first_odometry, starts_from, truth_of
 from dgorl.measurements import Measurement, Movement, Start
 from dgorl.screening import screen
+from dgorl.size_limits import LOG_DURATION_S
 
 _MOST_NAMES_IN_WIDE_TABLE = 30
 
@@ -93,6 +94,9 @@ class _FolderReader:
             table = read_odometry_table(file.path, self._report, may_be_tum=bool(file.qualifier))
             table = self._timebase.convert_odometry(self._cleaned(table, file, ["robot"]))
             self._stamps.add_table(table, "odometry")
+            if table.layout is layouts.HELD_TWISTS:  # Each row becomes up to ten steps, which could exhaust the memory.
+                active_s = sum(last - first for first, last in active_spans(table.numbers["t"]))
+                LOG_DURATION_S.check(active_s, file.path, "check that the timestamps are in seconds, or split the log")
             for robot, rows in table.groups("robot").items():
                 row_counts[robot] += len(rows)
                 if steps := odometry_steps(robot, rows, self._report):

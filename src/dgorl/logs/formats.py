@@ -20,7 +20,6 @@ from dgorl.logs.log import Log, select
 from dgorl.logs.mrclam import read_mrclam
 from dgorl.logs.pyfg import read_pyfg
 from dgorl.protocol.journal.schema import is_journal
-from dgorl.resources import gc_paused
 from dgorl.size_limits import ROBOTS
 
 
@@ -53,10 +52,9 @@ def read(
     found = detect(first)
     if landmarks and found is not Format.MRCLAM:
         raise LogError(first, None, "this is not an MRCLAM recording, so --landmarks does not apply")
-    with gc_paused():
-        log = _read(first, found, replace(bag, config=config or bag.config), landmarks)
-        if found is Format.FOLDER:  # No other format has raw gyro samples, except bags, whose reader checks them.
-            log, _ = with_checked_sensors(log, log.settings(config))
+    log = _read(first, found, replace(bag, config=config or bag.config), landmarks)
+    if found is Format.FOLDER:  # No other format has raw gyro samples, except bags, whose reader checks them.
+        log, _ = with_checked_sensors(log, log.settings(config))
     if found is not Format.JOURNAL and (problem := ROBOTS.problem(len(log.robots))):  # Live teams may be larger.
         raise LogError(first, None, f"{problem}; split the recording")
     return log if kinds is None else select(log, kinds)
