@@ -36,6 +36,12 @@ class _Plain(yaml.SafeLoader):
             raise yaml.MarkedYAMLError(problem=problem, problem_mark=event.start_mark)
         node = super().compose_node(parent, index)
         self._depth -= 1
+        if isinstance(node, yaml.ScalarNode) and not node.value.isascii():
+            try:  # JSON escapes a character above U+FFFF as a surrogate pair, which PyYAML does not join.
+                node.value = node.value.encode("utf-16", "surrogatepass").decode("utf-16")
+            except UnicodeDecodeError:
+                what = "an escape from \\ud800 to \\udfff is only half of a character; write the character itself"
+                raise yaml.MarkedYAMLError(problem=what, problem_mark=event.start_mark) from None
         return node
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:

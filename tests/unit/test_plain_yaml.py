@@ -59,3 +59,10 @@ def test_any_text_is_read_as_pyyaml_does_or_refused(text: str) -> None:
     else:
         assert value == yaml.safe_load(text)
     assert 1 <= line <= text.count("\n") + text.count("\x85") + 1
+
+
+def test_a_surrogate_pair_is_one_character_and_half_of_it_is_refused() -> None:
+    assert plain_yaml('"\\ud842\\udfb7": 田')[0] == {"\U00020bb7": "田"}
+    with pytest.raises(PlainYamlError, match="half of a character") as refusal:
+        plain_yaml('a: 1\nb: "\\ud842"')
+    assert refusal.value.line == 2

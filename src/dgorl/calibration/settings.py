@@ -65,9 +65,9 @@ def yaml_lines(fits: Sequence[Fit], source: str) -> Iterator[str]:
         yield f"{section}:"
         for name, entry in entries.items():
             if section == "odometry":
-                yield f"  {json.dumps(name)}: {entry}"
+                yield f"  {json.dumps(name, ensure_ascii=False)}: {entry}"
             else:
-                yield f"  {json.dumps(name)}:"
+                yield f"  {json.dumps(name, ensure_ascii=False)}:"
                 yield from _lines(entry, devices[name].values, "    ")
 
 
