@@ -90,10 +90,17 @@ def _describe_smoothing(smoothed: Mapping[str, Any], robots: Sequence[str]) -> I
         yield f"Without smoothing, {100 * live['tracked_fraction']:.1f} % were located{error}."
     if smoothed["trajectory_rmse_m"] is not None:
         yield f"After one rigid alignment, the trajectories have an RMSE of {smoothed['trajectory_rmse_m']:.2f} m."
+    parts = smoothed["other_parts"]
+    written = {*smoothed["robots"], *(robot for part in parts.values() for robot in part["robots"])}
     if smoothed["frame"] is None:
         yield "No robot was ever located, so nothing was smoothed and the results are those of the replay."
-    elif missing := [robot for robot in robots if robot not in smoothed["robots"]]:
+    elif missing := [robot for robot in robots if robot not in written]:
         yield f"There is no trajectory of {', '.join(missing)}, which could not be located in the common frame."
+    for name, part in parts.items():
+        yield (
+            f"Nothing ties {', '.join(part['robots'])} from t = {part['start']:.1f} to {part['end']:.1f} s to the "
+            f"common frame, so trajectories/{name} holds that part in a frame of its own."
+        )
 
 
 def _describe_distribution(statistics: Mapping[str, Any]) -> str:

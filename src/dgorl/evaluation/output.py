@@ -29,6 +29,7 @@ from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.evaluation.sensors import as_rows
 from dgorl.evaluation.suspicions import find_suspicions
+from dgorl.logs.convert.tum import tum_stem
 from dgorl.resources import peak_rss_mb
 from dgorl.se2 import Array
 from dgorl.text import as_dict
@@ -66,10 +67,10 @@ def write(
         folder = make_folder(directory / "relative" / file_name(ego))
         name = file_name(peer)
         write_lines(folder / f"{name}.csv", csv_lines(record, heights))
-        write_lines(folder / f"{name}.tum", tum_lines(record.t[record.located], record.pose[record.located]))
+        write_lines(folder / f"{tum_stem(name)}.tum", tum_lines(record.t[record.located], record.pose[record.located]))
         known = np.isfinite(record.truth).all(axis=1)
         if known.any():
-            write_lines(folder / f"{name}.truth.tum", tum_lines(record.t[known], record.truth[known]))
+            write_lines(folder / f"{tum_stem(name)}.truth.tum", tum_lines(record.t[known], record.truth[known]))
         if record.hypotheses:
             folder = make_folder(directory / "hypotheses" / file_name(ego))
             write_lines(folder / f"{name}.csv", hypotheses_lines(record))

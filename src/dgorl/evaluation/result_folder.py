@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from dgorl.evaluation import output
+from dgorl.logs.convert.tum import tum_stem
 from dgorl.measurements import WORLD
 
 RESULTS = "results"
@@ -36,14 +37,18 @@ def planned_files(egos: Iterable[str], members: Iterable[str], *, with_report: b
         files += [f"figures/error_{ego}.png"] if with_report else []
         for peer in peers:
             if peer != ego:
-                files += [f"relative/{ego}/{peer}.{suffix}" for suffix in ("csv", "tum", "truth.tum")]
+                files += [f"relative/{ego}/{name}" for name in (f"{peer}.csv", *_tum_files(peer))]
                 files.append(f"hypotheses/{ego}/{peer}.csv")
     return files
 
 
 def smoothed_files(robots: Iterable[str]) -> list[str]:
     """Return the relative paths that ``--smooth`` may write in addition to :func:`planned_files`."""
-    return ["beacons.csv", *(f"trajectories/{robot}.{suffix}" for robot in robots for suffix in ("tum", "truth.tum"))]
+    return ["beacons.csv", *(f"trajectories/{name}" for robot in robots for name in _tum_files(robot))]
+
+
+def _tum_files(robot: str) -> tuple[str, str]:
+    return f"{tum_stem(robot)}.tum", f"{tum_stem(robot)}.truth.tum"
 
 
 def fleet_files(robots: Iterable[str]) -> list[str]:

@@ -12,6 +12,7 @@ from dgorl import se2
 from dgorl.evaluation import output
 from dgorl.evaluation.metrics import figures
 from dgorl.evaluation.records import Records, truth_at
+from dgorl.logs.convert.tum import tum_stem
 from dgorl.se2 import Array
 from dgorl.smoothing.graph import align
 from dgorl.smoothing.smoother import Smoothed
@@ -20,13 +21,17 @@ BEACONS_HEADER = "beacon,x,y"
 
 
 def write_trajectories(smoothed: Smoothed, truth: Mapping[str, Array], directory: Path) -> None:
-    """Write each robot's trajectory as a TUM file, with its ground truth at the same times, and ``beacons.csv``."""
-    for robot, rows in smoothed.trajectories.items():
-        folder, name = output.make_folder(directory / "trajectories"), output.file_name(robot)
-        output.write_lines(folder / f"{name}.tum", output.tum_lines(rows[:, 0], rows[:, 1:]))
-        true = truth_at(truth, robot, rows[:, 0])
-        if (known := np.isfinite(true).all(axis=1)).any():
-            output.write_lines(folder / f"{name}.truth.tum", output.tum_lines(rows[known, 0], true[known]))
+    """Write each robot's trajectory as a TUM file, with its ground truth at the same times, and ``beacons.csv``.
+
+    Each part of the log that has a frame of its own gets a subfolder.
+    """
+    for subfolder, trajectories in {"": smoothed.trajectories, **_other_parts(smoothed)}.items():
+        for robot, rows in trajectories.items():
+            folder, name = output.make_folder(directory / "trajectories" / subfolder), tum_stem(output.file_name(robot))
+            output.write_lines(folder / f"{name}.tum", output.tum_lines(rows[:, 0], rows[:, 1:]))
+            true = truth_at(truth, robot, rows[:, 0])
+            if (known := np.isfinite(true).all(axis=1)).any():
+                output.write_lines(folder / f"{name}.truth.tum", output.tum_lines(rows[known, 0], true[known]))
     if smoothed.beacons:
         lines = (f"{output.quote(name)},{float(x)!r},{float(y)!r}" for name, (x, y) in smoothed.beacons.items())
         output.write_lines(directory / "beacons.csv", [BEACONS_HEADER, *lines])
@@ -42,6 +47,10 @@ def summarize_smoothing(smoothed: Smoothed, live: Records) -> dict[str, Any]:
         "robots": list(smoothed.trajectories),
         "trajectory_rmse_m": float(np.sqrt(squares.mean())) if len(squares) else None,
         "live": figures(live.between_robots()),
+        "other_parts": {
+            name: {"robots": list(part), "start": _span(part)[0], "end": _span(part)[1]}
+            for name, part in _other_parts(smoothed).items()
+        },
     }
 
 
@@ -66,6 +75,21 @@ def compare_trajectories(smoothed: Smoothed, live: Records) -> dict[str, Mapping
             for robot, positions in _truth_in_frame(smoothed, live.truth).items()
         },
     }
+
+
+def _other_parts(smoothed: Smoothed) -> dict[str, Mapping[str, Array]]:
+    """Return the trajectories that nothing ties to the common frame, by the name of their subfolder.
+
+    Such parts arise if the odometry of all robots has a gap at the same time, or if two groups never meet.
+    """
+    parts = sorted(filter(None, (group.trajectories() for group in smoothed._groups[1:])), key=_span)
+    return {f"part-{number}": part for number, part in enumerate(parts, start=2)}
+
+
+def _span(trajectories: Mapping[str, Array]) -> tuple[float, float]:
+    """Return the first and the last time of some trajectories, in seconds."""
+    stamps = np.concatenate([rows[[0, -1], 0] for rows in trajectories.values()])
+    return float(stamps.min()), float(stamps.max())
 
 
 def _at(rows: Array, stamps: Array) -> Array:

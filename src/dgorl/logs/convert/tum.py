@@ -20,9 +20,14 @@ from dgorl.measurements import LONGEST, Displacement, Measurement, valid_name
 from dgorl.se2 import Array
 
 COLUMNS: Columns = ("t", "x", "y", "z", "qx", "qy", "qz", "qw")
-TRUTH = ".truth"
+TRUTH, _ESCAPED_TRUTH = ".truth", "%2Etruth"
 GYRO_AIDED = "# gyro_aided\n"
 """The comment that begins a TUM file if the trajectory's turns mostly come from a gyro."""
+
+
+def tum_stem(robot: str) -> str:
+    """Return a robot's name for its TUM files. A final ``.truth`` is escaped, so that it cannot mean ground truth."""
+    return robot.removesuffix(TRUTH) + _ESCAPED_TRUTH if robot.endswith(TRUTH) else robot
 
 
 def gaps(log: Log) -> dict[str, str]:
@@ -62,8 +67,10 @@ def _trajectories(log: Log) -> dict[str, str]:
     for robot, chain in chains(log).items():
         start = log.starts.get(robot)
         header = GYRO_AIDED if 2 * sum(chain.gyro_aided) > len(chain.joined) else ""
-        found[robot] = header + _lines(chain.stamps, chain.dead_reckon(start.pose if start else (0.0, 0.0, 0.0)))
-    true = {f"{robot}{TRUTH}": _lines(rows[:, 0], rows[:, 1:]) for robot, rows in log.truth.items() if len(rows)}
+        found[tum_stem(robot)] = header + _lines(
+            chain.stamps, chain.dead_reckon(start.pose if start else (0.0, 0.0, 0.0))
+        )
+    true = {tum_stem(name) + TRUTH: _lines(rows[:, 0], rows[:, 1:]) for name, rows in log.truth.items() if len(rows)}
     if not found and not true:
         raise LogError(log.path, None, "there is no trajectory to write: the log has no odometry or ground truth")
     return found | true
@@ -83,14 +90,14 @@ def read_tum(path: Path) -> Log:
     robots = []
     for file in files:
         name = file.name.removesuffix(".tum")
-        robot = name.removesuffix(TRUTH)
+        robot = name.removesuffix(TRUTH).replace(_ESCAPED_TRUTH, TRUTH)
         if not valid_name(robot):
             raise LogError(
                 file, None, "the file name is not a valid robot name; use letters, digits, `_`, `-` and dots"
             )
         rows = _read(file)
         robots.append(robot)
-        if name == robot:
+        if not name.endswith(TRUTH):
             measurements += _odometry(robot, rows, gyro_aided=text_of(file).startswith(GYRO_AIDED.strip()))
         else:
             truth[robot] = rows
