@@ -35,6 +35,8 @@ def test_written_settings_are_accepted_by_run(dgorl: Dgorl, lab: Path, tmp_path:
     assert done.returncode == 0, done.stderr
     assert done.stderr == ""
     assert "ranging, from 1200 measurements" in done.stdout
+    assert "In a replay from unknown initial poses" in done.stdout
+    assert "# In a replay from" in out.read_text(encoding="utf-8")
     assert f"Settings: {out}" in done.stdout
     assert shows_color(out.with_suffix(".png"), ROBOTS[0], opacity=0.5), "the measurements are drawn"
     fitted = yaml.safe_load(out.read_text(encoding="utf-8"))
@@ -65,6 +67,7 @@ def test_json_has_every_interval(dgorl: Dgorl, lab: Path) -> None:
     done = dgorl("calibrate", lab, "--json")
     fitted = json.loads(done.stdout)
     assert [fit["section"] for fit in fitted["fits"]] == ["motion", "radio", "ranging", "bearings"]
+    assert fitted["replay"]["verdict"] in ("better", "same")
     for fit in fitted["fits"]:
         assert fit["rows"] > 0
         for name, value in fit["values"].items():

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import se2
-from dgorl.calibration.statistics import robust
+from dgorl.calibration.statistics import Mask, robust
 from dgorl.configuration import Configuration, merge
 from dgorl.estimator.optimization.residuals import measures_distance
 from dgorl.estimator.sensors.height import heights_of
@@ -36,7 +37,7 @@ class Comparison:
     same, but separates directions and antennas for sensors that measure each direction separately. ``source`` groups
     the measurements that share a constant bias: those of one pair or, for bearings, of one observer. ``measured`` is in
     meters, radians or dBm. ``distance`` is the true distance between the antennas, and ``bearing`` is the true
-    direction of the second robot in the body frame of the first.
+    direction of the second robot in the body frame of the first. ``names`` holds the two robots of each ``pair``.
     """
 
     stamp: Array
@@ -46,6 +47,11 @@ class Comparison:
     measured: Array
     distance: Array
     bearing: Array
+    names: Sequence[tuple[str, ...]] = ()
+
+    def select(self, keep: Mask) -> Comparison:
+        """Return the measurements that a mask (N,) marks."""
+        return replace(self, **{name: rows[keep] for name, rows in vars(self).items() if name != "names"})
 
 
 def compare(log: Log, kind: Kind) -> Comparison:
@@ -77,7 +83,7 @@ def compare(log: Log, kind: Kind) -> Comparison:
     table = np.concatenate(blocks)
     table = table[np.isfinite(table).all(axis=1)]
     columns = table[np.lexsort(table.T[::-1])].T
-    return Comparison(columns[0], *columns[1:4].astype(np.int64), *columns[4:])
+    return replace(Comparison(columns[0], *columns[1:4].astype(np.int64), *columns[4:]), names=pairs)
 
 
 def remove_source_offsets(c: Comparison, design: Array) -> tuple[Comparison, Array]:

@@ -10,7 +10,7 @@ from typing import Any
 
 from dgorl.calibration.devices import fit_devices, shifted, weighted_mean
 from dgorl.calibration.fit import Fit
-from dgorl.calibration.recording import SENSOR_FITS
+from dgorl.calibration.recording import FITTED_KINDS
 from dgorl.calibration.statistics import FEWEST, Z_95, Value, interval
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import LogError
@@ -84,7 +84,7 @@ def _team_fits(
     configuration = merge(Configuration(), log.configuration, str(log.path))
     values = {"motion": _odometry_settings(calibration, configuration, log.robots)}
     values |= {
-        BY_NAME[kind].section: _sensor_settings(calibration, scatter, kind, log, configuration) for kind in SENSOR_FITS
+        BY_NAME[kind].section: _sensor_settings(calibration, scatter, kind, log, configuration) for kind in FITTED_KINDS
     }
     fits = []
     for section, found in values.items():

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import Any
 
 import numpy as np
 
 from dgorl.calibration.fit import Fit, Panel
-from dgorl.calibration.odometry_noise import fit_noise
+from dgorl.calibration.odometry_noise import RATES, fit_noise
 from dgorl.calibration.spans import Rows, Spans, odometry_of, spans
 from dgorl.calibration.statistics import (
     FEWEST,
     Value,
+    do_differ,
     fit_free_coefficients,
     interval,
     jackknife,
@@ -41,25 +43,52 @@ MIN_SENSITIVITY = 0.1
 """A time interval is used only if its pose error depends on some odometry parameter by more than this derivative."""
 
 
-def fit_motion(log: Log) -> Fit:
-    """Fit one odometry model for the whole team. A short log gives only the scales and lag, or only a note.
+def fit_motion(log: Log) -> tuple[Fit, ...]:
+    """Fit the team's odometry model, and then the scales of each robot if the robots differ.
 
-    The turn settings describe the wheels, which take over when a gyro drops out, so they are fitted without the gyro.
-    The other settings are fitted with the gyro fused in, because heading errors would otherwise distort them.
+    A short log gives only the scales and lag, or only a note. The turn settings describe the wheels, which take over
+    when a gyro drops out, so they are fitted without the gyro. The other settings are fitted with the gyro fused in,
+    because heading errors would otherwise distort them.
     """
-    wheels = _fit_odometry(log)
-    if not any(isinstance(m, YawRate) for m in log.measurements):
-        return wheels
-    fused = _fit_odometry(replace(log, measurements=tuple(TeamGyroFusion().fuse(log.measurements))))
-    translation = {name: value for name, value in fused.values.items() if not name.startswith(TURN_SETTINGS)}
-    note = "The turn scale and heading noise describe the wheels. The other settings were fitted with the gyro."
-    return replace(wheels, values={**wheels.values, **translation}, notes=(*wheels.notes, note))
-
-
-def _fit_odometry(log: Log) -> Fit:
     rows = odometry_of(log)
-    values, motion = _fit_scales_and_lag(rows, log.truth)
-    long = spans(rows, log.truth, motion, LONG_INTERVAL_S)
+    team, own = _fit_odometry(rows, log.truth)
+    if any(isinstance(m, YawRate) for m in log.measurements):
+        fused_log = replace(log, measurements=tuple(TeamGyroFusion().fuse(log.measurements)))
+        fused, fused_own = _fit_odometry(odometry_of(fused_log), log.truth)
+        note = "The turn scale and heading noise describe the wheels. The other settings were fitted with the gyro."
+        team = replace(team, values={**team.values, **_translation(fused.values)}, notes=(*team.notes, note))
+        own = {robot: {**values, **_translation(fused_own.get(robot, {}))} for robot, values in own.items()}
+    if RATES[0] in team.values and any(isinstance(m, Displacement) and m.covariance for m in log.measurements):
+        note = "The fitted noise replaces the covariance that the odometry reports."
+        team = replace(team, others={"stated_covariance": False}, notes=(*team.notes, note))
+    return (team, *(Fit("devices", len(rows[robot]), values, of=robot) for robot, values in own.items() if values))
+
+
+def _translation(values: Mapping[str, Value]) -> dict[str, Value]:
+    return {name: value for name, value in values.items() if not name.startswith(TURN_SETTINGS)}
+
+
+def _fit_odometry(rows: Rows, truth: Mapping[str, Array]) -> tuple[Fit, dict[str, dict[str, Value]]]:
+    """Return the team's fit, and the scales in which each robot differs from the team.
+
+    The noise is what remains with these scales. Otherwise the differences between the robots would count as noise.
+    """
+    values, motion = _fit_scales_and_lag(rows, truth)
+    own = _fit_own_scales(rows, truth)
+    scales: dict[str, dict[str, Any]] = {robot: {k: v.value for k, v in own[robot].items()} for robot in rows}
+    long = spans(rows, truth, {robot: replace(motion, **scales[robot]) for robot in rows}, LONG_INTERVAL_S)
+    return _with_noise(values, long), own
+
+
+def _fit_own_scales(rows: Rows, truth: Mapping[str, Array]) -> dict[str, dict[str, Value]]:
+    """Return each robot's own speed and turn scale, but only those in which the robots differ significantly."""
+    fitted = {robot: _fit_scales_and_lag({robot: rows[robot]}, truth)[0] for robot in rows if len(rows) > 1}
+    differing = [name for name in PARAMETERS[:2] if do_differ([each[name] for each in fitted.values() if name in each])]
+    return {robot: {k: v for k, v in fitted.get(robot, {}).items() if k in differing} for robot in rows}
+
+
+def _with_noise(values: Mapping[str, Value], long: Spans) -> Fit:
+    """Return the team's fit with the noise of the intervals ``long``, or with a note if they are too few."""
     known = np.isfinite(long.error).all(axis=1)
     error = long.error[known]
     if len(error) < FEWEST:
@@ -69,12 +98,7 @@ def _fit_odometry(log: Log) -> Fit:
         ]
         return Fit("motion", len(error), values, notes=(*notes, *_undetermined_notes(values)))
     noise, sigma = fit_noise(error, long.steps[known], long.stamp[known])
-    notes = _undetermined_notes(values)
-    others = {}
-    if any(isinstance(m, Displacement) and m.covariance for m in log.measurements):
-        others["stated_covariance"] = False
-        notes.append("The fitted noise replaces the covariance that the odometry reports.")
-    return Fit("motion", len(error), {**values, **noise}, others, tuple(notes), _panels(error, sigma))
+    return Fit("motion", len(error), {**values, **noise}, {}, tuple(_undetermined_notes(values)), _panels(error, sigma))
 
 
 def _undetermined_notes(values: Mapping[str, Value]) -> list[str]:
@@ -92,7 +116,7 @@ def _fit_scales_and_lag(rows: Rows, truth: Mapping[str, Array]) -> tuple[dict[st
     """
 
     def evaluate(parameters: Array) -> Spans:
-        return spans(rows, truth, _motion_settings(parameters), SHORT_INTERVAL_S)
+        return spans(rows, truth, dict.fromkeys(rows, _motion_settings(parameters)), SHORT_INTERVAL_S)
 
     parameters, free = np.array([1.0, 1.0, 0.1]), np.ones(3, dtype=bool)
     for step in range(12):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from dgorl.calibration.comparison import compare
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.motion import fit_motion
@@ -11,20 +13,24 @@ from dgorl.errors import LogError
 from dgorl.kinds import BY_NAME
 from dgorl.logs.log import Log
 
-SENSOR_FITS = {"rssi": fit_rssi, "range": fit_ranges, "bearing": fit_bearings}
+FITTED_KINDS = ("rssi", "range", "bearing")
 
 
 def fit_recording(log: Log) -> tuple[Fit, ...]:
-    """Fit the odometry and each kind of measurement that has enough data.
+    """Fit the odometry and each kind of measurement that has enough data, followed by the devices that differ.
 
     Raises LogError if nothing can be fitted.
     """
-    fits = [fit_motion(log)]
-    for name, fit in SENSOR_FITS.items():
-        compared = compare(log, BY_NAME[name])
-        if len(compared.stamp) >= FEWEST:
-            fits.append(fit(compared))
+    fits = [*fit_motion(log)]
+    rssi, ranges, bearings = (compare(log, BY_NAME[name]) for name in FITTED_KINDS)
+    fits += [fit_rssi(rssi)] if len(rssi.stamp) >= FEWEST else []
+    fits += fit_ranges(ranges) if len(ranges.stamp) >= FEWEST else []
+    fits += [fit_bearings(bearings)] if len(bearings.stamp) >= FEWEST else []
     if not any(fit.values for fit in fits):
         what = f"too little data to fit; record at least {FEWEST} measurements with ground truth, or minutes of driving"
         raise LogError(log.path, None, what)
-    return tuple(fits)
+    devices: dict[str, Fit] = {}
+    for fit in (fit for fit in fits if fit.of):
+        other = devices.get(fit.of, replace(fit, rows=0))
+        devices[fit.of] = replace(fit, rows=other.rows + fit.rows, values={**other.values, **fit.values})
+    return (*(fit for fit in fits if not fit.of), *(devices[name] for name in sorted(devices)))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from math import inf
 from typing import Any
@@ -10,7 +10,8 @@ from typing import Any
 import numpy as np
 
 from dgorl import se2
-from dgorl.calibration.comparison import Comparison, remove_source_offsets
+from dgorl.calibration.blocked_links import find_blocked
+from dgorl.calibration.comparison import MIN_SOURCE_MEASUREMENTS, Comparison, remove_source_offsets
 from dgorl.calibration.correlation import (
     THINNING_S,
     are_errors_correlated,
@@ -20,7 +21,9 @@ from dgorl.calibration.correlation import (
 )
 from dgorl.calibration.fit import Fit, Panel
 from dgorl.calibration.statistics import (
+    FEWEST,
     Mask,
+    Value,
     fit_free_coefficients,
     interval,
     jackknife,
@@ -52,8 +55,50 @@ LABELS = {"ranging": ("ranges", "m", "m"), "radio": ("RSSI", "dBm", "dB"), "bear
 Calibration = Callable[[Mask], Calibrated]
 
 
-def fit_ranges(c: Comparison) -> Fit:
-    """Fit ``true range = scale * reported + offset`` and the noise.
+def fit_ranges(c: Comparison) -> tuple[Fit, ...]:
+    """Fit ``true range = scale * reported + offset`` and the noise, and then each radio's offset if the radios differ.
+
+    Only ranges with line of sight are fitted, because the estimator leaves out the others too.
+    """
+    is_blocked = find_blocked(c)
+    if len(c.stamp) - is_blocked.sum() < FEWEST:
+        is_blocked[:] = False
+    clear = c.select(~is_blocked)
+    team, do_pairs_differ = _fit_clear_ranges(clear)
+    if is_blocked.any():
+        note = f"{100 * is_blocked.mean():.0f} % of the ranges are too long, as behind obstacles, and are not fitted."
+        team = replace(team, others={**team.others, "kernel": "cauchy"}, notes=(note, *team.notes))
+    return (team, *(_fit_radio_offsets(clear, team.values) if do_pairs_differ else ()))
+
+
+def _fit_radio_offsets(c: Comparison, team: Mapping[str, Value]) -> Iterator[Fit]:
+    """Split what the team's scale and offset leave of each pair's bias among the radios. That takes three radios."""
+    pairs: list[int] = np.flatnonzero(np.bincount(c.pair) >= MIN_SOURCE_MEASUREMENTS).tolist()
+    radios = sorted({name for pair in pairs for name in c.names[pair]})
+    if len(radios) < 3:
+        return
+    scale, offset = (
+        team[name].value if name in team else default for name, default in (("scale", 1.0), ("offset", 0.0))
+    )
+    missing = c.distance - scale * c.measured - offset
+    belongs = np.array([[radio in c.names[pair] for radio in radios] for pair in pairs], dtype=float)
+    # A mean keeps the jackknife valid, which a median would not. Clipping protects it from outliers.
+    for rows in (c.pair == pair for pair in pairs):
+        middle = np.median(missing[rows])
+        limit = 3.0 * 1.4826 * np.median(np.abs(missing[rows] - middle))
+        missing[rows] = np.clip(missing[rows], middle - limit, middle + limit)
+
+    def estimate(keep: Mask) -> Array:
+        counts, sums = (np.bincount(c.pair[keep], each, len(c.names))[pairs] for each in (None, missing[keep]))
+        return np.asarray(np.linalg.pinv(belongs[counts > 0]) @ (sums[counts > 0] / counts[counts > 0]))
+
+    counts = np.bincount(c.pair)[pairs] @ belongs
+    for radio, count, value, half in zip(radios, counts, *jackknife(estimate, c.stamp), strict=True):
+        yield Fit("devices", int(count), {"range_offset": interval(value, half)}, of=radio)
+
+
+def _fit_clear_ranges(c: Comparison) -> tuple[Fit, bool]:
+    """Return the team's range settings, and whether the pairs differ significantly in their biases.
 
     The reported range is regressed on the true range, because only the reported range is noisy.
     """
@@ -67,7 +112,8 @@ def fit_ranges(c: Comparison) -> Fit:
         return Calibrated(np.array([1.0 / slope, -bias / slope]), expected, (c.measured - expected) / slope)
 
     notes = () if free[1] else ("The distances vary too little to separate scale from offset, so the scale stays 1.",)
-    return _fit(c, calibration, "ranging", ("scale", "offset"), ("sigma", "sigma_per_metre"), notes, offsets)
+    fit = _fit(c, calibration, "ranging", ("scale", "offset"), ("sigma", "sigma_per_metre"), notes, offsets)
+    return fit, len(offsets) > 1
 
 
 def fit_rssi(c: Comparison) -> Fit:

@@ -50,9 +50,13 @@ def interval_text(value: Value) -> str:
     return f"{value.low:.{decimals}f} to {value.high:.{decimals}f}"
 
 
-def yaml_lines(fits: Sequence[Fit], source: str) -> Iterator[str]:
-    """Yield the lines of a settings file, with intervals and notes as comments. ``source`` names the input."""
+def yaml_lines(fits: Sequence[Fit], source: str, remarks: Sequence[str] = ()) -> Iterator[str]:
+    """Yield the lines of a settings file, with intervals and notes as comments. ``source`` names the input.
+
+    ``remarks`` are sentences on the result as a whole.
+    """
     yield printable(f"# Written by `dgorl calibrate` from {source}. The comments give 95 % confidence intervals.")
+    yield from (printable(f"# {remark}") for remark in remarks)
     for fit in fits:
         if fit.of:
             continue

@@ -15,6 +15,7 @@ from dgorl.errors import LogError
 from dgorl.logs import formats
 from dgorl.logs.account import ReadReport
 from dgorl.logs.bags.read import GUESSED, BagOptions
+from dgorl.logs.log import Log
 from dgorl.logs.stamps import odometry_span
 from dgorl.logs.truth import read_truth
 
@@ -25,16 +26,21 @@ def calibrate(path: Path, truth: Path | None = None, bag: BagOptions = GUESSED) 
     ``truth`` is a ground truth file that replaces the log's own. ``bag`` says how to read a ROS bag. Raises LogError if
     the input cannot be read or has too little data.
     """
+    return fit_input(path, truth, bag)[0]
+
+
+def fit_input(path: Path, truth: Path | None, bag: BagOptions) -> tuple[tuple[Fit, ...], Log | None]:
+    """Return the fits of :func:`calibrate`, and the log that they were made from, or None for a survey table."""
     report = ReadReport()
     if path.suffix.lower() in (".csv", ".tsv") and path.is_file():
         if truth is not None:
             raise LogError(path, None, "a survey table already contains the true distances; leave out --truth")
-        return _with_input_notes(fit_table(read_table(path, report)), report.notes, report.skipped)
+        return _with_input_notes(fit_table(read_table(path, report)), report.notes, report.skipped), None
     log = formats.read(path, bag=bag)
     if truth is not None:
         log = dataclasses.replace(log, truth=read_truth(truth, log.members, odometry_span(log.measurements), report))
     fits = fit_recording(log) if log.truth else fit_estimated(log)
-    return _with_input_notes(fits, (*log.notes, *report.notes), {**log.skipped, **report.skipped})
+    return _with_input_notes(fits, (*log.notes, *report.notes), {**log.skipped, **report.skipped}), log
 
 
 def _with_input_notes(fits: tuple[Fit, ...], notes: Iterable[str], skipped: Mapping[str, int]) -> tuple[Fit, ...]:

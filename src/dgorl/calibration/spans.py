@@ -45,11 +45,11 @@ def odometry_of(log: Log) -> Rows:
     return {robot: np.array(sorted(known)) for robot, known in rows.items() if known}
 
 
-def spans(rows: Rows, truth: Mapping[str, Array], motion: Motion, seconds: float) -> Spans:
+def spans(rows: Rows, truth: Mapping[str, Array], motions: Mapping[str, Motion], seconds: float) -> Spans:
     """Return the odometry errors against the ground truth over consecutive intervals of ``seconds``.
 
-    ``motion`` holds the scale factors and time lag that correct the odometry. The intervals begin at multiples of
-    ``seconds`` regardless of that lag.
+    ``motions`` holds the scale factors and time lag that correct each robot's odometry. The intervals begin at
+    multiples of ``seconds`` regardless of that lag.
     """
     length = int(seconds * KEYFRAMES_PER_SECOND)
     stamps, errors, steps = [np.empty(0)], [np.empty((0, 3))], [np.empty((0, length, 3))]
@@ -58,10 +58,10 @@ def spans(rows: Rows, truth: Mapping[str, Array], motion: Motion, seconds: float
         ends = seconds * np.arange(first, last + 2, dtype=float)
         poses = truth_at(truth, robot, ends)
         reported = np.full((last + 1 - first, length, 3), np.nan)
-        for number, motions in _motions(odometry, motion, length):
-            row = number + np.arange(len(motions)) - first
+        for number, stretch in _motions(odometry, motions[robot], length):
+            row = number + np.arange(len(stretch)) - first
             inside = (row >= 0) & (row < len(reported))
-            reported[row[inside]] = motions[inside]
+            reported[row[inside]] = stretch[inside]
         integrated = np.zeros((len(reported), 3))
         for k in range(length):
             integrated = se2.compose(integrated, reported[:, k])

@@ -7,7 +7,7 @@ out. This is much cheaper than a block bootstrap, and it is deterministic.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import product
 from math import inf
@@ -40,6 +40,14 @@ class Value:
 def interval(value: float, half: float, least: float = -inf) -> Value:
     """Return a value with the interval ``value ± half``, whose lower end is at least ``least``."""
     return Value(float(value), float(max(value - half, least)), float(value + half))
+
+
+def do_differ(values: Sequence[Value]) -> bool:
+    """Return whether some fits of one quantity scatter more than their intervals explain, by a χ² test at about 1 %."""
+    if (dof := len(values) - 1) < 1:
+        return False
+    value, weight = np.array([(each.value, (2 * Z_95 / max(each.high - each.low, 1e-9)) ** 2) for each in values]).T
+    return bool(weight @ (value - np.average(value, weights=weight)) ** 2 > dof + 2 * np.sqrt(2 * dof) + 3)
 
 
 def student(dof: int) -> float:

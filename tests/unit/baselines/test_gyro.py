@@ -35,7 +35,7 @@ def test_a_gyro_corrects_the_heading_of_a_baseline(estimator: str) -> None:
 
 
 def test_calibration_fits_the_turn_scale_of_the_odometry_despite_a_gyro() -> None:
-    fit = fit_motion(simulate(replace(SKID, steps=300, gyro=True, gyro_rate=4.0)))
+    fit = fit_motion(simulate(replace(SKID, steps=300, gyro=True, gyro_rate=4.0)))[0]
     assert fit.values["angular_scale"].value == pytest.approx(1 / 1.6, abs=0.1)
     assert fit.values["linear_scale"].value == pytest.approx(1.0, abs=0.06)
     assert any("gyro" in note for note in fit.notes)
@@ -43,6 +43,6 @@ def test_calibration_fits_the_turn_scale_of_the_odometry_despite_a_gyro() -> Non
 
 def test_calibration_gives_no_turn_scale_for_odometry_that_is_already_gyro_aided() -> None:
     log = simulate(replace(SKID, steps=300, gyro=True, gyro_rate=4.0))
-    fit = fit_motion(replace(log, measurements=tuple(TeamGyroFusion().fuse(log.measurements))))
+    fit = fit_motion(replace(log, measurements=tuple(TeamGyroFusion().fuse(log.measurements))))[0]
     assert "angular_scale" not in fit.values
     assert "linear_scale" in fit.values

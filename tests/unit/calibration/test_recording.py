@@ -7,14 +7,17 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from dgorl import Odometry, Scenario, simulate
+from dgorl.calibration.blocked_links import find_blocked
 from dgorl.calibration.comparison import compare
 from dgorl.calibration.recording import fit_recording
-from dgorl.calibration.sensors import fit_rssi
+from dgorl.calibration.sensors import fit_ranges, fit_rssi
 from dgorl.calibration.settings import settings
 from dgorl.configuration import Motion
 from dgorl.errors import LogError
 from dgorl.kinds import BY_NAME
 from dgorl.measurements import Bearing, Range, Rssi
+from dgorl.simulation.links import range_bias
 from tests.support.drives import ODOMETRY_MODEL, odometry_log
 from tests.support.teams import simulated
 
@@ -147,3 +150,42 @@ def test_odometry_lag_is_estimated():
 def test_a_log_with_too_little_data_is_refused():
     with pytest.raises(LogError, match="too little data to fit"):
         fit_recording(simulated(steps=5, sensors=("range",)))
+
+
+WAREHOUSE = Scenario(route="warehouse", robots=4, area=20.0, steps=480, period=0.25, speed=0.75, sensors=("range",))
+
+
+@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize(
+    "blocking", [{"racks": 0.35}, {"nlos": 0.5, "nlos_burst": 3.0, "nlos_excess": 0.9}], ids=["racks", "bursts"]
+)
+def test_ranges_are_fitted_although_half_of_them_are_blocked(blocking, seed):
+    scenario = replace(WAREHOUSE, seed=seed, range_bias=0.07, **blocking)
+    ranges = compare(simulate(scenario), BY_NAME["range"])
+    result = settings(fit_ranges(ranges))
+    assert result["ranging"]["scale"] == pytest.approx(1.0, abs=0.005)
+    assert result["ranging"]["sigma"] + 10 * result["ranging"].get("sigma_per_metre", 0) == pytest.approx(0.1, rel=0.25)
+    for a, b in ranges.names:
+        correction = result["ranging"]["offset"] + sum(result["devices"][name]["range_offset"] for name in (a, b))
+        assert correction == pytest.approx(-range_bias(scenario, a, b), abs=0.05)
+
+
+@pytest.mark.parametrize("noise", ["white", "growing", "heavy-tailed", "correlated"])
+def test_symmetric_noise_is_not_taken_for_blocked_links(noise):
+    ranges, random = compare(simulate(WAREHOUSE), BY_NAME["range"]), np.random.default_rng(0)
+    white = random.normal(size=len(ranges.stamp))
+    errors = {
+        "white": white,
+        "growing": white * ranges.distance / 5,
+        "heavy-tailed": random.standard_t(2, len(white)),
+        "correlated": white[(ranges.stamp // 2).astype(int) * len(ranges.names) + ranges.link],
+    }
+    assert not find_blocked(replace(ranges, measured=ranges.distance + 0.1 * errors[noise])).any()
+
+
+def test_robots_that_differ_get_their_own_scales_which_do_not_count_as_noise():
+    log, factors = simulate(replace(WAREHOUSE, odometry_noise=0.3)), {"r1": 0.9, "r2": 1.0, "r3": 1.1, "r4": 1.0}
+    worn = (replace(m, v=m.v / factors[m.robot]) if isinstance(m, Odometry) else m for m in log.measurements)
+    result = settings(fit_recording(replace(log, measurements=tuple(worn))))
+    assert {name: each["linear_scale"] for name, each in result["devices"].items()} == pytest.approx(factors, abs=0.015)
+    assert result["motion"]["forward_per_metre"] == pytest.approx(0.3 * 0.015, rel=0.4)

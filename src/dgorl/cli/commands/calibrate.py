@@ -14,14 +14,16 @@ from pathlib import Path
 
 from rich.console import Console
 
+from dgorl.calibration.check import ReplayCheck, check_by_replay, describe_check
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.settings import settings, yaml_lines
-from dgorl.calibration.sources import calibrate
+from dgorl.calibration.sources import fit_input
 from dgorl.cli.fit_tables import show
 from dgorl.cli.parsing import File, Folder, LogArgument, OutFile
 from dgorl.cli.reading import bag_options
-from dgorl.cli.terminal import print_line, terminal
+from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.errors import DgorlError, MissingExtraError
+from dgorl.logs.log import Log
 from dgorl.output_files import check_output, output_file
 from dgorl.plotting.calibration import plot_calibration
 from dgorl.text import json_line
@@ -51,23 +53,37 @@ class Options:
 
 
 def main(options: Options) -> None:
-    """Fit the settings, then write and show them."""
+    """Fit the settings, try them in a replay, and then write and show them."""
     if options.out is not None:
         check_replaceable(options.out)
-    fits = calibrate(options.log, options.truth, bag_options(options.log, options.map, options.msgs))
-    text = "\n".join(yaml_lines(fits, options.log.resolve().name)) + "\n"
+    fits, log = fit_input(options.log, options.truth, bag_options(options.log, options.map, options.msgs))
     errors = terminal(stderr=True)
+    check, remarks = (None, ()) if log is None else _replay(log, fits, errors)
+    text = "\n".join(yaml_lines(fits, options.log.resolve().name, remarks)) + "\n"
     console = errors if options.json or options.out is None else terminal()
     written = [] if options.out is None else write(fits, text, options.out, errors)
     show(fits, console)
+    for remark in remarks:
+        print_line(console, remark)
     for what, path in written:
         print_line(console, f"{what}: {path}")
     if options.json:
-        print(json_line({"log": str(options.log), "configuration": settings(fits), "fits": list(map(_plain, fits))}))
+        result = {"log": str(options.log), "configuration": settings(fits), "fits": list(map(_plain, fits))}
+        print(json_line({**result, "replay": check and {**asdict(check), "verdict": check.verdict}}))
     elif options.out is None:
         if sys.stdout.isatty():
             print_line(errors, "These are the same settings as YAML. Add --out FILE to save them.")
         print(text, end="")
+
+
+def _replay(log: Log, fits: Sequence[Fit], errors: Console) -> tuple[ReplayCheck | None, Sequence[str]]:
+    """Return the result of trying the settings on their log, and sentences about it. The fit survives a failure."""
+    try:
+        with show_activity("replaying the log without and with the settings", errors):
+            check = check_by_replay(log, settings(fits))
+    except DgorlError as error:
+        return None, [f"Warning: the settings could not be tried in a replay: {error}"]
+    return check, describe_check(check)
 
 
 def write(fits: Sequence[Fit], text: str, path: Path, errors: Console) -> list[tuple[str, Path]]:
