@@ -67,7 +67,7 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         print_line(console, f"{line}.")
     for line in describe_wrong_settings(calibration, summary.get("configuration", {})):
         print_line(console, f"Warning: {line}.")
-    for what, advice in (*describe_late_ranges(calibration), *describe_suspicions(summary.get("suspected", {}))):
+    for what, advice in (*describe_late_ranges(calibration), *describe_suspicions(summary.get("faulty", {}))):
         print_line(console, f"Warning: {what}. {as_sentences(advice)}")
     if "distribution" in summary:
         print_line(console, _describe_distribution(summary["distribution"]))

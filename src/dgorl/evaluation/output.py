@@ -87,6 +87,7 @@ def write(
         "calibration": as_rows(records.calibrations[-1]) if records.calibrations else [],
         "odometry": dict(records.calibrations[-1].odometry) if records.calibrations else {},
         "suspected": find_suspicions(records.between_robots()),
+        "faulty": find_suspicions(records.between_robots(), with_cleared=False),
         "links": link_rows,
         **_distribution(records, configuration),
         "process": {"cpu_s": time.process_time(), "peak_rss_mb": peak_rss_mb()},

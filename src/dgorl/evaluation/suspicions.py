@@ -3,23 +3,39 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from itertools import groupby
+from math import inf
 
-from dgorl.estimate import ReasonCode
+from dgorl.estimate import ReasonCode, Status
 from dgorl.evaluation.records import PairRecord
 
 FAULT_CODES = (ReasonCode.SUSPECTED, ReasonCode.INCONSISTENT)
 ADVICE = "check whether it was stuck, slipped or was carried, and whether obstacles blocked all of its links"
 
 
-def find_suspicions(records: Iterable[PairRecord]) -> dict[str, float]:
-    """Return the time in seconds at which each robot was first suspected or excluded."""
+def find_suspicions(records: Iterable[PairRecord], *, with_cleared: bool = True) -> dict[str, float]:
+    """Return the time in seconds at which each robot was first suspected or excluded.
+
+    A suspicion is cleared if the robot is used again without having been excluded or relocalized. Its odometry was
+    then right, as when obstacles have blocked its links for a moment.
+    """
     found: dict[str, float] = {}
     for record in records:
-        for t, code, reason in zip(record.t.tolist(), record.reason_code or (), record.reason, strict=False):
+        for is_fault, group in groupby(enumerate(record.reason_code or ()), lambda row: row[1] in FAULT_CODES):
+            rows = [row for row, _ in group]
             # The code does not say whether the ego or the peer is at fault.
-            if code in FAULT_CODES and f": {record.peer} " in reason:
-                found[record.peer] = min(found.get(record.peer, t), t)
+            blamed = [float(record.t[row]) for row in rows if is_fault and f": {record.peer} " in record.reason[row]]
+            if blamed and (with_cleared or not _is_cleared(record, rows[0], rows[-1] + 1)):
+                found[record.peer] = min(found.get(record.peer, inf), blamed[0])
     return dict(sorted(found.items()))
+
+
+def _is_cleared(record: PairRecord, start: int, stop: int) -> bool:
+    """Return whether the peer has its old pose again after the suspicion in the rows ``start:stop``."""
+    if stop == len(record.t) or ReasonCode.INCONSISTENT in (record.reason_code or ())[start:stop]:
+        return False
+    has_jumped = record.jumps is not None and record.jumps[stop] != record.jumps[max(start - 1, 0)]
+    return not has_jumped and record.status[stop] not in (Status.ISOLATED, Status.AMBIGUOUS)
 
 
 def describe_suspicions(first: Mapping[str, float]) -> list[tuple[str, str]]:
