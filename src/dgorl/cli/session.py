@@ -58,6 +58,8 @@ class Session:
     """The paths that the log was read from, if it was combined from several bags."""
     title: str | None = None
     """The heading of the report. By default it is the log's name."""
+    obstacles: tuple[tuple[float, ...], ...] = ()
+    """Rectangles that the report draws on its map, as x_min, y_min, x_max and y_max in the ground-truth frame."""
     is_smoothed: bool = False
     """Whether the results come from smoothing the whole log instead of from its replay."""
 
@@ -184,7 +186,8 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             summary = output.write(records, configuration, about, folder, count_recorded(log.measurements))
             if session.with_report:
                 figures = draw_figures(records, folder, errors)
-                write_html_report(records, {**summary, "title": session.title}, folder, errors)
+                shown_summary = {**summary, "title": session.title, "obstacles": session.obstacles}
+                write_html_report(records, shown_summary, folder, errors)
     return summary, [session.out / figure.relative_to(folder) for figure in figures]
 
 

@@ -191,3 +191,21 @@ def test_a_smoothed_run_shows_its_trajectories_beside_the_other_methods(unusual:
 
 def test_sensor_faults_are_listed(unusual: Page) -> None:
     assert re.search(r"r1: since t = 0\.\d s, the gyro reports deg/s", text(unusual, "#faults"))
+
+
+def test_the_demo_shows_its_racks_and_every_candidate(browser: Browser, dgorl: Dgorl, tmp_path: Path) -> None:
+    done = dgorl("demo", "--out", tmp_path)
+    assert "stuck" not in done.stdout, "all robots of the demo are healthy"
+    with opened(browser, (tmp_path / "report.html").as_uri()) as page:
+        assert ready(page).evaluate("report.map.obstacles.source.data.left.length") == 4
+        assert "rack" in text(page, "#map-legend")
+        hidden_by_update = page.evaluate("""() => {
+          const updates = new Set(Object.values(report.data.pairs.r1).flatMap((pair) => Object.keys(pair.candidates)));
+          return [...updates].filter((index) => index % 8 === 0).map((index) => {
+            report.seek(Number(index));
+            const [{ x, y }, { x_range, y_range }] = [report.map.robots.source.data, report.map.figure];
+            const isOutside = (value, range) => value < range.start || value > range.end;
+            return x.filter((_, k) => isOutside(x[k], x_range) || isOutside(y[k], y_range)).length;
+          });
+        }""")
+        assert set(hidden_by_update) == {0}

@@ -17,6 +17,7 @@ from dgorl.cli.result_paths import DEFAULT_PARENT, check_outside_logs, default_f
 from dgorl.cli.session import Session, run_session
 from dgorl.errors import ConfigurationError
 from dgorl.logs.log import select
+from dgorl.simulation.racks import place_racks
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.saving import check_replaceable
 from dgorl.simulation.scenario import Scenario
@@ -81,7 +82,10 @@ def main(options: Options) -> None:
         session = replace(session, title="The paper's team, localized by RSSI")
     elif options.log is None:
         title = "Five robots find each other in a warehouse"
-        session = replace(session, log=select(log, ["range"]), initial="unknown", title=title)
+        racks = tuple(
+            (*rack.low.tolist(), *rack.high.tolist()) for rack in place_racks(replace(WAREHOUSE, seed=options.seed))
+        )
+        session = replace(session, log=select(log, ["range"]), initial="unknown", title=title, obstacles=racks)
     run_session(session, as_json=options.json)
     if options.log is None:
         write_simulated(log, log.path)

@@ -8,6 +8,7 @@
 //   truth   name -> true pose in the map frame
 //   trails  a list of {name, xs, ys, isTruth}
 //   links   a list of {from, to, state}, where state is a key of LINK_STYLES
+//   obstacles  a list of rectangles [left, bottom, right, top] in the map frame
 // A candidate is {probability, pose, ellipse, has_heading}. An ellipse is [major semi-axis, minor semi-axis, direction].
 
 const MAX_ELLIPSE_M = 40; // A larger ellipse would hide the rest of the map.
@@ -44,6 +45,7 @@ class TeamMap {
       tools: touchScreen.matches ? "tap" : "pan,wheel_zoom,tap", active_scroll: touchScreen.matches ? null : "wheel_zoom",
       toolbar_location: null, sizing_mode: "stretch_both", min_border: 0, x_axis_label: "x [m]", y_axis_label: "y [m]",
     }));
+    this.obstacles = new Table("left", "bottom", "right", "top", "color");
     this.trails = new Table("xs", "ys", "color", "alpha", "width");
     this.links = new Table("x0", "y0", "x1", "y1", "color", "dash");
     this.ellipses = new Table("xs", "ys", "color", "alpha", "fill");
@@ -51,6 +53,9 @@ class TeamMap {
     this.robots = new Table("x", "y", "color", "inside", "alpha", "size", "name");
     this.labels = new Table("x", "y", "text", "color", "halo");
     const stroke = { line_color: field("color"), line_alpha: field("alpha") };
+    figure.quad(field("left"), field("right"), field("bottom"), field("top"), {
+      source: this.obstacles.source, fill_color: field("color"), fill_alpha: 0.6, line_color: field("color"),
+    });
     figure.multi_line(field("xs"), field("ys"), { source: this.trails.source, ...stroke, line_width: field("width"), line_cap: "round", line_join: "round" });
     figure.segment(field("x0"), field("y0"), field("x1"), field("y1"), {
       source: this.links.source, line_color: field("color"), line_width: 1.6, line_dash: field("dash"),
@@ -86,7 +91,7 @@ class TeamMap {
   }
 
   /** Label the axes and fill the legend. `isBodyFrame` is true if the map moves with the ego. */
-  describe(legend, { ego, isBodyFrame, hasTruth, linkStates }) {
+  describe(legend, { ego, isBodyFrame, hasTruth, hasObstacles, linkStates }) {
     this.figure.xaxes[0].axis_label = isBodyFrame ? `forward of ${ego} [m]` : "x [m]";
     this.figure.yaxes[0].axis_label = isBodyFrame ? `left of ${ego} [m]` : "y [m]";
     const color = cssColor("soft");
@@ -97,6 +102,7 @@ class TeamMap {
       { symbol: "ellipse", color, label: "95 % ellipse" },
       { symbol: "trail", color, label: isBodyFrame ? `trail relative to ${ego}` : "trail" },
       ...(hasTruth ? [{ symbol: "wide", color: cssColor("truth"), label: "ground truth" }] : []),
+      ...(hasObstacles ? [{ symbol: "swatch", color: cssColor("line"), label: "rack, unknown to the robots" }] : []),
       ...linkLegend(linkStates),
     ]);
   }
@@ -157,6 +163,7 @@ class TeamMap {
     positions.set(scene.ego, scene.pose);
     addRobot(scene.ego, scene.pose, { filled: true, hasHeading: true, size: 17, alpha: scene.late ? 0.35 : 1 });
 
+    this.obstacles.setRows((scene.obstacles ?? []).map(([left, bottom, right, top]) => ({ left, bottom, right, top, color: cssColor("line") })));
     this.trails.setRows(scene.trails.map(({ name, xs, ys, isTruth }) =>
       isTruth ? { xs, ys, color: truthColor, alpha: 0.55, width: 4 } : { xs, ys, color: themed(this.colors[name]), alpha: 0.7, width: 1.8 }));
     this.links.setRows(scene.links.filter(({ from, to }) => positions.has(from) && positions.has(to)).map(({ from, to, state }) => {

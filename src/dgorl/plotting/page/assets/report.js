@@ -199,8 +199,10 @@ class Report {
     showPairs(data.summary, data.robots, [ego, peer], (a, b) => this.select(a, b));
     const isBodyFrame = data.views[ego].is_body_frame;
     const hasTruth = Object.keys(data.truth).length > 0 && !isBodyFrame;
-    this.map.describe($("map-legend"), { ego, isBodyFrame, hasTruth, linkStates: [...this.linkStates, ...(data.losses.length ? LOSS_STATES : [])] });
-    this.fitMap();
+    this.obstacles = isBodyFrame ? [] : data.summary.obstacles ?? [];
+    const hasObstacles = this.obstacles.length > 0;
+    this.map.describe($("map-legend"), { ego, isBodyFrame, hasTruth, hasObstacles, linkStates: [...this.linkStates, ...(data.losses.length ? LOSS_STATES : [])] });
+    this.showsCandidates = null; // The next instant zooms the map again.
     this.drawInstant();
     this.drawStatuses();
     this.drawLinks();
@@ -307,7 +309,7 @@ class Report {
     showLegend($("calibration-legend"), legend);
   }
 
-  /** Zoom the map to the ground truth and to every located pose of the whole recording. */
+  /** Zoom the map to the ground truth and to every located pose of the whole recording, and to its candidates while any are shown. */
   fitMap() {
     const { data, ego } = this;
     const view = data.views[ego];
@@ -324,7 +326,18 @@ class Report {
         if (isShown && hasPosition(rowAt(pose, k))) points.push(compose(egoPose, rowAt(pose, k)));
       }
     }
+    for (const { candidates } of this.showsCandidates ? Object.values(data.pairs[ego]) : []) {
+      for (const [k, each] of Object.entries(candidates)) points.push(...each.map(({ pose }) => compose(this.egoPoseAt(Number(k)), pose)));
+    }
     this.map.fit(points);
+  }
+
+  /** Return the ego's latest pose in the map frame up to an update, or the origin if it has had none. */
+  egoPoseAt(index) {
+    const { pose } = this.data.views[this.ego];
+    let row = index;
+    while (row >= 0 && pose[0][row] == null) row--;
+    return row < 0 ? [0, 0, 0] : rowAt(pose, row);
   }
 
   /** Redraw everything that depends on the displayed time. */
@@ -340,12 +353,16 @@ class Report {
         status: Object.keys(data.statuses)[pair.status[index]],
       }];
     }));
-    const lastPosed = view.pose[0].findLastIndex((x, row) => x != null && row <= index);
-    const pose = lastPosed < 0 ? [0, 0, 0] : rowAt(view.pose, lastPosed);
-    const showsTruth = !view.is_body_frame && lastPosed === index;
+    const showsCandidates = Object.values(peers).some(({ candidates }) => candidates.length > 0);
+    if (showsCandidates !== this.showsCandidates) { // Otherwise the user's own zoom stays.
+      this.showsCandidates = showsCandidates;
+      this.fitMap();
+    }
+    const [pose, hasPose] = [this.egoPoseAt(index), view.pose[0][index] != null];
+    const showsTruth = !view.is_body_frame && hasPose;
     const truth = showsTruth ? Object.fromEntries(Object.entries(data.truth).map(([name, columns]) => [name, rowAt(columns, index)])) : {};
-    $("frame").textContent = lastPosed === index ? view.note : `The pose of ${ego} in this frame is unknown at this time.`;
-    this.map.draw({ ego, pose, peers, truth, trails: this.trails(), links: this.linksAt(t) });
+    $("frame").textContent = hasPose ? view.note : `The pose of ${ego} in this frame is unknown at this time.`;
+    this.map.draw({ ego, pose, peers, truth, obstacles: this.obstacles, trails: this.trails(), links: this.linksAt(t) });
     this.list.draw(peers, this.peer);
     this.charts?.movePlayhead(t);
     $("slider").value = index;
