@@ -85,7 +85,7 @@ def describe_check(check: ReplayCheck) -> tuple[str, str]:
         )
     conclusion = {
         Verdict.BETTER: "The settings improve the result on this log. Confirm that on another one.",
-        Verdict.SAME: "The result is no better than without these settings, so this log does not need them.",
+        Verdict.SAME: "The result is no better than without these settings.",
         Verdict.MIXED: "Warning: the result is no better overall. Try the settings on another log first.",
         Verdict.WORSE: "Warning: the result is worse with these settings. Do not use them for logs like this one.",
     }[check.verdict]

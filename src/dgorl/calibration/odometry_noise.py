@@ -19,8 +19,11 @@ RATES = (
     "heading_per_radian",
     "heading_per_metre",
 )
-MIN_RATES: Mapping[str, float] = {"heading_per_second": 0.003, "position_per_second": 0.002}
-"""Lower limits on the fitted noise rates, because a single recording understates how much a robot can drift."""
+MIN_RATES: Mapping[str, float] = {"heading_per_second": 0.003, "position_per_second": 0.002, "lateral_per_metre": 0.01}
+"""Lower limits on the fitted noise rates, because a single recording understates how much a robot can drift.
+
+The lateral one is that of the best odometry type. A fit of zero would claim that the wheels can never slip sideways.
+"""
 
 
 def growth(steps: Array) -> Array:

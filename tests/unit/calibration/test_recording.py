@@ -189,3 +189,4 @@ def test_robots_that_differ_get_their_own_scales_which_do_not_count_as_noise():
     result = settings(fit_recording(replace(log, measurements=tuple(worn))))
     assert {name: each["linear_scale"] for name, each in result["devices"].items()} == pytest.approx(factors, abs=0.015)
     assert result["motion"]["forward_per_metre"] == pytest.approx(0.3 * 0.015, rel=0.4)
+    assert result["motion"]["lateral_per_metre"] == 0.01, "a log without sideways slip does not rule it out"
