@@ -14,7 +14,7 @@ from math import ceil, floor, inf
 from dgorl.errors import MeasurementError
 from dgorl.estimate import LinkState
 from dgorl.live.agent.estimator import Estimator, Failure, Override
-from dgorl.live.agent.own_sensors import OwnSensors
+from dgorl.live.agent.own_sensors import OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import InvalidValue, read_line
 from dgorl.live.agent.upgrades import UpgradeCheck
@@ -362,7 +362,7 @@ class Agent:
             calibration=sensors,
             losses=self._gossip.losses(now),
             maneuvers={} if self.latest is None else maneuvers_of(self.latest.estimate),
-            faults=self._sensors.faults,
+            faults=(*self._sensors.faults, *late_odometry(self.robot, self._odometry_end, now)),
         )
 
     def close(self) -> None:

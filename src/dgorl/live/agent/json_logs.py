@@ -140,7 +140,11 @@ def _unexpected(kind: type[BaseException], error: BaseException | None, trace: T
 
 
 def log_faults(log: logging.Logger, faults: Iterable[SensorFault], logged: set[tuple[str, str, str]]) -> None:
-    """Warn of each sensor fault whose kind is not in ``logged`` yet, and add it there."""
+    """Warn of each sensor fault whose kind is not in ``logged``, note those that have ended, and update the set."""
+    faults = list(faults)
+    for kind in sorted(logged - {fault.kind for fault in faults}):
+        logged.remove(kind)
+        log.info("a sensor fault has ended", extra={"fields": {"sensor": kind[1]}, "kind": " ".join(kind)})
     for fault in faults:
         if fault.kind not in logged:
             logged.add(fault.kind)

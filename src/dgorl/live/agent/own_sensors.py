@@ -22,8 +22,18 @@ from dgorl.protocol.journal.schema import SensorRecord
 
 KEPT_S, MOST_BUNDLES = 30.0, 4096
 """The checks look at the bundles of this many seconds, and at no more than this number."""
+LATE_INPUT_S = 1.0
+"""The robot's own input has fallen behind if it is more than this many seconds old."""
 BIAS_STEP = 5e-4
 """The gyro's bias is stored again once it has changed by this many rad/s, which spares the disk."""
+
+
+def late_odometry(robot: str, end: float, now: float) -> tuple[SensorFault, ...]:
+    """Return a fault if a robot's own odometry, which reaches until ``end`` seconds, has fallen behind ``now``."""
+    if not LATE_INPUT_S < now - end < inf:
+        return ()
+    symptom, action = f"is {now - end:.1f} s behind", "the robot's motion is unknown, so its peers lose their status"
+    return (SensorFault(robot, "odometry input", end, symptom, action, "check the odometry source and the CPU load"),)
 
 
 class OwnSensors:

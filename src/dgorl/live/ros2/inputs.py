@@ -119,7 +119,7 @@ class Inputs:
         return sum((entry.skipped.copy() for entry in list(self._subscriptions.values())), Counter())
 
     def faults(self) -> list[SensorFault]:
-        """Return the faults of the robot's odometry, and the antennas that the team file has at another position."""
+        """Return the faults of the robot's odometry, its late topics, and the antennas that TF places elsewhere."""
         robot, sensors = self._settings.robot, list(self._sensors.values())
         faults = [fault for sensor in sensors for fault in sensor.faults]
         frames = {frame: since for sensor in sensors for frame, since in list(sensor.antenna_frames.items())}
@@ -212,7 +212,7 @@ class Inputs:
         source = self._map.robots[self._settings.robot].odometry
         if abs(delay_s) > (LARGEST_ODOMETRY_DELAY_S if source and source.topic == topic else LARGEST_DELAY_S):
             log.warning(
-                "timestamps differ from arrival times, and are shifted only if by more than 2 s; "
+                "timestamps differ from arrival times, and are shifted only if steadily by more than 2 s; "
                 "if the driver uses another clock, set `stamps: log` in the map",
                 extra={"fields": {"topic": topic, "arrives_after_s": round(delay_s, 3)}, "kind": topic},
             )

@@ -10,8 +10,10 @@ from typing import TYPE_CHECKING, Any
 
 from dgorl.errors import LogError, MeasurementError
 from dgorl.kinds import robots_of
+from dgorl.live.agent.own_sensors import LATE_INPUT_S
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.ros2.decoding import UndecodableMessage, decode
+from dgorl.live.ros2.header_clock import HeaderClock
 from dgorl.live.ros2.live_map import IMU
 from dgorl.live.ros2.odometry import LiveOdometry
 from dgorl.logs.bags.antennas import RADIO_SECTIONS, frame_of
@@ -32,8 +34,6 @@ if TYPE_CHECKING:
 
 DELAY_SAMPLES = 50
 """The delay between timestamp and arrival is measured for this many messages of each topic."""
-OTHER_CLOCK_NS = 2 * 10**9
-"""Timestamps that have all been this far from their arrival times come from another clock, and are shifted."""
 
 
 @dataclass(frozen=True)
@@ -71,7 +71,7 @@ class TopicReader:
         self._map = replace(bag_map, readings=tuple(rule for rule in bag_map.readings if rule.pattern.fullmatch(topic)))
         self._robot, self._topic, self._type, self._layouts = robot, topic, message_type, list(layouts)
         self._offset_ns = round(entry.time_offset * 1e9)
-        self._may_shift, self._shift_ns = bag_map.stamps is None and not entry.time_offset, 0
+        self.clock = HeaderClock(may_shift=bag_map.stamps is None and not entry.time_offset)
         self._layout: Typestore | None = None
         self._takers: list[MessageCallback] = []
         self._read_poses: PoseReader = lambda _: ()
@@ -97,12 +97,7 @@ class TopicReader:
         delay = arrival_ns - header_ns - self._offset_ns
         if len(self.delays) < DELAY_SAMPLES:
             self.delays.append(min(delay, delay + self._offset_ns, key=abs) * 1e-9)
-        self._may_shift &= abs(delay) > OTHER_CLOCK_NS
-        if not self._may_shift:
-            return header_ns + self._offset_ns
-        if not self._shift_ns or not 0 <= delay - self._shift_ns <= OTHER_CLOCK_NS:  # The least delay is the truest.
-            self._shift_ns = delay
-        return header_ns + self._shift_ns
+        return self.clock.convert(header_ns + self._offset_ns, arrival_ns)
 
     def _decode(self, raw: bytes) -> Any:
         """Decode a message with the type definition that worked last, or else with any other candidate.
@@ -154,6 +149,7 @@ class TopicSensor:
         static_transforms: TransformTree | None = None,
     ) -> None:
         self.reader = TopicReader(bag_map, robot, topic, message_type, layouts, skipped)
+        self._late_since: float | None = None
         self.skipped = self.reader.harvest.skipped
         self.other_robots: set[str] = set()
         self.antenna_frames: dict[str, float] = {}
@@ -169,8 +165,16 @@ class TopicSensor:
 
     @property
     def faults(self) -> list[SensorFault]:
-        """The faults of the odometry on this topic."""
-        return [] if self._odometry is None else self._odometry.faults
+        """The faults of the odometry on this topic, and the topic's backlog for as long as it lasts."""
+        faults = [] if self._odometry is None else self._odometry.faults
+        if (since := self._late_since) is None:
+            return faults
+        symptom = f"arrives {self.reader.clock.backlog_ns * 1e-9:.1f} s late"
+        advice = "reduce the CPU load; if the driver uses another clock, set `stamps: log` in the map"
+        return [
+            *faults,
+            SensorFault(self._robot, f"topic {self._topic}", since, symptom, "its timestamps are kept", advice),
+        ]
 
     def lines(self, raw: bytes, arrival_ns: int) -> Iterator[bytes]:
         """Convert one serialized ROS message to zero or more JSON measurement lines for the agent.
@@ -178,6 +182,8 @@ class TopicSensor:
         Raises the same errors as :meth:`TopicReader.read`.
         """
         message, stamp_ns, poses = self.reader.read(raw, arrival_ns)
+        is_late = self.reader.clock.backlog_ns > LATE_INPUT_S * 1e9
+        self._late_since = (self._late_since or seconds(stamp_ns)) if is_late else None
         measurements: list[Measurement] = []
         if self._gyro is not None and (sample := self._gyro.read(message, seconds(stamp_ns))) is not None:
             measurements += self._averager.add(sample)

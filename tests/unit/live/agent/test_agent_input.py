@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,7 +10,9 @@ import numpy as np
 import pytest
 
 import dgorl
+from dgorl.live.agent.json_logs import log_faults
 from dgorl.live.gossip import bundle_store
+from dgorl.live.ros2 import messages
 from dgorl.live.telemetry.report import read_prediction, read_report
 from dgorl.protocol.bundles.envelope import unwrap
 from dgorl.protocol.bundles.wire import unwrap_bundle
@@ -43,6 +46,22 @@ def test_a_peer_that_cannot_read_gyro_aided_odometry_is_named(bench: Bench, monk
     monkeypatch.setattr(bundle_store, "unwrap_bundle", unwrap)  # Earlier releases read only version 1.
     bench.run(21.0, gyro=("r1",))
     assert [fields for _, fields in first.warnings] == [{"upgrade": "r2"}]
+
+
+def test_own_odometry_that_falls_behind_is_a_fault_until_it_catches_up(
+    bench: Bench, caplog: pytest.LogCaptureFixture
+) -> None:
+    bench.start("r1", bench.team("robots: [r1, r2]"))
+    log, logged = logging.getLogger("test"), set[tuple[str, str, str]]()
+    with caplog.at_level(logging.INFO, "test"):
+        for seconds, driving, symptoms in ((2.0, True, []), (3.0, False, ["is 3.0 s behind"]), (1.0, True, [])):
+            bench.run(seconds, driving=driving)
+            assert [fault.symptom for fault in bench.reports["r1"].faults] == symptoms
+            assert len(messages.status(bench.reports["r1"], {})["status"]) == 1 + len(bench.reports["r1"].peers) + len(
+                symptoms
+            )
+            log_faults(log, bench.reports["r1"].faults, logged)
+    assert caplog.messages == ["a sensor is faulty", "a sensor fault has ended"]
 
 
 def test_invalid_values_are_left_out_and_counted_by_reason(bench: Bench) -> None:

@@ -112,6 +112,41 @@ def test_a_message_without_a_timestamp_gets_its_arrival_time(tmp_path: Path) -> 
     assert lines(by_arrival, message(TYPES, RANGE, stamped), STAMP + 10**9) == [line]
 
 
+def stamps_after(sensor: TopicSensor, delays: list[float]) -> list[float]:
+    """Send ranges at 10 Hz that arrive after these delays, and return by how much each timestamp was changed."""
+    changes = []
+    for k, delay in enumerate(delays):
+        stamp = STAMP + k * 10**8
+        sent = message(TYPES, RANGE, {"range": 2.0 + k / 100, "header.stamp": stamp})
+        changes += [line["stamp"] - stamp / 1e9 for line in lines(sensor, sent, stamp + round(delay * 1e9))]
+    assert len(changes) == len(delays)
+    return changes
+
+
+@pytest.mark.parametrize(
+    "delays",
+    [
+        [max(25.0 - 0.09 * k, 0.01) for k in range(300)],
+        [3.0 + 0.02 * k for k in range(300)],
+        [4.0 - 0.09 * (k % 10) for k in range(300)],
+        [0.01] + [3.0] * 299,
+    ],
+    ids=["draining", "growing", "bursts", "steady after a punctual start"],
+)
+def test_a_backlog_keeps_its_timestamps_and_is_reported(tmp_path: Path, delays: list[float]) -> None:
+    sensor = sensor_for(tmp_path, "/uwb/1/2", RANGE)
+    assert stamps_after(sensor, delays) == pytest.approx([0.0] * 300, abs=1e-6)
+    assert [fault.symptom for fault in sensor.faults] == [f"arrives {delays[-1]:.1f} s late"] * (delays[-1] > 1)
+
+
+@pytest.mark.parametrize(("offset", "undecided"), [(-30.0, 0), (4000.0, 0), (7.0, 50)])
+def test_another_clock_is_shifted_and_can_have_a_backlog_too(tmp_path: Path, offset: float, undecided: int) -> None:
+    sensor = sensor_for(tmp_path, "/uwb/1/2", RANGE)
+    changes = stamps_after(sensor, [offset] * 80 + [offset + 4.5 - 0.09 * k for k in range(50)])
+    assert changes == pytest.approx([0.0] * undecided + [offset] * (130 - undecided), abs=1e-6)
+    assert not sensor.faults
+
+
 def test_a_robot_uses_only_its_own_measurements(tmp_path: Path) -> None:
     ranges = MAP["ranges"] | {"/any": {"from": "header.frame_id", "to": "radiation_type", "value": "range"}}
     bag_map = live_map(tmp_path, MAP | {"ranges": ranges})
