@@ -1,4 +1,5 @@
 // Bindings of trajectory segments. The functions handle all robots in one call, to limit Python overhead.
+#include <nanobind/stl/array.h>
 #include <nanobind/stl/shared_ptr.h>
 #include <nanobind/stl/vector.h>
 
@@ -10,6 +11,7 @@
 #include "dgorl/motion/calibration.hpp"
 #include "dgorl/motion/relative.hpp"
 #include "dgorl/motion/segment.hpp"
+#include "dgorl/motion/unknown_motion.hpp"
 
 using namespace nb::literals;
 
@@ -76,6 +78,20 @@ nb::object propagate_team(const std::vector<SegmentPtr>& segments, double stamp,
                         to_numpy(propagate_covariance(joint_covariance(covariance, n), motions)));
 }
 
+nb::object predict(const std::array<double, 3>& twist, double duration, nb::handle motion,
+                   const std::array<double, 2>& sigmas) {
+  const Vector3 rates(twist.data());
+  if (!rates.allFinite() || !std::isfinite(duration) || duration < 0.0)
+    throw std::invalid_argument("twist, duration: must be finite, and the duration must not be negative");
+  MotionModel model = motion_model(motion);
+  model.predicted_speed_sigma = std::max(model.predicted_speed_sigma, sigmas[0]);
+  model.predicted_turn_rate_sigma = std::max(model.predicted_turn_rate_sigma, sigmas[1]);
+  const UncertainMotion out = unknown_motion(rates, duration, model);
+  return nb::make_tuple(
+      to_numpy(Eigen::VectorXd(out.delta.vec())),
+      to_numpy(std::vector<double>(out.covariance.data(), out.covariance.data() + 9), {3, 3}));
+}
+
 nb::object relative(nb::handle poses, nb::handle covariance, std::int64_t ego, double second_order) {
   const RowArgument<3> rows("poses", poses);
   if (ego < 0 || ego >= rows.rows()) throw std::invalid_argument("ego: index out of range");
@@ -114,6 +130,20 @@ void bind_segments(nb::module_& m) {
           },
           "stamp"_a)
       .def(
+          "last_twist",
+          [](const Segment& segment, double stamp) {
+            const Vector3 twist = segment.twist_at(std::max(segment.covered_until(stamp), segment.begin));
+            return nb::make_tuple(twist.x(), twist.y(), twist.z());
+          },
+          "stamp"_a)
+      .def(
+          "predicted_sigmas",
+          [](const Segment& segment, double stamp, nb::handle motion) {
+            const MotionModel model = segment.with_recent_changes(stamp, motion_model(motion));
+            return nb::make_tuple(model.predicted_speed_sigma, model.predicted_turn_rate_sigma);
+          },
+          "stamp"_a, "motion"_a)
+      .def(
           "prediction_covariance",
           [](const Segment& segment, double stamp, nb::handle motion) {
             const Matrix3 covariance = segment.predict(stamp, motion_model(motion)).covariance;
@@ -131,6 +161,8 @@ void bind_segments(nb::module_& m) {
         "noise"_a = nb::none());
   m.def("propagate", &propagate_team, "segments"_a, "stamp"_a, "motion"_a, "poses"_a, "covariance"_a,
         "calibration"_a = nb::none());
+  m.def("unknown_motion", &predict, "twist"_a, "duration"_a, "motion"_a,
+        "sigmas"_a = std::array<double, 2>{});
   m.def("relative", &relative, "poses"_a, "covariance"_a, "ego"_a, "second_order"_a = 0.0);
 }
 

@@ -367,6 +367,13 @@ class Segment:
 
         The mean is taken over the last 0.3 s of the odometry that is available at ``stamp`` (seconds).
         """
+    def last_twist(self, stamp: float) -> tuple[float, float, float]:
+        """Return the twist of the last odometry step that is available at ``stamp`` seconds. Predictions keep it."""
+    def predicted_sigmas(self, stamp: float, motion: _Array) -> tuple[float, float]:
+        """Return the least σ of the speed (m/s) and turn rate (rad/s) in a prediction up to ``stamp`` seconds.
+
+        They are the configured ones, or else the robot's recent changes from one keyframe interval to the next.
+        """
     def prediction_covariance(self, stamp: float, motion: _Array) -> _Array:
         """Return the covariance (3, 3) of the predicted motion from the end of the available odometry to ``stamp``.
 
@@ -741,6 +748,15 @@ def odometry(
     The results are the motions (K, 3) between successive keyframes and their information (K, 3, 3), concatenated over
     all segments. ``calibration`` (n, 13) is as in :func:`apply_calibration`. ``noise`` (n, 3) scales each segment's
     odometry variances in x, y and θ, but not the noise that is added for gaps in the odometry.
+    """
+
+def unknown_motion(
+    twist: Sequence[float], duration: float, motion: ArrayLike, sigmas: Sequence[float] = (0.0, 0.0)
+) -> tuple[_Array, _Array]:
+    """Return the expected motion (3,) in the ``duration`` seconds after a robot had a twist, and its covariance (3, 3).
+
+    The covariance is that of a right perturbation. ``motion`` (15,) is the motion model, as in :class:`Trajectory`.
+    ``sigmas`` is the result of :meth:`Segment.predicted_sigmas`.
     """
 
 def propagate(

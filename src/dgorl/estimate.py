@@ -62,6 +62,8 @@ class ReasonCode(StrEnum):
     INTERNAL_ERROR = "internal_error"
     SUSPECTED = "suspected"
     MODEL_MISMATCH = "model_mismatch"
+    OWN_ODOMETRY_LATE = "own_odometry_late"
+    PREDICTION_CONTRADICTED = "prediction_contradicted"
 
 
 class LinkState(StrEnum):

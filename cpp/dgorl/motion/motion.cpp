@@ -32,14 +32,14 @@ double angular_scale(const OdometryRow& row, const MotionModel& m) {
   return row.gyro ? 1.0 : m.angular_scale;
 }
 
-Matrix3 diagonal(double position, double heading) {
-  return Vector3(position, position, heading).asDiagonal();
+// Returns the time [s] at the limits that a row may take before it counts as a discontinuity.
+double longest_time(const OdometryRow& row) {
+  return kDiscontinuityFactor * std::max(row.end - row.start, kMinRowDuration);
 }
 
-// Returns the covariance of a gap of `age` seconds that is bridged with the last twist.
-Matrix3 twist_noise(double age, const MotionModel& m) {
-  return diagonal(square(m.predicted_speed_sigma * age) + square(m.position_per_second) * age,
-                  square(m.predicted_turn_rate_sigma * age) + square(m.heading_per_second) * age);
+bool is_too_far(const OdometryRow& row, const MotionModel& m) {
+  const double time = row.twist ? row.end - row.start : 1.0;
+  return row.values.head<2>().norm() * m.linear_scale * time > longest_time(row) * m.maximum_speed;
 }
 
 }  // namespace
@@ -66,12 +66,13 @@ Vector3 fraction_of(const Vector3& delta, double share) {
 }
 
 bool is_discontinuity(const OdometryRow& row, const MotionModel& m) {
-  const double duration = row.end - row.start, time = row.twist ? duration : 1.0;
-  const double distance = std::hypot(row.values.x(), row.values.y()) * m.linear_scale * time;
-  const double turned = row.twist ? row.values.z() * time : wrap(row.values.z());
-  const double longest = kDiscontinuityFactor * std::max(duration, kMinRowDuration);
-  return distance > longest * m.maximum_speed ||
-         std::abs(turned) * angular_scale(row, m) > longest * m.maximum_turn_rate;
+  const double turned = row.twist ? row.values.z() * (row.end - row.start) : wrap(row.values.z());
+  return is_too_far(row, m) ||
+         std::abs(turned) * angular_scale(row, m) > longest_time(row) * m.maximum_turn_rate;
+}
+
+bool is_heading_jump(const OdometryRow& row, const MotionModel& m) {
+  return !row.twist && is_discontinuity(row, m) && !is_too_far(row, m);
 }
 
 Step to_step(const OdometryRow& row, const MotionModel& m) {
@@ -105,15 +106,6 @@ Step part_after(const Step& step, double stamp) {
   if (share >= 1.0) return {stamp, step.end, step.origin, step.delta, step.covariance, step.gyro};
   return {stamp,    step.end, step.origin, exp(log(step.delta) * share).vec(), step.covariance * share,
           step.gyro};
-}
-
-Step bridge(const Vector3& twist, double start, double end, double origin, const MotionModel& m) {
-  const double gap = end - start;
-  return {start, end, origin, exp(twist * gap).vec(), twist_noise(gap, m)};
-}
-
-Matrix3 limit_noise(double duration, const MotionModel& m) {
-  return diagonal(square(m.maximum_speed * duration), square(std::min(m.maximum_turn_rate * duration, kPi)));
 }
 
 Matrix3 inverse_adjoint(const Pose& d) {

@@ -33,13 +33,17 @@ struct MotionModel {
   double gyro_per_second, gyro_per_radian;
 };
 
+// What a step rests on: odometry, nothing but the twist before a gap, or a jump that may not be motion.
+enum class StepKind : std::uint8_t { kMeasured, kGap, kJump };
+
 // A constant-twist motion over [start, end], with the covariance of its right perturbation. `origin` is the
-// start of the odometry row that made the step available. For a bridged gap, that is the row after the gap.
+// start of the odometry row that made the step available. For a gap or a freeze, that is the row after it.
 struct Step {
   double start, end, origin;
   Vector3 delta;
   Matrix3 covariance;
   bool gyro = false;  // whether a gyro measured the turn
+  StepKind kind = StepKind::kMeasured;
 };
 
 // One odometry measurement as it was reported, called a row. It covers the time [start, end] in seconds. The
@@ -61,21 +65,19 @@ Vector3 log(const Vector3& delta);  // the twist that reaches `delta` in unit ti
 // Returns the first `share` (0 to 1) of a constant-twist motion.
 Vector3 fraction_of(const Vector3& delta, double share);
 
-// Returns whether a row is a discontinuity, such as an encoder reset or a pose correction, instead of real
-// motion.
+// Returns whether a row is far too fast to be the motion in its own time. It may be a reset, a pose
+// correction, or odometry that catches up.
 bool is_discontinuity(const OdometryRow& row, const MotionModel& model);
+
+// Returns whether a discontinuity is only a jump of the heading. Any robot can have made such a turn in the
+// last seconds, whereas a jump of the position needs a search.
+bool is_heading_jump(const OdometryRow& row, const MotionModel& model);
 
 // Converts a row to a step. It applies the configured scales and delay, and computes the covariance.
 Step to_step(const OdometryRow& row, const MotionModel& model);
 
 // Returns the part of a step after a timestamp within it.
 Step part_after(const Step& step, double stamp);
-
-// Bridges an odometry gap of at most kMaxBridgedGap seconds by assuming that the last twist continues.
-Step bridge(const Vector3& twist, double start, double end, double origin, const MotionModel& model);
-
-// Returns the covariance of an unobserved motion of this duration [s], which only the speed limits bound.
-Matrix3 limit_noise(double duration, const MotionModel& model);
 
 // Returns Ad(d^-1), which maps a right perturbation from the start of the motion d to its end.
 Matrix3 inverse_adjoint(const Pose& d);

@@ -6,7 +6,7 @@
 #include <iterator>
 #include <limits>
 
-#include "dgorl/motion/prediction.hpp"
+#include "dgorl/motion/unknown_motion.hpp"
 
 namespace dgorl {
 namespace {
@@ -14,7 +14,8 @@ namespace {
 // This fraction of the trace is added to the diagonal, so that any supplied covariance can be inverted and
 // factorized.
 constexpr double kRelativeJitter = 1e-13;
-constexpr double kMinVariance = 1e-12;  // [m^2, rad^2] keeps the information of noise-free odometry finite
+constexpr double kMinVariance = 1e-12;   // [m^2, rad^2] keeps the information of noise-free odometry finite
+constexpr double kRecentChanges = 20.0;  // A prediction looks back this long [s], which is always retained.
 constexpr double kInfinity = std::numeric_limits<double>::infinity();
 
 double share_at(const Step& step, double stamp) {
@@ -36,18 +37,21 @@ Segment::Segment(double begin_, std::int64_t epoch_)
 
 double Segment::end() const { return pieces_.empty() ? begin : pieces_.back().step.end; }
 
-Vector3 Segment::twist_at(double stamp) const {
+const Segment::Piece* Segment::piece_before(double stamp) const {
   const auto next = std::lower_bound(pieces_.begin(), pieces_.end(), stamp,
                                      [](const Piece& p, double t) { return p.step.start < t; });
-  if (next == pieces_.begin()) return Vector3::Zero();
-  const Step& step = std::prev(next)->step;
-  return log(step.delta) / (step.end - step.start);
+  return next == pieces_.begin() ? nullptr : &*std::prev(next);
+}
+
+Vector3 Segment::twist_at(double stamp) const {
+  const Piece* piece = piece_before(stamp);
+  if (piece == nullptr || piece->step.kind == StepKind::kJump) return Vector3::Zero();
+  return log(piece->step.delta) / (piece->step.end - piece->step.start);
 }
 
 bool Segment::uses_gyro(double stamp) const {
-  const auto next = std::lower_bound(pieces_.begin(), pieces_.end(), stamp,
-                                     [](const Piece& p, double t) { return p.step.start < t; });
-  return next != pieces_.begin() && std::prev(next)->step.gyro;
+  const Piece* piece = piece_before(stamp);
+  return piece != nullptr && piece->step.gyro;
 }
 
 Vector3 Segment::corrected_motion(std::int64_t keyframe, const OdometryCalibration& calibration) const {
@@ -73,14 +77,16 @@ std::int64_t Segment::newest(double stamp) const {
 }
 
 void Segment::append(const Step& step) {
-  const bool measured = step.origin <= step.start + kRounding;
+  const bool measured = step.kind == StepKind::kMeasured;
+  if (step.kind == StepKind::kJump) jumps_until_ = step.end;
   double start = step.start;
   for (std::int64_t k = keyframe_before(start); start < step.end; ++k) {
     const double border = static_cast<double>(k + 1) / kKeyframesPerSecond;
     const double end = std::min(step.end, border);
     const double share = (end - start) / (step.end - step.start);
-    const Step piece{start,    end, step.origin, fraction_of(step.delta, share), step.covariance * share,
-                     step.gyro};
+    const Step piece{
+        start,     end,      step.origin, fraction_of(step.delta, share), step.covariance * share,
+        step.gyro, step.kind};
     if (measured) open_gyro_ += step.gyro ? end - start : start - end;
     pieces_.push_back({piece, k, open_.delta});
     open_.append(Pose(piece.delta.data()), piece.covariance);
@@ -98,7 +104,6 @@ void Segment::append(const Step& step) {
     }
     start = end;
   }
-  twist_history_.append(step, measured);
 }
 
 Location Segment::locate(double stamp) const {
@@ -111,7 +116,16 @@ Location Segment::locate(double stamp) const {
   return {keyframe, piece.offset * Pose(fraction_of(piece.step.delta, share_at(piece.step, stamp)).data())};
 }
 
+bool Segment::has_jump(double from, double to) const {
+  auto piece = std::upper_bound(pieces_.begin(), pieces_.end(), from,
+                                [](double t, const Piece& p) { return t < p.step.end; });
+  for (; piece != pieces_.end() && piece->step.start < to; ++piece)
+    if (piece->step.kind == StepKind::kJump) return true;
+  return false;
+}
+
 Vector3 Segment::recent_twist(double stamp, double duration) const {
+  if (stamp - duration < jumps_until_ && has_jump(stamp - duration, stamp)) return twist_at(stamp);
   const Location from = locate(stamp - duration), to = locate(stamp);
   const bool same = from.keyframe == to.keyframe || from.keyframe >= last();
   const Pose end = same ? to.offset : Pose(interval(from.keyframe).delta.data()) * to.offset;
@@ -162,11 +176,27 @@ UncertainMotion Segment::propagate(double stamp, const MotionModel& model,
   return sum;
 }
 
+MotionModel Segment::with_recent_changes(double stamp, MotionModel model) const {
+  const std::int64_t end = std::min(newest(stamp), last());
+  // The intervals count from `stamp`, so that discarding old odometry never changes the result.
+  const std::int64_t start = std::max(keyframe_before(stamp - kRecentChanges), first_);
+  Vector3 squares = Vector3::Zero();
+  double count = 0.0;
+  for (std::int64_t k = start; k + 1 < end; ++k) {
+    if (!interval(k).bridged.isZero(0.0) || !interval(k + 1).bridged.isZero(0.0)) continue;
+    squares += (interval(k + 1).delta - interval(k).delta).cwiseAbs2();
+    ++count;
+  }
+  const Vector3 rates = (squares / std::max(count, 1.0)).cwiseSqrt() * kKeyframesPerSecond;
+  model.predicted_speed_sigma = std::max(model.predicted_speed_sigma, rates.head<2>().maxCoeff());
+  model.predicted_turn_rate_sigma = std::max(model.predicted_turn_rate_sigma, rates.z());
+  return model;
+}
+
 UncertainMotion Segment::predict(double stamp, const MotionModel& model) const {
   const double until = std::max(covered_until(stamp), begin);
   if (stamp <= until) return {};
-  const Vector3 twist = twist_at(until);
-  return prediction(twist_history_.twist_model(twist, until, stamp, model), twist, stamp - until, model);
+  return unknown_motion(twist_at(until), stamp - until, with_recent_changes(stamp, model));
 }
 
 void Segment::forget(std::int64_t before) {
@@ -175,17 +205,17 @@ void Segment::forget(std::int64_t before) {
     return std::lower_bound(pieces_.begin(), pieces_.end(), keyframe,
                             [](const Piece& p, std::int64_t k) { return p.keyframe < k; });
   };
-  // The retained part must start with measured odometry, because a bridged gap cannot be rebuilt without the
-  // row before it.
+  // The retained part must start with measured odometry, because a gap, freeze or jump cannot be rebuilt
+  // without the row before it.
   while (before > first_ && from(before) != pieces_.end() &&
-         from(before)->step.origin > from(before)->step.start)
+         (from(before)->step.origin > from(before)->step.start ||
+          from(before)->step.kind != StepKind::kMeasured))
     --before;
   if (before <= first_) return;
   const auto keep = from(before);
   pieces_.erase(pieces_.begin(), keep == pieces_.end() ? std::prev(keep) : keep);
   intervals_.erase(intervals_.begin(), intervals_.begin() + (before - first_));
   first_ = before;
-  twist_history_.forget(static_cast<double>(before) / kKeyframesPerSecond);
 }
 
 std::shared_ptr<Segment> Segment::restarted() const {
@@ -196,38 +226,53 @@ std::shared_ptr<Segment> Segment::restarted() const {
 }
 
 void Trajectory::extend(const std::vector<OdometryRow>& rows) {
-  for (const OdometryRow& row : rows) {
-    Step step = to_step(row, model_);
-    Segment* segment = segments_.empty() ? nullptr : segments_.back().get();
-    const bool begun = segment != nullptr && !segment->empty();
-    const double floor = begun     ? segment->end()
-                         : segment ? static_cast<double>(segment->first()) / kKeyframesPerSecond
-                                   : -kInfinity;
-    if (step.end <= floor + kRounding) continue;
-    // An implausibly fast row is a discontinuity. Drop it, and start a new segment with the next row.
-    if (is_discontinuity(row, model_)) {
-      jumped_ = true;
-      continue;
-    }
-    if (step.start < floor - kRounding) step = part_after(step, floor);
-    const double gap = segment ? step.start - floor : 0.0;
-    // A short gap is bridged with the last twist, and a long gap ends the segment.
-    if (!segment || row.epoch != segment->epoch || gap > kMaxBridgedGap || jumped_) {
-      segments_.push_back(std::make_shared<Segment>(step.start, row.epoch));
-      segment = segments_.back().get();
-    } else if (begun && gap > kRounding) {
-      segment->append(bridge(segment->twist_at(floor), floor, step.start, step.start, model_));
-    } else if (begun) {
-      step.start = floor;
-    }
-    segment->append(step);
-    jumped_ = false;
+  for (const OdometryRow& row : rows) add(row);
+}
+
+void Trajectory::add(const OdometryRow& row) {
+  Step step = to_step(row, model_);
+  const Segment* segment = segments_.empty() ? nullptr : segments_.back().get();
+  const bool begun = segment != nullptr && !segment->empty();
+  const double floor = freeze_   ? freeze_->end()
+                       : begun   ? segment->end()
+                       : segment ? static_cast<double>(segment->first()) / kKeyframesPerSecond
+                                 : -kInfinity;
+  if (step.end <= floor + kRounding) return;
+  if (step.start < floor - kRounding) step = part_after(step, floor);
+  const bool continues =
+      segment && row.epoch == segment->epoch && step.start - floor <= kMaxBridgedGap && !jumped_;
+  if (continues && begun && !freeze_ && repeats_pose(row) && Freeze::is_abrupt(row, segment->twist_at(floor)))
+    freeze_.emplace(floor, segment->twist_at(floor));
+  if (continues && freeze_) {
+    if (freeze_->hold(row, step, model_)) return;
+    for (const Step& held : freeze_->resolve(row, step, model_)) append(held, step.start);
   }
+  freeze_.reset();
+  if (is_heading_jump(row, model_)) {
+    step = heading_jump(step, continues ? segment->twist_at(floor) : Vector3::Zero(), model_);
+  } else if (is_discontinuity(row, model_)) {
+    jumped_ = true;
+    return;
+  }
+  if (!continues) segments_.push_back(std::make_shared<Segment>(step.start, row.epoch));
+  append(step, step.start);
+  jumped_ = false;
+}
+
+void Trajectory::append(Step step, double origin) {
+  Segment& segment = *segments_.back();
+  const double floor = segment.end();
+  if (!segment.empty() && step.start - floor > kRounding)
+    segment.append(bridge(segment.twist_at(floor), floor, step.start, origin, model_));
+  else if (!segment.empty())
+    step.start = floor;
+  segment.append(step);
 }
 
 void Trajectory::restart() {
   segments_.clear();
   jumped_ = false;
+  freeze_.reset();
   if (root_) segments_.push_back(root_->restarted());
 }
 

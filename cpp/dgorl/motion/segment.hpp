@@ -6,10 +6,11 @@
 #include <deque>
 #include <limits>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "dgorl/motion/calibration.hpp"
-#include "dgorl/motion/twist_model.hpp"
+#include "dgorl/motion/freeze.hpp"
 
 namespace dgorl {
 
@@ -47,6 +48,7 @@ class Segment {
   std::int64_t last() const { return first_ + static_cast<std::int64_t>(intervals_.size()); }
   double end() const;
   // Returns the twist of the last odometry step that starts before a timestamp, or zero if there is none.
+  // A jump says nothing about the twist, so it gives zero too.
   Vector3 twist_at(double stamp) const;
 
   // Whether a gyro measured the turn just before a timestamp.
@@ -82,6 +84,9 @@ class Segment {
   Vector3 recent_twist(double stamp, double duration = 0.3) const;
   // Returns the reported pose at an earlier timestamp, relative to the pose at `stamp`.
   Pose earlier_pose(double stamp, double earlier) const;
+  // Returns a model whose predicted sigmas also cover how much the twist has recently changed from one
+  // keyframe interval to the next. Only odometry that started before `stamp` is used.
+  MotionModel with_recent_changes(double stamp, MotionModel model) const;
   // Predicts the motion from the end of the available odometry to `stamp`.
   UncertainMotion predict(double stamp, const MotionModel& model) const;
   // Returns the motion from the newest keyframe to `stamp`, using prediction beyond the available odometry.
@@ -100,13 +105,17 @@ class Segment {
     Pose offset;  // pose at the start of the piece, in the keyframe's frame
   };
 
+  // Returns the last piece that starts before a timestamp, or null.
+  const Piece* piece_before(double stamp) const;
+  bool has_jump(double from, double to) const;
+
   std::int64_t first_;
   std::deque<Piece> pieces_;
   std::vector<KeyframeInterval> intervals_;
   // motion since the last keyframe, with all noise and with only the noise of bridged gaps
   UncertainMotion open_, open_bridged_;
+  double jumps_until_ = -std::numeric_limits<double>::infinity();  // the end of the last jump [s]
   double open_gyro_ = 0.0;  // time with a gyro minus time without one, since the last keyframe [s]
-  TwistHistory twist_history_;
 };
 
 // All segments of one robot, built from its odometry rows in time order.
@@ -117,18 +126,24 @@ class Trajectory {
   const std::vector<std::shared_ptr<Segment>>& segments() const { return segments_; }
   const MotionModel& model() const { return model_; }
 
-  // Appends rows in time order. Overlaps are trimmed, and gaps up to kMaxBridgedGap are bridged. A new epoch,
-  // a longer gap or a discontinuity starts a new segment. The row with the discontinuity is dropped.
+  // Appends rows in time order. Overlaps are trimmed, and gaps up to kMaxBridgedGap are bridged. A jump that
+  // the robot can have made becomes an uncertain step. Any other discontinuity is dropped and starts a new
+  // segment, as a new epoch and a longer gap do.
   void extend(const std::vector<OdometryRow>& rows);
   // Clears all steps so that they can be rebuilt. A segment that forget() has truncated keeps its identity.
   void restart();
   void forget(std::int64_t before);
 
  private:
+  void add(const OdometryRow& row);
+  // Appends a step to the newest segment, and bridges any gap before it from the time `origin` on.
+  void append(Step step, double origin);
+
   MotionModel model_;
   std::vector<std::shared_ptr<Segment>> segments_;
   std::shared_ptr<Segment> root_;  // empty copy of a truncated first segment, from which restart() begins
-  bool jumped_ = false;            // whether the last row was a discontinuity
+  bool jumped_ = false;            // whether the last row was dropped as a discontinuity
+  std::optional<Freeze> freeze_;
 };
 
 }  // namespace dgorl

@@ -1,5 +1,6 @@
 #include "dgorl/window/close_passes.hpp"
 
+#include <Eigen/LU>
 #include <algorithm>
 
 namespace dgorl {
@@ -35,7 +36,9 @@ Steps steps_of(const Window& window, std::size_t member, std::int64_t initial_st
     const double length = window.delta[step].head<2>().norm();
     if (k < initial_steps) out.initial_distance += length;
     out.longest = std::max(out.longest, length);
-    information[k] = window.information[step](2, 2);
+    // The position is marginalized, because a turn early in a step also moves the step's end sideways.
+    const Matrix3& joint = window.information[step];
+    information[k] = joint.determinant() / joint.topLeftCorner<2, 2>().determinant();
     if (span.first + k >= since && information[k] < out.min_information) {
       out.min_information = information[k];
       out.weakest_pose = span.offset + k + 1;

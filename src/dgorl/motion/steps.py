@@ -27,6 +27,8 @@ MAX_STEP_S = 0.1
 """A twist that lasts longer is split into steps of this length, because a replay receives a step only when it ends."""
 THINNED_S = 0.05
 """The shortest duration of a summed step. A rate of 20 Hz captures a robot's path well enough."""
+LONGEST_FREEZE_S = 8.0
+"""The estimator waits this long for a frozen pose to catch up. See ``cpp/dgorl/motion/freeze.hpp``."""
 FAST_HZ = 150.0
 """Odometry above this rate is summed. The limit includes 200 Hz sources that lose some messages."""
 
@@ -41,6 +43,8 @@ class _Limits:
     """A step is plausible up to this multiple of the rate of the steps next to it."""
     moving_speed: float = 0.1
     """Tracking was lost if the pose freezes above this speed in m/s and later jumps. A robot slows down first."""
+    jump_sigmas: float = 3.0
+    """That a jump was no motion is an error of this many standard deviations, as in the estimator."""
     silence_s: float = 0.5
     origin_radius: float = 0.1
     """A pose this near the origin, in meters and radians, after ``silence_s`` without messages is a restart."""
@@ -49,6 +53,7 @@ class _Limits:
 
 
 _LIMITS = _Limits()
+_JUMP = "odometry step that is a jump or a reset"
 
 
 class Sample(NamedTuple):
@@ -95,10 +100,11 @@ class Source:
 
 
 class OdometryStream:
-    """Converts samples in the order of time. Lost tracking and jumps leave gaps, and are counted in ``skipped``.
+    """Converts samples in the order of time. Lost tracking and resets leave gaps, and are counted in ``skipped``.
 
-    A step that may be a jump waits for the next sample. ``frozen`` lists the times in which, as it turned out later,
-    the pose stood still only because tracking was lost.
+    A step that may be a jump waits for the next sample. A jump that the robot can have made is then passed on with a
+    wide covariance. ``frozen`` lists the times in which, as it turned out later, the pose stood still only because
+    tracking was lost.
     """
 
     def __init__(self, source: Source, skipped: Counter[str], period: float | None = None) -> None:
@@ -111,6 +117,8 @@ class OdometryStream:
         self._before: deque[Step] = deque(maxlen=_LIMITS.intervals)
         self._held: Step | None = None
         self._last_moving: Step | None = None
+        self._jumped: tuple[float, float] | None = None
+        """The end of the last jump, and the distance in meters that a jump directly after it may still make up."""
         self._sum: tuple[float, float, complex, float] | None = None
         self._until = -inf
 
@@ -156,9 +164,31 @@ class OdometryStream:
                 return self._accept(step._replace(chord=step.by_twist[0], turn=step.by_twist[1]))
             if not is_too_large:
                 return self._accept(step, is_compared=False)
-        return (
-            self._break(step.start, "odometry step that is a jump or a reset") if is_too_large else self._accept(step)
+        if not is_too_large:
+            return self._accept(step)
+        return self._jump(step) if self._may_be_real(step) else self._break(step.start, _JUMP)
+
+    def _may_be_real(self, step: Step) -> bool:
+        """Return whether a jump may be motion that is reported at the wrong time: a turn, or the end of a freeze."""
+        since = self._frozen_since(step.start)
+        reach = _LIMITS.smallest_jump[0] + _LIMITS.rate_factor * _LIMITS.least_rate[0] * (step.end - since)
+        if self._jumped is not None and self._jumped[0] == step.start:  # Odometry may catch up in several steps.
+            reach = self._jumped[1]
+        self._jumped = step.end, reach - abs(step.chord)
+        return abs(step.chord) <= reach and self.forms.form is Form.POSES and step.start >= self._until
+
+    def _jump(self, step: Step) -> list[Movement]:
+        """Return a jump with a covariance that also covers a reset, so that the measurements between robots decide."""
+        if step.start - (since := self._frozen_since(step.start)) > LONGEST_FREEZE_S:
+            self.frozen.append((since, step.start))
+        arm, self._until, self._sum, self._last_moving = self._source.lever_arm, step.end, None, None
+        chord = step.chord + arm - arm * cmath.exp(1j * step.turn)
+        position, heading = (
+            (max(abs(size), least) / _LIMITS.jump_sigmas) ** 2
+            for size, least in zip((chord, step.turn), _LIMITS.smallest_jump, strict=True)
         )
+        covariance = position, 0.0, 0.0, position, 0.0, heading
+        return [Displacement(self._source.robot, step.start, step.end, chord.real, chord.imag, step.turn, covariance)]
 
     def _step_to(self, sample: Sample, previous: Sample | None) -> Step | None:
         """Return the step from the last valid pose, or None if there is a gap or the sample has no valid pose."""
@@ -177,7 +207,7 @@ class OdometryStream:
         if verdict is PoseVerdict.RESTARTS:
             self._break(last.stamp, "")
         elif has_restarted or sample.resets != last.resets:
-            self._break(last.stamp, "odometry step that is a jump or a reset")
+            self._break(last.stamp, _JUMP)
         elif duration > LONGEST:
             self._break(last.stamp, f"odometry step that lasts more than {LONGEST:g} s")
         else:
@@ -217,13 +247,20 @@ class OdometryStream:
 
     def _break(self, start: float, reason: str) -> list[Movement]:
         """Leave a gap from ``start`` on, and note if the pose had frozen before it."""
-        moving, self._last_moving = self._last_moving, None
         if reason:
             self._count(reason)
-        is_frozen = moving is not None and self._before[-1].end == start > moving.end
-        if moving and is_frozen and abs(moving.chord) > _LIMITS.moving_speed * (moving.end - moving.start):
-            self.frozen += [(moving.end, start)] if self.forms.form is Form.POSES else []
+        if (since := self._frozen_since(start)) < start and self.forms.form is Form.POSES:
+            self.frozen.append((since, start))
+        self._last_moving = None
         return []
+
+    def _frozen_since(self, stamp: float) -> float:
+        """Return since when the pose has been constant after a sudden stop, or else ``stamp`` itself."""
+        moving = self._last_moving
+        if moving is None or not self._before[-1].end == stamp > moving.end:
+            return stamp
+        rates = abs(moving.chord) / (moving.end - moving.start), abs(moving.turn) / (moving.end - moving.start)
+        return moving.end if rates[0] > _LIMITS.moving_speed or rates[1] > _LIMITS.least_rate[1] else stamp
 
     def _count(self, reason: str) -> None:
         if self.forms.form is Form.POSES:

@@ -1,4 +1,4 @@
-"""When odometry is slightly late, peers stay located and their covariances grow accordingly."""
+"""When odometry is slightly late, the covariances grow accordingly, and the statuses follow them."""
 
 from __future__ import annotations
 
@@ -15,14 +15,17 @@ from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
 
-@pytest.mark.parametrize("late_robots", ["own", "all"])
-def test_peers_stay_located_when_odometry_arrives_just_after_each_update(late_robots: str) -> None:
-    """Odometry intervals of 0.5 s arrive 50 ms late, so the newest one is missing at every update."""
+@pytest.mark.parametrize("late_robots", ["own", "peers", "all"])
+def test_the_covariance_is_honest_when_odometry_arrives_just_after_each_update(late_robots: str) -> None:
+    """Odometry intervals of 0.5 s arrive 50 ms late, so the newest one is missing at every update.
+
+    Late peers stay located. An ego that may have turned for half a second cannot locate its distant peers.
+    """
     log = simulate(Scenario(robots=5, area=20.0, steps=80, seed=3, sensors=("range",)))
     configuration = merge(Configuration(), log.configuration, "the simulated log")
 
     def arrival(m: object) -> float:
-        late = isinstance(m, Odometry | Displacement) and (late_robots == "all" or m.robot == "r1")
+        late = isinstance(m, Odometry | Displacement) and late_robots in ("all", "own" if m.robot == "r1" else "peers")
         return known_at(m) + (0.05 if late else 0.0)
 
     punctual, late = Localizer("r1", configuration), Localizer("r1", configuration)
@@ -43,7 +46,9 @@ def test_peers_stay_located_when_odometry_arrives_just_after_each_update(late_ro
         ego_pose = truth_at(log.truth, "r1", np.array([now]))[0]
         for name in log.robots[1:]:
             peer = estimate[name]
-            located.append(peer.status in LOCATED)
+            located.append(
+                peer.status in LOCATED or (late_robots != "peers" and peer.reason_code == "own_odometry_late")
+            )
             error = peer.pose[:2] - se2.between(ego_pose, truth_at(log.truth, name, np.array([now]))[0])[:2]
             inside.append(error @ np.linalg.solve(peer.covariance[:2, :2], error) <= CHI2_95_2DOF)
             wider.append(np.trace(peer.covariance) > np.trace(on_time[name].covariance))
@@ -52,13 +57,15 @@ def test_peers_stay_located_when_odometry_arrives_just_after_each_update(late_ro
     assert all(wider)
 
 
-def test_missing_ego_odometry_eventually_makes_peers_unobservable() -> None:
-    """After more than a second, the odometry may never arrive, so the status follows the grown covariance."""
+def test_missing_ego_odometry_soon_makes_peers_unobservable() -> None:
+    """The status follows the grown covariance from the first moment on."""
     log = simulate(Scenario(robots=3, area=20.0, steps=40, seed=3, sensors=("range",)))
     uncalibrated = {**log.configuration, "calibration": False}
     localizer = Localizer("r1", merge(Configuration(), uncalibrated, "the simulated log"))
     for m in (*known_starts(log), *log.measurements):
         if not (isinstance(m, Odometry | Displacement) and m.robot == "r1" and m.end > 15.0):
             localizer.add(m)
-    assert {peer.status in LOCATED for name, peer in localizer.update(15.9).items() if name != "world"} == {True}
-    assert "unobservable" in {str(peer.status) for peer in localizer.update(20.0).values()}
+    assert {peer.status in LOCATED for name, peer in localizer.update(15.1).items() if name != "world"} == {True}
+    for now in (16.5, 20.0):
+        peers = [peer for name, peer in localizer.update(now).items() if name != "world"]
+        assert {(peer.status, peer.reason_code) for peer in peers} == {("unobservable", "own_odometry_late")}

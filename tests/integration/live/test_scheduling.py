@@ -199,10 +199,11 @@ def test_adding_does_not_wait_for_work_in_another_thread():
     assert localizer.update(7.0) == localizer_with(ON_TIME + LATE).update(7.0)
 
 
-def test_the_robots_own_predicted_motion_does_not_lower_a_status_between_updates():
+def test_the_robots_own_predicted_motion_lowers_a_status_between_updates():
     far = start_priors({"r1": Start(0.0, (0.0, 0.0, 0.0)), "r2": Start(0.0, (8.0, 0.0, 0.0))})
     localizer = localizer_with([*far, *driving("r1", 0.0, 0.5), *driving("r2", 0.0, 0.5)])
     updated = localizer.update(0.5)["r2"]
     predicted = localizer.predict(0.95)["r2"]
     assert predicted.covariance[1, 1] > 1.0 > updated.covariance[1, 1]
-    assert predicted.status == updated.status == "tracked"
+    assert updated.status == localizer.predict(0.6)["r2"].status == "tracked"
+    assert (predicted.status, predicted.reason_code) == ("unobservable", "own_odometry_late")

@@ -10,15 +10,18 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dgorl import Displacement, Odometry, _core
-from dgorl.estimator.store.segments import Trajectory
+from dgorl.estimator.store.segments import Trajectory, motion_values
 from tests.unit.core.test_segments import MOTION, trajectory_of
+
+LIMITS = motion_values(MOTION)
 
 
 @pytest.mark.parametrize("gap", [0.5, 1.0])
 def test_short_gaps_are_bridged(gap: float) -> None:
     segment = trajectory_of([Odometry("r1", 0, 1, 0.5, 0.0), Odometry("r1", 1 + gap, 2 + gap, 0.5, 0.0)]).segments[0]
     delta, _ = _core.odometry([segment], [2], [int(2 * (1 + gap))])
-    assert _core.chain(np.zeros(3), delta)[-1][0] == pytest.approx(0.5 * gap)
+    assert _core.chain(np.zeros(3), delta)[-1][0] == pytest.approx(0.5 * gap, rel=0.04)  # A turn would shorten it.
+    assert _core.chain(np.zeros(3), delta)[-1] == pytest.approx(_core.unknown_motion((0.5, 0, 0), gap, LIMITS)[0])
 
 
 @given(st.floats(0.01, 60.0), st.randoms())
@@ -39,9 +42,10 @@ def test_a_gap_ends_the_segment_in_any_arrival_order(gap: float, rng: Random) ->
 
 @given(st.integers(3, 20), st.booleans(), st.randoms())
 def test_a_jump_ends_the_segment_in_any_arrival_order(at: int, turns: bool, rng: Random) -> None:
-    """An encoder reset or a heading correction far exceeds the limits of 2 m/s and 1 rad/s."""
+    """An encoder reset or a spike of the turn rate far exceeds the limits of 2 m/s and 1 rad/s."""
     rows: list[Odometry | Displacement] = [Odometry("r1", k / 10, (k + 1) / 10, 1.0, 0.2) for k in range(25)]
-    rows[at] = Displacement("r1", at / 10, (at + 1) / 10, *((0.1, 0.0, -2.5) if turns else (-7.0, 0.4, 0.0)))
+    span = at / 10, (at + 1) / 10
+    rows[at] = Odometry("r1", *span, 1.0, -25.0) if turns else Displacement("r1", *span, -7.0, 0.4, 0.0)
     rng.shuffle(rows)
     trajectory = Trajectory("r1", MOTION)
     for row in rows:

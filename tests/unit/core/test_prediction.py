@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -38,16 +39,24 @@ def predict(trajectory: Trajectory, now: float, motion: Motion = EXACT) -> tuple
     return poses[0], covariance
 
 
-def test_a_new_robot_is_predicted_with_the_configured_noise() -> None:
-    """The last twist is held with a constant error. Heading uncertainty pulls the mean position toward the start."""
-    trajectory = trajectory_of(odometry_of([(0.5, 0.2)] * 2))
-    for age in (0.01, 0.5, 2.0, 9.0):
-        pose, covariance = predict(trajectory, 1.0 + age)
-        assert pose[2] == pytest.approx(0.2 * age)
-        assert np.sqrt(covariance[2, 2]) == pytest.approx(0.5 * age, rel=1e-3)
-        assert np.hypot(*pose[:2]) <= np.hypot(*se2.exp(np.array([0.5, 0.0, 0.2]) * age)[:2])
-    pose, covariance = predict(trajectory, 1.01)
-    np.testing.assert_allclose(np.sqrt(np.diag(covariance))[:2], 0.2 * 0.01, rtol=1e-2)
+@pytest.mark.parametrize("age", [0.1, 0.5, 2.0, 9.0])
+def test_the_last_twist_is_kept_with_an_error_that_follows_from_the_limits(age: float) -> None:
+    """A reversal from 0.2 rad/s to the limit of 2 rad/s is 4σ. Heading uncertainty pulls the mean toward the start."""
+    pose, covariance = predict(trajectory_of(odometry_of([(0.5, 0.2)] * 2)), 1.0 + age)
+    assert pose[2] == pytest.approx(0.2 * age)
+    assert np.sqrt(covariance[2, 2]) == pytest.approx(2.2 / 4 * age**2 / (age + 0.05), rel=1e-3)
+    assert np.hypot(*pose[:2]) <= np.hypot(*se2.exp(np.array([0.5, 0.0, 0.2]) * age)[:2])
+
+
+def test_a_robot_that_keeps_changing_its_turn_rate_is_predicted_with_those_changes() -> None:
+    _, covariance = predict(trajectory_of(odometry_of([(0.3, 0.8), (0.3, -0.8)] * 20)), 21.0)
+    assert np.sqrt(covariance[2, 2]) == pytest.approx(1.6 / 1.05, rel=1e-3)
+
+
+def test_the_configured_sigmas_can_raise_the_uncertainty() -> None:
+    motion = replace(EXACT, predicted_speed_sigma=3.0, predicted_turn_rate_sigma=0.8)
+    _, covariance = _core.unknown_motion((0.0, 0.0, 0.0), 0.4, motion_values(motion))
+    assert np.sqrt(np.diag(covariance)) == pytest.approx(np.array([3.0, 3.0, 0.8]) * 0.4**2 / 0.45, rel=1e-3)
 
 
 @pytest.mark.parametrize("length", [0.5, 1.0])
@@ -61,10 +70,10 @@ def test_a_new_turn_is_predicted_to_continue_and_the_covariance_covers_its_end(o
 
 
 def test_mean_and_covariance_match_sampled_motion() -> None:
-    """A robot with little odometry is predicted with a constant twist error. Here the heading σ reaches 1 rad."""
+    """The twist has a constant error. Here the heading σ reaches 1 rad."""
     pose, covariance = predict(trajectory_of(odometry_of([(0.5, 0.2)] * 2)), 3.0)
     rng = np.random.default_rng(0)
-    twists = np.array([0.5, 0.0, 0.2]) + rng.normal(size=(100_000, 3)) * [0.2, 0.2, 0.5]
+    twists = np.array([0.5, 0.0, 0.2]) + rng.normal(size=(100_000, 3)) * [1.5, 1.5, 2.2] / 4 * 2.0 / 2.05
     reached = se2.exp(2.0 * twists)
     reached[:, 2] = 2.0 * twists[:, 2]
     np.testing.assert_allclose(pose, reached.mean(axis=0), atol=0.015)
@@ -77,7 +86,10 @@ def test_mean_and_covariance_match_sampled_motion() -> None:
 @pytest.mark.parametrize("length", [0.1, 0.5, 0.7, 1.0])
 @pytest.mark.parametrize("memory", [0.0, 3.0])
 def test_predictions_of_random_motion_are_consistent(length: float, memory: float) -> None:
-    """The 95 % ellipses cover about 95 %, for any row length and for white or correlated turn rates."""
+    """The 95 % ellipses cover at least that, for any row length and for white or correlated turn rates.
+
+    There is no upper bound, because they must also cover maneuvers that these robots happen not to make.
+    """
     keep = float(np.exp(-length / memory)) if memory else 0.0
     rng, inside, total = np.random.default_rng(1), 0, 0
     for _ in range(120):
@@ -98,13 +110,18 @@ def test_predictions_of_random_motion_are_consistent(length: float, memory: floa
             error = se2.between(pose, reached)[:2]
             inside += bool(error @ np.linalg.solve(covariance[:2, :2], error) <= CHI2_95_2DOF)
             total += 1
-    assert 0.88 <= inside / total <= 0.99
+    assert inside / total >= 0.95
 
 
-def test_steady_motion_is_predicted_with_less_than_the_configured_noise() -> None:
-    _, covariance = predict(trajectory_of(odometry_of([(0.3, 0.1)] * 80)), 42.0)
-    assert np.sqrt(covariance[0, 0]) < 0.1 * 0.2 * 2.0
-    assert np.sqrt(covariance[2, 2]) < 0.1 * 0.5 * 2.0
+@pytest.mark.parametrize("age", [0.3, 1.0, 3.0])
+@pytest.mark.parametrize("twist", [(-1.0, 0.0), (1.0, 2.0), (0.0, -2.0), (1.0, -0.5), (0.0, 0.0)])
+def test_a_calm_past_does_not_rule_out_a_maneuver_within_the_limits(twist: tuple[float, float], age: float) -> None:
+    pose, covariance = predict(trajectory_of(odometry_of([(0.3, 0.0)] * 80)), 40.0 + age)
+    # The robot needs 0.1 s to respond.
+    reached = se2.compose(se2.arc((0.3, 0.0, 0.0), 0.1), se2.arc((twist[0], 0.0, twist[1]), age - 0.1))
+    error = se2.between(pose, reached)
+    assert error[:2] @ np.linalg.solve(covariance[:2, :2], error[:2]) < 4.5**2
+    assert abs(error[2]) < 4 * np.sqrt(covariance[2, 2])
 
 
 def test_beyond_ten_seconds_the_covariance_grows_with_the_motion_limits() -> None:
@@ -114,7 +131,7 @@ def test_beyond_ten_seconds_the_covariance_grows_with_the_motion_limits() -> Non
     np.testing.assert_allclose(np.diag(large - small)[:2], 10.0**2, rtol=0.01)
 
 
-def test_predictions_depend_only_on_the_last_half_minute() -> None:
+def test_predictions_do_not_depend_on_how_the_odometry_arrived() -> None:
     """Discarded, late and duplicate rows give bit-identical predictions."""
     rng = np.random.default_rng(2)
     rows = odometry_of([(float(v), float(w)) for v, w in rng.uniform(-1, 1, (240, 2))], 0.3)
@@ -129,12 +146,3 @@ def test_predictions_depend_only_on_the_last_half_minute() -> None:
     for trajectory in (truncated, shuffled):
         for a, b in zip(predict(trajectory, 61.0), expected, strict=True):
             np.testing.assert_array_equal(a, b)
-
-
-def test_a_bridged_gap_is_not_used_as_a_motion_sample() -> None:
-    """The prediction after a gap must not be more confident than without the gap."""
-    steady = odometry_of([(0.3, 0.1)] * 40)
-    gap = [*odometry_of([(0.3, 0.1)] * 20), *odometry_of([(0.3, 0.1)] * 18, start=11.0)]
-    (pose, small), (other, large) = predict(trajectory_of(steady), 21.0), predict(trajectory_of(gap), 21.0)
-    np.testing.assert_allclose(pose, other, atol=2e-3)
-    assert 1.0 < large[2, 2] / small[2, 2] < 1.3

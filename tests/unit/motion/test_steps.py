@@ -96,6 +96,27 @@ def test_a_sudden_start_is_motion_but_a_spike_is_not() -> None:
     assert skipped == {"odometry step that is a jump or a reset": 2}
 
 
+def streamed(poses: list[tuple[float, float, float]]) -> tuple[list[Movement], Counter[str]]:
+    skipped = Counter[str]()
+    stream = OdometryStream(Source("r1"), skipped)
+    return [step for k, pose in enumerate(poses) for step in stream.add(Sample(k / 10, pose))], skipped
+
+
+def test_a_jump_of_the_heading_is_passed_on_as_uncertain_motion() -> None:
+    steps, skipped = streamed([(1 + k / 50, 0.0, -1.5 * (k > 10)) for k in range(20)])
+    (jump,) = [step for step in steps if step.covariance]
+    assert (jump.start, jump.dtheta, jump.covariance[5]) == pytest.approx((1.0, -1.5, 0.5**2))
+    assert (len(steps), skipped) == (19, {})
+
+
+@pytest.mark.parametrize(("distance", "is_real"), [(1.2, True), (30.0, False)])
+def test_a_frozen_pose_may_catch_up_with_what_the_robot_can_have_driven(distance: float, is_real: bool) -> None:
+    xs = [1 + min(k, 10) * 0.05 for k in range(35)] + [1.5 + distance + k * 0.05 for k in range(5)]
+    steps, skipped = streamed([(x, 0.0, 0.0) for x in xs])
+    assert sum(step.dx for step in steps) == pytest.approx(0.7 + distance * is_real)
+    assert bool(skipped) != is_real
+
+
 def test_late_and_repeated_samples_are_skipped() -> None:
     skipped = Counter[str]()
     stream = OdometryStream(Source("r1"), skipped)

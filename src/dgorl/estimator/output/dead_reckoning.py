@@ -14,7 +14,6 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import _core, se2
-from dgorl.configuration import Motion
 from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.gyro import GYRO
@@ -39,8 +38,8 @@ class Step(NamedTuple):
 
     ``noise`` (3, 3) is the covariance that the motion adds, as a right perturbation. ``predicted_noise`` is the part of
     it that arises after the robot's odometry ends. ``replaced_noise`` is the covariance of the update's own prediction,
-    if odometry has replaced that. ``age`` is the time in seconds since the newest odometry, or None if there is none
-    that the update lacked.
+    which ``noise`` replaces. ``age`` is the time in seconds since the newest odometry, or None if there is none that
+    the update lacked.
     """
 
     motion: Array
@@ -54,7 +53,8 @@ class Step(NamedTuple):
 class Anchor(NamedTuple):
     """The last point of a robot's trajectory that an update derived from odometry, at ``stamp`` seconds.
 
-    ``forecast`` is the motion (3,) with its covariance (3, 3) that the update predicted from there, if any.
+    ``forecast`` is the motion (3,) with its covariance (3, 3) that the update predicted from there with ``twist`` and
+    ``sigmas``, if any. ``is_missing`` says that the update may have corrected that prediction with ranges.
     ``gyro_turn`` is a duration in seconds before ``stamp``, with the turn in radians that the fused gyro measured.
     """
 
@@ -62,21 +62,26 @@ class Anchor(NamedTuple):
     stamp: float
     forecast: tuple[Array, Array] | None
     gyro_turn: tuple[float, float] | None
+    twist: Twist
+    sigmas: tuple[float, float]
+    is_missing: bool
 
 
 def calibrated_twist(segment: Segment, calibration: Calibration, now: float) -> Twist:
     """Return a robot's latest twist, corrected by the estimated scales of its odometry."""
-    (vx, vy, omega), robot = segment.core.twist(now), segment.key.robot
+    return _calibrate(segment.core.twist(now), segment, calibration, now)
+
+
+def _calibrate(twist: Twist, segment: Segment, calibration: Calibration, now: float) -> Twist:
+    (vx, vy, omega), robot = twist, segment.key.robot
     speed = exp(calibration.value("speed_scale", robot))
     turn = exp(calibration.value("gyro_scale" if segment.core.uses_gyro(now) else "turn_scale", robot))
     return speed * vx, speed * vy, turn * omega
 
 
-def hold_twist(twist: Twist, seconds: float, motion: Motion) -> Step:
-    """Return the step of a robot that is assumed to keep its twist for ``seconds``."""
-    speed, turn = (motion.predicted_speed_sigma * seconds) ** 2, (motion.predicted_turn_rate_sigma * seconds) ** 2
-    noise = np.array([[speed, 0.0, 0.0], [0.0, speed, 0.0], [0.0, 0.0, turn]])
-    return Step(np.array(se2.arc(twist, seconds)), twist, noise, noise)
+def is_missing(segment: Segment, now: float) -> bool:
+    """Return whether a segment's odometry is later at ``now`` seconds than an ordinary network makes it."""
+    return now - segment.core.covered_until(now) > OUTPUT.missing_odometry_s
 
 
 def move_covariance(covariance: Array, motion: Array) -> Array:
@@ -100,6 +105,7 @@ class DeadReckoning:
         offsets: Mapping[str, float],
     ) -> None:
         self._configuration, self._sensors, self._recent, self._offsets = store.configuration, sensors, recent, offsets
+        self._limits = store.motion
         self._integrated: dict[str, tuple[int, _core.Trajectory]] = {}
         """Each robot's newer odometry, with the number of measurements from which it was integrated."""
         self._driven: dict[str, tuple[_core.Segment, float, Array, Array]] = {}
@@ -114,19 +120,43 @@ class DeadReckoning:
     def step(self, robot: str, now: float, twist: Twist, elapsed: float) -> Step | None:
         """Return a robot's motion up to ``now`` seconds, or None if its odometry has restarted or jumped meanwhile.
 
-        Without newer odometry, the robot keeps its ``twist`` for the ``elapsed`` seconds since the update.
+        ``twist`` is the one that the update published, ``elapsed`` seconds ago.
         """
-        anchor, motion = self._anchors.get(robot), self._configuration.motion
-        trajectory = None if anchor is None else self._integrate(anchor, now)
+        anchor = self._anchors.get(robot)
+        if anchor is None:
+            motion, noise = _core.unknown_motion(twist, elapsed, self._limits)
+            return Step(motion, twist, noise, noise)
+        trajectory = self._integrate(anchor, now)
         segments = [] if trajectory is None else trajectory.segments
         started = [segment for segment in segments if segment.begin <= _ROUNDING_S]
-        if anchor is None or trajectory is None or not started:
-            return hold_twist(twist, elapsed, motion)
-        core = started[-1]
-        # A mere gap is no discontinuity here, because the missing odometry may still arrive.
-        if core is not segments[-1] and (trajectory.jumps or segments[-1].epoch != core.epoch):
-            return None
-        return self._step_along(anchor, core, now) if core.end > _ROUNDING_S else hold_twist(twist, elapsed, motion)
+        if trajectory is not None and started:
+            core = started[-1]
+            # A mere gap is no discontinuity here, because the missing odometry may still arrive.
+            if core is not segments[-1] and (trajectory.jumps or segments[-1].epoch != core.epoch):
+                return None
+            # Odometry would repeat the motion that the ranges have already revealed to the update.
+            if core.end > _ROUNDING_S and not anchor.is_missing:
+                return self._step_along(anchor, core, now)
+        return self._step_without_odometry(anchor, now, twist, elapsed)
+
+    def odometry_age(self, robot: str, now: float) -> float:
+        """Return the seconds from the end of the odometry that the update had of a robot until ``now``."""
+        return now - self._anchors[robot].stamp if robot in self._anchors else 0.0
+
+    def _step_without_odometry(self, anchor: Anchor, now: float, twist: Twist, elapsed: float) -> Step:
+        """Return the step that extends the update's own prediction by ``elapsed`` seconds, up to ``now``."""
+        since = now - anchor.stamp - self._sensors.calibration.value("lag", anchor.key.robot)
+        motion, noise = _core.unknown_motion(anchor.twist, max(since, 0.0), self._limits, anchor.sigmas)
+        if anchor.forecast is None:
+            return Step(motion, twist, noise, noise)
+        before, known = _core.unknown_motion(anchor.twist, max(since - elapsed, 0.0), self._limits, anchor.sigmas)
+        motion = se2.between(before, motion)
+        if not anchor.is_missing:
+            return Step(motion, twist, noise, noise, known)
+        # The corrected covariance does not contain the update's prediction, so only the growth is added.
+        growth = max(noise[0, 0] + noise[1, 1] - known[0, 0] - known[1, 1], 0.0) / 2
+        added = np.diag([growth, growth, noise[2, 2] - known[2, 2]])
+        return Step(motion, twist, added, noise)
 
     def _find_anchor(self, segment: Segment, stamp: float, model: Array) -> Anchor | None:
         core, reported = segment.core, stamp - self._sensors.calibration.value("lag", segment.key.robot)
@@ -137,7 +167,9 @@ class DeadReckoning:
             calibration = self._motion_calibration(segment.key.robot)
             ends = [_core.propagate([core], t, model, _ORIGIN, _CERTAIN, calibration)[0][0] for t in (until, reported)]
             forecast = se2.between(*ends), core.prediction_covariance(min(stamp, reported), model)
-        return Anchor(segment.key, until, forecast, _measure_gyro_turn(core, until))
+        twist = _calibrate(core.last_twist(reported), segment, self._sensors.calibration, reported)
+        turn, sigmas = _measure_gyro_turn(core, until), core.predicted_sigmas(stamp, model)
+        return Anchor(segment.key, until, forecast, turn, twist, sigmas, is_missing(segment, stamp))
 
     def _motion_calibration(self, robot: str) -> Array:
         """Return a robot's odometry calibration (1, 12) without the lag, which is applied as a shift in time."""
@@ -183,11 +215,12 @@ class DeadReckoning:
         if known is None or known[0] is not core or known[1] != until:
             known = self._driven[robot] = core, until, *self._drive(robot, core, until)
         moved, noise, predicted = *known[2:], _CERTAIN
-        twist = calibrated_twist(Segment(anchor.key, core), sensors.calibration, elapsed)
+        segment = Segment(anchor.key, core)
+        twist = calibrated_twist(segment, sensors.calibration, elapsed)
         if until < reported:
-            rest = hold_twist(twist, reported - until, motion)
-            predicted = rest.noise
-            moved, noise = se2.compose(moved, rest.motion), move_covariance(noise, rest.motion) + predicted
+            last = _calibrate(core.last_twist(reported), segment, sensors.calibration, reported)
+            rest, predicted = _core.unknown_motion(last, reported - until, self._limits, anchor.sigmas)
+            moved, noise = se2.compose(moved, rest), move_covariance(noise, rest) + predicted
         age = max(elapsed - (core.end - motion.lag), 0.0)
         if anchor.forecast is None:
             return Step(moved, twist, noise, predicted, None, age)

@@ -14,12 +14,11 @@ from dgorl.configuration import Configuration
 from dgorl.deferred import changed, defer
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status, remaining_maneuvers
 from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
-from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, hold_twist, move_covariance
+from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, move_covariance
 from dgorl.estimator.output.dead_reckoning import Twist as Twist
 from dgorl.estimator.output.dead_reckoning import calibrated_twist as calibrated_twist
 from dgorl.estimator.output.reasons import Reason, because
-from dgorl.estimator.output.status import classify, without_own_noise
-from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.output.status import blame_own_odometry, classify
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 
@@ -45,8 +44,8 @@ class Predictor(NamedTuple):
     def predict(self, now: float) -> Estimate:
         """Return the estimate at ``now`` seconds, or the unchanged estimate if it is not older than that.
 
-        Each robot follows its odometry as far as that is known, and then keeps its twist. A status can only become
-        worse.
+        Each robot follows its odometry as far as that is known, and its motion is unknown after that. A status can only
+        become worse.
         """
         estimate, configuration = self.estimate, self.configuration
         elapsed = now - estimate.stamp
@@ -71,14 +70,13 @@ class Predictor(NamedTuple):
                 poses = [(peer.pose, peer.tangent_covariance)]
                 poses += [(h.pose, h.tangent_covariance) for h in peer.hypotheses if h.tangent_covariance is not None]
                 moving[name] = _Moving(poses, step, age)
-        own = own or hold_twist(estimate.twist, elapsed, configuration.motion)
-        if moving:
+        if own is not None and moving:
             moved = _propagate(list(moving.values()), own)
             for name, each in moving.items():
                 seen, *hypotheses = islice(moved, len(each.poses))
                 peer = _moved_peer(peers[name], seen, hypotheses, own, each)
                 peers[name] = self._lower_status(peer, seen, own, elapsed)
-        predicted = changed(estimate, stamp=now, peers=peers, twist=own.twist)
+        predicted = changed(estimate, stamp=now, peers=peers, twist=estimate.twist if own is None else own.twist)
         return defer(predicted, maneuvers=lambda: remaining_maneuvers(estimate.maneuvers, elapsed))
 
     def _lower_status(self, peer: PeerEstimate, seen: Relative, own: Step, elapsed: float) -> PeerEstimate:
@@ -88,14 +86,13 @@ class Predictor(NamedTuple):
         pose, covariance, _ = seen
         ego, configuration = self.estimate.robot, self.configuration
         status, reason = classify(ego, pose, covariance, configuration)
-        own_age = elapsed if own.age is None else own.age
-        if _RANK[status] > _RANK[peer.status] and own_age <= OUTPUT.own_odometry_delay_s:
-            # As in an update, a short prediction of the ego's own motion does not lower the status of its peers.
-            linear = without_own_noise(seen, own.predicted_noise)
-            status, reason = classify(ego, pose, with_second_order(pose, linear), configuration, linear)
         if _RANK[status] <= _RANK[peer.status]:
             return peer
-        return changed(peer, status=status, reason=reason.text, reason_code=reason.code, resolve_by=_WAIT)
+        age = self.dead_reckoning.odometry_age(ego, self.estimate.stamp + elapsed) if own.age is None else own.age
+        reason = blame_own_odometry(ego, seen, status, own.predicted_noise, age, configuration) or reason
+        return changed(
+            peer, status=status, reason=reason.text, reason_code=reason.code, resolve_by=reason.remedy or _WAIT
+        )
 
 
 _WAIT = "wait for an update"

@@ -16,6 +16,14 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ReasonCode.NO_ODOMETRY: ("no odometry from {robot}", "send the odometry of {robot}"),
     ReasonCode.NO_OWN_ODOMETRY: ("this robot has no odometry of its own", "send the odometry of {robot}"),
     ReasonCode.ODOMETRY_TIMEOUT: ("no odometry from {robot} for {seconds:.0f} s", "restore the link"),
+    ReasonCode.OWN_ODOMETRY_LATE: (
+        "this robot's own odometry is late or frozen, so its motion in the last {seconds:.1f} s is unknown",
+        "check the odometry source and the CPU load of {robot}",
+    ),
+    ReasonCode.PREDICTION_CONTRADICTED: (
+        "the odometry of {robot} is missing, and the ranges contradict its predicted position",
+        "wait for its odometry",
+    ),
     ReasonCode.ODOMETRY_TOO_FAST: (
         "the odometry of {robot} is rejected: it is far faster than the limits of {speed:g} m/s and {turn:g} rad/s",
         "check the units of the odometry of {robot}, or raise `motion.maximum_speed` and `motion.maximum_turn_rate`",

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from dgorl import se2
 from dgorl.configuration import Configuration, StatusLimits
 from dgorl.estimate import ReasonCode, Status
-from dgorl.estimator.graph.propagation import Relative, first_order
+from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.directions import weak_directions
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.tuning import OUTPUT
@@ -73,19 +73,19 @@ def classify_as_text(
     return status, reason.text
 
 
-def own_prediction_noise(store: MeasurementStore, own: Segment, now: float) -> Array | None:
-    """Return the covariance (3, 3) of the ego's motion since its last odometry, if that is only slightly late."""
-    late = now - own.core.covered_until(now)
-    return own.core.prediction_covariance(now, store.motion) if 0.0 < late <= OUTPUT.own_odometry_delay_s else None
+def blame_own_odometry(
+    ego: str, seen: Relative, status: Status, noise: Array, age: float, configuration: Configuration
+) -> Reason | None:
+    """Return the reason to report if the ego's own late odometry has lowered a peer to ``status``, or None.
 
-
-def without_own_noise(seen: Relative, noise: Array) -> Array:
-    """Return a peer's first-order covariance (3, 3) as if the observing robot's odometry were up to date.
-
-    ``noise`` (3, 3) is the covariance of that robot's predicted motion since its last odometry.
+    ``noise`` (3, 3) is the covariance of the ego's predicted motion in the ``age`` seconds since its last odometry.
     """
-    back = se2.adjoint(se2.inverse(seen.pose))
-    return first_order(seen.pose, seen.tangent - back @ noise @ back.T)
+    if age <= OUTPUT.missing_odometry_s:
+        back = se2.adjoint(se2.inverse(seen.pose))
+        covariance = with_second_order(seen.pose, first_order(seen.pose, seen.tangent - back @ noise @ back.T))
+        if classify(ego, seen.pose, covariance, configuration)[0] is status:
+            return None
+    return because(ReasonCode.OWN_ODOMETRY_LATE, robot=ego, seconds=age)
 
 
 def is_heading_outdated(store: MeasurementStore, peer: Segment, covariance: Array, now: float) -> bool:

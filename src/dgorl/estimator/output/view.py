@@ -14,20 +14,15 @@ from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, S
 from dgorl.estimator.formation.contacts import contacts
 from dgorl.estimator.formation.formation import rpmg
 from dgorl.estimator.formation.stationary import is_stationary
-from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
+from dgorl.estimator.graph.propagation import Relative, first_order
 from dgorl.estimator.maneuvers.text import describe
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.data_faults import clock_mismatch, last_discontinuity, rejected_odometry
+from dgorl.estimator.output.missing_odometry import correct_with_ranges
 from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
 from dgorl.estimator.output.prediction import Twist, calibrated_twist, relative_velocity
 from dgorl.estimator.output.reasons import Reason, because
-from dgorl.estimator.output.status import (
-    classify,
-    is_heading_outdated,
-    is_tracked,
-    own_prediction_noise,
-    without_own_noise,
-)
+from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
@@ -63,10 +58,13 @@ class View:
         self._store, self._team, self._robot, self._now = store, team, robot, now
         self._own = _current(store, robot, now)
         own = self._own.key if self._own is not None else None
-        self._own_noise = own_prediction_noise(store, self._own, now) if self._own is not None else None
         self._twist = calibrated_twist(self._own, team.parameters, now) if self._own is not None else _AT_REST
         self._state = next((state for state in team.merged if own in state.members), None)
-        relative = self._state.relative(own) if self._state is not None and own is not None else {}
+        relative: Peers = {}
+        self._contradicted = frozenset[str]()
+        if self._state is not None and own is not None:
+            corrected, self._contradicted = correct_with_ranges(store, self._state, team.parameters)
+            relative = corrected.relative(own)
         self._relative: Peers = {key: limit_to_uniform_heading(seen) for key, seen in relative.items()}
         self._hypothesis_set = next(
             (c for c in team.hypothesis_sets if any(own in state.members for _, state in c.hypotheses)), None
@@ -148,6 +146,8 @@ class View:
             segment, self._team.suspects, ReasonCode.SUSPECTED
         )
         if (seen := self._relative.get(segment.key)) is not None:
+            if fault is None and name in self._contradicted:
+                fault = because(ReasonCode.PREDICTION_CONTRADICTED, robot=name)
             if fault is not None:
                 return self._with_pose(segment, seen, Status.UNOBSERVABLE, fault, age)
             return self._located(own, segment, seen, age)
@@ -214,6 +214,8 @@ class View:
     def _located(self, own: Segment, segment: Segment, seen: Relative, age: float) -> PeerEstimate:
         """Return the estimate of a peer with the unambiguous pose ``seen``. Its covariance decides the status."""
         status, reason = self._classify(seen)
+        if reason.code is ReasonCode.OWN_ODOMETRY_LATE and (status is Status.UNOBSERVABLE or not segment.key.beacon):
+            return self._with_pose(segment, seen, status, reason, age)
         if self._state is not None and self._state.widening > OUTPUT.reported_widening:
             status = Status.POSITION if segment.key.beacon and status is Status.TRACKED else status
             reason = because(ReasonCode.MODEL_MISMATCH, factor=sqrt(self._state.widening))
@@ -265,16 +267,19 @@ class View:
         return next((t.key.robot for t in robots if is_stationary(t, self._now - STATIONARY_SPAN_S, self._now)), None)
 
     def _classify(self, seen: Relative) -> tuple[Status, Reason]:
-        """Classify a peer by its covariance, leaving out the effect of the ego's own slightly late odometry."""
-        configuration = self._store.configuration
-        if is_tracked(seen.pose, seen.covariance, configuration.status):
+        """Classify a peer by its covariance. The reason says if the ego's own late odometry is the cause."""
+        store, own, now = self._store, self._own, self._now
+        assert own is not None
+        is_lost = self._robot in self._contradicted
+        if not is_lost and is_tracked(seen.pose, seen.covariance, store.configuration.status):
             return Status.TRACKED, _NO_REASON
-        if self._own_noise is None:
-            linear, covariance = first_order(seen.pose, seen.tangent), seen.covariance
-        else:
-            linear = without_own_noise(seen, self._own_noise)
-            covariance = with_second_order(seen.pose, linear)
-        return classify(self._robot, seen.pose, covariance, configuration, linear)
+        linear = first_order(seen.pose, seen.tangent)
+        status, reason = classify(self._robot, seen.pose, seen.covariance, store.configuration, linear)
+        status = Status.UNOBSERVABLE if is_lost else status
+        if (age := now - own.core.covered_until(now)) > 0.0:
+            noise = own.core.prediction_covariance(now, store.motion)
+            reason = blame_own_odometry(self._robot, seen, status, noise, age, store.configuration) or reason
+        return status, reason
 
     def _fault(
         self, segment: Segment, faulty: frozenset[SegmentKey], code: ReasonCode = ReasonCode.INCONSISTENT

@@ -45,7 +45,7 @@ def test_a_prediction_follows_constant_twists_and_widens_the_covariance(localize
 def test_a_prediction_far_ahead_loses_its_status(localizer):
     assert localizer.update(2.0)["r2"].status is Status.TRACKED
     assert localizer.predict(5.0)["r2"].status is Status.TRACKED
-    assert localizer.predict(9.0)["r2"].reason_code is ReasonCode.POSITION_UNCERTAIN
+    assert localizer.predict(9.0)["r2"].reason_code is ReasonCode.OWN_ODOMETRY_LATE
     assert localizer.predict(20.0)["r2"].reason_code is ReasonCode.ODOMETRY_TIMEOUT
 
 
@@ -89,6 +89,16 @@ def test_a_prediction_with_new_odometry_equals_an_update(late, gyro, form, motio
     np.testing.assert_allclose(predicted["peer"].velocity, updated["peer"].velocity, atol=1e-2)
     np.testing.assert_allclose(np.diag(predicted["peer"].covariance), np.diag(updated["peer"].covariance), rtol=0.1)
     assert predicted["peer"].age == pytest.approx(updated["peer"].age, abs=1e-9)
+
+
+@pytest.mark.parametrize(("own", "peer"), [(32, 32), (32, 27), (29, 31)])
+def test_a_prediction_without_new_odometry_equals_an_update(own, peer):
+    localizer = started([*weaving("r1", 0, own), *weaving("peer", 0, peer)], Configuration(calibration=False))
+    localizer.update(3.2)
+    predicted, updated = localizer.predict(3.6)["peer"], localizer.update(3.6)["peer"]
+    np.testing.assert_allclose(predicted.pose, updated.pose, atol=1e-6)
+    np.testing.assert_allclose(predicted.covariance, updated.covariance, rtol=1e-4)
+    assert predicted.status is updated.status
 
 
 def test_a_prediction_applies_the_estimated_calibration():

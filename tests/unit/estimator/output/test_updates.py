@@ -46,7 +46,7 @@ def test_the_filter_is_close_to_the_optimum(team: str, known: bool, monkeypatch:
     distances, ratios = [], []
     for first, second in zip(filtered, estimates(team, known), strict=True):
         for peer, optimum in second.items():
-            if optimum.status == "tracked":
+            if optimum.status == "tracked" or optimum.reason_code == "own_odometry_late":
                 offset = np.subtract(first[peer].pose, optimum.pose)[:2]
                 distances.append(np.sqrt(offset @ np.linalg.solve(optimum.covariance[:2, :2], offset)))
                 ratios.append(np.sqrt(np.trace(first[peer].covariance) / np.trace(optimum.covariance)))
