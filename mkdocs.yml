@@ -81,6 +81,7 @@ nav:
       - reference/log-formats.md
       - reference/ros-bags.md
       - reference/outputs.md
+      - reference/trust.md
       - reference/statuses.md
       - reference/maneuvers.md
       - reference/python-api.md

@@ -4,7 +4,8 @@
 
 Add --stamped if the robot takes geometry_msgs/TwistStamped, as a TurtleBot 4 does on Jazzy. The program uses rclpy if
 ROS 2 is sourced, and otherwise the DDS fallback from `pip install ".[ros2]"`. It stops the robot when it exits.
-It does not avoid obstacles.
+It does not avoid obstacles. As docs/reference/trust.md advises, it stops when the pose is too old or too uncertain,
+and it keeps no state that a jump of the pose would spoil.
 """
 
 from __future__ import annotations
@@ -17,19 +18,27 @@ import time
 from math import atan2, hypot, inf
 from typing import Any
 
-POSE_TIMEOUT_S = 1.5
-"""After this many seconds without a pose, the peer counts as not located and the robot stops."""
+OLDEST_POSE_S = 1.0
+"""The robot stops when its newest pose is this old. The topic is silent while the peer is not located."""
+SIMULATED_TIME_S = 86400.0
+"""Timestamps that are this far from the system clock are simulated time, so a pose's age counts from its arrival."""
 LARGEST_SIGMA_M = 0.5
 RECONNECT_AFTER_S = 10.0
 COMMAND_PERIOD_S = 0.1
 """The seconds between commands. Most robots stop by themselves unless they receive several per second."""
 
 
+def age_of(pose: Any, now: float) -> float:
+    """Return the seconds from a pose's timestamp to the system time ``now``. A late message is already old."""
+    age = now - (pose.header.stamp.sec + 1e-9 * pose.header.stamp.nanosec)
+    return max(age, 0.0) if abs(age) < SIMULATED_TIME_S else 0.0
+
+
 def velocity_toward(pose: Any, distance: float, fastest: float) -> tuple[float, float]:
     """Return the speed in m/s and the turn rate in rad/s that bring the robot to ``distance`` meters from the peer."""
     covariance, position = pose.pose.covariance, pose.pose.pose.position
-    # These are the variances of x and y.
-    if not all(0 <= variance <= LARGEST_SIGMA_M**2 for variance in (covariance[0], covariance[7])):
+    xx, xy, yy = covariance[0], covariance[1], covariance[7]
+    if not (min(xx, yy) >= 0 and (xx + yy) / 2 + hypot((xx - yy) / 2, xy) <= LARGEST_SIGMA_M**2):  # the long axis
         return 0.0, 0.0
     gap, bearing = hypot(position.x, position.y) - distance, atan2(position.y, position.x)
     speed = min(max(0.5 * gap, 0.0), fastest) if abs(bearing) < 1 else 0.0  # Turn toward the peer first.
@@ -126,7 +135,7 @@ def main() -> None:
         while not stop_signals:
             if (pose := robot.read(COMMAND_PERIOD_S)) is not None:
                 command = velocity_toward(pose, options.distance, options.fastest)
-                valid_until = time.monotonic() + POSE_TIMEOUT_S
+                valid_until = time.monotonic() + OLDEST_POSE_S - age_of(pose, time.time())
             is_located = time.monotonic() < valid_until
             robot.drive(*(command if is_located else (0.0, 0.0)))
             text = f"{command[0]:.2f} m/s, {command[1]:+.2f} rad/s" if is_located else "The peer is not located."

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import signal
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -103,15 +104,18 @@ def test_the_follower_drives_while_the_pose_is_precise(partner: Partner, team: T
     publish = partner.advertise("/pose", messages.POSE)
     follower = team.run("follow", [sys.executable, str(FOLLOW), "/pose", "--stamped", "--domain", str(partner.domain)])
 
-    def expect(speed: float, turn_rate: float, x: float, sigma: float) -> None:
+    def expect(speed: float, turn_rate: float, x: float, sigma: float, age: float = 0.0) -> None:
         def is_expected(received: list[Any]) -> bool:
             return (speed, turn_rate) in [(one.twist.linear.x, one.twist.angular.z) for one in received[-1:]]
 
         covariance = np.diag([sigma**2] * 6).ravel()
-        commands.until(is_expected, lambda: publish({"pose.pose.position.x": x, "pose.covariance": covariance}))
+        pose = {"pose.pose.position.x": x, "pose.covariance": covariance}
+        commands.until(is_expected, lambda: publish(pose | {"header.stamp": round(1e9 * (time.time() - age))}))
 
     expect(0.0, 1.0, x=-4.0, sigma=0.1)
     expect(0.0, 0.0, x=4.0, sigma=1.0)
+    expect(0.3, 0.0, x=4.0, sigma=0.1)
+    expect(0.0, 0.0, x=4.0, sigma=0.1, age=3.0)
     expect(0.3, 0.0, x=4.0, sigma=0.1)
     follower.send_signal(signal.SIGTERM)
     commands.until(lambda received: received[-1].twist.linear.x == 0)
