@@ -116,6 +116,15 @@ def test_ranges_correct_a_peer_whose_odometry_is_missing() -> None:
     assert drive.error(EVENT + 24, "r2", localizer.predict(22.4)["r2"])[1] < 3.0
 
 
+@pytest.mark.parametrize("twist", [(-1.0, 0.0), (-0.9, 0.1), (1.0, 0.3), (0.0, 0.0)])
+def test_a_peer_that_leaves_its_prediction_far_behind_is_never_located_wrongly(twist: tuple[float, float]) -> None:
+    drive = Drive("r2", twist, 100, delay=inf)
+    localizer = drive.localizer(EVENT + 100)
+    for k in range(EVENT, EVENT + 100, 5):
+        if (peer := localizer.update(k / 10)["r2"]).status in LOCATED:
+            assert drive.error(k, "r2", peer)[1] < 4.5, k
+
+
 def test_a_prediction_does_not_repeat_the_motion_that_ranges_have_corrected() -> None:
     drive = Drive("r2", (-0.8, 0.0), 100, delay=21)
     localizer = drive.localizer(EVENT + 20)

@@ -126,8 +126,9 @@ class _Links:
             speed = max(store.configuration.motion.maximum_speed, hypot(*self._twist(robot)[:2]))
             arm = max(hypot(*place[:2]) for place in store.mounted(robot).values())
             variance += (speed * unmeasured / 2) ** 2 + arm**2 * min(state.covariance[3 * k + 2, 3 * k + 2], 1.0)
-        # An uncertain direction puts the robot on a circle, of which the Jacobian sees only the tangent.
-        variance += 0.75 * (float(across @ state.covariance @ across) / distance) ** 2
+        # An uncertain direction puts the robot on a circle, of which the Jacobian sees only the tangent. A robot at
+        # its limits is 4σ to the side, where the two differ by (4σ)² / 2d. That error must be within 4σ too.
+        variance += (2.0 * float(across @ state.covariance @ across) / distance) ** 2
         return _Innovation((a, b), median(values), variance, along)
 
     def _antenna(self, robot: str, antenna: int, stamp: float) -> Array:
