@@ -248,6 +248,7 @@ void bind_candidates(nb::module_& m);
 void bind_poses(nb::module_& m);
 void bind_calibration(nb::module_& m, nb::class_<Graph>& graph);
 void bind_segments(nb::module_& m);
+void bind_border(nb::module_& m);
 
 // Raises dgorl.errors.Undetermined, so that callers can distinguish it from an invalid argument.
 void translate(const std::exception_ptr& error, void*) {
@@ -310,6 +311,7 @@ void bind(nb::module_& m) {
   bind_store(m);
   bind_window(m);
   bind_calibration(m, graph);
+  bind_border(m);
   bind_tracking(m);
   m.def("chain", &chain_poses, "start"_a, "deltas"_a);
 }

@@ -6,6 +6,7 @@
 
 #include "arguments.hpp"
 #include "builder.hpp"
+#include "dgorl/calibration/derivatives.hpp"
 #include "dgorl/window/close_passes.hpp"
 #include "dgorl/window/directions.hpp"
 #include "dgorl/window/update.hpp"
@@ -107,6 +108,18 @@ nb::tuple relative_poses(const Window& window) {
 nb::tuple reported(const Window& window, std::size_t source) {
   const Measurements& r = window.measurements.at(source);
   return nb::make_tuple(to_numpy(r.key), to_numpy(r.nlos));
+}
+
+nb::object motion_derivatives_of(const Window& window) {
+  std::vector<double> out;
+  for (std::size_t k = 0; k < window.from.size(); ++k) {
+    const std::int64_t pose = window.from[k];
+    MotionDerivatives by = -motion_derivatives(window.component->members[window.member_of(pose)],
+                                               window.base + window.slots[pose], Vector3::Zero());
+    by.topRows<2>() = Pose(window.delta[k].data()).rotation() * by.topRows<2>();
+    out.insert(out.end(), by.data(), by.data() + by.size());
+  }
+  return to_numpy(std::move(out), {window.from.size(), OdometryCalibration::kLag, 3});
 }
 
 nb::list spans(const Window& window) {
@@ -212,6 +225,7 @@ void bind_window(nb::module_& m) {
            })
       .def("measurements", &measurements, "source"_a)
       .def("relative_poses", &relative_poses)
+      .def("motion_derivatives", &motion_derivatives_of)
       .def("reported", &reported, "source"_a)
       .def("discarded", &discarded, "source"_a, "since"_a)
       .def("count_nlos", &count_nlos, "source"_a)

@@ -507,6 +507,8 @@ class Window:
         """
     def relative_poses(self) -> tuple[_Indices, _Indices, _Array, _Array, _Array, _Array, _Indices] | tuple[()]:
         """Return the fields of ``problem.RelativePoses``, with 0 or 1 for ``measured``, or () if there are none."""
+    def motion_derivatives(self) -> _Array:
+        """Return the derivatives (M, 10, 3) of each odometry step by its robot's parameters that change the motion."""
     def reported(self, source: int) -> tuple[_Array, _Array]:
         """Return the measurements' keys (M, 6) for ``Component.leave_out``, and their probability of NLOS (M,)."""
     def count_nlos(self, source: int) -> tuple[int, int]:
@@ -603,6 +605,35 @@ class Component:
         """
     def window(self, low: float, limit: float) -> Window:
         """Build the sliding window with the measurements from ``low`` to ``limit`` (seconds)."""
+
+@final
+class Border:
+    """Adds p calibration parameters to the variables of a graph. It modifies that graph, which nothing else may use.
+
+    The parameters have a Gaussian prior with the ``mean`` (p,) and ``information`` (p, p), and change factors linearly.
+    """
+
+    def __init__(self, graph: Graph, mean: ArrayLike, information: ArrayLike) -> None: ...
+    def add(self, group: int, parameters: ArrayLike, derivatives: ArrayLike) -> None:
+        """Let each of a group's M factors depend on k ``parameters`` (M, k), where the index p means none.
+
+        The ``derivatives`` (M, k, 5) of odometry are those of its motion, followed by two zeros. Those of a range or a
+        bearing are those of its two points (x, y) and of its measured value.
+        """
+    def optimize(
+        self, initial: ArrayLike, values: ArrayLike, is_free: bool, max_iterations: int, step_tolerance: float
+    ) -> tuple[_Array, _Array, _Array]:
+        """Like :meth:`Graph.optimize`, from the parameter ``values`` (B, p), which stay constant unless ``is_free``.
+
+        Returns the poses (B, N, 3), the values (B, p) and the costs (B,), which include that of the prior.
+        """
+    def evidence(
+        self, poses: ArrayLike, values: ArrayLike, select: ArrayLike, soft: ArrayLike, information: ArrayLike
+    ) -> tuple[_Array, _Array, _Array]:
+        """Like :meth:`Graph.evidence`, with the parameters integrated out too.
+
+        The third result is the part (B, 3m, 3m) of the covariance that their uncertainty causes.
+        """
 
 @final
 class ParameterRoles:

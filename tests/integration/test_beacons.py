@@ -17,6 +17,7 @@ from dgorl.plotting.frames import team_view
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from tests.support.driven import CALIBRATED
 
 SCENARIO = Scenario(robots=2, area=12, beacons=4, sensors=("range", "bearing"), steps=40, comm_range=30, seed=3)
 
@@ -147,7 +148,7 @@ def test_robots_are_located_while_only_one_of_several_surveyed_beacons_is_in_ran
 def test_beacon_passed_in_a_straight_line_keeps_its_flip_ambiguity(seed: int, turning: str) -> None:
     """A second robot that measures only the beacon may be anywhere around it, so it cannot resolve the ambiguity."""
     rng, side = np.random.default_rng(seed), 4.0 if seed % 2 else -4.0
-    localizer = Localizer("r1", Configuration(beacons={"a": None}))
+    localizer = Localizer("r1", Configuration(beacons={"a": None}, priors=CALIBRATED))
     poses = {"r1": np.zeros(3), "r2": np.array([-2.5, 0.0, 0.0])}
     located = 0
     for k in range(90):

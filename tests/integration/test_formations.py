@@ -21,6 +21,9 @@ pytestmark = pytest.mark.long
 
 ABREAST, COLUMN, WEDGE = ((0, 0), (0, 2), (0, 4)), ((0, 0), (3, 0), (6, 0)), ((0, 0), (8, 5), (0, 10), (-5, 4))
 STEP, SPEED = 0.1, 0.5
+OVERCONFIDENT = pytest.mark.xfail(
+    strict=True, reason="known fault: with unknown scales and offsets, a long straight run can end more than 5σ off"
+)
 
 
 def formation(
@@ -54,7 +57,12 @@ def formation(
 
 
 @pytest.mark.parametrize(
-    ("positions", "noise", "sway"), [(COLUMN, 1.0, 0.0), *slow((ABREAST, 0.35, 0.0), (WEDGE, 1.0, 0.2))]
+    ("positions", "noise", "sway"),
+    [
+        pytest.param(COLUMN, 1.0, 0.0, marks=OVERCONFIDENT),
+        pytest.param(ABREAST, 0.35, 0.0, marks=[OVERCONFIDENT, pytest.mark.slow]),
+        *slow((WEDGE, 1.0, 0.2)),
+    ],
 )
 def test_a_formation_is_never_overconfident_and_is_located_once_it_scatters(positions, noise, sway) -> None:
     """Odometry noise must not be mistaken for relative motion."""

@@ -30,14 +30,14 @@ def test_covariance_is_consistent_in_the_first_half_minute(odometry_error: float
 
 def test_initial_pose_is_not_trusted_for_a_robot_whose_data_starts_a_minute_later() -> None:
     """The robot may have driven in the meantime, so its initial pose would be meters off."""
-    log = simulated(robots=3, area=20.0, sensors=("range",), steps=170, seed=2)
+    log = simulated(robots=3, area=20.0, sensors=("range",), steps=200, seed=2)
     starts = known_starts(log)
     localizer = Localizer("r1", merge(Configuration(), log.configuration, "log"), robots=log.robots)
     kept = [m for m in log.measurements if known_at(m) > 60 or "r3" not in robots_of(m)]
     located = 0
     for measurement in [*starts, *kept]:
         localizer.add(measurement)
-    for now in np.arange(61.0, 85.0, 0.5):
+    for now in np.arange(61.0, 100.0, 0.5):  # The search must find the same pose twice, which takes over 25 s here.
         peer = localizer.update(float(now))["r3"]
         if peer.status in ("position", "tracked"):
             ego, other = (truth_at(log.truth, robot, np.array([now]))[0] for robot in ("r1", "r3"))

@@ -69,7 +69,8 @@ def localizer_of(measurements: list[Measurement], ego: str = "r1", **settings: o
 @pytest.fixture(scope="module")
 def steps() -> list[LoopStep]:
     """Return the closed-loop steps of two robots that drive only the maneuvers that they are offered."""
-    return list(ClosedLoop(APART, DECLARED).run(follow_maneuvers, 18.0))
+    # Their only link may be blocked, and their scales and offset are unknown, so ruling out the mirror takes 22 s.
+    return list(ClosedLoop(APART, DECLARED).run(follow_maneuvers, 28.0))
 
 
 @pytest.mark.parametrize("now", [0.5, 6.0, 21.5])
@@ -171,7 +172,8 @@ def test_robots_that_start_close_keep_clear_under_every_hypothesis() -> None:
         estimate = step.estimates["r1"]
         if step.is_update and estimate.maneuvers:
             times = np.linspace(0.0, min(each.duration for each in estimate.maneuvers.values()), 11)
-            own, other = (se2.exp(np.outer(times, [v, 0.0, omega])) for v, omega, _ in estimate.maneuvers.values())
+            moves = (estimate.maneuvers.get(name, (0.0, 0.0, 0.0)) for name in ("r1", "r2"))
+            own, other = (se2.exp(np.outer(times, [v, 0.0, omega])) for v, omega, _ in moves)
             for hypothesis in estimate["r2"].hypotheses:
                 checked += 1
                 assert np.hypot(*(se2.compose(hypothesis.pose, other) - own)[:, :2].T).min() > Maneuvers().clearance

@@ -93,7 +93,8 @@ def test_a_calibration_parameter_is_estimated_online(name: str, value: float) ->
         result = estimated_value(records, name, 12) + 0.5 * estimated_value(records, "curvature", 12)
     if name == "lag":  # Ranges alone cannot tell it from their own delay.
         result += estimated_value(records, "range_delay")
-    assert result == pytest.approx(value, rel=0.35)
+    # Both turn scales have wide priors, and absorb part of a yaw rate bias too.
+    assert result == pytest.approx(value, rel=0.4 if name == "yaw_rate_bias" else 0.35)
 
 
 def test_an_antenna_behind_the_axle_is_not_mistaken_for_a_lag() -> None:

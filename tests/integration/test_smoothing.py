@@ -21,6 +21,10 @@ from tests.support.lone_robot import lone_robot
 TEAM = Scenario(robots=3, area=15.0, steps=90, sensors=("range",), range_bias=0.05, odometry_noise=0.3, seed=1)
 
 
+WITHOUT_LAG = {"priors": {"lag": 0.01}}
+"""These robots turn abruptly, so an unknown lag would leave them unlocated at those instants."""
+
+
 def scores(ticks, log: Log) -> dict:
     return figures(collect(ticks, log.truth).between_robots())
 
@@ -37,7 +41,7 @@ def assert_honest(found: dict) -> None:
 @cache
 def smoothed_team() -> tuple[Log, Smoothed]:
     log = simulate(TEAM)
-    return log, dgorl.smooth(log)
+    return log, dgorl.smooth(log, WITHOUT_LAG)
 
 
 def test_robots_are_located_from_the_first_update_and_more_accurately_than_live():
@@ -61,13 +65,13 @@ def test_trajectories_share_the_frame_of_the_first_pose_and_agree_with_the_relat
 
 def test_the_result_is_repeatable_and_blind_to_ground_truth():
     log, smoothed = smoothed_team()
-    blind = dgorl.smooth(replace(log, truth={}, starts={}))
+    blind = dgorl.smooth(replace(log, truth={}, starts={}), WITHOUT_LAG)
     assert [tick.estimates for tick in blind] == [tick.estimates for tick in smoothed]
 
 
 def test_updates_between_keyframes_follow_the_odometry():
     log, smoothed = smoothed_team()
-    found = scores(dgorl.smooth(log, {"period": 0.7}), log)
+    found = scores(dgorl.smooth(log, {"period": 0.7, **WITHOUT_LAG}), log)
     assert found["position_rmse_m"] == pytest.approx(scores(smoothed, log)["position_rmse_m"], rel=0.2)
 
 
@@ -94,7 +98,7 @@ def test_a_link_that_is_blocked_for_long_is_left_out():
 
 def test_a_kidnapped_robot_is_located_before_and_after_but_not_during_the_jump():
     log = simulate(replace(TEAM, robots=4, steps=120, teleport="r2@30:8"))
-    records = collect(dgorl.smooth(log), log.truth)
+    records = collect(dgorl.smooth(log, WITHOUT_LAG), log.truth)
     moved, other = records.pairs["r1", "r2"], records.pairs["r1", "r3"]
     assert moved.located[(moved.t < 20) | (moved.t > 45)].all()
     assert not moved.located[moved.t == 30.0].any()
@@ -108,7 +112,7 @@ def test_a_robot_that_joins_late_and_one_with_an_odometry_gap_are_located_whenev
         return in_gap or ("r4" in robots_of(m) and known_at(m) <= 20)
 
     log = without(simulate(replace(TEAM, robots=4, steps=120)), is_missing)
-    records = collect(dgorl.smooth(log), log.truth)
+    records = collect(dgorl.smooth(log, WITHOUT_LAG), log.truth)
     late, gap = records.pairs["r1", "r4"], records.pairs["r1", "r2"]
     assert late.located.tolist() == (late.t >= 20).tolist()
     assert gap.located[(gap.t <= 35) | (gap.t >= 39)].all()

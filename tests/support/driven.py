@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 
 from dgorl import Configuration, Displacement, Localizer, Range, Rssi, Status, Team, se2
-from dgorl.configuration import merge
+from dgorl.configuration import Priors, merge
 from dgorl.estimate import Estimate, PeerEstimate
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.logs.log import Log, in_order
@@ -25,6 +25,10 @@ STEP_SIGMA = np.array([0.01, 0.01, 0.01])
 RANGE_SIGMA = 0.1
 CHI2_95 = 5.991
 """95 % quantile of χ²(2)."""
+EXACT = {"motion": {"linear_scale": 1.0, "angular_scale": 1.0}, "ranging": {"offset": 0.0}}
+"""These logs have no scale errors or offsets. A stated noise does not say that, so they supply their calibration."""
+CALIBRATED = Priors(range_bias=0.02, speed_scale=0.005, turn_scale=0.015, yaw_rate_bias=0.001, lag=0.02)
+"""Priors for sensors without systematic errors. The defaults allow for them even if a log states its noise."""
 LOCATED = (Status.POSITION, Status.TRACKED)
 
 
@@ -58,7 +62,7 @@ def log_of(starts: Array, twists: Array, *, sensor: str = "range", in_range: InR
                 measurements.append(Rssi(a, b, end, float(range_to_rssi(d, radio)) + 2.0 * noise))
     stamps = PERIOD * np.arange(len(poses))
     truth = {name: np.column_stack([stamps, np.array(poses)[:, i]]) for i, name in enumerate(names)}
-    return Log(Path("driven"), names, in_order(measurements), truth)
+    return Log(Path("driven"), names, in_order(measurements), truth, configuration=EXACT if sensor == "range" else {})
 
 
 def walks(centers: Array, steps: int, *, radius: float = 6.0, seed: int = 0) -> tuple[Array, Array]:

@@ -44,7 +44,8 @@ def main(folder: Path) -> None:
     assert (read.measurements, read.configuration) == (log.measurements, log.configuration)
     assert kinds_in(select(read, ["feet"])) == ["feet"]
 
-    lab = Lab(replace(read, starts={}), folder)  # The initial poses are unknown.
+    # The initial poses are unknown. Online calibration is off, because only ranges would get a bias.
+    lab = Lab(replace(read, starts={}, configuration={**settings, "calibration": False}), folder)
     for robot in read.robots:
         lab.start(robot)
     lab.end(END)
@@ -57,7 +58,7 @@ def main(folder: Path) -> None:
         expected = Localizer(robot, team=team).update(END)
         for name, peer in peers.items():
             assert peer.pose is not None, f"{robot} does not know where {name} is"
-            # The poses differ slightly, because a bias is estimated online for ranges but not for a new type.
+            # The poses differ slightly, because only ranges have a link model.
             np.testing.assert_allclose(peer.pose, expected[name].pose, atol=0.2)
     for robot in read.robots:
         lab.stop(robot)

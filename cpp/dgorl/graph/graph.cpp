@@ -36,16 +36,14 @@ DGORL_CLONES std::vector<RangeError> errors_of(const Group<Range>& group, const 
 // returns their cost.
 DGORL_CLONES double add_stretches(const Group<Range>& group, const Pose* poses, Weighting weighting,
                                   std::int64_t slot, double* hessian) {
-  std::vector<double> nlos;
-  const std::vector<RangeError> errors = errors_of(group, poses);
-  const double cost = group.stretches->cost(errors, &nlos);
-  for (std::size_t k = 0; k < errors.size(); ++k) {
+  std::vector<Stretches::Pull> pulls;
+  const double cost = group.stretches->cost(errors_of(group, poses), &pulls, weighting);
+  for (std::size_t k = 0; k < pulls.size(); ++k) {
     const Edge& edge = group.edges[k];
     if (edge.first_slot >= slot && slot != kNoSlot) continue;
     Row jac[1];
     group.factors[k](poses[edge.i], poses[edge.j], jac, nullptr);
-    const Stretches::Pull pull = group.stretches->pull(k, errors[k], nlos[k], weighting);
-    add_factor<1, false>(edge, jac, Curvature(), Scalar(pull.slope), 1.0, pull.stiffness, hessian);
+    add_factor<1, false>(edge, jac, Curvature(), Scalar(pulls[k].slope), 1.0, pulls[k].stiffness, hessian);
   }
   return cost;
 }
@@ -53,7 +51,7 @@ DGORL_CLONES double add_stretches(const Group<Range>& group, const Pose* poses, 
 template <class Factor>
 DGORL_CLONES double group_cost(const Group<Factor>& group, const Pose* poses) {
   if constexpr (std::is_same_v<Factor, Range>)
-    if (group.stretches) return group.stretches->cost(errors_of(group, poses), nullptr);
+    if (group.stretches) return group.stretches->cost(errors_of(group, poses));
   KernelSum sum(group.kernel);
   for (std::size_t k = 0; k < group.factors.size(); ++k) {
     const Edge& edge = group.edges[k];
@@ -186,13 +184,13 @@ int Graph::derivatives(std::size_t group, const Pose* poses, std::vector<double>
                     groups_[group]);
 }
 
-std::vector<double> Graph::nlos_probabilities(std::size_t group, const Pose* poses) const {
+std::vector<Stretches::Pull> Graph::pulls(std::size_t group, const Pose* poses, Weighting weighting) const {
   const auto* ranges = group < groups_.size() ? std::get_if<Group<Range>>(&groups_[group]) : nullptr;
   if (ranges == nullptr || !ranges->stretches)
     throw std::invalid_argument("group: must be ranges with stretches");
-  std::vector<double> nlos;
-  ranges->stretches->cost(errors_of(*ranges, poses), &nlos);
-  return nlos;
+  std::vector<Stretches::Pull> out;
+  ranges->stretches->cost(errors_of(*ranges, poses), &out, weighting);
+  return out;
 }
 
 void Graph::linearize(const Pose* poses, Weighting weighting, NormalEquations& normal,

@@ -55,6 +55,7 @@ class Graph {
 
   const Layout& layout() const { return layout_; }
   const std::vector<AnyGroup>& groups() const { return groups_; }
+  std::vector<AnyGroup>& groups() { return groups_; }
   std::vector<Pose> poses(const Rows<3>& rows, const char* name) const;
 
   double cost(const Pose* poses) const;
@@ -65,8 +66,8 @@ class Graph {
   int derivatives(std::size_t group, const Pose* poses, std::vector<double>& residuals,
                   std::vector<double>& jacobians) const;
 
-  // Returns the probability that each range of a group is NLOS. The group must have stretches.
-  std::vector<double> nlos_probabilities(std::size_t group, const Pose* poses) const;
+  // Returns the pull of each range of a group, with its probability of NLOS. The group must have stretches.
+  std::vector<Stretches::Pull> pulls(std::size_t group, const Pose* poses, Weighting weighting) const;
 
   // Linearizes the factors that involve a pose before `slot`. With kNoSlot it uses all factors, including the
   // cost of those between fixed poses.

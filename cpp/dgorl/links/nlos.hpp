@@ -7,6 +7,7 @@
 namespace dgorl {
 
 constexpr double kTypicalExcess = 0.8;  // by how much a blocked range is too long [m]
+constexpr double kExcessWalk = 0.1;     // its random walk [m/sqrt(s)]
 // A smaller excess, in standard deviations of the range, does no harm and does not count as NLOS.
 constexpr double kLeastExcessSigmas = 2.0;
 

@@ -1,89 +1,149 @@
 #include "dgorl/links/stretches.hpp"
 
-#include <map>
+#include <numeric>
 #include <utility>
 
 #include "dgorl/links/nlos.hpp"
+#include "dgorl/se2.hpp"
 
 namespace dgorl {
 namespace {
 
+constexpr double kBlock = 1.0;                            // [s]
 constexpr double kClearTime = 40.0, kBlockedTime = 15.0;  // mean durations of the two states [s]
-// The excess of a blocked range varies freely, which costs this log likelihood per second, and it spreads
-// around the typical excess with this information [1/(m^2 s)].
-constexpr double kFreedom = 0.5, kExcessInformation = 0.6;
-// The log likelihood that ordinary noise costs a range. A free excess does not absorb it.
-constexpr double kNoiseCost = 0.39;
-constexpr double kMaxDuration = 2.0;  // [s]
-constexpr double kRadioTime = 1.0;    // The errors of a radio's own NLOS detection last this long [s].
+constexpr double kJumpTime = 10.0;      // A blocked link meets another obstacle this often [s].
+constexpr double kLastingError = 0.03;  // Multipath does not average out within a block [m].
+// A smaller excess [m] is not NLOS. Larger ones spread around the typical one by this much [m].
+constexpr double kLeastExcess = 0.3, kExcessSpread = 0.7;
+constexpr double kBlockedScatter = 0.1;  // Blocked ranges have this much additional noise [m].
+constexpr double kExcessTime = 5.0;      // The excess is drawn toward the typical one within this time [s].
+// The Hessian cannot link blocks, so a blocked link gives it this information instead [1/(m^2 s)].
+constexpr double kBlockedInformation = 0.6;
 
 double square(double x) { return x * x; }
 
-// The robust weight of the Cauchy kernel of width 2. Its square is the kernel's likelihood.
-double weight_of(double e) { return 1.0 / (1.0 + 0.25 * e * e); }
+// The distribution of the Cauchy kernel of width 2, for an error `x` with the scale `sigma`.
+struct Student {
+  double weight, slope;  // The slope is that of the negative log density.
+  Student(double x, double sigma)
+      : weight(1.0 / (1.0 + 0.25 * square(x / sigma))), slope(weight * x / square(sigma)) {}
+  double shape() const { return weight * weight; }  // The density is this, divided by pi sigma.
+  double stiffness(double sigma, Weighting weighting) const {
+    const double curvature = weighting == Weighting::kIrls ? 1.0 : std::max(2.0 * weight - 1.0, 0.1);
+    return curvature * weight / square(sigma);
+  }
+};
 
-// Returns by how many standard deviations a range is too short to be blocked.
-double shortfall(const RangeError& error) { return std::max(error.residual + kLeastExcessSigmas, 0.0); }
+// The three explanations of a block: line of sight, a new excess, and the excess of the block before.
+enum Cause { kClear, kNew, kKept, kCauses };
 
-double deviation(const RangeError& error) { return error.residual * error.sigma + kTypicalExcess; }
+struct Judged {
+  double excess, sigma, blocked_variance;
+  double probability[kCauses], slope[kCauses];
+  double step_slope, clear_stiffness, bound_stiffness;
+  double cleared, entered;  // the shares of kClear and kNew that come from a blocked previous block
+};
+
+int trimmed(int count) { return (count + 1) / 4; }  // at each end
 
 }  // namespace
 
-Stretches::Stretches(const Rows<3>& rows) {
+Stretches::Stretches(const Rows<3>& rows) : order_(rows.rows()) {
   constexpr double kShare = kBlockedTime / (kClearTime + kBlockedTime);
-  std::map<double, int> newest;
-  for (int k = 0; k < rows.rows(); ++k) {
-    const int previous = std::exchange(newest.try_emplace(rows(k, 0), -1).first->second, k);
-    const double dt = previous < 0 ? INFINITY : std::max(rows(k, 1) - rows(previous, 1), 1e-3);
-    const double mixed = -std::expm1(-dt / kClearTime - dt / kBlockedTime),
-                 duration = std::min(dt, kMaxDuration);
-    const double reported = radio_log_odds(rows(k, 2)) * std::min(duration / kRadioTime, 1.0);
-    samples_.push_back({previous, duration, kShare * mixed, (1.0 - kShare) * mixed,
-                        std::exp(reported - kNoiseCost - kFreedom * duration)});
+  std::iota(order_.begin(), order_.end(), 0);
+  std::stable_sort(order_.begin(), order_.end(), [&](int a, int b) { return rows(a, 0) < rows(b, 0); });
+  const auto name = [&](int k) {
+    return std::pair(rows(order_[k], 0), std::floor(rows(order_[k], 1) / kBlock));
+  };
+  for (int first = 0, end = 0, size = static_cast<int>(order_.size()); first < size; first = end) {
+    double reported = 0.0;
+    for (; end < size && name(end) == name(first); ++end) reported += radio_log_odds(rows(order_[end], 2));
+    const bool continues = first > 0 && name(first - 1).first == name(first).first;
+    const double dt =
+        continues ? kBlock * std::max(name(first).second - name(first - 1).second, 1.0) : INFINITY;
+    const double mixed = -std::expm1(-dt / kClearTime - dt / kBlockedTime);
+    blocks_.push_back({first, end - first, dt, kShare * mixed, (1.0 - kShare) * mixed,
+                       -std::expm1(-dt / kJumpTime), std::exp(reported / (end - first))});
   }
 }
 
-double Stretches::cost(const std::vector<RangeError>& errors, std::vector<double>* nlos) const {
-  // Forward pass: the probability of NLOS given the earlier ranges, before and after each range.
-  std::vector<double> before(samples_.size()), after(samples_.size());
-  double product = 1.0, sum = 0.0;
-  for (std::size_t k = 0; k < samples_.size(); ++k) {
-    const Sample& s = samples_[k];
-    const double last = s.previous < 0 ? 0.0 : after[s.previous];
-    before[k] = last * (1.0 - s.ends) + (1.0 - last) * s.begins;
-    const double clear = (1.0 - before[k]) * square(weight_of(errors[k].residual));
-    const double blocked = before[k] * s.likelihood * square(weight_of(shortfall(errors[k]))) /
-                           (1.0 + 0.5 * kExcessInformation * s.duration * square(deviation(errors[k])));
-    after[k] = blocked / (clear + blocked);
-    product *= clear + blocked;
+double Stretches::cost(const std::vector<RangeError>& errors, std::vector<Pull>* pulls,
+                       Weighting weighting) const {
+  std::vector<int> order = order_;
+  std::vector<Judged> all(blocks_.size());
+  const auto excess = [&](int k) { return -errors[k].residual * errors[k].sigma; };
+  // Forward pass: the probability of each cause, given the blocks so far.
+  double product = 1.0, sum = 0.0, last = 0.0;
+  for (std::size_t b = 0; b < blocks_.size(); ++b) {
+    const Block& block = blocks_[b];
+    Judged& own = all[b];
+    int* const ranges = order.data() + block.first;
+    const int cut = trimmed(block.count);
+    if (cut > 0) std::sort(ranges, ranges + block.count, [&](int i, int j) { return excess(i) < excess(j); });
+    double variance = 0.0;
+    for (int k = 0; k < block.count; ++k) variance += square(errors[ranges[k]].sigma / block.count);
+    for (int k = cut; k < block.count - cut; ++k) own.excess += excess(ranges[k]) / (block.count - 2 * cut);
+    own.sigma = std::sqrt(variance + square(kLastingError));
+    own.blocked_variance = square(own.sigma) + square(kBlockedScatter) / block.count;
+
+    const Student clear(own.excess, own.sigma), size(own.excess - kTypicalExcess, kExcessSpread);
+    const double least = std::max(kLeastExcess, kLeastExcessSigmas * own.sigma);
+    const Student bound(std::min(own.excess - least, 0.0), own.sigma);
+    // The bound cuts off about a quarter of the distribution of sizes.
+    const double blocked = block.reported * bound.shape(),
+                 fresh = size.shape() / (0.75 * kPi * kExcessSpread);
+    const double stays = last * (1.0 - block.ends),
+                 enters = (1.0 - last) * block.begins + stays * block.jumps;
+    own.probability[kClear] = (last * block.ends + (1.0 - last) * (1.0 - block.begins)) / (kPi * own.sigma);
+    own.cleared = last * block.ends / (kPi * own.sigma) / own.probability[kClear];
+    own.probability[kClear] *= clear.shape(), own.slope[kClear] = clear.slope;
+    own.probability[kNew] = enters * blocked * fresh, own.slope[kNew] = bound.slope + size.slope;
+    own.entered = stays * block.jumps / enters;
+    if (std::isfinite(block.elapsed)) {
+      const double walked = square(kExcessWalk) * block.elapsed, power = kBlock / kExcessTime;
+      const double sigma = std::sqrt(own.blocked_variance + all[b - 1].blocked_variance + walked);
+      const Student step(own.excess - all[b - 1].excess, sigma);
+      const double drawn = 1.0 / (1.0 + 2.0 * power * (1.0 / size.weight - 1.0));
+      own.probability[kKept] = stays * (1.0 - block.jumps) * blocked * drawn * step.shape() / (kPi * sigma);
+      own.slope[kKept] = bound.slope + step.slope + power * drawn * size.slope / size.weight;
+      own.step_slope = step.slope;
+    } else {
+      own.cleared = own.entered = 0.0;
+    }
+    own.clear_stiffness = clear.stiffness(own.sigma, weighting);
+    own.bound_stiffness = own.excess < least ? bound.stiffness(own.sigma, weighting) : 0.0;
+    const double total = own.probability[kClear] + own.probability[kNew] + own.probability[kKept];
+    for (double& each : own.probability) each /= total;
+    last = own.probability[kNew] + own.probability[kKept];
+    product *= total * kPi * own.sigma;  // The factor makes the cost of a perfect fit nearly zero.
     if (product < 1e-100 || product > 1e100) sum -= std::log(std::exchange(product, 1.0));
   }
-  // Backward pass: the probability given all ranges.
-  if (nlos != nullptr) {
-    *nlos = after;
-    for (std::size_t k = samples_.size(); k-- > 0;) {
-      const Sample& s = samples_[k];
-      if (s.previous < 0) continue;
-      const double p = (*nlos)[k];
-      (*nlos)[s.previous] =
-          after[s.previous] * ((1.0 - s.ends) * p / before[k] + s.ends * (1.0 - p) / (1.0 - before[k]));
+  if (pulls == nullptr) return sum - std::log(product);
+
+  // Backward pass: the probabilities given all blocks.
+  pulls->resize(errors.size());
+  double nlos = 0.0, from_next = 0.0;
+  for (std::size_t b = blocks_.size(); b-- > 0;) {
+    const Block& block = blocks_[b];
+    const Judged& own = all[b];
+    const double filtered = own.probability[kNew] + own.probability[kKept];
+    if (b + 1 == blocks_.size() || !std::isfinite(blocks_[b + 1].elapsed)) nlos = filtered;
+    const double kept = filtered > 0.0 ? nlos * own.probability[kKept] / filtered : 0.0;
+    const double slope = (1.0 - nlos) * own.slope[kClear] + (nlos - kept) * own.slope[kNew] +
+                         kept * own.slope[kKept] + from_next;
+    const double stiffness =
+        (1.0 - nlos) * own.clear_stiffness + nlos * (own.bound_stiffness + kBlockedInformation * kBlock);
+    const int cut = trimmed(block.count);
+    for (int k = 0; k < block.count; ++k) {
+      const int range = order[block.first + k];
+      const double sigma = errors[range].sigma, share = k < cut || k >= block.count - cut ? 0.0 : 1.0;
+      (*pulls)[range] = {-share * sigma * slope / (block.count - 2 * cut),
+                         square(sigma) * stiffness / block.count, nlos};
     }
+    from_next = -kept * own.step_slope;
+    nlos = (1.0 - nlos) * own.cleared + (nlos - kept) * own.entered + kept;
   }
   return sum - std::log(product);
-}
-
-Stretches::Pull Stretches::pull(std::size_t range, const RangeError& error, double nlos,
-                                Weighting weighting) const {
-  const auto cauchy = [=](double e) {
-    const double w = weight_of(e), curvature = (1.0 - 0.25 * e * e) * w * w;
-    return Pull{w * e, weighting == Weighting::kIrls ? w : std::max(curvature, 0.1 * w)};
-  };
-  const double short_by = shortfall(error), off = deviation(error);
-  const Pull clear = cauchy(error.residual), bound = short_by > 0.0 ? cauchy(short_by) : Pull{0.0, 0.0};
-  const double information = kExcessInformation * samples_[range].duration;
-  const double spread = information / (1.0 + 0.5 * information * off * off);
-  return {(1.0 - nlos) * clear.slope + nlos * (bound.slope + spread * off * error.sigma),
-          (1.0 - nlos) * clear.stiffness + nlos * (bound.stiffness + spread * square(error.sigma))};
 }
 
 }  // namespace dgorl

@@ -1,10 +1,11 @@
-// The likelihood of ranges whose links may be blocked for long stretches, given the residuals of a
-// hypothesis.
+// The likelihood of ranges whose links may be blocked for long stretches, given the residuals of a solution.
 //
-// Each link is a hidden Markov chain between line of sight and NLOS. In line of sight, a residual has the
-// Cauchy kernel's distribution. In NLOS, the range is an upper bound on the distance, and its slowly varying
-// excess is one piece of evidence every few seconds, whatever the rate of the link. The chain is summed out,
-// so the cost is comparable between hypotheses that disagree about which stretches are blocked.
+// Each link is a hidden Markov chain between line of sight and NLOS, with one step per second. It observes
+// the excess of the measured over the predicted distance, as a trimmed mean over that second. In line of
+// sight, the excess is noise. An obstacle makes it jump to a positive value, which then changes slowly. A
+// blocked link therefore still measures how the distance changes, and a wrong solution cannot call every long
+// range NLOS. The chain is summed out, so the cost is comparable between solutions that disagree about the
+// blocked stretches.
 #pragma once
 
 #include <vector>
@@ -25,23 +26,26 @@ class Stretches {
   // its radio reports. The ranges of a link must be in time order.
   explicit Stretches(const Rows<3>& rows);
 
-  // Returns the negative log likelihood. If `nlos` is given, it receives each range's probability of NLOS.
-  double cost(const std::vector<RangeError>& errors, std::vector<double>* nlos) const;
-
-  // The derivative of the cost by one residual, and a positive approximation of the second derivative.
+  // For one range, the derivative of the cost by its residual, a positive approximation of the second
+  // derivative, and the probability of NLOS.
   struct Pull {
-    double slope, stiffness;
+    double slope, stiffness, nlos;
   };
-  Pull pull(std::size_t range, const RangeError& error, double nlos, Weighting weighting) const;
+  // Returns the negative log likelihood. If `pulls` is given, it receives one entry per range.
+  double cost(const std::vector<RangeError>& errors, std::vector<Pull>* pulls = nullptr,
+              Weighting weighting = Weighting::kIrls) const;
 
  private:
-  struct Sample {
-    int previous;         // index of the link's previous range, or -1
-    double duration;      // the time that this range stands for [s]
-    double begins, ends;  // the probabilities that NLOS has begun or ended since the previous range
-    double likelihood;    // the part of the likelihood of NLOS that does not depend on the residual
+  // The ranges of one link in one second.
+  struct Block {
+    int first, count;     // of its entries in `order_`
+    double elapsed;       // since the link's previous block [s], or infinity
+    double begins, ends;  // the probabilities that NLOS has begun or ended meanwhile
+    double jumps;         // the probability that the excess has jumped meanwhile, if the link stays blocked
+    double reported;      // the likelihood ratio of NLOS according to the radio
   };
-  std::vector<Sample> samples_;
+  std::vector<int> order_;
+  std::vector<Block> blocks_;
 };
 
 }  // namespace dgorl

@@ -4,19 +4,21 @@
 #include <array>
 #include <vector>
 
-#include "dgorl/graph/graph.hpp"
+#include "dgorl/solver/border.hpp"
 
 namespace dgorl {
 
 struct Evidence {
   double log_determinant = 0.0;  // of H + Pi, restricted to the free poses
   Matrix covariance;             // joint covariance of the selected poses under H + Pi
+  Matrix considered;             // the part of it that the parameters of a border cause
 };
 
 // Pi is a weak prior with zero gradient. It adds one row of `pi` to the diagonal for each pose in `soft`, so
-// that H is invertible in unobserved directions. Throws Undetermined if a pose is still unconstrained.
+// that H is invertible in unobserved directions. Throws Undetermined if a pose is still unconstrained. The
+// parameters of the graph's `border`, if it is given, count among the variables of H.
 Evidence evidence(const Graph& graph, const Pose* poses, const std::vector<int>& select,
-                  const std::vector<int>& soft, const Rows<3>& pi);
+                  const std::vector<int>& soft, const Rows<3>& pi, const Border* border = nullptr);
 
 // Returns the log determinants of H and of its block before `slot`. Throws Undetermined if H is singular.
 std::array<double, 2> log_determinants(const Graph& graph, const Pose* poses, std::int64_t slot);

@@ -69,6 +69,26 @@ Optimizer::Optimizer(const Graph& graph)
       cholesky_(graph.layout()),
       step_(graph.layout().variables()) {}
 
+Optimizer::Optimizer(Border& border, Vector values) : Optimizer(border.graph()) {
+  border_ = &border;
+  values_ = trial_values_ = std::move(values);
+}
+
+// Solves for the step of the parameters, and removes its effect from the right-hand side `step_` of the
+// poses. Returns false if the system is not positive definite.
+bool Optimizer::step_border(const std::vector<Pose>& poses, double damping) {
+  border_->set(values_);
+  const Border::Reduced reduced = border_->reduce(poses.data(), weighting_, cholesky_, damping);
+  if (reduced.information.info() != Eigen::Success) return false;
+  Vector alone = step_;
+  cholesky_.solve(alone);
+  const Vector step = reduced.information.solve(reduced.gradient - reduced.coupling.matrix() * alone);
+  step_ -= reduced.coupling.matrix().transpose() * step;
+  trial_values_ = values_ - step;
+  predicted_ = reduced.gradient.dot(step);
+  return true;
+}
+
 // Sets to = from * Exp(-step), and returns the largest component of the step.
 double Optimizer::apply(const std::vector<Pose>& from, std::vector<Pose>& to) const {
   const Layout& layout = graph_.layout();
@@ -81,7 +101,9 @@ double Optimizer::apply(const std::vector<Pose>& from, std::vector<Pose>& to) co
 
 void Optimizer::linearize(const std::vector<Pose>& poses, Weighting weighting) {
   weighting_ = weighting;
+  const double prior = set(values_);
   graph_.linearize(poses.data(), weighting, normal_);
+  normal_.cost += prior;
 }
 
 // Tries one step from `poses`, and replaces them if it is accepted. A step below the tolerance is left in
@@ -91,8 +113,10 @@ Optimizer::Outcome Optimizer::try_step(std::vector<Pose>& poses, double damping,
   // Solve (H + damping diag(H)) step = g. The sign is reversed, and apply() subtracts the step.
   if (cholesky_.factorize(normal_.hessian, damping) >= 0) return Outcome::kSingular;
   step_ = normal_.gradient;
+  predicted_ = 0.0;
+  if (border_ && !step_border(poses, damping)) return Outcome::kSingular;
   cholesky_.solve(step_);
-  predicted_ = normal_.gradient.dot(step_);
+  predicted_ += normal_.gradient.dot(step_);
   const double before = length_;
   length_ = apply(poses, trial_);
   if (length_ < options.step_tolerance) return Outcome::kShort;
@@ -101,14 +125,17 @@ Optimizer::Outcome Optimizer::try_step(std::vector<Pose>& poses, double damping,
   // Newton's method converges quadratically, so the last two steps predict the next one. It is skipped if it
   // would be far below the tolerance.
   const double next = length_ * (length_ / before) * (length_ / before);
+  const double prior = set(trial_values_);
   if (weighting_ == Weighting::kNewton && damping == 0.0 && next < kSkipFraction * options.step_tolerance) {
-    trial_normal_.cost = graph_.cost(trial_.data());
+    trial_normal_.cost = graph_.cost(trial_.data()) + prior;
     if (trial_normal_.cost <= limit) return Outcome::kShort;
   } else {
     graph_.linearize(trial_.data(), length_ < close ? Weighting::kNewton : weighting_, trial_normal_);
+    trial_normal_.cost += prior;
   }
   if (!(trial_normal_.cost <= limit)) return Outcome::kRejected;
   std::swap(poses, trial_);
+  values_.swap(trial_values_);
   std::swap(normal_, trial_normal_);
   return Outcome::kAccepted;
 }
@@ -142,7 +169,9 @@ Result Optimizer::run(std::vector<Pose>& poses, const Options& options) {
     const bool surely = length_ * (1.0 + damping.value / kSingular) < options.step_tolerance;
     if (outcome == Outcome::kShort && (surely || damping.value == damping.floor || full_rejected)) {
       std::swap(poses, trial_);
-      result.cost = graph_.cost(poses.data());
+      values_.swap(trial_values_);
+      const double prior = set(values_);
+      result.cost = graph_.cost(poses.data()) + prior;
       result.reason = full_rejected ? Reason::kStalled : Reason::kConverged;
       return result;
     }

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "dgorl/graph/graph.hpp"
+#include "dgorl/solver/border.hpp"
 #include "dgorl/solver/covariance.hpp"
 
 namespace dgorl {
@@ -30,6 +31,9 @@ struct Result {
 class Optimizer {
  public:
   explicit Optimizer(const Graph& graph);
+  // The border's parameters are optimized with the poses, starting from `values`.
+  Optimizer(Border& border, Vector values);
+  const Vector& values() const { return values_; }
 
   // Optimizes `poses` in place. The result does not depend on earlier runs.
   Result run(std::vector<Pose>& poses, const Options& options);
@@ -45,12 +49,16 @@ class Optimizer {
 
   void linearize(const std::vector<Pose>& poses, Weighting weighting);
   Outcome try_step(std::vector<Pose>& poses, double damping, double close, const Options& options);
+  bool step_border(const std::vector<Pose>& poses, double damping);
+  // Applies values to the border, if there is one, and returns the cost of their prior.
+  double set(const Vector& values) { return border_ ? border_->set(values) : 0.0; }
   double apply(const std::vector<Pose>& from, std::vector<Pose>& to) const;
 
   const Graph& graph_;
   NormalEquations normal_, trial_normal_;
   BlockCholesky cholesky_;
-  Vector step_;
+  Border* border_ = nullptr;
+  Vector step_, values_, trial_values_;
   std::vector<Pose> trial_;
   Weighting weighting_ = Weighting::kNewton;
   double scale_ = 0.0;      // magnitude of the initial cost

@@ -6,7 +6,6 @@
 namespace dgorl {
 namespace {
 
-constexpr double kLevelWalk = 0.1;  // random walk of the excess [m/sqrt(s)]
 constexpr double kJumpSigmas = 3.0;
 constexpr double kLeastSamples = 5.0;  // Fewer measurements at a new level may be outliers.
 constexpr double kMaxGap = 3.0;        // After a longer gap [s], a jump cannot be told from drift.
@@ -72,7 +71,7 @@ void LinkTest::follow_level(const Innovation& v) {
   }
   // Corrections and odometry noise change the prediction by about as much as they change its variance.
   const double change = std::abs(v.predicted - predicted), kept = std::exp(-dt / kDriftMemory);
-  variance += change + square(kLevelWalk * v.per_metre) * dt;
+  variance += change + square(kExcessWalk * v.per_metre) * dt;
   drift *= kept, drift_variance = square(kept) * drift_variance + change;
   onset *= std::exp(-dt / kOnsetMemory);
   const double noise = is_blocked() ? 2.0 : 1.0;  // Blocked ranges scatter more.

@@ -6,6 +6,8 @@ namespace dgorl {
 
 namespace {
 
+constexpr double kUnknownHeading = 0.4;  // A heading with a larger standard deviation [rad] is unknown.
+
 using Floats = float __attribute__((vector_size(32), aligned(4), may_alias));
 
 // Adds to `Parts` vectors from the entry k on.
@@ -92,6 +94,34 @@ TeamFilter::TeamFilter(std::vector<Pose> poses, const Matrix& covariance, const 
     covariance_.middleCols<3>(3 * k) = covariance_.middleCols<3>(3 * k).lazyProduct(map.transpose()).eval();
     add_mapped(sensitivity_, 3 * k, map, sensitivity, 3 * k);
   }
+  find_unknown_headings();
+}
+
+void TeamFilter::find_unknown_headings() {
+  const int n = static_cast<int>(poses_.size());
+  const auto is_unknown = [&](int a, int b) {
+    const int i = 3 * a + 2, j = 3 * b + 2;
+    return covariance_(i, i) + covariance_(j, j) - 2.0 * covariance_(i, j) > kUnknownHeading * kUnknownHeading;
+  };
+  is_turnable_.assign(n, 0);
+  bool is_any = false;
+  for (int k = 1; k < n; ++k) is_any |= is_unknown(0, k);
+  double least = INFINITY;
+  for (int a = 0; is_any && a < n; ++a) {
+    double sum = 0.0;
+    for (int b = 0; b < n; ++b) sum += a == b ? 0.0 : transverse_variances(a, b)[0];
+    if (sum < least) least = sum, reference_ = a;
+  }
+  for (int k = 0; is_any && k < n; ++k) is_turnable_[k] = static_cast<char>(is_unknown(reference_, k));
+}
+
+void TeamFilter::transport(int member, const Vector2& shift) {
+  const Vector2 by_turn = -quarter_turn(shift);
+  const int at = 3 * member, other = 3 * reference_ + 2;
+  for (int axis = 0; axis < 2; ++axis)
+    covariance_.row(at + axis) += by_turn[axis] * (covariance_.row(at + 2) - covariance_.row(other));
+  for (int axis = 0; axis < 2; ++axis)
+    covariance_.col(at + axis) += by_turn[axis] * (covariance_.col(at + 2) - covariance_.col(other));
 }
 
 Matrix3 TeamFilter::to_error(int member) const {
@@ -148,7 +178,9 @@ void TeamFilter::correct(double residual, double noise) {
   if (++deferred_ == kMaxDeferred) flush();
   for (int k = 0; k < static_cast<int>(poses_.size()); ++k) {
     const Vector3 step = from_error(k) * cross_.segment<3>(3 * k) * (-residual * per_total);
+    const Vector2 before = poses_[k].position();
     poses_[k] = poses_[k].exp(step.x(), step.y(), step.z());
+    if (is_turnable_[k]) transport(k, poses_[k].position() - before);
   }
 }
 

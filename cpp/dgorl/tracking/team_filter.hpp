@@ -2,7 +2,8 @@
 // without estimating it.
 //
 // Errors are left perturbations in a frame near the team. A rigid motion of the whole team then has the same
-// error vector at every estimate, so relinearizing creates no false information about it.
+// error vector at every estimate, so relinearizing creates no false information about it. A member
+// with an unknown heading can also turn on its own, so that direction is moved along with its estimate.
 #pragma once
 
 #include <array>
@@ -75,7 +76,13 @@ class TeamFilter {
   Matrix3 to_error(int member) const;
   Matrix3 from_error(int member) const;
 
+  void find_unknown_headings();
+  // Keeps the rotation of a member about its own position unobservable, after that has moved by `shift`.
+  void transport(int member, const Vector2& shift);
+
   std::vector<Pose> poses_;
+  int reference_ = 0;             // the member that knows the directions to the others best
+  std::vector<char> is_turnable_;  // whether a member's heading relative to that one is unknown
   Pose world_;
   Vector2 origin_;
   Matrix covariance_;

@@ -17,6 +17,7 @@ constexpr int kMaxGated = 3;
 constexpr double kMaxLinkMisfit = 25.0;  // limits the influence of one link on the consistency statistic
 constexpr double kNearest =
     0.3;  // Shorter distances [m] are raised to this value, because they are divided by.
+constexpr double kAtRest = 0.05;  // Members that have traveled less [m] are at rest.
 constexpr std::size_t kMaxCached = 16;  // keyframes, which is more than lie between two checkpoints
 constexpr Kernel kPoseKernel{KernelType::kCauchy, 2.0};
 
@@ -366,7 +367,9 @@ bool Pass::take(Observation o) {
       sums.count += size > square(kGateSigmas) ? square(kGateSigmas) : 1.0;
   sums.of_calibration += std::sqrt(prediction.of_calibration) * per_sigma;
   sums.gated = size > square(kGateSigmas) ? sums.gated + 1 : 0;
-  state_.is_linear &= second_order < 1.0 && sums.gated < kMaxGated;
+  // Between two members at rest, the second-order term only reflects that neither knows its heading.
+  const bool is_at_rest = state_.traveled[o.a] + state_.traveled[o.b] < kAtRest;
+  state_.is_linear &= (second_order < 1.0 || is_at_rest) && sums.gated < kMaxGated;
   if (sums.gated > 0) return false;
 
   const double noise = 1.0 / KernelSum(o.kernel).add(o.residual, size).weight + second_order;

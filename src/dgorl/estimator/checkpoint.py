@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from math import sqrt
+from typing import NamedTuple
 
 from dgorl.configuration import Configuration
 from dgorl.estimate import TeamFormation
@@ -13,11 +14,20 @@ from dgorl.estimator.calibration.odometry_types import OdometryFit
 from dgorl.estimator.calibration.screening import SolvedEvidence
 from dgorl.estimator.calibration.shadowing import Shadowing, rssi_noise
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
-from dgorl.estimator.graph.component import Component
+from dgorl.estimator.graph.component import Component, Group
 from dgorl.estimator.health.state import Health
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration, Sensors, Source
+from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking_filter import FilterCache, FilterMemory
+
+
+class Challenged(NamedTuple):
+    """When a component was last challenged, how long until the next time, and when its innovations last fitted (s)."""
+
+    stamp: float
+    wait: float
+    fitted: float
 
 
 @dataclass(frozen=True)
@@ -51,6 +61,10 @@ class Checkpoint:
     odometry: Mapping[str, OdometryFit] = field(default_factory=dict)
     """The noise model that fits the odometry of each robot."""
     memory: FilterMemory = field(default_factory=FilterMemory)
+    challenges: Mapping[Group, Challenged] = field(default_factory=dict)
+    """The schedule of each component's challenges."""
+    displaced: frozenset[SegmentKey] = frozenset()
+    """The segments whose earlier poses a challenge has contradicted at this checkpoint."""
     filters: FilterCache = field(default_factory=FilterCache, init=False, repr=False, compare=False)
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
 

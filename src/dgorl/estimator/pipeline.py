@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from dgorl.estimator.calibration.update import calibrate
+from dgorl.estimator.challenges import run_challenges
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.formation.formation import form_graph
 from dgorl.estimator.health.disowned import find_disowned, without_disowned
@@ -38,7 +39,8 @@ def advance(previous: Checkpoint, store: MeasurementStore, ego: str | None = Non
     with stage(FORMATION):  # stage 1: Algorithms 1 and 2
         formation = form_graph(store, low, g)
     tracked = track(previous, store)  # stage 3 for the merged components
-    with stage(EXPANSION):  # stages 2 and 3 for the robots that are not merged yet
+    with stage(EXPANSION):  # stages 2 and 3 for the robots that are not merged yet, or not rightly
+        tracked, challenges = run_challenges(previous, tracked)
         valid = [each for each in tracked.components if not disowned.issuperset(each.segments)]
         expanded = locate(tracked.store, valid, tracked.hypothesis_sets, tracked.health, formation)
 
@@ -55,6 +57,9 @@ def advance(previous: Checkpoint, store: MeasurementStore, ego: str | None = Non
         odometry=tracked.odometry,
         left_out=expanded.store.sensors.left_out.since(low),
         memory=tracked.memory,
+        challenges=challenges,
+        displaced=tracked.displaced,
+        calibration=tracked.store.sensors.calibration,
     )
     jumps = count_jumps(previous.jumps, before, new.best_components, configuration.status)
     return calibrate(replace(new, jumps=jumps), expanded.components, expanded.store)

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.noise import NoiseLevel, estimate_noise
 from dgorl.estimator.calibration.odometry_types import OdometryFit, fit_odometry_types, has_converged
-from dgorl.estimator.calibration.update import find_provenance
+from dgorl.estimator.calibration.provenance import find_provenance
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.coarse_graph import smooth
 from dgorl.estimator.expansion.flips import may_have_flips, resolve_flips, resolve_nearest_flip
@@ -22,9 +22,10 @@ from dgorl.estimator.graph.component import Component, Group, Link, Step, find_l
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import excerpt, optimize_and_marginalize, short_boundary
 from dgorl.estimator.graph.propagation import TeamState
-from dgorl.estimator.graph.stretches import leave_out_blocked_since_start
+from dgorl.estimator.graph.stretches import RANGES, judge_again, leave_out_blocked_since_start
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.health.state import Health, HealthState
+from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.models import Calibration, Source
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
@@ -51,6 +52,12 @@ class Tracked(NamedTuple):
     odometry: Mapping[str, OdometryFit]
     memory: FilterMemory
     store: MeasurementStore
+    mismatched: frozenset[SegmentKey]
+    """The members of the components whose innovations contradict the sensor models."""
+    obstructed: frozenset[SegmentKey]
+    """The members of the components that have left out many ranges."""
+    displaced: frozenset[SegmentKey] = frozenset()
+    """The segments whose poses a challenge has contradicted."""
 
 
 def start_filters(checkpoint: Checkpoint, store: MeasurementStore) -> list[TrackingFilter]:
@@ -125,7 +132,7 @@ def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
     # A search needs the long window, and a robot that enters a neighborhood brings older measurements for it.
     is_quiet = low > -inf and previous.members is None and not (previous.hypothesis_sets or health.conditions)
     settled = {each.state.members: each.state for each in filtered if is_quiet and _is_settled(each, previous, store)}
-    tracker = _Tracker(previous, Step(store, segments, now, health.valid_from), settled)
+    tracker = _Tracker(previous, Step(store, segments, now, health.valid_from), settled, health)
     for component in grow(store, [c for c in kept if len(c.sequences) > 1], low, now, health.valid_from):
         tracker.add(component)
     # Hypotheses that rest on data from before a fault are dropped.
@@ -140,7 +147,13 @@ def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
         tracker.odometry,
         memory,
         tracker.step.store,
+        frozenset(key for each in filtered if each.widening > OUTPUT.reported_widening for key in each.state.members),
+        frozenset(key for each in filtered if _is_obstructed(each) for key in each.state.members),
     )
+
+
+def _is_obstructed(filtered: Filtered) -> bool:
+    return len(filtered.rejected) > SEARCH.obstructed_share * filtered.state.core.count_nlos(RANGES)[1]
 
 
 def _is_settled(filtered: Filtered, previous: Checkpoint, store: MeasurementStore) -> bool:
@@ -168,7 +181,8 @@ class _Tracker:
     ``settled`` holds the filtered state of the settled components. They keep a short window, unless they flip.
     """
 
-    def __init__(self, previous: Checkpoint, step: Step, settled: Mapping[Group, TeamState]) -> None:
+    def __init__(self, previous: Checkpoint, step: Step, settled: Mapping[Group, TeamState], health: Health) -> None:
+        self._unhealthy = frozenset(health.conditions)
         self.step, self._previous, self._settled = step, previous, settled
         self.components: list[Component] = []
         self.reopened: list[HypothesisSet] = []
@@ -182,6 +196,9 @@ class _Tracker:
                 step = self.step
                 judged = leave_out_blocked_since_start(step.store, with_links(step, component), step.low, step.g)
                 self.step = replace(step, store=judged)
+            elif self._unhealthy.isdisjoint(component.segments) and len(self.step.store.sensors.left_out.rows):
+                step = self.step
+                self.step = replace(step, store=judge_again(step.store, with_links(step, component), step.low, step.g))
             state = self._settled.get(component.segments + (WORLD_KEY,) * component.has_world)
             is_short = component.start >= self._previous.stamp - GRAPH.short_window_s
             # The filter's window is cheaper to examine, and earlier checkpoints have examined the rest.

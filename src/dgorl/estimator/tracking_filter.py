@@ -7,7 +7,7 @@ prepares its inputs, and keeps what one checkpoint passes to the next.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import compress
@@ -47,6 +47,11 @@ class FilterMemory:
     """
     misfits: Mapping[SegmentKey, tuple[float, float]] = field(default_factory=dict)
     """For each segment, the fading χ² statistic of its component's innovations, and its degrees of freedom."""
+
+    def without(self, keys: Collection[SegmentKey], numbers: Sequence[int]) -> FilterMemory:
+        """Return the memory without these segments, whose ``numbers`` in the core are given too."""
+        links = self.links[~np.isin(self.links[:, 1:3], numbers).any(axis=1)]
+        return FilterMemory(links, {key: each for key, each in self.misfits.items() if key not in keys})
 
 
 @dataclass(frozen=True)

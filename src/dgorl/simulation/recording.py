@@ -89,6 +89,14 @@ def _known_start(scenario: Scenario, name: str, T_w_r: Array) -> Start:
     return Start(0.0, (float(x), float(y), float(wrap(theta))))
 
 
+def _exact_calibration(scenario: Scenario) -> dict[str, Any]:
+    """Return the calibration of a team whose odometry, ranges and bearings have no systematic error, or else none."""
+    errors = scenario.odometry_model, scenario.wheel_scale - 1.0, scenario.wheel_lag, scenario.range_bias
+    sections = {"range": "ranging", "bearing": "bearings"}
+    offsets = {sections[kind]: {"offset": 0.0} for kind in scenario.sensors if kind in sections}
+    return {"motion": {"linear_scale": 1.0, "angular_scale": 1.0}, **offsets} if offsets and not any(errors) else {}
+
+
 def _configuration(scenario: Scenario) -> dict[str, Any]:
     """Return the settings that the log declares about its sensors."""
     mounts = {name: [*position, 0.0] for name, position in scenario.mounts.items()}
@@ -96,6 +104,7 @@ def _configuration(scenario: Scenario) -> dict[str, Any]:
     declared: dict[str, Any] = {"antennas": {"default": mounts}} if mounts else {}
     declared |= {"beacons": places} if places else {}
     declared |= {"odometry": {"default": scenario.odometry_model}} if scenario.declare_odometry else {}
+    declared |= _exact_calibration(scenario)
     if "rssi" not in scenario.sensors or not scenario.declare_radio:
         return declared
     radio = radio_of(scenario)

@@ -19,9 +19,10 @@ from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.joint import WindowParameters, eliminate, find_parameters
 from dgorl.estimator.calibration.odometry_types import fit_odometry_types
 from dgorl.estimator.calibration.parameters import Provenance, estimate_parameters
+from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.formation.relative_motion import formation_labels
 from dgorl.estimator.graph.constrained import Linearization, constrain
-from dgorl.estimator.sensors.models import Calibration, Sensors, Source
+from dgorl.estimator.sensors.models import Calibration, Sensors, Source, hold_odometry_parameters
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.smoothing.causal import BLOCK, Paths
 from dgorl.smoothing.graph import Fit, Graph, GraphBuilder
@@ -105,7 +106,12 @@ def _solve(store: MeasurementStore, builder: GraphBuilder, paths: Paths, levels:
 def _calibrate(solutions: Sequence[Solution], priors: Priors) -> Calibration | None:
     """Return the calibration after one Gauss–Newton step, or None if the groups say nothing about it."""
     evidence = [eliminate(each.linear.window, each.linear.poses, None, each.parameters).evidence for each in solutions]
-    known = [each for each in evidence if each is not None]
+    members = (len(each.graph.rows) + each.builder.group.has_world for each in solutions)
+    known = [
+        each if count >= CALIBRATION.min_members_for_odometry else hold_odometry_parameters(each)
+        for each, count in zip(evidence, members, strict=True)
+        if each is not None
+    ]
     return estimate_parameters(known, priors.configuration, (), priors.provenance) if known else None
 
 

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
+from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.graph.component import PoseSequence
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
@@ -96,6 +97,8 @@ class CausalRun:
         if not checkpoint.stamp > self.last.stamp:
             return
         stamp, inconsistent = checkpoint.stamp, checkpoint.health.inconsistent
+        if checkpoint.displaced:
+            self._forget(checkpoint.displaced, stamp - SEARCH.max_challenge_interval_s)
         found = [component.sequences for component in checkpoint.components]
         found += [each for hypothesis_set in checkpoint.hypothesis_sets for each in _agreed(hypothesis_set, stamp)]
         found = [{key: s for key, s in each.items() if key not in inconsistent} for each in found]
@@ -107,6 +110,16 @@ class CausalRun:
         self.last = checkpoint
         if checkpoint.components or not self.calibrated.components:
             self.calibrated = checkpoint
+
+    def _forget(self, keys: frozenset[SegmentKey], since: float) -> None:
+        """Drop the poses and faults of segments from ``since`` seconds on, because that solution was wrong."""
+        self._accepted = [
+            (stamp, each if stamp < since else {key: s for key, s in each.items() if key not in keys})
+            for stamp, each in self._accepted
+        ]
+        for key in keys:
+            self._faults[key] = [fault for fault in self._faults.get(key, ()) if fault.recognized < since]
+            self._inconsistent_since.pop(key, None)
 
     def _note_faults(self, checkpoint: Checkpoint) -> None:
         health, since, stamp = checkpoint.health, self._inconsistent_since, checkpoint.stamp

@@ -6,7 +6,7 @@ Data that is left out keeps its row and only loses its weight, so that the array
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from math import inf, pi
@@ -16,17 +16,17 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import se2
+from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, find_links
 from dgorl.estimator.graph.marginalization import optimize_window
-from dgorl.estimator.graph.window import ANTENNAS, Window, assemble
+from dgorl.estimator.graph.stretches import find_blocked, with_stretches
+from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Problem
-from dgorl.estimator.optimization.residuals import losses, residuals
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.se2 import Array
 from dgorl.smoothing.causal import Group, Paths, Piece
-from dgorl.smoothing.links import judge_ranges
 from dgorl.smoothing.tuning import SMOOTHING
 from dgorl.times import KEYFRAMES_PER_SECOND
 
@@ -87,31 +87,45 @@ class Graph:
         ``is_rough`` says that the guess is too inaccurate to judge ranges by their own noise. Raises Undetermined if
         the graph leaves a pose undetermined.
         """
-        poses = self.window.problem.initial if guess is None else guess
-        is_used, _ = self._judge(poses, SMOOTHING.dead_reckoning_sigma_m if is_rough else 0.0)
-        for _ in range(1 + 2 * is_rough):
-            window, used = replace(self.window, problem=self._weighted(poses, is_used)), is_used
-            solution = optimize_window(self.store.configuration, window, np.zeros(0, np.int64), SMOOTHING.tolerance)
-            poses = solution.poses
-            if not is_rough:
-                break
-            is_used, _ = self._judge(poses, 0.0)
-            if all(map(np.array_equal, used, is_used)):
-                break
-        return Fit(window, poses, used)
+        poses, none = self.window.problem.initial if guess is None else guess, np.zeros(0, np.int64)
+        for slack_m in (SMOOTHING.dead_reckoning_sigma_m, 0.0)[not is_rough :]:
+            judging = self._with_link_model(poses, slack_m)
+            if is_rough and any(s.stretches is not None for s in judging.scalars):
+                poses = (
+                    native.graph(judging)
+                    .optimize(poses[None], SEARCH.hypothesis_iterations, SEARCH.coarse_tolerance)
+                    .poses[0]
+                )
+        is_used = list(self._is_among_pieces)
+        if (found := find_blocked(judging, poses)) is not None:
+            is_used[found[0]] = is_used[found[0]] & ~found[1]
+        window = replace(self.window, problem=self._weighted(poses, is_used))
+        solution = optimize_window(self.store.configuration, window, none, SMOOTHING.tolerance)
+        return Fit(window, solution.poses, tuple(is_used))
 
     def score(self, fit: Fit) -> float:
         """Return the log probability of an optimum up to a constant, by Laplace's approximation.
 
         The ranges count with their likelihood under the link model, so that calling a range NLOS has its price.
         """
-        problem, judged = fit.window.problem, self._judge(fit.poses, 0.0)[1]
-        cost = native.graph(problem).cost(fit.poses)
-        for s in problem.scalars if judged else ():
-            cost -= losses(residuals(problem, s, fit.poses), s.loss).sum() / 2 if s.kind == "range" else 0.0
-        return judged - cost - native.graph(problem).log_dets(fit.poses, 0)[0] / 2
+        cost = native.graph(self._with_link_model(fit.poses, 0.0)).cost(fit.poses)
+        return -cost - native.graph(fit.window.problem).log_dets(fit.poses, 0)[0] / 2
 
-    def _weighted(self, poses: Array, is_used: tuple[Mask, ...]) -> Problem:
+    @cached_property
+    def _is_among_pieces(self) -> tuple[Mask, ...]:
+        return tuple(self.is_trusted[s.i] & self.is_trusted[s.j] for s in self.window.problem.scalars)
+
+    def _with_link_model(self, poses: Array, slack_m: float) -> Problem:
+        """Return the problem in which a solution decides which ranges are NLOS, with ``slack_m`` added to their σ."""
+        window = replace(self.window, problem=self._weighted(poses, self._is_among_pieces))
+        problem = with_stretches(self.store, window, is_calibrated=True).problem
+        scalars = (
+            s if s.stretches is None else replace(s, sigma=np.hypot(self.spread * s.sigma, slack_m))
+            for s in problem.scalars
+        )
+        return replace(problem, scalars=tuple(scalars))
+
+    def _weighted(self, poses: Array, is_used: Sequence[Mask]) -> Problem:
         problem = self.window.problem
         i, j, delta, information = problem.odometry
         information = np.where((self.is_trusted[i] & self.is_trusted[j])[:, None, None], information, _WEAK)
@@ -120,20 +134,6 @@ class Graph:
             for s, used in zip(problem.scalars, is_used, strict=True)
         )
         return replace(problem, initial=poses, odometry=(i, j, delta, information), scalars=scalars)
-
-    def _judge(self, poses: Array, slack_m: float) -> tuple[tuple[Mask, ...], float]:
-        """Return which measurements to use at these poses (N, 3), and the log likelihood of the judged ranges."""
-        window, is_used, log_likelihood = self.window, [], 0.0
-        for s, stamps in zip(window.problem.scalars, window.stamps, strict=True):
-            used = self.is_trusted[s.i] & self.is_trusted[s.j]
-            if s.kind == "range" and self.store.configuration.ranging.link_model and used.any():
-                a, b, antennas = window.links(s)
-                link = (a * len(window.layout) + b) * ANTENNAS**2 + antennas
-                excess, sigma = -residuals(window.problem, s, poses) * s.sigma, np.hypot(self.spread * s.sigma, slack_m)
-                is_blocked, log_likelihood = judge_ranges(link[used], stamps[used], excess[used], sigma[used])
-                used[used] = ~is_blocked
-            is_used.append(used)
-        return tuple(is_used), log_likelihood
 
 
 class GraphBuilder:

@@ -17,7 +17,8 @@ from dgorl import se2
 from dgorl.configuration import Configuration
 from dgorl.errors import ConfigurationError, DgorlError, Undetermined, expect
 from dgorl.estimate import Estimate, LearnedParameter, PeerEstimate, ReasonCode, Status, TeamCalibration
-from dgorl.estimator.calibration.update import find_provenance, without_overruled_types
+from dgorl.estimator.calibration.provenance import find_provenance
+from dgorl.estimator.calibration.update import without_overruled_types
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.graph.component import single_component
 from dgorl.estimator.output.reasons import because

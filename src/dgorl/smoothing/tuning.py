@@ -25,19 +25,6 @@ class SmoothingTuning:
     converged_sigmas: float = 0.3
     """The calibration and noise levels have converged when none changes by this many standard deviations."""
 
-    clear_duration_s: float = 20.0
-    """The mean duration of line of sight on a link."""
-    blocked_duration_s: float = 5.0
-    """The mean duration of NLOS on a link. Ranges that stay too long extend it without limit."""
-    excess_m: float = 1.0
-    """The mean amount by which NLOS ranges are too long."""
-    least_excess_sigmas: float = 2.0
-    """A smaller excess cannot be told from noise, so it counts as line of sight."""
-    outlier_share: float = 0.01
-    """The share of line-of-sight ranges that are single outliers in either direction."""
-    link_context: int = 64
-    """A range is judged with this many ranges of its link before and after it. More change nothing."""
-
     noise_block_s: float = 15.0
     """The variance is estimated from sums of residuals over this time, which reveals correlated errors.
 

@@ -102,7 +102,7 @@ def test_team_with_drones_initializes_from_unknown_poses() -> None:
     squares = []
     for scenario in (planar, replace(planar, drones=2)):
         log = simulate(scenario)
-        records = collect(replay(log, Configuration(period=2.0), initial="unknown"), log.truth).between_robots()
+        records = collect(replay(log, log.settings({"period": 2.0}), initial="unknown"), log.truth).between_robots()
         errors = np.concatenate([(r.pose - r.truth)[r.located, :2] for r in records])
         assert len(errors) > 0.5 * sum(len(r.t) for r in records)
         squares.append(float((errors**2).sum(axis=1).mean()))

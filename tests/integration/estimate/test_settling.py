@@ -62,7 +62,7 @@ def test_robots_that_could_flip_keep_the_long_window():
 
 def test_a_fault_restores_the_long_window(log, healthy):
     assert window_lengths(healthy)[60.0] == 10.0
-    lengths = window_lengths(checkpoints(with_range_bias(log, 61.0, "both")))
+    lengths = window_lengths(checkpoints(with_range_bias(log, 61.0, "faulty")))
     assert lengths[90.0] == 30.0
 
 

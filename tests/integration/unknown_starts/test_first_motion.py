@@ -7,7 +7,6 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl import Configuration
 from dgorl.estimator.expansion.flips import may_have_flips
 from dgorl.evaluation.metrics import position_error, position_nees
 from dgorl.evaluation.records import PairRecord, collect
@@ -39,7 +38,7 @@ def delayed_start_log(seed: int, robots: int, index: int, others_stop: bool) -> 
 
 def assert_never_wrong(log: Log, exempt: str = "") -> list[PairRecord]:
     """Assert that no located pose is wrong, and that every ego except ``exempt`` eventually locates its peers."""
-    pairs = list(collect(replay(log, Configuration(period=1.0), initial="unknown"), log.truth).between_robots())
+    pairs = list(collect(replay(log, log.settings({"period": 1.0}), initial="unknown"), log.truth).between_robots())
     for pair in pairs:
         wrong = pair.located & (position_nees(pair) > 25.0) & (np.hypot(*position_error(pair).T) > 2.0)
         assert not wrong.any(), (pair.ego, pair.t[wrong])

@@ -62,9 +62,9 @@ def run(log):
     segments, expanded, search_sizes = [], [], []
     optimize, graphs, expand = HypothesisGraph.optimize, candidate_graphs.best_graphs, expansion.expand
 
-    def counted(self, starts, *rest):
+    def counted(self, starts, *rest, **options):
         segments.append((len(self.keys), len(starts)))
-        return optimize(self, starts, *rest)
+        return optimize(self, starts, *rest, **options)
 
     def searched(unary, pairwise):
         expanded.append(graphs(unary, pairwise))

@@ -72,7 +72,7 @@ def test_the_robots_of_a_pair_measure_ranges_alternately() -> None:
     errors = range_errors(log)
     assert np.mean(errors) == pytest.approx(0.0, abs=4 * 0.3 / 100)
     assert np.std(errors) == pytest.approx(0.3, rel=0.03)
-    assert log.configuration == {}
+    assert log.configuration == {"motion": {"linear_scale": 1.0, "angular_scale": 1.0}, "ranging": {"offset": 0.0}}
 
 
 @pytest.mark.parametrize("reciprocity", [0.0, 0.6, 1.0])

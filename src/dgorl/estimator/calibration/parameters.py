@@ -22,7 +22,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from enum import Enum
 from itertools import compress, groupby
-from math import inf
+from math import inf, sqrt
 from typing import NamedTuple
 
 import numpy as np
@@ -55,11 +55,9 @@ class Provenance(Enum):
     """
 
     UNKNOWN = (0.0, 0.01, 0.99)
-    """Some measurements have no stated noise, which suggests uncalibrated sensors: calibration also gives the noise."""
-    NOISE_STATED = (0.0, 0.7, 0.3)
-    """The noise of all measurements between robots is stated."""
+    """The usual case. A stated noise or a declared type says nothing about an offset or a scale."""
     DECLARED = (0.98, 0.01, 0.01)
-    """The odometry states its covariance too, and the calibration of every sensor in use is supplied."""
+    """All noise is stated, and the calibration of every sensor in use is supplied."""
 
     @property
     def shares(self) -> Array:
@@ -145,7 +143,7 @@ def estimate_parameters(
     evidence: Sequence[ParameterEvidence],
     configuration: Configuration,
     robots: Collection[str] = (),
-    provenance: Provenance = Provenance.NOISE_STATED,
+    provenance: Provenance = Provenance.UNKNOWN,
 ) -> Calibration:
     """Estimate the calibration parameters from their prior and the likelihoods ``evidence`` of separate robot groups.
 
@@ -186,6 +184,16 @@ def estimate_parameters(
         k = parameters.index(RANGE_SCALE)
         covariance[k, k] += (CALIBRATION.range_scale_share * speeds.mean()) ** 2
     return Calibration(parameters, values, (covariance + covariance.T) / 2, released, provenance.variance_share)
+
+
+def expected_covariance(parameters: Sequence[Parameter], configuration: Configuration, provenance: Provenance) -> Array:
+    """Return the covariance (p, p) of the mixture prior of parameters."""
+    shares = {}
+    for name in {parameter.name for parameter in parameters}:
+        ((_, spreads, odds),) = _groups([Parameter(name, ())], configuration, provenance)
+        shares[name] = sqrt(np.array(provenance.value) @ odds @ spreads**2)
+    factors = np.array([shares[parameter.name] for parameter in parameters])
+    return np.asarray(prior_covariance(parameters, configuration) * np.outer(factors, factors))
 
 
 def _invert_information(information: Array, pull: Array) -> tuple[Array, Array]:

@@ -34,7 +34,7 @@ def find_roles(
     for kind, codes in links:
         pairs = permutations(range(n), 2) if codes is None else (divmod(code, n) for code in codes)
         parameters += [Parameter(name, ()) for name in SHARED.get(kind, ()) if name]
-        parameters += [_offset(kind, robots[a], robots[b]) for a, b in pairs if kind in OFFSETS]
+        parameters += [offset_of(kind, robots[a], robots[b]) for a, b in pairs if kind in OFFSETS]
     indices = {parameter: k for k, parameter in enumerate(dict.fromkeys(parameters))}
 
     def find(row: Iterable[Parameter]) -> list[int]:
@@ -43,7 +43,7 @@ def find_roles(
     odometry = [find(Parameter(name, (robot,)) for name in ODOMETRY_PARAMETERS) for robot in robots]
     sources = [
         (
-            [find(_offset(kind.name, a, b) for b in robots) for a in robots],
+            [find(offset_of(kind.name, a, b) for b in robots) for a in robots],
             find(Parameter(name, ()) for name in SHARED.get(kind.name, ("", "", ""))),
         )
         for kind in KINDS
@@ -51,7 +51,7 @@ def find_roles(
     return Roles(tuple(indices), indices, _core.ParameterRoles(len(indices), odometry, sources))
 
 
-def _offset(kind: str, first: str, second: str) -> Parameter:
+def offset_of(kind: str, first: str, second: str) -> Parameter:
     """Return the offset parameter of one kind of measurement from one robot to another."""
     name, of_pair = OFFSETS.get(kind, ("", False))
     return Parameter(name, (min(first, second), max(first, second)) if of_pair else (first,))

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from copy import copy
 from dataclasses import replace
-from math import inf, sqrt
+from math import sqrt
 
 from dgorl.configuration import Configuration
 from dgorl.errors import Undetermined
@@ -14,6 +14,7 @@ from dgorl.estimator.calibration.noise import NO_EVIDENCE, estimate_noise, share
 from dgorl.estimator.calibration.odometry_types import fit_odometry_types
 from dgorl.estimator.calibration.parameters import Provenance, estimate_parameters
 from dgorl.estimator.calibration.path_loss import initial_path_loss
+from dgorl.estimator.calibration.provenance import find_provenance
 from dgorl.estimator.calibration.screening import is_significant, largest_mean, summarize_evidence
 from dgorl.estimator.calibration.shadowing import estimate_shadowing, rssi_noise
 from dgorl.estimator.calibration.tuning import CALIBRATION
@@ -24,13 +25,11 @@ from dgorl.estimator.graph.stretches import with_stretches, without_blocked
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.sensors.models import (
-    CALIBRATION_GROUPS,
     ParameterEvidence,
     hold_odometry_parameters,
     supplied_groups,
 )
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.kinds import DEFAULT_BEARING_SIGMA, DEFAULT_RANGE_SIGMA
 
 
 def calibrate(checkpoint: Checkpoint, components: Sequence[Component], store: MeasurementStore) -> Checkpoint:
@@ -41,7 +40,7 @@ def calibrate(checkpoint: Checkpoint, components: Sequence[Component], store: Me
         checkpoint = _with_noise_of_misfits(checkpoint, store)
         checkpoint = _with_shadowing(checkpoint, store) if has_shadowing else checkpoint
     initial = _initial_path_loss(checkpoint, store) if configuration.calibration else None
-    # Uncalibrated sensors may be so far off that no hypothesis is accepted before they are calibrated.
+    # A hypothesis has its own scales and offsets, but shares such parameters as the lag and the path-loss model.
     with_hypotheses = provenance is Provenance.UNKNOWN or not store.is_path_loss_known
     evidence = _evidence(checkpoint, with_hypotheses) if initial is None else [initial]
     if not evidence:
@@ -70,21 +69,6 @@ def without_overruled_types(configuration: Configuration, checkpoint: Checkpoint
     fitted = copy(configuration)  # ``replace`` would validate all settings again.
     vars(fitted)["odometry"] = {**configuration.odometry, **dict.fromkeys(overruled)}
     return fitted
-
-
-def find_provenance(store: MeasurementStore, g: float) -> tuple[Provenance, bool]:
-    """Return how well calibrated the sensors appear from the supplied values, and whether to estimate shadowing."""
-    sigmas = {kind: table.between(store.horizon(g), g, ends=False).sigma for kind, table in store.tables.items()}
-    has_rssi = len(sigmas["rssi"]) > 0
-    has_shadowing = has_rssi and store.given.radio.reciprocity is None
-    if has_shadowing or DEFAULT_RANGE_SIGMA in sigmas["range"] or DEFAULT_BEARING_SIGMA in sigmas["bearing"]:
-        return Provenance.UNKNOWN, has_shadowing
-    robots = {s.key.robot for s in store.segments if not s.key.beacon and s.key.begin < g}
-    is_declared = all(store.covariance_since.get(robot, inf) < g for robot in robots)
-    # A stated noise says nothing about a bias, so the user must also have supplied each sensor's calibration.
-    needed = {CALIBRATION_GROUPS.get(kind) for kind, sigma in sigmas.items() if len(sigma)}
-    is_declared &= bool(needed) and needed <= supplied_groups(store.given)
-    return Provenance.DECLARED if is_declared else Provenance.NOISE_STATED, False
 
 
 def _initial_path_loss(checkpoint: Checkpoint, store: MeasurementStore) -> ParameterEvidence | None:
@@ -142,7 +126,11 @@ def _with_noise_of_misfits(checkpoint: Checkpoint, store: MeasurementStore) -> C
     for each in checkpoint.hypothesis_sets:
         if not each.misfits.unfit or each.segments & merged:
             continue
-        window = with_stretches(store, _window(store, each.hypotheses[0].component, now))
+        window = with_stretches(
+            store,
+            _window(each.hypotheses[0].applied_to(store), each.hypotheses[0].component, now),
+            is_calibrated=each.hypotheses[0].calibration is not None,
+        )
         poses = window.problem.initial
         window = without_blocked(window, poses)
         with suppress(Undetermined):  # residuals mean nothing while a pose is undetermined
@@ -166,9 +154,9 @@ def _with_shadowing(checkpoint: Checkpoint, store: MeasurementStore) -> Checkpoi
     The residuals come from the optimized poses, or from the best hypothesis for robots that are not localized yet.
     """
     sets = checkpoint.hypothesis_sets
-    components = [each.hypotheses[0].component for each in sets]
-    components += [c for c in checkpoint.components if not any(each.segments >= set(c.segments) for each in sets)]
-    windows = [_window(store, component, checkpoint.stamp) for component in components]
+    found = [(each.hypotheses[0].applied_to(store), each.hypotheses[0].component) for each in sets]
+    found += [(store, c) for c in checkpoint.components if not any(each.segments >= set(c.segments) for each in sets)]
+    windows = [_window(*each, checkpoint.stamp) for each in found]
     shadowing = estimate_shadowing(windows, checkpoint.stamp, checkpoint.shadowing)
     noise = {source: level for source, level in checkpoint.noise.items() if source[0] != "rssi"}
     if shadowing is not None:

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 import numpy as np
 
 from dgorl import se2
-from dgorl.configuration import StatusLimits
 from dgorl.estimator.expansion.hypothesis_graph import Optima
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
@@ -59,21 +58,21 @@ def agreement(optima: Optima, probability: Array, a: int, b: int) -> float:
     return float(probability[square <= SEARCH.same_optimum_sigmas**2].sum())
 
 
-def has_same_position(
-    old: Component, new: Component, pair: tuple[SegmentKey, SegmentKey], limits: StatusLimits
-) -> bool:
-    """Return whether two solutions agree on where one robot of a pair sees the other, within the status ``limits``.
+def has_same_position(old: Component, new: Component, pair: tuple[SegmentKey, SegmentKey]) -> bool:
+    """Return whether two solutions agree on where the robots of a pair see each other, within the accepted σ.
 
-    They are compared at the newest keyframes of ``old``. One direction is enough, because the heading of a stationary
-    robot is arbitrary.
+    They are compared at the newest keyframes of ``old``. The view of a stationary robot does not count, because its
+    heading is arbitrary.
     """
     ends = [(old.sequences[key], new.sequences[key]) for key in pair]
     if any(not present.first <= past.last <= present.last for past, present in ends):
         return False
     poses = np.array([(past.poses[-1], present.at(past.last)) for past, present in ends])
     seen = se2.between(poses, poses[::-1])[..., :2]
-    accuracy = max(limits.accuracy, limits.accuracy_per_metre * float(np.hypot(*seen[0, 0])))
-    return bool(np.hypot(*(seen[:, 0] - seen[:, 1]).T).min() <= accuracy)
+    accuracy = SEARCH.max_pair_sigma_ratio * max(float(np.hypot(*seen[0, 0])), SEARCH.min_ratio_distance_m)
+    is_same = np.hypot(*(seen[:, 0] - seen[:, 1]).T) <= accuracy
+    has_moved = np.array([np.ptp(past.poses[:, :2], axis=0).max() > accuracy for past, _ in ends])
+    return bool(is_same.any() and is_same[has_moved].all())
 
 
 def is_well_determined(optima: Optima, a: int, b: int) -> bool:

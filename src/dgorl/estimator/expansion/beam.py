@@ -42,13 +42,16 @@ from dgorl.estimator.expansion.hypotheses import (
 )
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
 from dgorl.estimator.expansion.idle import idle_hypothesis_set
+from dgorl.estimator.expansion.own_calibration import with_own_calibration
 from dgorl.estimator.expansion.propagation import propagate_hypotheses
 from dgorl.estimator.expansion.straight import explain_ambiguity, find_curved_paths, needs_path_loss
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.formation.relative_motion import Connectivity, find_connectivity
+from dgorl.estimator.formation.relative_motion import find_connectivity
 from dgorl.estimator.graph.component import Component, Group, Step, with_links
 from dgorl.estimator.graph.marginalization import replace_priors, split_poses
+from dgorl.estimator.graph.propagation import ConsiderCovariance
 from dgorl.estimator.graph.stretches import ignoring, without_blocked
+from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.health.fit import Misfits, assess_fit, find_contradicted
 from dgorl.estimator.health.residuals import Residuals
 from dgorl.estimator.store.segments import SegmentKey
@@ -80,17 +83,20 @@ def expand(
     added = [fresh_component(step, component, base) for component in components]
     unions = [side_by_side([h, *(c for c in added if not c.sequences.keys() & h.sequences.keys())]) for h in known]
     union = with_links(step, unions[0] if unions else side_by_side(added))
-    graph = hypothesis_graph_of(store, union, groups, g)
+    graph = hypothesis_graph_of(store, union, groups, g, calibrates=True)
     k = store.configuration.candidates
     # The search treats each trajectory as a rigid shape, which the coarse graph preserves between its poses.
     shapes = shapes_of(graph, graph.start(rigid_shapes(step, union, components)), graph.drift(), step.seed)
     coarse = coarsen(graph, shapes.poses)
     optima = None
-    if unions:
+    if before is not None:
         starts = np.stack([graph.start(u) for u in unions])
         new = [j for j, c in enumerate(added) if not c.sequences.keys() & known[0].sequences.keys()]
-        starts = add_new_components(step, graph, starts, new, k) if new else starts
-        optima = distinct(graph.optimize(coarse.whole(coarse.improve(coarse.optimize(starts)).poses)))
+        values = np.array([graph.values_of(h.calibration) for h in before.hypotheses])
+        if new:
+            starts, values = add_new_components(step, graph, starts, new, k), values[0]
+        tried = coarse.improve(coarse.optimize(starts, values)) if new else coarse.resume(starts, values)
+        optima = distinct(graph.optimize(*coarse.whole(tried)))
     # Build candidate graphs from scratch, in the order of their scores.
     starts = shapes.starts(candidate_graphs.search_from_scratch(shapes, k)[: SEARCH.coarse_guesses])
     if optima is None:
@@ -101,7 +107,7 @@ def expand(
     )
     # Wherever two robots passed close to each other, try the flipped solution as another initial guess.
     other = flipped_guesses(graph, optima.poses[0], close_passes_in(graph.window, optima.poses[0], base))
-    optima = distinct(concatenate_optima(optima, graph.optimize(other))) if len(other) else optima
+    optima = distinct(concatenate_optima(optima, graph.optimize(other, optima.values[0]))) if len(other) else optima
     found = build_hypothesis_set(
         step, graph, optima, union, base, before, collect_evidence=not (part and store.is_path_loss_known)
     )
@@ -126,7 +132,7 @@ def _find_culprit(step: Step, graph: HypothesisGraph, shapes: Array) -> SegmentK
         rigid = shapes_of(rest, shapes, graph.drift(), step.seed)
         guesses = candidate_graphs.search_from_scratch(rigid, step.store.configuration.candidates)
         best = _search(rest, coarsen(rest, shapes), None, rigid.starts(guesses[: SEARCH.refined_guesses]))
-        if not assess_fit(rest.window, best.poses[0], step.g, graph.bodies, Misfits()).blamed:
+        if not assess_fit(rest.window_at(best.values[0]), best.poses[0], step.g, graph.bodies, Misfits()).blamed:
             trials.append((float(best.cost[0]), graph.bodies[body][0]))
     return min(trials)[1] if trials else None
 
@@ -155,26 +161,30 @@ def _search_near_best(
     """
     for _ in range(sweeps):
         best = optima.mass[0]
-        optima = _search(graph, coarse, optima, np.concatenate([starts, near_best(step, graph, optima)]))
+        near = near_best(step, graph, optima)
+        values = np.repeat([graph.values_of(), optima.values[0]], [len(starts), len(near)], axis=0)
+        optima = _search(graph, coarse, optima, np.concatenate([starts, near]), values)
         starts = starts[:0]
         if optima.mass[0] <= best + SEARCH.tie_margin:
             break
     return optima
 
 
-def _search(graph: HypothesisGraph, coarse: CoarseGraph, optima: Optima | None, starts: Array) -> Optima:
+def _search(
+    graph: HypothesisGraph, coarse: CoarseGraph, optima: Optima | None, starts: Array, values: Array | None = None
+) -> Optima:
     """Optimize the initial guesses ``starts`` (B, N, 3), and return the distinct results together with ``optima``.
 
     All guesses are optimized on the cheap ``coarse`` graph, and only the best few on the full one.
     """
-    tried = coarse.optimize(starts)
+    tried = coarse.optimize(starts, values)
     found = coarse.improve(distinct(tried, SEARCH.refined_guesses, np.inf))
     if optima is None:
         return distinct(
-            graph.optimize(coarse.whole(distinct(found, SEARCH.full_guesses, SEARCH.coarse_pruning_margin).poses))
+            graph.optimize(*coarse.whole(distinct(found, SEARCH.full_guesses, SEARCH.coarse_pruning_margin)))
         )
-    new = select_new_optima(coarse.improve(coarse.optimize(optima.poses)), found, SEARCH.full_guesses)
-    return distinct(concatenate_optima(optima, graph.optimize(coarse.whole(new.poses)))) if len(new.mass) else optima
+    new = select_new_optima(coarse.resume(optima.poses, optima.values), found, SEARCH.full_guesses)
+    return distinct(concatenate_optima(optima, graph.optimize(*coarse.whole(new)))) if len(new.mass) else optima
 
 
 def build_hypothesis_set(
@@ -198,27 +208,25 @@ def build_hypothesis_set(
     newest = max(begin + count - 1 for _, begin, count in graph.window.layout.values())
     pin = min(floor(step.g * KEYFRAMES_PER_SECOND), newest) - SEARCH.update_keyframes
     collect_evidence = collect_evidence and (step.store.is_path_loss_known or is_compact(optima))
-    hypotheses = []
-    for poses, mass, p in zip(optima.poses, optima.mass, probability, strict=True):
-        component = Component(split_poses(graph.window, poses, None), union.priors)
-        recent = _shorten_hypothesis(
-            step, graph, component, pin, collect_evidence and p >= SEARCH.calibration_probability
+    hypotheses = [
+        _build_hypothesis(
+            step, graph, optima[[b]], union, pin, p, collect_evidence and p >= SEARCH.calibration_probability
         )
-        same = len(optima.mass) == 1 or pin <= graph.window.base
-        recent_mass = float(mass) if same else _mass(step, graph.bodies, recent)
-        hypotheses.append(Hypothesis(component, float(mass), float(p), recent, recent_mass))
+        for b, p in enumerate(probability.tolist())
+    ]
+    window = graph.window_at(optima.values[0])
     motion, groups = explain_ambiguity(step, graph, optima.poses[0]), find_connectivity(graph.window, optima.poses[0])
     # A contradicting link does not show which robot is misplaced. A whole part of the team may be flipped.
-    best = Residuals.of(graph.window, optima.poses[0])
+    best = Residuals.of(window, optima.poses[0])
     can_merge = not needs_path_loss(step, graph) and not find_contradicted(best, graph.bodies)
-    pairs = _find_agreed_pairs(step, graph, optima, groups) if can_merge else []
-    agreed = {pair: 1 + _count_confirmations(step, before, hypotheses[0].component, pair) for pair in pairs}
+    pairs = _find_agreed_pairs(step, graph, optima) if can_merge else []
+    agreed = {pair: 1 + _count_confirmations(before, hypotheses[0].component, pair) for pair in pairs}
     if motion not in (ReasonCode.NO_MOTION, ReasonCode.NOISY_ODOMETRY) and (groups.observed != groups.connected).any():
         motion = ReasonCode.NO_RELATIVE_MOTION
     misfits = Misfits()
     if step.store.is_path_loss_known:
         misfits = assess_fit(
-            graph.window, optima.poses[0], step.g, graph.bodies, misfits if before is None else before.misfits
+            window, optima.poses[0], step.g, graph.bodies, misfits if before is None else before.misfits
         )
     close_pass = None if before is None else before.close_pass
     if close_pass is not None and not set(close_pass) <= set(graph.keys):
@@ -227,19 +235,15 @@ def build_hypothesis_set(
     return HypothesisSet(base, graph.bodies, tuple(hypotheses), agreed, motion, misfits, close_pass, first_checkpoint)
 
 
-def _count_confirmations(
-    step: Step, before: HypothesisSet | None, best: Component, pair: tuple[SegmentKey, SegmentKey]
-) -> int:
+def _count_confirmations(before: HypothesisSet | None, best: Component, pair: tuple[SegmentKey, SegmentKey]) -> int:
     """Return how many searches in a row have agreed on the relative pose that a pair has in the hypothesis ``best``."""
     if before is None or pair not in before.agreed:
         return 0
-    is_same = has_same_position(before.hypotheses[0].component, best, pair, step.store.configuration.status)
+    is_same = has_same_position(before.hypotheses[0].component, best, pair)
     return before.agreed[pair] if is_same else 0
 
 
-def _find_agreed_pairs(
-    step: Step, graph: HypothesisGraph, optima: Optima, groups: Connectivity
-) -> list[tuple[SegmentKey, SegmentKey]]:
+def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> list[tuple[SegmentKey, SegmentKey]]:
     """Return the pairs of robots whose new relative pose is accurate and equal in all likely optima."""
     probability, keys, body = probabilities(optima.mass), graph.keys, graph.body[graph.newest]
     may_be_flipped = _make_beacon_flip_test(step, graph, optima, probability)
@@ -249,7 +253,6 @@ def _find_agreed_pairs(
         (a, b)
         for a, b in combinations(range(len(keys)), 2)
         if body[a] != body[b]
-        and not groups.is_unobserved(a, b)
         and not may_be_flipped(int(body[a]), int(body[b]))
         and (
             len(probability) == 1
@@ -282,24 +285,33 @@ def _make_beacon_flip_test(
     return lambda a, b: bool({a, b} & beacons) and not {a, b} & curved
 
 
-def _shorten_hypothesis(step: Step, graph: HypothesisGraph, component: Component, pin: int, likely: bool) -> Component:
-    """Marginalize the poses of a hypothesis before the keyframe ``pin``.
+def _build_hypothesis(
+    step: Step, graph: HypothesisGraph, optimum: Optima, union: Component, pin: int, probability: float, likely: bool
+) -> Hypothesis:
+    """Return the hypothesis of one optimum. Its poses before the keyframe ``pin`` are marginalized for the updates.
 
-    If ``likely`` is true, the result also carries evidence for the sensor calibration.
+    If ``likely`` is true, it also carries evidence for the shared calibration.
     """
-    poses = graph.start(component)
-    window = without_blocked(graph.window, poses)
-    parameters = find_parameters(step.store, window, component.priors) if likely else None
+    poses, values, mass = optimum.poses[0], optimum.values[0], float(optimum.mass[0])
+    calibration = None if graph.calibration is None else graph.calibration.calibration_at(values)
+    store, window = with_own_calibration(step.store, calibration), without_blocked(graph.window_at(values), poses)
+    recent = whole = Component(split_poses(window, poses, None), union.priors)
+    parameters = find_parameters(store, window, whole.priors) if likely else None
     found = eliminate(window, poses, pin, parameters, is_complete=parameters is not None)
     if found.marginal is not None:
-        priors = replace_priors(window, component.priors, poses, pin, found.marginal)
-        component = Component(split_poses(window, poses, pin), priors)
-    return with_evidence(component, window, found)
+        priors = replace_priors(window, whole.priors, poses, pin, found.marginal)
+        recent = Component(split_poses(window, poses, pin), priors)
+    recent, considered = with_evidence(recent, window, found), None
+    if calibration is not None:
+        n, keyframes = len(whole.segments), np.array([whole.sequences[key].last for key in whole.segments])
+        padded = np.pad(optimum.considered[0].reshape(n, 3, n, 3), ((0, 0), (0, 1), (0, 0), (0, 1)))
+        considered = ConsiderCovariance(keyframes, padded.reshape(4 * n, 4 * n))
+    recent_mass = mass if probability == 1.0 else _mass(replace(step, store=store), graph.bodies, recent)
+    return Hypothesis(whole, mass, probability, recent, recent_mass, calibration, considered)
 
 
 def _mass(step: Step, groups: Sequence[Group], recent: Component) -> float:
     """Return the unnormalized log probability of a hypothesis whose older poses have been marginalized into a prior."""
     component = with_links(step, recent)
     graph = hypothesis_graph_of(step.store, component, groups, step.g)
-    poses = graph.start(component)[None]
-    return float(graph.weigh(poses, graph.graph.costs(poses)).mass[0])
+    return float(graph.optimize(graph.start(component)[None], None, GRAPH.update_tolerance).mass[0])

@@ -8,16 +8,28 @@ here, and only the best distinct ones are optimized on the full graph.
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from dgorl import _core, se2
 from dgorl.estimator.expansion.candidates.bodies import binned
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
+from dgorl.estimator.expansion.own_calibration import Effects
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component, Step, with_links
 from dgorl.estimator.graph.marginalization import split_poses
-from dgorl.estimator.optimization.problem import DensePrior, Indices, Problem, RelativePoses, Scalars
+from dgorl.estimator.graph.window import Window
+from dgorl.estimator.optimization.problem import (
+    DensePrior,
+    Indices,
+    Loss,
+    Problem,
+    RelativePoses,
+    Scalars,
+    select_factors,
+)
 from dgorl.estimator.optimization.residuals import distances, measures_distance, slopes
 from dgorl.se2 import Array
 
@@ -37,22 +49,30 @@ class CoarseGraph:
     offset: Array
     first: Indices
     """The index in the full graph of every coarse pose."""
+    bending: Effects | None
+    """The effects of the calibration on ``offset``."""
 
     def coarse(self, poses: Array) -> Array:
         """Reduce the poses of all keyframes (B, N, 3) to the one pose every 5 s (B, M, 3) of the coarse graph."""
         return poses[:, self.first]
 
-    def whole(self, poses: Array) -> Array:
-        """Expand one pose every 5 s (B, M, 3) to the poses of all keyframes (B, N, 3)."""
-        return se2.compose(poses[:, self.anchor], self.offset)
+    def whole(self, found: Optima) -> tuple[Array, Array]:
+        """Return the poses of all keyframes (B, N, 3) of optima of the coarse graph, and their calibration (B, p)."""
+        offset = self.offset + (0.0 if self.bending is None else self.bending.change(found.values)[..., :3])
+        return se2.compose(found.poses[:, self.anchor], offset), found.values
 
-    def optimize(self, starts: Array) -> Optima:
+    def optimize(self, starts: Array, values: Array | None = None) -> Optima:
         """Optimize the coarse graph with convex robust kernels, from initial guesses (B, N, 3) of the full graph."""
-        return self.convex.optimize(self.coarse(starts), SEARCH.coarse_tolerance, SEARCH.coarse_iterations)
+        limits = SEARCH.coarse_tolerance, SEARCH.coarse_iterations
+        return self.convex.optimize(self.coarse(starts), values, *limits, calibrates=False)
+
+    def resume(self, starts: Array, values: Array) -> Optima:
+        """Optimize the coarse graph from earlier solutions (B, N, 3) of the full graph, with their calibration."""
+        return self.graph.optimize(self.coarse(starts), values, SEARCH.coarse_tolerance, 2 * SEARCH.coarse_iterations)
 
     def improve(self, found: Optima) -> Optima:
         """Refine optima that were found with convex robust kernels, now using the configured kernels."""
-        return self.graph.optimize(found.poses, SEARCH.coarse_tolerance, 2 * SEARCH.coarse_iterations)
+        return self.graph.optimize(found.poses, found.values, SEARCH.coarse_tolerance, 2 * SEARCH.coarse_iterations)
 
 
 def coarsen(graph: HypothesisGraph, poses: Array) -> CoarseGraph:
@@ -82,19 +102,35 @@ def coarsen(graph: HypothesisGraph, poses: Array) -> CoarseGraph:
     fixed = np.isin(np.arange(len(first_of)), anchor[window.problem.fixed])
     p = window.problem
     variance = _accumulate_variance(p, anchor, first_of)
+    own = graph.calibration
+    bending = (
+        None if own is None else _accumulate_effects(own.odometry, p, len(own.parameters), poses, first_of[anchor])
+    )
+    scalars, effects = list[Scalars](), list[Effects | None]()
+    for k, (s, stamps) in enumerate(zip(p.scalars, window.stamps, strict=True)):
+        rows = _thin(window, s, stamps)
+        kept = _widen(select_factors(s, rows), variance, p.radio)
+        scalars.append(_attach(kept, anchor, offset))
+        if own is not None and bending is not None and (direct := own.scalars[k]) is not None:
+            effects.append(_attach_effects(kept, direct.of(rows), bending, offset))
+        else:
+            scalars[-1] = _average(kept, scalars[-1], anchor)
+            effects.append(None)
+    if own is not None and bending is not None:
+        steps = _odometry_effects(own.odometry, p, bending, anchor, offset)
+        own = replace(own, odometry=steps, scalars=tuple(effects))
     problem = Problem(
         slots=slots,
         fixed=fixed,
         initial=poses[first_of],
         odometry=_odometry(p, anchor, first_of),
-        scalars=tuple(_measurements(_widen(s, variance, p.radio), anchor, offset) for s in p.scalars if len(s.i)),
+        scalars=tuple(scalars),
         relative_poses=_relative(p.relative_poses, anchor, offset),
         priors=tuple(_prior(prior, anchor) for prior in p.priors if _is_on_coarse_poses(prior, first_of)),
         radio=p.radio,
         first_beacon_pose=_map_beacon_poses(p, anchor, first_of),
     )
-    # Distant initial guesses need convex kernels, whose pull does not fade with the residual.
-    convex = replace(problem, scalars=tuple(replace(s, loss=s.loss.convex) for s in problem.scalars))
+    convex = replace(problem, scalars=tuple(map(_loosen, problem.scalars)))
     coarse, far = (
         replace(
             graph,
@@ -102,10 +138,11 @@ def coarsen(graph: HypothesisGraph, poses: Array) -> CoarseGraph:
             body=graph.body[first_of],
             newest=anchor[graph.newest],
             soft=anchor[graph.soft],
+            calibration=own,
         )
         for p in (problem, convex)
     )
-    return CoarseGraph(coarse, far, anchor, offset, first_of)
+    return CoarseGraph(coarse, far, anchor, offset, first_of, bending)
 
 
 def smooth(step: Step, component: Component) -> Component:
@@ -119,9 +156,9 @@ def smooth(step: Step, component: Component) -> Component:
     start = graph.start(linked)
     coarse = coarsen(graph, start)
     found = coarse.graph.optimize(
-        coarse.coarse(start[None]), SEARCH.coarse_tolerance, SEARCH.large_component_iterations
+        coarse.coarse(start[None]), None, SEARCH.coarse_tolerance, SEARCH.large_component_iterations
     )
-    moved = coarse.whole(found.poses)[0]
+    moved = coarse.whole(found)[0][0]
     return Component(split_poses(graph.window, moved, None), component.priors, component.links)
 
 
@@ -169,21 +206,92 @@ def _widen(s: Scalars, variance: Array, radio: tuple[float, float]) -> Scalars:
     return replace(s, sigma=np.sqrt(s.sigma**2 + slope**2 * (variance[s.i] + variance[s.j])))
 
 
-def _measurements(s: Scalars, anchor: Indices, offset: Array) -> Scalars:
-    """Attach measurements to a graph with one pose every 5 s.
+def _loosen(s: Scalars) -> Scalars:
+    """Return measurements with a kernel under which a distant initial guess converges.
 
-    Distances without a robust kernel are averaged per pair over 2.5 s.
+    The pull of a convex kernel does not fade with the residual. Blocked ranges would drag the guess away, though, so
+    ranges that may be blocked keep that pull only where they are too short.
     """
-    i, j = anchor[s.i], anchor[s.j]
+    if s.stretches is None:
+        return replace(s, loss=s.loss.convex)
+    return replace(s, loss=Loss("cauchy_negative", 1.0), sigma=np.hypot(s.sigma, SEARCH.guess_sigma_m))
+
+
+def _thin(window: Window, s: Scalars, stamps: Array) -> NDArray[np.bool_]:
+    """Mark the measurements (M,) that the coarse graph keeps. With a robust kernel, these are short-term medians."""
+    if s.loss.kernel == "none":
+        return np.ones(len(stamps), bool)
+    link, period = window.link_numbers(s), np.floor(stamps / SEARCH.coarse_link_period_s)
+    order = np.lexsort((s.value, period, link))
+    starts = np.flatnonzero((np.diff(link[order], prepend=-1) != 0) | (np.diff(period[order], prepend=0.0) != 0))
+    is_kept = np.zeros(len(stamps), bool)
+    is_kept[order[starts + (np.diff(starts, append=len(order)) - 1) // 2]] = True
+    return is_kept
+
+
+def _attach(s: Scalars, anchor: Indices, offset: Array) -> Scalars:
+    """Attach measurements to the poses of the coarse graph."""
     at_i, at_j = se2.compose(offset[s.i], s.at_i), se2.compose(offset[s.j], s.at_j)
+    return replace(s, i=anchor[s.i], j=anchor[s.j], at_i=at_i, at_j=at_j)
+
+
+def _accumulate_effects(steps: Effects, p: Problem, count: int, poses: Array, origin: Indices) -> Effects:
+    """Return the effects of ``count`` parameters on each pose (N, 3) relative to the earlier pose ``origin`` (N,)."""
+    i, j, delta, _ = p.odometry
+    parameters = np.full((len(poses), steps.parameters.shape[1]), count)
+    parameters[i] = parameters[j] = steps.parameters
+
+    def since_origin(of_steps: NDArray[Any]) -> NDArray[Any]:
+        total = np.zeros(parameters.shape, of_steps.dtype)
+        total[j] = of_steps
+        total = total.cumsum(axis=0)
+        return np.asarray(total - total[origin])
+
+    turn, direction = since_origin(steps.derivatives[..., 2]), np.exp(1j * (poses[:, 2] - poses[origin, 2]))[:, None]
+    local = steps.derivatives[..., :2] @ (1.0, 1.0j) + 1j * turn[i] * (delta[:, :2] @ (1.0, 1.0j))[:, None]
+    shift = since_origin(direction[i] * local)
+    return Effects(parameters, np.stack([shift.real, shift.imag, turn, 0.0 * turn, 0.0 * turn], axis=2))
+
+
+def _move_along(bending: Array, offset: Array, at: Array) -> Array:
+    """Return the derivatives (M, k, 2) of points ``at`` (M, 3) in the frames ``offset``, given the frames' own."""
+    arm = se2.compose(offset, at)[:, :2] - offset[:, :2]
+    return np.asarray(bending[..., :2] + bending[..., 2:3] * se2.quarter_turn(arm)[:, None])
+
+
+def _odometry_effects(steps: Effects, p: Problem, bending: Effects, anchor: Indices, offset: Array) -> Effects:
+    """Return the effects on the coarse odometry factors, each of which ends with one step of the full graph."""
+    i, j, delta, _ = p.odometry
+    ends = np.flatnonzero(anchor[i] != anchor[j])
+    derivatives, last = bending.derivatives[i[ends]], steps.derivatives[ends]
+    turned = last[..., :2] @ se2.rotation(offset[i[ends], 2]).swapaxes(1, 2)
+    derivatives[..., :2] = _move_along(derivatives, offset[i[ends]], delta[ends]) + turned
+    derivatives[..., 2] += last[..., 2]
+    return Effects(steps.parameters[ends], derivatives)
+
+
+def _attach_effects(s: Scalars, direct: Effects, bending: Effects, offset: Array) -> Effects:
+    """Return the effects on measurements of the coarse graph: the ``direct`` ones, and those through their ends."""
+    first, second = np.zeros((2, len(s.i), *bending.derivatives.shape[1:]))
+    first[..., 0:2] = _move_along(bending.derivatives[s.i], offset[s.i], s.at_i)
+    second[..., 2:4] = _move_along(bending.derivatives[s.j], offset[s.j], s.at_j)
+    if not measures_distance(s.kind):  # A bearing turns with its observer.
+        first[..., 4] = bending.derivatives[s.i, :, 2]
+    parameters = np.hstack([direct.parameters, bending.parameters[s.i], bending.parameters[s.j]])
+    return Effects(parameters, np.hstack([direct.derivatives, first, second]))
+
+
+def _average(s: Scalars, attached: Scalars, anchor: Indices) -> Scalars:
+    """Average the ``attached`` form of distances ``s`` per pair over 2.5 s, unless they have a robust kernel."""
     if not measures_distance(s.kind) or s.loss.kernel != "none" or s.antennas is not None:
-        return replace(s, i=i, j=j, at_i=at_i, at_j=at_j)
+        return attached
+    i, j, at_i, at_j = attached.i, attached.j, attached.at_i, attached.at_j
     swap = (i > j)[:, None]
     a, b = np.where(swap[:, 0], j, i), np.where(swap[:, 0], i, j)
     height = np.where(swap[:, 0], -s.height, s.height)
     values = np.column_stack([np.where(swap, at_j, at_i), np.where(swap, at_i, at_j), height, s.value])
-    half = np.floor(2 * (np.arange(len(offset)) - _starts(anchor)) / SEARCH.coarse_keyframes).astype(np.int64)
-    code = (a * (len(offset) + 1) + b) * 4 + np.clip(half[np.where(swap[:, 0], s.j, s.i)], 0, 3)
+    half = np.floor(2 * (np.arange(len(anchor)) - _starts(anchor)) / SEARCH.coarse_keyframes).astype(np.int64)
+    code = (a * (len(anchor) + 1) + b) * 4 + np.clip(half[np.where(swap[:, 0], s.j, s.i)], 0, 3)
     bins = binned(code)
     mean, sigma = bins.mean(values), bins.sigma(s.sigma)
     head = bins.order[bins.starts]

@@ -111,12 +111,8 @@ def expand_linked(
         except Undetermined:  # The graph leaves a pose undetermined, so this set gives no result.
             continue
         hypothesis_set = replace(hypothesis_set, needed=each.needed)
-        found.append(
-            (
-                each,
-                Agreement(hypothesis_set, [pair for pair in hypothesis_set.accepted_pairs if not held & set(pair)]),
-            )
-        )
+        pairs = [pair for pair in hypothesis_set.accepted_pairs if not held & set(pair)]
+        found.append((each, Agreement(hypothesis_set, pairs)))
     # Pairs accepted in different sets may merge several components at once.
     groups = connected_sets((members[a], members[b]) for _, agreement in found for a, b in agreement.pairs)
     done: set[int] = set()

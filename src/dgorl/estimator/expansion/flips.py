@@ -55,7 +55,7 @@ def resolve_flips(
     turned = [start for rows in unknown_headings.values() for start in _other_headings(known, rows)]
     if not (close_passes or turned):
         return component, None
-    tried = graph.optimize(np.stack([known, *flipped_guesses(graph, known, close_passes), *turned]), tolerance)
+    tried = graph.optimize(np.stack([known, *flipped_guesses(graph, known, close_passes), *turned]), None, tolerance)
     optima = distinct(tried)
     if len(optima.mass) > 1 and (ambiguous := _find_ambiguous_pairs(graph, optima, step.store.configuration.status)):
         found = build_hypothesis_set(step, graph, optima, component, base, None)

@@ -10,10 +10,14 @@ import numpy as np
 from dgorl.estimate import ReasonCode
 from dgorl.estimator.expansion.agreement import select_distinct
 from dgorl.estimator.expansion.hypothesis_graph import Optima
+from dgorl.estimator.expansion.own_calibration import with_own_calibration
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
+from dgorl.estimator.graph.propagation import ConsiderCovariance
 from dgorl.estimator.health.fit import Misfits
+from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.store import MeasurementStore
 from dgorl.se2 import Array
 
 
@@ -25,6 +29,8 @@ class Hypothesis:
     their last seconds, with everything older marginalized into a prior, and the updates between checkpoints
     extend it. ``recent_mass`` is the log mass of ``recent`` at the last checkpoint, so that an update can
     reweight the hypothesis by the change in that mass.
+
+    ``calibration`` is the hypothesis's own, if it has one. ``considered`` is the uncertainty that it adds to the poses.
     """
 
     component: Component
@@ -32,6 +38,12 @@ class Hypothesis:
     probability: float
     recent: Component
     recent_mass: float
+    calibration: Calibration | None = None
+    considered: ConsiderCovariance | None = None
+
+    def applied_to(self, store: MeasurementStore) -> MeasurementStore:
+        """Return a view of the store with the calibration of this hypothesis."""
+        return with_own_calibration(store, self.calibration)
 
 
 @dataclass(frozen=True)
@@ -68,13 +80,7 @@ class HypothesisSet:
 
     @property
     def accepted_pairs(self) -> list[tuple[SegmentKey, SegmentKey]]:
-        """The pairs of trajectory segments whose relative pose is accepted.
-
-        No pair is accepted shortly after a segment has stopped fitting, because the search may have missed an optimum
-        in which that segment fits.
-        """
-        if self.misfits.is_recent:
-            return []
+        """The pairs of trajectory segments whose relative pose is accepted."""
         fit = self.segments - self.misfits.unfit.keys() - self.misfits.blamed.keys()
         return [
             pair

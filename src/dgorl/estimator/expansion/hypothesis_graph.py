@@ -16,6 +16,7 @@ import numpy as np
 
 from dgorl import _core, se2
 from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, Drift, bin_measurements, drift
+from dgorl.estimator.expansion.own_calibration import OwnCalibration, can_calibrate, find_own_calibration
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.stretches import with_stretches
@@ -24,6 +25,7 @@ from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.residuals import distances, measures_distance
+from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.se2 import Array
@@ -35,7 +37,8 @@ class Optima:
 
     The log mass is the Laplace approximation −cost − ½ log det(H + Π). ``relative`` (B, n, 3) holds the newest pose of
     every robot relative to the graph's fixed pose. ``covariance`` (B, 3n, 3n) is the covariance of their right
-    perturbations, which is zero for a fixed pose.
+    perturbations, which is zero for a fixed pose. ``values`` (B, p) holds each optimum's own calibration, and
+    ``considered`` is the part of ``covariance`` that it causes.
     """
 
     poses: Array
@@ -43,11 +46,13 @@ class Optima:
     mass: Array
     relative: Array
     covariance: Array
+    values: Array
+    considered: Array
 
     @property
     def fields(self) -> tuple[Array, ...]:
         """All arrays, in the order of the constructor's arguments."""
-        return self.poses, self.cost, self.mass, self.relative, self.covariance
+        return self.poses, self.cost, self.mass, self.relative, self.covariance, self.values, self.considered
 
     def __getitem__(self, rows: Sequence[int]) -> Optima:
         pick = np.array(rows, dtype=np.int64)
@@ -73,6 +78,11 @@ class HypothesisGraph:
     """The poses that carry the weak prior Π, which are the newest pose of each body except the reference body."""
     pi: Array
     """The diagonal (3,) of the weak prior's information matrix Π."""
+    calibration: OwnCalibration | None = None
+
+    @cached_property
+    def _border(self) -> _core.Border | None:
+        return None if self.calibration is None else self.calibration.border(self.window.problem)
 
     @cached_property
     def graph(self) -> _core.Graph:
@@ -91,29 +101,45 @@ class HypothesisGraph:
             parts.append(np.zeros((1, 3)))
         return np.concatenate(parts)
 
+    def values_of(self, calibration: Calibration | None = None) -> Array:
+        """Return the values (p,) of the graph's own parameters in a calibration, by default in the shared one."""
+        own = self.calibration
+        return np.zeros(0) if own is None else own.values_of(calibration or own.shared)
+
+    def window_at(self, values: Array) -> Window:
+        """Return the window with the calibration ``values`` (p,) of one optimum applied."""
+        if self.calibration is None:
+            return self.window
+        return replace(self.window, problem=self.calibration.apply(self.window.problem, values))
+
     def optimize(
         self,
         starts: Array,
+        values: Array | None = None,
         tolerance: float = SEARCH.hypothesis_tolerance,
         iterations: int = SEARCH.hypothesis_iterations,
+        *,
+        calibrates: bool = True,
     ) -> Optima:
-        """Optimize the graph from each of the initial guesses (B, N, 3).
+        """Optimize the graph from each of the initial guesses (B, N, 3), and weigh the optima.
 
-        ``tolerance`` is the step tolerance in meters and radians, and ``iterations`` limits the linear solves for each
-        guess. Raises Undetermined if the graph leaves a pose undetermined.
+        The calibration starts at ``values`` (B, p) or (p,), and stays there unless ``calibrates``. ``tolerance`` is the
+        step tolerance in meters and radians, and ``iterations`` limits the linear solves for each guess. Raises
+        Undetermined if the graph leaves a pose undetermined.
         """
-        found = self.graph.optimize(starts, max_iterations=iterations, step_tolerance=tolerance)
-        return self.weigh(np.asarray(found.poses), np.asarray(found.cost))
-
-    def weigh(self, poses: Array, cost: Array) -> Optima:
-        """Compute the log probability mass and covariance at the poses (B, N, 3), whose costs (B,) are given.
-
-        Raises Undetermined if the graph leaves a pose undetermined.
-        """
-        information = np.tile(self.pi, (len(self.soft), 1))
-        logdet, covariance = self.graph.evidence(poses, self.newest, self.soft, information)
-        newest, gauge = poses[:, self.newest], poses[:, self.window.problem.fixed]
-        return Optima(poses, cost, -cost - logdet / 2, se2.between(gauge, newest), covariance)
+        values = self.values_of() if values is None else values
+        values = np.broadcast_to(values, (len(starts), values.shape[-1]))
+        weak = self.newest, self.soft, np.tile(self.pi, (len(self.soft), 1))
+        if self._border is None:
+            found = self.graph.optimize(starts, max_iterations=iterations, step_tolerance=tolerance)
+            poses, cost = np.asarray(found.poses), np.asarray(found.cost)
+            logdet, covariance = self.graph.evidence(poses, *weak)
+            considered = np.zeros_like(covariance)
+        else:
+            poses, values, cost = self._border.optimize(starts, values, calibrates, iterations, tolerance)
+            logdet, covariance, considered = self._border.evidence(poses, values, *weak)
+        relative = se2.between(poses[:, self.window.problem.fixed], poses[:, self.newest])
+        return Optima(poses, cost, -cost - logdet / 2, relative, covariance, values, considered)
 
     def drift(self) -> Drift:
         """Return the accumulated odometry uncertainty at every pose of the graph."""
@@ -135,16 +161,18 @@ def hypothesis_graph_of(
     limit: float,
     *,
     is_merged: bool = False,
+    calibrates: bool = False,
 ) -> HypothesisGraph:
     """Build the factor graph in which the relative poses of components are searched, up to ``limit`` seconds.
 
     ``groups`` lists the trajectory segments of each group. The graph includes every measurement for which it has poses,
     even from before the groups first measured each other. Only these measurements constrain a group between its last
     marginalization and that time. Unless the component ``is_merged``, each optimum decides which links are blocked.
+    If the graph ``calibrates``, each optimum also has its own calibration.
     """
     window = assemble(store, component, component.start, limit, None)
     if not is_merged:
-        window = with_stretches(store, window)
+        window = with_stretches(store, window, is_calibrated=can_calibrate(store, len(window.layout)))
     body = np.zeros(len(window.problem.initial), np.int64)
     newest: list[int] = []
     soft: dict[int, tuple[int, int]] = {}
@@ -173,6 +201,7 @@ def hypothesis_graph_of(
         np.array(newest, np.int64),
         np.array(weak, np.int64),
         np.array([sigma**-2, sigma**-2, pi**-2]),
+        find_own_calibration(store, window, limit) if calibrates else None,
     )
 
 

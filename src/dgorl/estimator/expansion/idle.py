@@ -47,7 +47,7 @@ def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Grou
     scalars = graph.window.problem.scalars
     if not scalars or not all(measures_distance(each.kind) and each.antennas is None for each in scalars):
         return None
-    optima = graph.optimize(graph.start(best)[None], GRAPH.update_tolerance)
+    optima = graph.optimize(graph.start(best)[None], None, GRAPH.update_tolerance)
     best, mass = Component(split_poses(graph.window, optima.poses[0], None)), float(optima.mass[0])
     hypothesis = Hypothesis(best, mass, 1.0, best, mass)
     return replace(before, base=base, hypotheses=(hypothesis,), is_idle=True)

@@ -62,12 +62,18 @@ def merge_accepted(
         len(whole.segments) > GRAPH.max_joint_segments
     ):  # A large component needs fewer iterations from the optimum of its coarse graph.
         whole = smooth(step, whole)
-    store = leave_out_blocked(step.store, whole, whole.start, step.g)
+    store = leave_out_blocked(
+        agreements[0].hypothesis_set.hypotheses[0].applied_to(step.store),
+        whole,
+        whole.start,
+        step.g,
+        is_calibrated=agreements[0].hypothesis_set.hypotheses[0].calibration is not None,
+    )
     found = optimize_and_marginalize(store, whole, whole.start, step.g, step.boundary)
     # The search tested each part of a large set on its own, so test the measurements between parts now.
     if find_contradicted(Residuals.of(found.window, found.poses), [tuple(part.sequences) for part in parts]):
         raise Undetermined("the measurements contradict the accepted relative poses")
-    return found.component, store
+    return found.component, step.store.leaving_out(store.sensors.left_out)
 
 
 def _alignments(agreement: Agreement, part_of: Mapping[SegmentKey, Component]) -> Iterator[Alignment]:

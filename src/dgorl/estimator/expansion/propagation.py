@@ -69,10 +69,10 @@ def hypotheses_now(store: MeasurementStore, hypothesis_set: HypothesisSet, now: 
 
     A hypothesis whose graph leaves a pose undetermined is omitted.
     """
-    segments = {t.key: t for t in store.segments if t.key in hypothesis_set.segments}
-    step = Step(store, segments, now)
-    found = []
+    found, keys = [], hypothesis_set.segments
     for hypothesis in hypothesis_set.hypotheses:
+        own = hypothesis.applied_to(store)
+        step = Step(own, {t.key: t for t in own.segments if t.key in keys}, now)
         try:
             found.append(_propagate_to_now(step, hypothesis_set, hypothesis))
         except Undetermined:  # The graph leaves a pose undetermined.
@@ -91,7 +91,9 @@ def _propagate_to_now(step: Step, hypothesis_set: HypothesisSet, hypothesis: Hyp
         raise Undetermined("the hypothesis has no trajectory segment left")
     component = with_links(step, component)
     graph = hypothesis_graph_of(step.store, component, hypothesis_set.groups, step.g)
-    optima = graph.optimize(graph.start(component)[None], GRAPH.update_tolerance)
+    optima = graph.optimize(graph.start(component)[None], None, GRAPH.update_tolerance)
     solution = Solution(optima.poses[0], float(optima.cost[0]), 0, "converged", optima.covariance[0])
     mass = hypothesis.mass + float(optima.mass[0]) - hypothesis.recent_mass
-    return mass, propagate_team(graph.window, step.g, solution, consider_covariance(step.store, recent), held=True)
+    is_complete = recent.segments == hypothesis.component.segments
+    considered = (is_complete and hypothesis.considered) or consider_covariance(step.store, recent)
+    return mass, propagate_team(graph.window, step.g, solution, considered, held=True)

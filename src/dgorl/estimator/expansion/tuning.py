@@ -76,6 +76,10 @@ class SearchTuning:
 
     coarse_keyframes: int = 10
     """The number of keyframes between two poses of the coarse graph, on which initial guesses are optimized cheaply."""
+    coarse_link_period_s: float = 1.0
+    """The coarse graph keeps one measurement of each link in this time, if they have a robust kernel."""
+    guess_sigma_m: float = 0.25
+    """The error of an initial guess, which widens ranges that may be blocked until the guess has converged."""
     coarse_tolerance: float = 1e-2
     """The step tolerance on the coarse graph, in meters and radians. Its optima are only initial guesses."""
     coarse_iterations: int = 20
@@ -87,6 +91,11 @@ class SearchTuning:
     """The optimization of a hypothesis at a checkpoint ends when its step is below this size, in meters and radians."""
     hypothesis_iterations: int = 30
     """The maximum number of linear solves for one optimum of the full graph."""
+
+    max_calibrated_segments: int = 12
+    """In a larger set, all hypotheses share one calibration. Its many links hardly let a wrong one absorb an error."""
+    least_scale: float = 0.05
+    """The lower limit of a hypothesis's factor on an odometry scale, whose logarithm must exist."""
 
     max_hypotheses: int = 8
     """The largest number of alternative arrangements that are kept for robots that are not merged yet."""
@@ -138,6 +147,21 @@ class SearchTuning:
     """A path counts as straight if it deviates from a line by at most this many times the effect of odometry noise."""
     max_drift_fraction: float = 0.05
     """The largest plausible deviation of odometry from a straight line, as a fraction of the extent of the path."""
+
+    challenge_window_s: float = 30.0
+    """A challenge searches the data of this many seconds."""
+    max_challenge_interval_s: float = 60.0
+    """Without a sign of trouble, the time between challenges doubles from 5 s up to this value."""
+    obstructed_interval_s: float = 15.0
+    """The longest time between challenges while many ranges are left out, which may hide a wrong solution."""
+    obstructed_share: float = 0.15
+    """Above this share, many ranges are left out."""
+    max_challenged_segments: int = 8
+    """A larger component is challenged in neighborhoods of this many segments."""
+    contradiction_nats: float = 14.0
+    """A solution is contradicted if another one lowers the cost of the recent data by this much."""
+    longest_mismatch_s: float = 30.0
+    """A solution whose innovations have not fitted for this long is replaced by the result of the search."""
 
     close_pass_distance_m: float = 3.0
     """Two robots that come within this distance in meters have a close pass."""

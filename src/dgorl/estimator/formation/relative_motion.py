@@ -37,10 +37,6 @@ class Connectivity(NamedTuple):
     connected: Indices
     paths: NDArray[np.complex128]
 
-    def is_unobserved(self, a: int, b: int) -> bool:
-        """Return whether two segments are linked only by distances between robots that drive in formation."""
-        return bool(self.observed[a] != self.observed[b] and self.connected[a] == self.connected[b])
-
 
 def find_connectivity(window: Window, poses: Array) -> Connectivity:
     """Return which robots of a sliding window are connected by measurements, evaluated at the poses (N, 3)."""

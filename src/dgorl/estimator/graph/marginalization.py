@@ -147,7 +147,9 @@ def replace_priors(
         return staying
     # A prior on relative poses does not depend on the component's frame. The world is the reference if it is known,
     # because a small rotation of a robot would move a distant origin by a large amount.
-    reference, key = min(at_boundary.items()) if window.world is None else (window.world, WORLD_KEY)
+    # A fixed pose has no rows in the marginal, so it must be the reference.
+    pose = min(at_boundary, key=lambda pose: (not window.problem.fixed[pose], pose))
+    reference, key = (pose, at_boundary[pose]) if window.world is None else (window.world, WORLD_KEY)
     kept, information, gradient = marginal[:3]
     if not (is_member := kept != reference).all():  # The reference cannot move relative to itself.
         rows = np.append(is_member.repeat(3), np.ones(len(marginal.at), bool)).nonzero()[0]

@@ -9,9 +9,10 @@ from numpy.typing import NDArray
 
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.graph.window import ANTENNAS, Window, assemble
+from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
-from dgorl.estimator.optimization.problem import OUTLIERS, Scalars
+from dgorl.estimator.optimization.problem import OUTLIERS, Loss, Problem, Scalars
+from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.selection import UNREPORTED
 from dgorl.estimator.store.store import MeasurementStore
@@ -25,11 +26,12 @@ IGNORED_SIGMA_FACTOR = 1e3
 """A measurement has no influence if its σ is multiplied by this factor."""
 
 
-def with_stretches(store: MeasurementStore, window: Window) -> Window:
+def with_stretches(store: MeasurementStore, window: Window, *, is_calibrated: bool = False) -> Window:
     """Return the window with the model of long NLOS for its ranges, if its site has obstacles.
 
-    It has obstacles if links have jumped, or if radios report NLOS. Elsewhere, a range that is always too long has a
-    bias. The model replaces the default kernel, so it does not apply if the user has chosen another.
+    Unless the offsets of the radios are known or among the variables (``is_calibrated``), a range that is always too
+    long may have a bias. The site then has obstacles only if links have jumped, or if radios report NLOS.
+    The model replaces the default kernel, so it does not apply if the user has chosen another.
     """
     assert window.core is not None
     scalars = list(window.problem.scalars)
@@ -38,20 +40,18 @@ def with_stretches(store: MeasurementStore, window: Window) -> Window:
             continue
         keys, reported = window.core.reported(RANGES)
         bursts, total = window.core.count_nlos(RANGES)
-        if bursts + np.count_nonzero(reported > UNREPORTED) < GRAPH.obstructed_share * total:
+        if not is_calibrated and bursts + np.count_nonzero(reported > UNREPORTED) < GRAPH.obstructed_share * total:
             break
-        a, b, antennas = window.links(s)
-        link = (a * len(window.layout) + b) * ANTENNAS**2 + antennas
-        scalars[k] = replace(s, stretches=np.column_stack([link, keys[:, 0], reported]))
+        scalars[k] = replace(s, stretches=np.column_stack([window.link_numbers(s), keys[:, 0], reported]))
         return replace(window, problem=replace(window.problem, scalars=tuple(scalars)))
     return window
 
 
-def _find_blocked(window: Window, poses: Array) -> tuple[int, NDArray[np.bool_]] | None:
+def find_blocked(problem: Problem, poses: Array) -> tuple[int, NDArray[np.bool_]] | None:
     """Return the index of the ranges in ``problem.scalars`` and which of them (M,) are blocked, if they may be."""
-    for k, s in enumerate(window.problem.scalars):
+    for k, s in enumerate(problem.scalars):
         if s.stretches is not None:
-            return k, native.graph(window.problem).nlos_probabilities(poses, 1 + k) > 0.5
+            return k, native.graph(problem).nlos_probabilities(poses, 1 + k) > 0.5
     return None
 
 
@@ -62,25 +62,42 @@ def ignoring(scalars: Scalars, is_ignored: NDArray[np.bool_]) -> Scalars:
 
 def without_blocked(window: Window, poses: Array) -> Window:
     """Return the window with ordinary kernels, and without influence of the ranges that are blocked at ``poses``."""
-    if (found := _find_blocked(window, poses)) is None:
+    if (found := find_blocked(window.problem, poses)) is None:
         return window
     (k, is_blocked), scalars = found, list(window.problem.scalars)
     scalars[k] = replace(ignoring(scalars[k], is_blocked), stretches=None)
     return replace(window, problem=replace(window.problem, scalars=tuple(scalars)))
 
 
-def leave_out_blocked(store: MeasurementStore, component: Component, low: float, limit: float) -> MeasurementStore:
+def leave_out_blocked(
+    store: MeasurementStore, component: Component, low: float, limit: float, *, is_calibrated: bool = False
+) -> MeasurementStore:
     """Return a view of the store without a component's blocked ranges from ``low`` to ``limit`` seconds.
 
     They are judged at the optimum nearest to its poses. Raises Undetermined if the graph leaves a pose undetermined.
     """
     plain = assemble(store, component, low, limit, None)
-    if (window := with_stretches(store, plain)) is plain:
+    if (window := with_stretches(store, plain, is_calibrated=is_calibrated)) is plain:
         return store
-    found = _find_blocked(window, native.solve(window.problem, np.zeros(0, np.int64), GRAPH.update_tolerance).poses)
+    found = find_blocked(
+        window.problem, native.solve(window.problem, np.zeros(0, np.int64), GRAPH.update_tolerance).poses
+    )
     assert found is not None
     assert window.core is not None
     return store.leaving_out(store.sensors.left_out.adding(window.core.reported(RANGES)[0][found[1]]))
+
+
+def judge_again(store: MeasurementStore, component: Component, low: float, limit: float) -> MeasurementStore:
+    """Like :func:`leave_out_blocked`, in place of the tracking filter's labels, if that has left out any range.
+
+    The filter decides on each range at once, whereas the window also shows how each stretch has gone on.
+    """
+    rows, numbers = store.sensors.left_out.rows, [store.core_of(key).number for key in component.segments]
+    is_own = np.isin(rows[:, 2], numbers) & (rows[:, 5] == RANGES) & (rows[:, 0] >= component.start)
+    ranging = store.configuration.ranging
+    if not is_own.any() or Loss(ranging.kernel, ranging.width) != OUTLIERS:
+        return store
+    return leave_out_blocked(store.leaving_out(LeftOut(rows[~is_own])), component, low, limit, is_calibrated=True)
 
 
 def leave_out_blocked_since_start(
@@ -93,16 +110,17 @@ def leave_out_blocked_since_start(
     known = store.sensors.calibration
     is_bias = np.array([parameter.name == OFFSET.name for parameter in known.parameters], bool)
     values = np.where(is_bias, known.values[is_bias].min(initial=np.inf), known.values)
-    lowest = store.with_calibration(replace(store.sensors, calibration=replace(known, values=values), _tables={}))
+    lowest = store.with_calibration(store.sensors.with_calibration(replace(known, values=values)))
     return store.leaving_out(leave_out_blocked(lowest, component, low, limit).sensors.left_out)
 
 
 def nlos_share(window: Window, before: float = GRAPH.typical_nlos_share) -> float:
     """Return the probability that a range is blocked, given a window and the earlier estimate ``before``.
 
-    Only bursts count, which are found without poses. Otherwise a wrong estimate would confirm itself.
+    Bursts are found without poses, but not at low rates. All ranges that are left out therefore count too.
     """
     assert window.core is not None
     bursts, total = window.core.count_nlos(RANGES)
-    share = (GRAPH.blocked_per_burst * bursts + GRAPH.nlos_memory_ranges * before) / (total + GRAPH.nlos_memory_ranges)
+    blocked = max(GRAPH.blocked_per_burst * bursts, total - len(window.core.reported(RANGES)[1]))
+    share = (blocked + GRAPH.nlos_memory_ranges * before) / (total + GRAPH.nlos_memory_ranges)
     return min(max(share, GRAPH.least_nlos_share), 0.5)

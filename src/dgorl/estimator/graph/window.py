@@ -16,6 +16,7 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.estimator.formation.stationary import count_stationary_steps
+from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.component import Component, Prior
 from dgorl.estimator.optimization.native import KERNELS
 from dgorl.estimator.optimization.problem import DensePrior, Indices, Loss, Problem, RelativePoses, Scalars
@@ -77,6 +78,11 @@ class Window:
         first, second, pair = np.where(is_swapped, swapped, (a, b, antennas))
         return first, second, pair
 
+    def link_numbers(self, s: Scalars) -> Indices:
+        """Return a number (M,) that identifies the link of each measurement."""
+        a, b, antennas = self.links(s)
+        return (a * len(self.layout) + b) * ANTENNAS**2 + antennas
+
     def has_moved(self, key: SegmentKey, until: int | None = None) -> bool:
         """Return whether a robot has moved within the window, before the keyframe ``until`` if that is given.
 
@@ -104,7 +110,7 @@ class Window:
 def assemble(store: MeasurementStore, component: Component, low: float, limit: float, pin: int | None) -> Window:
     """Build the factor graph of a component for the sliding window from ``low`` to ``limit`` seconds.
 
-    If the component is not tied to the world frame, the first robot's pose at the keyframe ``pin`` is held fixed.
+    If the component is not tied to the world frame, one robot's pose at the keyframe ``pin`` is held fixed.
     """
     return window_of(store, component, load_into_core(store, component).window(low, limit), pin)
 
@@ -152,7 +158,7 @@ def window_of(store: MeasurementStore, component: Component, core: _core.Window,
     configuration, layout = store.configuration, dict(zip(component.segments, core.spans, strict=True))
     slots, first_beacon_pose, initial = core.poses()
     world, fixed = len(slots) - 1 if component.has_world else None, np.zeros(len(slots), dtype=bool)
-    fixed[_find_pinned_pose(layout, pin) if world is None else world] = True
+    fixed[_find_pinned_pose(layout, initial, pin) if world is None else world] = True
     scalars, stamps = [], []
     for source, kind in enumerate(KINDS):
         if found := core.measurements(source):
@@ -186,11 +192,12 @@ def _path_loss(store: MeasurementStore) -> tuple[float, float]:
     return radio.rssi_at_1m_dbm, radio.path_loss_exponent
 
 
-def _find_pinned_pose(layout: Mapping[SegmentKey, tuple[int, int, int]], pin: int | None) -> int:
-    for offset, first, count in layout.values():
-        if pin is not None and first <= pin < first + count:
-            return offset + pin - first
-    return 0
+def _find_pinned_pose(layout: Mapping[SegmentKey, tuple[int, int, int]], poses: Array, pin: int | None) -> int:
+    """Return the pose that fixes the gauge. A stationary robot is a poor one, because its heading swings all others."""
+    spans = [(at, at + pin - first, n) for at, first, n in layout.values() if pin is not None and 0 <= pin - first < n]
+    spans = spans or [(at, at, n) for at, _, n in layout.values()]
+    moving = (k for at, k, n in spans if np.ptp(poses[at : at + n, :2], axis=0).max() > OBSERVABILITY.certain_motion_m)
+    return next(moving, spans[0][1])
 
 
 def _condition_on_calibration(prior: Prior, store: MeasurementStore) -> tuple[Array, Array]:

@@ -14,13 +14,11 @@ class HealthTuning:
     nlos_fraction: float = 1 / 3
     """This fraction of a robot's measurements, those with the largest residuals, may be undetected NLOS."""
     outlier_sigmas: float = 3.0
-    """A larger normalized residual is an outlier. Sums of squares count it as no larger than this."""
+    """A larger normalized residual is an outlier."""
     lookback_s: float = 30.0
     """A hypothesis is tested over this long, because the ranges may reveal wrong odometry only much later."""
-    sampled_steps: int = 16
-    """The degrees of freedom of a robot's odometry residuals are estimated from about this many similar steps."""
-    min_fit_measurements: int = 3
-    """The fit of a robot is tested only if at least this many of its measurements count."""
+    searched_nlos_share: float = 0.25
+    """The least share of blocked ranges that the fault test of a hypothesis expects, because its site is not known."""
 
     exclusion_checkpoints: int = 4
     """A robot is excluded if it fits no hypothesis at this many consecutive checkpoints.

@@ -192,6 +192,13 @@ class Calibration:
         """Return the estimates (k,) of some parameters. They are 0 for those that are not estimated."""
         return np.append(self.values, 0.0)[[self._index.get(parameter, -1) for parameter in parameters]]
 
+    def with_values(self, parameters: Sequence[Parameter], values: Array) -> Calibration:
+        """Return the calibration with other values (k,) of some parameters. New ones get no covariance."""
+        merged = dict(zip((*self.parameters, *parameters), (*self.values.tolist(), *values.tolist()), strict=True))
+        covariance = np.zeros((len(merged), len(merged)))
+        covariance[: len(self.values), : len(self.values)] = self.covariance
+        return replace(self, parameters=tuple(merged), values=np.array(list(merged.values())), covariance=covariance)
+
     def covariance_of(self, parameters: Sequence[Parameter]) -> Array:
         """Return the covariance (k, k) of some parameters. It is zero for those that are not estimated."""
         rows = np.array([self._index.get(parameter, -1) for parameter in parameters], np.int64)
@@ -243,6 +250,10 @@ class Sensors:
     """For each kind of measurement, the factor by which its σ exceeds the scatter of single measurements."""
     _tables: dict[tuple[str, tuple[str, ...]], Array] = field(default_factory=dict, repr=False, compare=False)
     _applied: list[Configuration] = field(default_factory=list, repr=False, compare=False)
+
+    def with_calibration(self, calibration: Calibration) -> Sensors:
+        """Return the same noise levels and rejected measurements with another calibration."""
+        return replace(self, calibration=calibration, _tables={}, _applied=[])
 
     def applied_to(self, configuration: Configuration) -> Configuration:
         """Return the configuration with the estimated path-loss model. It is cached, because every update needs it."""

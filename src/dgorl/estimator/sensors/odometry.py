@@ -44,7 +44,7 @@ class OdometryModel:
     """What is typical of one odometry type.
 
     ``motion`` replaces the defaults of the ``motion`` settings. ``prior_factors`` multiply the prior standard
-    deviations of the calibration parameters, which are wide enough for a robot of unknown type.
+    deviations of the effects that this type lacks. A type says nothing about a scale, so it narrows none.
     """
 
     motion: Mapping[str, float] = field(default_factory=dict)
@@ -58,32 +58,21 @@ def _noise(*, heading: tuple[float, float, float], forward: float, lateral: floa
 
 
 # Encoders measure the actual motion. Unlike velocity commands, they do not drift at standstill or run ahead of it.
-_ENCODERS = {"speed_scale": 0.6, "turn_asymmetry": 0.3, "curvature": 0.25, "yaw_rate_bias": 0.02, "creep": 0.02}
-# A gyro or a camera measures turns to about 1 %, whatever the wheels do.
-_INERTIAL = {
-    **{"speed_scale": 0.6, "turn_scale": 0.08, "spot_turn_scale": 0.1, "turn_asymmetry": 0.03},
-    **{"curvature": 0.005, "yaw_rate_bias": 0.05, "creep": 0.1},
-}
+_ENCODERS = {"turn_asymmetry": 0.3, "curvature": 0.25, "yaw_rate_bias": 0.02, "creep": 0.02}
+# The turns that a gyro or a camera measures do not depend on the wheels.
+_INERTIAL = {"turn_asymmetry": 0.03, "curvature": 0.005, "yaw_rate_bias": 0.05, "creep": 0.1}
 
 ODOMETRY_MODELS: Mapping[OdometryType | None, OdometryModel] = {
     None: OdometryModel(),
-    "differential": OdometryModel(
-        _noise(heading=(0.001, 0.03, 0.012), forward=0.02, lateral=0.01),
-        {**_ENCODERS, "turn_scale": 0.4, "spot_turn_scale": 0.4},
-    ),
+    "differential": OdometryModel(_noise(heading=(0.001, 0.03, 0.012), forward=0.02, lateral=0.01), _ENCODERS),
     # A skid-steer robot turns 0.45 to 0.70 of what its wheels report, depending on the ground.
     "skid_steer": OdometryModel(
         {**_noise(heading=(0.001, 0.1, 0.02), forward=0.035, lateral=0.025), "angular_scale": 0.6},
         {**_ENCODERS, "curvature": 0.35},
     ),
-    "omnidirectional": OdometryModel(
-        _noise(heading=(0.001, 0.04, 0.016), forward=0.035, lateral=0.05),
-        {**_ENCODERS, "speed_scale": 0.8, "turn_scale": 0.5, "spot_turn_scale": 0.5},
-    ),
+    "omnidirectional": OdometryModel(_noise(heading=(0.001, 0.04, 0.016), forward=0.035, lateral=0.05), _ENCODERS),
     "gyro_aided": OdometryModel(_noise(heading=(0.0005, 0.005, 0.0), forward=0.03, lateral=0.025), _INERTIAL),
-    "visual_inertial": OdometryModel(
-        _noise(heading=(0.0005, 0.006, 0.003), forward=0.018, lateral=0.018), {**_INERTIAL, "speed_scale": 0.3}
-    ),
+    "visual_inertial": OdometryModel(_noise(heading=(0.0005, 0.006, 0.003), forward=0.018, lateral=0.018), _INERTIAL),
 }
 
 

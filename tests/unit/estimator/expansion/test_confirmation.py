@@ -2,7 +2,6 @@
 
 import numpy as np
 
-from dgorl.configuration import StatusLimits
 from dgorl.estimator.expansion.agreement import has_same_position
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.graph.component import Component, PoseSequence
@@ -18,12 +17,12 @@ def pair_at(pose, keyframes):
 
 def test_a_pose_that_has_moved_is_not_confirmed():
     old = pair_at([10.0, 0.0, 0.0], 10)
-    assert has_same_position(old, pair_at([10.0, 0.5, 0.0], 20), (A, B), StatusLimits())
-    assert not has_same_position(old, pair_at([0.0, 10.0, 0.0], 20), (A, B), StatusLimits())
+    assert has_same_position(old, pair_at([10.0, 0.5, 0.0], 20), (A, B))
+    assert not has_same_position(old, pair_at([0.0, 10.0, 0.0], 20), (A, B))
 
 
 def test_the_arbitrary_heading_of_a_stationary_robot_does_not_prevent_confirmation():
-    assert has_same_position(pair_at([10.0, 0.0, 0.0], 10), pair_at([10.0, 0.0, 2.0], 20), (A, B), StatusLimits())
+    assert has_same_position(pair_at([10.0, 0.0, 0.0], 10), pair_at([10.0, 0.0, 2.0], 20), (A, B))
 
 
 def test_a_blamed_robot_is_never_accepted():
@@ -34,4 +33,4 @@ def test_a_blamed_robot_is_never_accepted():
         return HypothesisSet(0, ((A,), (B,)), hypotheses, {(A, B): 9}, misfits=misfits).accepted_pairs
 
     assert accepted(Misfits()) == [(A, B)]
-    assert not any(accepted(Misfits(blamed={B: count}, checkpoints=count)) for count in range(1, 9))
+    assert not any(accepted(Misfits(blamed={B: count})) for count in range(1, 9))

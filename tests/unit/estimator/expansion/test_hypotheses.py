@@ -27,7 +27,7 @@ def one_robot(positions: Array, sigma: Array | float, mass: Array) -> Optima:
     covariance = np.zeros((count, 6, 6))
     covariance[:, 3:, 3:] = np.asarray(sigma)[..., None, None] ** 2 * np.eye(3) * np.ones((count, 1, 1))
     mass = np.asarray(mass, dtype=float)
-    return Optima(relative.copy(), -mass, mass, relative, covariance)
+    return Optima(relative.copy(), -mass, mass, relative, covariance, np.zeros((count, 0)), 0.0 * covariance)
 
 
 def along_x(*x: float) -> Array:
@@ -116,7 +116,7 @@ def test_agreement_sums_the_hypotheses_with_the_same_relative_pose():
     relative[:, 2, 1] = [3.0, -3.0, -3.0, 3.0]
     covariance = np.zeros((4, 9, 9))
     covariance[:, 3:, 3:] = 0.01 * np.eye(6)
-    optima = Optima(relative, np.zeros(4), np.zeros(4), relative, covariance)
+    optima = Optima(relative, np.zeros(4), np.zeros(4), relative, covariance, np.zeros((4, 0)), 0.0 * covariance)
     probability = np.array([0.4, 0.3, 0.2, 0.1])
     assert agreement(optima, probability, 0, 1) == pytest.approx(0.9)
     assert agreement(optima, probability, 0, 2) == pytest.approx(0.5)

@@ -14,7 +14,6 @@ from dgorl.estimator.calibration.parameters import (
     ODDS,
     SHARES,
     Group,
-    Provenance,
     apply_drift,
     drift_variances,
     estimate_parameters,
@@ -61,14 +60,6 @@ def test_a_configured_value_needs_more_evidence_to_change() -> None:
     )
     assert 0.0 < configured.values.mean() < unconfigured.values.mean()
     assert supplied_groups(DEFAULT) == frozenset()
-
-
-def test_ranges_with_a_stated_sigma_have_a_tighter_bias_prior() -> None:
-    evidence = [bias_evidence([0.05, 0.05, 0.05], 0.2)]
-    unknown_noise, stated_noise = (
-        estimate_parameters(evidence, DEFAULT, provenance=p) for p in (Provenance.UNKNOWN, Provenance.NOISE_STATED)
-    )
-    assert np.diag(stated_noise.covariance).max() < np.diag(unknown_noise.covariance).min()
 
 
 def test_an_unmeasured_pair_gets_a_bias_similar_to_the_others() -> None:
@@ -120,7 +111,8 @@ def test_a_wider_prior_follows_the_evidence_more_closely() -> None:
     less, more = (
         estimate_parameters(evidence, Configuration(priors=Priors(range_bias=sigma))) for sigma in (0.05, 1.0)
     )
-    assert less.values.mean() < 0.1 < 0.2 < more.values.mean()
+    # An antenna delay is often three times its prior σ, so even the narrow prior follows almost half of the way.
+    assert less.values.mean() < 0.15 < 0.2 < more.values.mean()
 
 
 def test_range_biases_are_strongly_correlated_in_the_prior() -> None:

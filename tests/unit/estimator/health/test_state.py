@@ -4,10 +4,6 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
-import pytest
-from scipy.stats import chi2
-
-from dgorl.estimator.health.residuals import chi2_limit
 from dgorl.estimator.health.state import Condition, Health, HealthState
 from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.store.segments import SegmentKey
@@ -46,9 +42,3 @@ def test_no_exclusion_is_final():
     assert excluded.after_search(search(blamed=1), (), 25.0).valid_from == {R2: 20.0}
     assert not excluded.after_search(search(fits=True), (), 25.0).inconsistent
     assert not excluded.after_search([], (), 15.0 + HEALTH.lookback_s).inconsistent
-
-
-@pytest.mark.parametrize("tail", [1e-4, 1e-6])
-@pytest.mark.parametrize("dof", [3, 10, 100])
-def test_the_limit_is_the_chi_squared_quantile(dof, tail):
-    assert chi2_limit(dof, tail) == pytest.approx(chi2.isf(tail, dof), rel=0.07)

@@ -102,11 +102,11 @@ def test_a_prediction_without_new_odometry_equals_an_update(own, peer):
 
 
 def test_a_prediction_applies_the_estimated_calibration():
-    log = simulate(Scenario(robots=4, area=12.0, steps=130, sensors=("range",), seed=1))
+    log = simulate(Scenario(robots=4, area=12.0, steps=130, sensors=("range",), odometry_noise=0.3, seed=1))
     localizer = Localizer("r1")
     for m in (*start_priors(log.starts), *log.measurements):
         if isinstance(m, Displacement):
-            localizer.add(replace(m, dx=1.2 * m.dx, dy=1.2 * m.dy, covariance=None))
+            localizer.add(replace(m, dx=1.2 * m.dx, dy=1.2 * m.dy))
         elif known_at(m) <= 61.0:
             localizer.add(m)
     scales = [p.value for p in localizer.update(61.5).calibration.parameters if p.name == "speed_scale"]

@@ -175,7 +175,7 @@ def near_best(step: Step, graph: HypothesisGraph, optima: Optima) -> Array:
         sample_near(near, optima[[0]], SEARCH.warm_samples),
         reseed(near, reflections),
     ]
-    contradicted = find_contradicted(Residuals.of(graph.window, optima.poses[0]), graph.bodies)
+    contradicted = find_contradicted(Residuals.of(graph.window_at(optima.values[0]), optima.poses[0]), graph.bodies)
     if contradicted:
         poses_by_body.append(regrow(near, [b for b, keys in enumerate(graph.bodies) if not contradicted & set(keys)]))
     return near.starts(np.concatenate(poses_by_body))

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from random import Random
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -138,9 +139,13 @@ def test_coarsening_is_invertible_for_trajectories_of_the_same_shape():
     rng = np.random.default_rng(0)
     placed = [hypothesis_set(store, rng.uniform(-3, 3, (3, 3)))[1] for _ in range(3)]
     batch = np.stack([poses, *placed])
-    np.testing.assert_allclose(se2.between(batch, coarse.whole(coarse.coarse(batch))), 0, atol=1e-9)
+
+    def whole(poses):
+        return coarse.whole(SimpleNamespace(poses=poses, values=None))[0]
+
+    np.testing.assert_allclose(se2.between(batch, whole(coarse.coarse(batch))), 0, atol=1e-9)
     coarse_result = rng.uniform(-3, 3, (2, len(coarse.first), 3))
-    np.testing.assert_allclose(se2.between(coarse_result, coarse.coarse(coarse.whole(coarse_result))), 0, atol=1e-12)
+    np.testing.assert_allclose(se2.between(coarse_result, coarse.coarse(whole(coarse_result))), 0, atol=1e-12)
 
 
 @pytest.mark.parametrize("kernel", ["none", "huber"])
@@ -155,7 +160,8 @@ def test_the_coarse_cost_is_close_to_the_full_cost(sensor, kernel):
     starts = np.stack([hypothesis_set(store, retract(STARTS, step))[1] for step in steps])
     full, coarse_result = graph.graph.costs(starts), coarse.graph.graph.costs(coarse.coarse(starts))
     assert full.min() > 2
-    np.testing.assert_allclose(coarse_result, full, rtol=0.05)
+    kept = 1.0 if kernel == "none" else 0.5  # With a kernel, one of the two measurements of each second remains.
+    np.testing.assert_allclose(coarse_result, kept * full, rtol=0.05)
 
 
 def test_measurements_are_averaged_only_without_a_robust_kernel():
@@ -166,8 +172,8 @@ def test_measurements_are_averaged_only_without_a_robust_kernel():
         (s,) = coarse_of(graph, poses).graph.window.problem.scalars
         counts[kernel] = len(s.value)
         assert len(graph.window.problem.scalars[0].value) == 3 * (LAST - FIRST)
-    assert counts["huber"] == 3 * (LAST - FIRST)
-    assert counts["none"] <= counts["huber"] / (SEARCH.coarse_keyframes / 2) + 6
+    assert counts["huber"] == pytest.approx(3 * (LAST - FIRST) / 2, abs=3)
+    assert counts["none"] <= 3 * (LAST - FIRST) / (SEARCH.coarse_keyframes / 2) + 6
 
 
 @pytest.mark.parametrize("seed", range(2))
@@ -214,7 +220,7 @@ def test_the_coarse_optimum_is_near_the_full_optimum(seed):
     ratio = np.sqrt(np.diag(coarse_result.covariance[0, 3:, 3:])) / sigma
     assert (ratio > 0.8).all()
     assert (ratio < 1.5).all()
-    again = graph.optimize(coarse.whole(coarse_result.poses))
+    again = graph.optimize(*coarse.whole(coarse_result))
     np.testing.assert_allclose(se2.between(full.poses, again.poses), 0, atol=1e-2)
 
 

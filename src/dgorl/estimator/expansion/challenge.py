@@ -1,0 +1,150 @@
+"""The challenge: a fresh search of the recent data, against which the tracked solution of a component must hold.
+
+The search takes no prior, NLOS label, exclusion, scale or offset from the tracked solution. That solution is optimized
+on the same graph, with its newest poses held by their covariance. It is contradicted if another optimum has a much
+lower cost and fits the data. If the recent data cannot tell, as on a straight road, both costs are similar and the
+tracked solution stands.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from math import floor
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from dgorl import _core, se2
+from dgorl.configuration import StatusLimits
+from dgorl.estimator.expansion.beam import build_hypothesis_set
+from dgorl.estimator.expansion.coarse_graph import coarsen
+from dgorl.estimator.expansion.guesses.candidate_graphs import near_best, search_from_scratch, side_by_side
+from dgorl.estimator.expansion.guesses.shapes import shapes_of
+from dgorl.estimator.expansion.hypotheses import HypothesisSet, concatenate_optima, distinct
+from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, hypothesis_graph_of
+from dgorl.estimator.expansion.own_calibration import without_own
+from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.formation.contacts import linked_sets
+from dgorl.estimator.graph.component import Component, Step, single_component, with_links
+from dgorl.estimator.graph.propagation import consider_covariance
+from dgorl.estimator.optimization.problem import DensePrior
+from dgorl.estimator.sensors.left_out import LeftOut
+from dgorl.estimator.sensors.models import Sensors
+from dgorl.estimator.store.segments import SegmentKey, odometry
+from dgorl.se2 import Array
+from dgorl.times import KEYFRAMES_PER_SECOND
+
+
+class Contradiction(NamedTuple):
+    """The hypotheses that replace a tracked solution, and the segments that they place elsewhere."""
+
+    hypothesis_set: HypothesisSet
+    displaced: frozenset[SegmentKey]
+
+
+def challenge(
+    step: Step, component: Component, keys: Sequence[SegmentKey], *, is_given_up: bool = False
+) -> Contradiction | None:
+    """Search for the poses of some robots of an optimized component, and return None if its solution stands.
+
+    A solution that ``is_given_up`` is replaced whatever the result. Raises Undetermined if a pose is undetermined.
+    """
+    tracked, base = step, floor((step.g - SEARCH.challenge_window_s) * KEYFRAMES_PER_SECOND)
+    store = step.store.with_calibration(without_prejudice(step.store.sensors))
+    step, since = Step(store, {each.key: each for each in store.segments}, step.g), base / KEYFRAMES_PER_SECOND
+    linked = linked_sets(step, {key: k for k, key in enumerate(keys)}, {}, since)
+    keys = sorted(keys[k] for k in max((members for members, _ in linked), key=len, default=()))
+    if not keys:
+        return None
+    union = with_links(step, side_by_side([single_component(step.segments[key], since, step.g) for key in keys]))
+    graph = hypothesis_graph_of(store, union, [(key,) for key in keys], step.g, calibrates=True)
+    if graph.calibration is None and all(s.kind == "rssi" for s in graph.window.problem.scalars):
+        return None  # RSSI needs minutes to tell two solutions apart.
+    shapes = shapes_of(graph, graph.start(union), graph.drift(), step.seed)
+    coarse = coarsen(graph, shapes.poses)
+    start = np.concatenate([_extend_back(tracked, key, component, union.sequences[key].first) for key in keys])
+    values = graph.values_of(tracked.store.sensors.calibration)
+    prior = _hold(tracked, component, graph)
+    held = _with_prior(graph, prior).optimize(start[None], values, SEARCH.coarse_tolerance)
+
+    scratch = shapes.starts(search_from_scratch(shapes, store.configuration.candidates)[: SEARCH.coarse_guesses])
+    near = near_best(step, graph, held)
+    first = np.repeat([graph.values_of(), held.values[0]], [len(scratch), len(near)], axis=0)
+    found = coarse.improve(
+        distinct(coarse.optimize(np.concatenate([scratch, near]), first), SEARCH.refined_guesses, np.inf)
+    )
+    found = concatenate_optima(coarse.resume(held.poses, held.values), found)
+    optima = distinct(graph.optimize(*coarse.whole(distinct(found, SEARCH.full_guesses)), SEARCH.coarse_tolerance))
+
+    newest = np.array([component.sequences[key].poses[-1] for key in keys])
+    agrees = _find_agreement(newest, optima.relative[0], store.configuration.status)
+    gain = held.cost[0] - optima.cost[0]
+    if not is_given_up and (agrees.all() or gain < SEARCH.contradiction_nats):
+        return None
+    hypothesis_set = build_hypothesis_set(step, graph, optima, union, base, None, collect_evidence=False)
+    if hypothesis_set.misfits.blamed and not is_given_up:  # No solution explains the data, so a robot is faulty.
+        return None
+    same = {(keys[a], keys[b]) for a, b in np.argwhere(agrees).tolist()}
+    agreed = dict.fromkeys(same & hypothesis_set.agreed.keys(), SEARCH.confirmations)
+    return Contradiction(replace(hypothesis_set, agreed=agreed), frozenset(keys[k] for k in _find_displaced(agrees)))
+
+
+def without_prejudice(sensors: Sensors) -> Sensors:
+    """Return sensor models without what a wrong solution may have caused to confirm itself.
+
+    These are the rejected measurements, the scales and offsets, and an odometry noise below the configured one.
+    """
+    factors = {robot: (max(x, 1.0), max(y, 1.0), max(t, 1.0)) for robot, (x, y, t) in sensors.odometry_factors.items()}
+    fresh = sensors.with_calibration(without_own(sensors.calibration))
+    return replace(fresh, left_out=LeftOut(), odometry_factors=factors)
+
+
+def _extend_back(step: Step, key: SegmentKey, component: Component, first: int) -> Array:
+    """Return the poses (K, 3) of a segment from the keyframe ``first`` on. Older ones are dead-reckoned backward."""
+    known = component.sequences[key]
+    if first >= known.first:
+        return known.poses[first - known.first :]
+    steps = se2.inverse(odometry([step.segments[key]], [first], [known.first])[0][::-1])
+    return np.concatenate([_core.chain(known.poses[0], steps)[:0:-1], known.poses])
+
+
+def _hold(step: Step, component: Component, graph: HypothesisGraph) -> DensePrior:
+    """Return a component's estimate of its newest relative poses as a prior on a graph of some of its robots."""
+    assert component.covariance is not None
+    covariance, n = component.covariance, len(component.segments)
+    if (considered := consider_covariance(step.store, component)) is not None:
+        covariance = covariance + considered.covariance.reshape(n, 4, n, 4)[:, :3, :, :3].reshape(3 * n, 3 * n)
+    is_gauge = graph.window.problem.fixed[graph.newest]
+    index = np.array([component.segments.index(key) for key in graph.keys])
+    reference, members = int(index[is_gauge][0]), index[~is_gauge]
+    newest = np.array([component.sequences[key].poses[-1] for key in component.segments])
+    relative = se2.between(newest[reference], newest[members])
+    jacobian = np.zeros((len(members), 3, n, 3))
+    jacobian[np.arange(len(members)), :, members] = np.eye(3)
+    jacobian[:, :, reference] = -se2.adjoint(se2.inverse(relative))
+    flat = jacobian.reshape(-1, 3 * n)
+    information = np.linalg.inv(flat @ covariance @ flat.T)
+    ends = int(graph.newest[is_gauge][0]), graph.newest[~is_gauge]
+    return DensePrior(*ends, relative, (information + information.T) / 2, np.zeros(len(flat)))
+
+
+def _with_prior(graph: HypothesisGraph, prior: DensePrior) -> HypothesisGraph:
+    return replace(graph, window=replace(graph.window, problem=replace(graph.window.problem, priors=(prior,))))
+
+
+def _find_agreement(old: Array, new: Array, limits: StatusLimits) -> NDArray[np.bool_]:
+    """Return for each pair (n, n) whether two sets of poses (n, 3) agree on where the robots see each other."""
+    then, now = (se2.between(poses[:, None], poses)[..., :2] for poses in (old, new))
+    accuracy = np.maximum(limits.accuracy, limits.accuracy_per_metre * np.linalg.norm(then, axis=2))
+    is_near = np.linalg.norm(then - now, axis=2) <= accuracy
+    return np.asarray(is_near & is_near.T)
+
+
+def _find_displaced(agrees: NDArray[np.bool_]) -> list[int]:
+    """Return the robots to remove so that all others agree. If only one would remain, that proves nothing about it."""
+    remaining = list(range(len(agrees)))
+    while not (among := agrees[np.ix_(remaining, remaining)]).all():
+        remaining.pop(int(among.sum(axis=1).argmin()))
+    return [k for k in range(len(agrees)) if k not in remaining or len(remaining) < 2]

@@ -1,0 +1,38 @@
+"""A fresh search replaces a solution that the recent data contradict, and leaves a right one alone."""
+
+from dataclasses import replace
+
+import numpy as np
+
+from dgorl import Scenario, se2, simulate
+from dgorl.estimator.expansion.challenge import challenge
+from dgorl.estimator.graph.component import PoseSequence, Step
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.replay import replay
+
+NOW = 35.0
+
+
+def tracked_team():
+    log = simulate(Scenario(robots=4, area=15.0, steps=74, sensors=("range",), odometry_noise=0.3, seed=1))
+    ticks = replay(log, log.settings({}), initial="known", egos=["r1"])
+    checkpoint = [ticks.checkpoint for _ in ticks][-1]
+    assert checkpoint.stamp == NOW
+    store = MeasurementStore(log.settings({}))
+    store.extend(log.measurements)
+    store.accept(NOW, checkpoint_due=True)
+    return Step(store, {each.key: each for each in store.segments}, NOW), checkpoint.components[0]
+
+
+def test_a_right_solution_stands_and_a_misplaced_robot_is_found():
+    step, right = tracked_team()
+    assert challenge(step, right, right.segments) is None
+
+    key = right.segments[2]
+    first, poses = right.sequences[key]
+    moved = PoseSequence(first, se2.compose(np.array([5.0, -4.0, 1.0]), poses))
+    found = challenge(step, replace(right, sequences={**right.sequences, key: moved}), right.segments)
+    assert found.displaced == {key}
+    best, other = found.hypothesis_set.hypotheses[0].component, right.segments[0]
+    new, true = (se2.between(c.sequences[other].poses[-1], c.sequences[key].poses[-1]) for c in (best, right))
+    assert np.hypot(*(new - true)[:2]) < 1.0
