@@ -136,7 +136,8 @@ def test_remaining_peers_stay_accurate_when_robots_leave_the_neighborhood(log):
     for now in (30.0, 60.0):
         estimate = localizer.update(now)
         sigma[now] = {n: np.sqrt(p.covariance[0, 0]) for n, p in estimate.items() if p.pose is not None}
-        assert all(is_accurate(log, estimate, name, 3.0) for name in sigma[now])
+        # r4 enters with a σ of 3 m, so a limit of 3 m on its error would hold only by chance.
+        assert all(is_accurate(log, estimate, name, 6.0 if name == "r4" else 3.0) for name in sigma[now])
     assert sigma[30.0].keys() == {"r2", "r5", "r6"}
     assert sigma[60.0].keys() >= {"r2", "r3"}
     assert sigma[60.0].keys() <= {"r2", "r3", "r4"}

@@ -22,7 +22,7 @@ from tests.support.teams import settings, simulated
 
 pytestmark = pytest.mark.long
 
-ROBOTS, END = 26, 46.0
+ROBOTS, END = 26, 66.0  # The last robot is still ambiguous when the others merge at 40 s, and is searched for again.
 
 
 @pytest.fixture(scope="module")

@@ -292,7 +292,7 @@ def test_two_robots_estimate_their_range_bias():
     """Their relative pose then accounts for the range bias."""
     log = simulated(robots=2, area=15.0, steps=200, sensors=("range",), comm_range=60.0, seed=4)
     biased = [replace(m, range=m.range + 0.3) if isinstance(m, Range) else m for m in log.measurements]
-    log = replace(log, measurements=tuple(biased))
+    log = replace(log, measurements=tuple(biased), configuration={})  # It must not supply an offset of zero.
     estimate = list(replay(log, settings(log), initial="unknown", egos=("r1",)))[-1].estimates["r1"]
     assert estimate.calibration is not None
     bias, scale = (p for p in estimate.calibration.parameters if p.name in ("range_bias", "range_scale"))

@@ -117,10 +117,9 @@ def leave_out_blocked_since_start(
 def nlos_share(window: Window, before: float = GRAPH.typical_nlos_share) -> float:
     """Return the probability that a range is blocked, given a window and the earlier estimate ``before``.
 
-    Bursts are found without poses, but not at low rates. All ranges that are left out therefore count too.
+    Only bursts count, which are found without poses. Otherwise a wrong estimate would confirm itself.
     """
     assert window.core is not None
     bursts, total = window.core.count_nlos(RANGES)
-    blocked = max(GRAPH.blocked_per_burst * bursts, total - len(window.core.reported(RANGES)[1]))
-    share = (blocked + GRAPH.nlos_memory_ranges * before) / (total + GRAPH.nlos_memory_ranges)
+    share = (GRAPH.blocked_per_burst * bursts + GRAPH.nlos_memory_ranges * before) / (total + GRAPH.nlos_memory_ranges)
     return min(max(share, GRAPH.least_nlos_share), 0.5)

@@ -86,7 +86,7 @@ class _Links:
     ) -> None:
         self._store, self._state, self._calibration, self._segments = store, state, calibration, segments
         self._index = {key.robot: k for k, key in enumerate(state.members)}
-        self._offsets = Sensors(calibration).corrections("range", tuple(self._index))[0]
+        self._offsets = Sensors(calibration).corrections("range", tuple(key.robot for key in state.members))[0]
 
     def innovations(self, missing: set[str]) -> Iterator[_Innovation]:
         """Yield one innovation for each pair with a robot in ``missing``, unless its link was recently blocked."""
