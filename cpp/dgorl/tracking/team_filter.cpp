@@ -101,7 +101,8 @@ void TeamFilter::find_unknown_headings() {
   const int n = static_cast<int>(poses_.size());
   const auto is_unknown = [&](int a, int b) {
     const int i = 3 * a + 2, j = 3 * b + 2;
-    return covariance_(i, i) + covariance_(j, j) - 2.0 * covariance_(i, j) > kUnknownHeading * kUnknownHeading;
+    return covariance_(i, i) + covariance_(j, j) - 2.0 * covariance_(i, j) >
+           kUnknownHeading * kUnknownHeading;
   };
   is_turnable_.assign(n, 0);
   bool is_any = false;

@@ -81,7 +81,7 @@ class TeamFilter {
   void transport(int member, const Vector2& shift);
 
   std::vector<Pose> poses_;
-  int reference_ = 0;             // the member that knows the directions to the others best
+  int reference_ = 0;              // the member that knows the directions to the others best
   std::vector<char> is_turnable_;  // whether a member's heading relative to that one is unknown
   Pose world_;
   Vector2 origin_;

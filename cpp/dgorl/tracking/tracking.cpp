@@ -17,7 +17,7 @@ constexpr int kMaxGated = 3;
 constexpr double kMaxLinkMisfit = 25.0;  // limits the influence of one link on the consistency statistic
 constexpr double kNearest =
     0.3;  // Shorter distances [m] are raised to this value, because they are divided by.
-constexpr double kAtRest = 0.05;  // Members that have traveled less [m] are at rest.
+constexpr double kAtRest = 0.05;        // Members that have traveled less [m] are at rest.
 constexpr std::size_t kMaxCached = 16;  // keyframes, which is more than lie between two checkpoints
 constexpr Kernel kPoseKernel{KernelType::kCauchy, 2.0};
 
