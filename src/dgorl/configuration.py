@@ -48,13 +48,13 @@ class Motion:
     position_per_second: float = 0.003
     """Position standard deviation after one second, moving or not, in m/√s."""
     maximum_speed: float = 1.0
-    """Top speed in m/s. Odometry that is over five times faster is rejected as a jump."""
+    """Top speed in m/s, which bounds unknown motion. Odometry that is over five times faster is a jump."""
     maximum_turn_rate: float = 2.0
-    """Top turn rate in rad/s. Odometry that is over five times faster is rejected as a jump."""
+    """Top turn rate in rad/s, which bounds unknown motion. Odometry that is over five times faster is a jump."""
     predicted_speed_sigma: float = 0.2
-    """Standard deviation of a robot's speed when its motion is predicted without recent data, in m/s."""
+    """Least standard deviation of a robot's speed when its motion is predicted without recent data, in m/s."""
     predicted_turn_rate_sigma: float = 0.5
-    """Standard deviation of a robot's turn rate when its motion is predicted without recent data, in rad/s."""
+    """Least standard deviation of a robot's turn rate when its motion is predicted without recent data, in rad/s."""
     stated_covariance: bool = True
     """Whether to use the covariance that comes with the odometry. If false, the noise rates of this section apply."""
     learned_noise: bool = True
