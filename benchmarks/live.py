@@ -15,6 +15,7 @@ from subprocess import PIPE, Popen
 
 import msgspec
 import numpy as np
+from tests.support.live.memory import Air
 
 import dgorl
 from benchmarks import live_agent
@@ -28,7 +29,6 @@ from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
 from dgorl.live.transport.fault_file import FaultFile
 from dgorl.live.transport.faults import Faulty
-from dgorl.live.transport.memory import Air
 from dgorl.live.transport.transport import Transport
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at

@@ -15,19 +15,19 @@ from pathlib import Path
 from typing import IO, Any
 
 import msgspec
+from tests.support.live.memory import Air
 
 from dgorl.configuration import supplied_settings
+from dgorl.estimator.times import journal_length
 from dgorl.live.agent.agent import Agent
 from dgorl.live.agent.process import IDLE_FRACTION, max_update_delay
 from dgorl.live.team_file import TeamFile
 from dgorl.live.transport.fault_file import read_faults
 from dgorl.live.transport.faults import Faulty
-from dgorl.live.transport.memory import Air
 from dgorl.live.transport.network import make_transport
 from dgorl.live.transport.transport import Received
 from dgorl.protocol.journal.journal import Journal
-from dgorl.resources import limit_heap_growth, peak_rss_mb
-from dgorl.times import journal_length
+from dgorl.runtime.resources import limit_heap_growth, peak_rss_mb
 
 
 class Poll(msgspec.Struct):

@@ -27,7 +27,7 @@ _READ = """
 import gc, sys, time
 from pathlib import Path
 from dgorl.cli.reading import read
-from dgorl.resources import peak_rss_mb
+from dgorl.runtime.resources import peak_rss_mb
 started = time.process_time()
 measurements = tuple(read(Path(sys.argv[1])).measurements)
 gc.collect(0)

@@ -18,7 +18,7 @@ from pathlib import Path
 import dgorl
 from benchmarks import active, faults, live, paper, population, reading, recordings, smoothing, speed, teams
 from benchmarks.scoring import Options
-from dgorl.output_files import atomic_file
+from dgorl.io.output_files import atomic_file
 
 PAGE = Path(__file__).parents[1] / "docs" / "results.md"
 SECTIONS: Mapping[str, Callable[[Options], str]] = {

@@ -13,7 +13,7 @@ from dgorl import Log, Scenario
 from dgorl.evaluation.metrics import CHI2_95_2DOF, position_nees
 from dgorl.evaluation.records import PairRecord, Records, collect
 from dgorl.replay import replay
-from dgorl.resources import gc_frozen
+from dgorl.runtime.resources import gc_frozen
 from dgorl.se2 import Array
 
 WRONG_SIGMAS, WRONG_M = 5.0, 2.0

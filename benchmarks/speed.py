@@ -17,7 +17,7 @@ from dgorl.evaluation.experiment.workers import on_processes
 from dgorl.evaluation.solvers.comparison import PEERS, compare_solvers
 from dgorl.evaluation.solvers.graphs import Shape, SolverGraph, team_graphs
 from dgorl.evaluation.solvers.table import SolverTable
-from dgorl.resources import peak_rss_mb
+from dgorl.runtime.resources import peak_rss_mb
 
 Task = TypeVar("Task")
 Result = TypeVar("Result")

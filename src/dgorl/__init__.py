@@ -38,7 +38,6 @@ if TYPE_CHECKING:
         TeamFormation,
     )
     from dgorl.estimator.output.chain import chain
-    from dgorl.kinds import relative_position
     from dgorl.localizer import Localizer, Team
     from dgorl.logs.log import Log
     from dgorl.measurements import (
@@ -56,6 +55,7 @@ if TYPE_CHECKING:
     from dgorl.plotting.live import Map, draw
     from dgorl.recording import Recording, record
     from dgorl.replay import Replay, Tick, localize
+    from dgorl.sensing.kinds import relative_position
     from dgorl.simulation.closed_loop import ClosedLoop, LoopStep
     from dgorl.simulation.recording import simulate
     from dgorl.simulation.scenario import Scenario
@@ -133,7 +133,7 @@ _MODULES = {
         *("ClockState", "Edge", "Estimate", "FormationEdge", "LearnedParameter", "Maneuver", "OptimizedGraph"),
         *("PeerEstimate", "PeerHypothesis", "LinkState", "ReasonCode", "Status", "TeamCalibration", "TeamFormation"),
     ),
-    "kinds": ("relative_position",),
+    "sensing.kinds": ("relative_position",),
     "localizer": ("Localizer", "Team"),
     "logs.log": ("Log",),
     "plotting.live": ("Map", "draw"),

@@ -14,9 +14,9 @@ from types import MappingProxyType
 from typing import Any, Literal
 
 from dgorl.errors import ConfigurationError
-from dgorl.size_limits import CANDIDATES
-from dgorl.text import NAME, Metres, as_dict, brief, coerced, describe_type, hints_of, nearest, of_type
-from dgorl.yaml_files import PlainYamlError, plain_yaml
+from dgorl.io.size_limits import CANDIDATES
+from dgorl.io.text import NAME, Metres, as_dict, brief, coerced, describe_type, hints_of, nearest, of_type
+from dgorl.io.yaml_files import PlainYamlError, plain_yaml
 
 Kernel = Literal["none", "huber", "cauchy", "huber_negative", "cauchy_negative"]
 Solver = Literal["native", "g2o", "gtsam"]

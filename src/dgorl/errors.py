@@ -9,7 +9,7 @@ from numbers import Real
 from pathlib import Path
 from typing import Any
 
-from dgorl.text import nearest, printable, quoted
+from dgorl.io.text import nearest, printable, quoted
 
 
 def pip_install(*packages: str) -> str:
@@ -51,7 +51,7 @@ class ConfigurationError(DgorlError):
 
 
 class SizeLimitError(ConfigurationError):
-    """An input exceeds one of the limits in :mod:`dgorl.size_limits`."""
+    """An input exceeds one of the limits in :mod:`dgorl.io.size_limits`."""
 
 
 class OutputError(DgorlError):

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from dgorl.deferred import Deferring, changed, deferrable
+from dgorl.runtime.deferred import Deferring, changed, deferrable
 from dgorl.se2 import Array
 
 

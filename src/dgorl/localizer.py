@@ -19,7 +19,6 @@ from warnings import warn
 
 import numpy as np
 
-from dgorl.blas import one_blas_thread
 from dgorl.configuration import Configuration
 from dgorl.errors import expect, expect_distinct_names, expect_leader
 from dgorl.estimate import Estimate
@@ -34,10 +33,11 @@ from dgorl.estimator.output.updates import Updates
 from dgorl.estimator.output.view import View
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.subset import restrict_store
+from dgorl.estimator.times import DELAY, LATE, checkpoint_due, checkpoint_settled, checkpoints_from, measurements_from
 from dgorl.measurements import LARGEST, ClockKey, ClockReading, Measurement
 from dgorl.motion.faults import SensorFault
-from dgorl.resources import FORMATION, OPTIMISATION, stage
-from dgorl.times import DELAY, LATE, checkpoint_due, checkpoint_settled, checkpoints_from, measurements_from
+from dgorl.runtime.blas import one_blas_thread
+from dgorl.runtime.resources import FORMATION, OPTIMISATION, stage
 
 
 def _refuse_copy(self: object) -> NoReturn:

@@ -14,7 +14,7 @@ from math import inf
 from numbers import Integral, Real
 
 from dgorl.errors import MeasurementError
-from dgorl.text import MAX_COORDINATE_M, NAME, brief, time_unit_hint, timestamp_unit_hint
+from dgorl.io.text import MAX_COORDINATE_M, NAME, brief, time_unit_hint, timestamp_unit_hint
 
 WORLD = "world"
 
@@ -312,7 +312,7 @@ class ClockReading:
 
 
 Scalar = Rssi | Range | Bearing
-"""A measurement of a single number between two robots. :mod:`dgorl.kinds` describes each kind."""
+"""A measurement of a single number between two robots. :mod:`dgorl.sensing.kinds` describes each kind."""
 
 Movement = Odometry | Displacement
 Measurement = Movement | Scalar | Height | RelativePose | YawRate

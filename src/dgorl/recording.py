@@ -12,16 +12,16 @@ from warnings import warn
 
 from dgorl.configuration import Configuration, supplied_settings
 from dgorl.errors import DgorlError, LogError, expect
-from dgorl.kinds import robots_of
+from dgorl.io.output_files import signals_deferred
 from dgorl.localizer import Localizer
 from dgorl.logs.appender import FolderAppender
 from dgorl.logs.log import in_order
 from dgorl.logs.odometry_timeline import OdometryTimeline, as_displacement
 from dgorl.logs.team_yaml import SECTIONS, TeamYaml
 from dgorl.measurements import WORLD, Displacement, Measurement, Movement, Range, RelativePose, Rssi, valid_name
-from dgorl.output_files import signals_deferred
-from dgorl.radio import antennas_of
-from dgorl.resources import before_termination
+from dgorl.runtime.resources import before_termination
+from dgorl.sensing.kinds import robots_of
+from dgorl.sensing.radio import antennas_of
 
 WRITE_PERIOD_S = 1.0
 """The time between two writes, and so about the most that a power loss or SIGKILL can cost."""

@@ -12,7 +12,6 @@ from typing import Any, Literal, NoReturn, cast
 
 import numpy as np
 
-from dgorl import size_limits
 from dgorl.configuration import Configuration
 from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_leader
 from dgorl.estimate import Estimate
@@ -21,11 +20,11 @@ from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.evaluation.baselines import estimators
 from dgorl.evaluation.baselines.estimator import TeamEstimator
+from dgorl.io import size_limits
 from dgorl.live.clocks.team_time import ClockedTeam
 from dgorl.localizer import Team
 from dgorl.logs.journal import run_configuration
 from dgorl.logs.log import LiveStep, Log, Part
-from dgorl.measurement_arrays import known_times
 from dgorl.measurements import (
     ClockKey,
     Height,
@@ -36,6 +35,7 @@ from dgorl.measurements import (
     start_priors,
 )
 from dgorl.se2 import Array
+from dgorl.sensing.measurement_arrays import known_times
 
 PAUSE_S = 60.0
 """A replay treats a gap of more than this many seconds without any measurement as a pause, and skips it."""

@@ -14,7 +14,7 @@ import pytest
 
 from dgorl.cli import session
 from dgorl.cli.main import main
-from dgorl.output_files import MANIFEST, STAGING_PREFIX
+from dgorl.io.output_files import MANIFEST, STAGING_PREFIX
 from tests.support.bags.team import ROBOTS, odometry, ranges
 from tests.support.commandline import INTERRUPTED, command, killed_afterward, wait_for
 from tests.unit.logs.bags.test_files import write_file

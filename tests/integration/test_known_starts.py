@@ -9,9 +9,9 @@ from dgorl import Localizer, se2
 from dgorl.configuration import Configuration, merge
 from dgorl.evaluation.metrics import CHI2_95_2DOF, position_error
 from dgorl.evaluation.records import collect, truth_at
-from dgorl.kinds import robots_of
 from dgorl.measurements import known_at
 from dgorl.replay import known_starts, replay
+from dgorl.sensing.kinds import robots_of
 from tests.support.teams import simulated
 
 

@@ -12,8 +12,8 @@ from dgorl import Localizer, Team, localize
 from dgorl.estimate import Estimate
 from dgorl.estimator import checkpoint_cache
 from dgorl.estimator.pipeline import advance
-from dgorl.kinds import robots_of
 from dgorl.measurements import known_at
+from dgorl.sensing.kinds import robots_of
 from tests.support.driven import exact_values, is_accurate, random_walk_log, update_times
 from tests.support.teams import settings, simulated
 

@@ -79,7 +79,7 @@ CHANGES = {
             "    feet: FeetRanging = field(default_factory=FeetRanging)\n    status: StatusLimits",
         ),
     ],
-    "kinds.py": [
+    "sensing/kinds.py": [
         ("    Displacement,\n", "    Displacement,\n    Feet,\n"),
         ("KINDS = (\n", f"{CALIBRATION}KINDS = (\n"),
         (

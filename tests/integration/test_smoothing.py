@@ -14,8 +14,8 @@ from dgorl import Displacement, Log, Odometry, Range, RelativePose, Scenario, Sm
 from dgorl.evaluation.metrics import figures
 from dgorl.evaluation.records import collect
 from dgorl.evaluation.smoothed import summarize_smoothing
-from dgorl.kinds import robots_of
 from dgorl.measurements import known_at
+from dgorl.sensing.kinds import robots_of
 from tests.support.lone_robot import lone_robot
 
 TEAM = Scenario(robots=3, area=15.0, steps=90, sensors=("range",), range_bias=0.05, odometry_noise=0.3, seed=1)

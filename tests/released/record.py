@@ -1,6 +1,6 @@
 """Write the fixtures of one release. Run this file with that release's Python, once, and never edit the result.
 
-    python tests/released/record.py tests/released/NAME
+    python -m tests.released.record tests/released/NAME
 
 Two agents exchange messages in memory. The folder receives the journal of r1, the messages that r2 sent after r1 had
 stopped, the team file, a simulated log, and the measurements that the release itself reads from them.
@@ -52,7 +52,10 @@ def record_team(folder: Path, scratch: Path) -> list[list[str]]:
     robots = "".join(f"  {robot}: {{key: {key.public}}}\n" for robot, key in keys.items())
     (folder / "team.yaml").write_text(f"team: lab\nrobots:\n{robots}window: 20\nranging: {{sigma: 0.1}}\n")
     team = find("TeamFile", "team.team_file", "live.team_file").read(folder / "team.yaml")
-    air = find("Air", "team.memory", "live.transport.memory")()
+    try:
+        air = find("Air", "team.memory", "live.transport.memory")()
+    except LookupError:  # Since 0.4.0, the in-memory network is part of the tests.
+        air = import_module("tests.support.live.memory").Air()
     try:
         stored_form = find("supplied_settings", "configuration")
     except LookupError:  # The agents of 0.1.0 stored complete configurations.

@@ -14,11 +14,11 @@ from pathlib import Path
 import numpy as np
 
 from dgorl import Configuration, Odometry, Range, Rssi, Team, se2
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Measurement, known_at
-from dgorl.radio import range_to_rssi
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL, DELAY
+from dgorl.sensing.radio import range_to_rssi
 
 TURN_RATE_SIGMA, CORRELATION_S = 0.35, 2.0
 """Standard deviation of the turn rate in rad/s, and its correlation time in seconds."""

@@ -15,7 +15,7 @@ from dgorl.estimate import Estimate, PeerEstimate
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Measurement, known_at
-from dgorl.radio import range_to_rssi
+from dgorl.sensing.radio import range_to_rssi
 
 Array = np.ndarray
 InRange = Callable[[str, str, float], bool]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from dgorl import Log, Scenario, simulate
-from dgorl.kinds import robots_of
+from dgorl.sensing.kinds import robots_of
 
 
 def lone_robot(*, surveyed: bool = False) -> Log:

@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from dgorl.kinds import robots_of
 from dgorl.logs.log import Log
 from dgorl.measurements import ClockKey, ClockReading, Displacement, Measurement, Odometry
+from dgorl.sensing.kinds import robots_of
 
 Delay = Callable[[random.Random], float]
 

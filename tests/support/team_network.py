@@ -10,13 +10,13 @@ from typing import Literal
 from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.transport.faults import Faults, Faulty
-from dgorl.live.transport.memory import Air, MemoryTransport
 from dgorl.live.transport.transport import Received
 from dgorl.measurements import Odometry, Rssi
 from dgorl.protocol.bundles.bundle import Name, Sealed
 from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.keys import UNSIGNED, Key, Roster, Signer, generate
 from dgorl.protocol.bundles.wire import seal
+from tests.support.live.memory import Air, MemoryTransport
 
 TEAM = "test"
 CONFIGURATION = b"8 bytes."

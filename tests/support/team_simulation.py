@@ -16,9 +16,9 @@ import numpy as np
 
 from dgorl import Bearing, Configuration, Displacement, Odometry, Range, RelativePose, Rssi, Team, se2
 from dgorl.estimate import Estimate
+from dgorl.estimator.times import LATE
 from dgorl.measurements import WORLD, Measurement, known_at
-from dgorl.radio import range_to_rssi
-from dgorl.times import LATE
+from dgorl.sensing.radio import range_to_rssi
 from tests.support.driven import LOCATED, exact_values, is_complete
 
 Array = np.ndarray

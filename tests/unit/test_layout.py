@@ -21,7 +21,7 @@ LAYERS = """
     diagnostics plotting cli __main__ evaluation.theory
 """.split()  # noqa: SIM905
 LAYERS.insert(0, "")
-"""Each layer imports only itself and earlier layers. The first holds the top-level modules that are not named."""
+"""Each layer imports only itself and earlier layers. The first holds everything that is not named."""
 
 NOT_IN_AN_AGENT = tuple(
     f"dgorl.{name}"

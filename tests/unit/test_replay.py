@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from dgorl import size_limits
 from dgorl.errors import SizeLimitError
 from dgorl.estimate import Status
+from dgorl.io import size_limits
 from dgorl.logs.log import Log
 from dgorl.measurements import Odometry, Range, YawRate
 from dgorl.replay import localize

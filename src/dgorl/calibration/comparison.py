@@ -16,10 +16,10 @@ from dgorl.estimator.optimization.residuals import measures_distance
 from dgorl.estimator.sensors.height import heights_of
 from dgorl.estimator.sensors.models import OFFSETS
 from dgorl.evaluation.records import truth_at
-from dgorl.kinds import Kind, values_of
 from dgorl.logs.log import Log
-from dgorl.radio import antennas_of
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import Kind, values_of
+from dgorl.sensing.radio import antennas_of
 
 MIN_SOURCE_MEASUREMENTS = 10
 """The number of measurements needed to estimate the offset of one robot pair or, for bearings, of one observer."""

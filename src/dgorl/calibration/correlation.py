@@ -6,8 +6,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.calibration.comparison import Comparison
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 THINNING_S = 1.0 / KEYFRAMES_PER_SECOND
 """If successive errors are correlated, only one measurement per link is used in this many seconds."""

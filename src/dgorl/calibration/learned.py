@@ -17,13 +17,13 @@ from dgorl.errors import LogError
 from dgorl.estimate import Estimate, LearnedParameter, TeamCalibration
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, MOUNTING_PARAMETERS
 from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.sensors import NOISE
-from dgorl.kinds import BY_NAME, KINDS, robots_of
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Height, Odometry, RelativePose, YawRate
 from dgorl.replay import replay
+from dgorl.sensing.kinds import BY_NAME, KINDS, robots_of
 from dgorl.smoothing.smoother import smooth
-from dgorl.times import CHECKPOINT_INTERVAL
 
 MOUNTING = "sensor position and lag"
 """The title of the table with the lever arms and the lag."""

@@ -8,8 +8,8 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.calibration.statistics import Mask, Value, jackknife, nonnegative
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 RATES = (
     "position_per_second",

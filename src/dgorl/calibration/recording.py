@@ -10,8 +10,8 @@ from dgorl.calibration.motion import fit_motion
 from dgorl.calibration.sensors import fit_bearings, fit_ranges, fit_rssi
 from dgorl.calibration.statistics import FEWEST
 from dgorl.errors import LogError
-from dgorl.kinds import BY_NAME
 from dgorl.logs.log import Log
+from dgorl.sensing.kinds import BY_NAME
 
 FITTED_KINDS = ("rssi", "range", "bearing")
 

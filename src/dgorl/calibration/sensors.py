@@ -32,8 +32,8 @@ from dgorl.calibration.statistics import (
     spread,
 )
 from dgorl.configuration import Radio
-from dgorl.radio import MINIMUM_DISTANCE
 from dgorl.se2 import Array
+from dgorl.sensing.radio import MINIMUM_DISTANCE
 
 OUTLIER_FRACTION = 0.01
 """A robust kernel is selected if more than this fraction of the errors exceeds 4σ."""

@@ -10,7 +10,7 @@ from typing import Any
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.statistics import Value
 from dgorl.configuration import Configuration, merge
-from dgorl.text import printable
+from dgorl.io.text import printable
 
 COMMENT_COLUMN = 36
 

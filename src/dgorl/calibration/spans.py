@@ -10,11 +10,11 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.configuration import Motion
 from dgorl.estimator.store.segments import motion_values, odometry_row
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.evaluation.records import truth_at
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Odometry
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 Rows = Mapping[str, Array]
 """The odometry of each robot, as an array with one row per measurement in the format of the C++ core."""

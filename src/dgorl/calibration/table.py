@@ -12,8 +12,8 @@ from dgorl.errors import LogError
 from dgorl.logs import table as csv_table
 from dgorl.logs.account import ReadReport
 from dgorl.logs.columns import LENGTH, POWER, Column, Layout
-from dgorl.screening import invalid_value
 from dgorl.se2 import Array
+from dgorl.sensing.screening import invalid_value
 
 LAYOUT = Layout(
     "distance,rssi",

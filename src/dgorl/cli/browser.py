@@ -14,12 +14,12 @@ from typing import IO, Any
 
 from dgorl.cli.watch_table import describe_reporting, format_clock, number, remarks
 from dgorl.cli.watcher import Watcher
+from dgorl.io.text import printable
 from dgorl.live.telemetry.report import estimates_of
 from dgorl.plotting.page.server import served
 from dgorl.plotting.page.snapshot import RobotView, snapshot
 from dgorl.replay import Tick
-from dgorl.resources import supervised_process
-from dgorl.text import printable
+from dgorl.runtime.resources import supervised_process
 
 REFRESH_PERIOD_S = 0.35
 """The time between refreshes. It is shorter than the 0.5 s between the telemetry messages of a robot."""

@@ -11,11 +11,11 @@ from tyro.conf import arg
 from dgorl.cli.parsing import LOOPBACK, File, Folder, Seconds, Seed, Window
 from dgorl.cli.terminal import print_line, terminal
 from dgorl.errors import ConfigurationError
-from dgorl.kinds import BY_NAME
 from dgorl.logs.account import ReadReport
 from dgorl.logs.log import Log, select
 from dgorl.logs.stamps import odometry_span
 from dgorl.logs.truth import read_truth
+from dgorl.sensing.kinds import BY_NAME
 
 if TYPE_CHECKING:
     Kind = str

@@ -15,7 +15,7 @@ from dgorl.cli.commands.config import field_docstrings
 from dgorl.cli.terminal import plain_text
 from dgorl.configuration import Configuration
 from dgorl.evaluation.sensors import NOISE
-from dgorl.kinds import KINDS
+from dgorl.sensing.kinds import KINDS
 
 ROWS = 30
 """The largest number of robots, pairs or data sets that a table lists."""

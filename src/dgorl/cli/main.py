@@ -11,7 +11,7 @@ from io import TextIOWrapper
 import dgorl
 from dgorl.cli.signals import exit_code_after, interruptible
 from dgorl.errors import DgorlError
-from dgorl.text import nearest, printable
+from dgorl.io.text import nearest, printable
 
 COMMANDS = {
     "demo": "Simulate a team, localize it and draw figures.",

@@ -14,7 +14,7 @@ from tyro.conf import FlagCreatePairsOff, Positional, UseAppendAction, arg
 from tyro.constructors import ConstructorRegistry, PrimitiveConstructorSpec, PrimitiveTypeInfo
 
 from dgorl.cli.terminal import format_description
-from dgorl.text import nearest, printable
+from dgorl.io.text import nearest, printable
 
 T = TypeVar("T")
 

@@ -14,7 +14,7 @@ from dgorl.cli.terminal import print_line, terminal
 from dgorl.logs import formats
 from dgorl.logs.bags.read import BagOptions
 from dgorl.logs.log import Log
-from dgorl.resources import gc_paused
+from dgorl.runtime.resources import gc_paused
 
 T = TypeVar("T")
 

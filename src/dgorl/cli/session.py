@@ -12,7 +12,6 @@ from typing import Any
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
-from dgorl import size_limits
 from dgorl.cli.table import as_sentences, print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.configuration import Configuration, merge
@@ -25,16 +24,17 @@ from dgorl.evaluation.links import count_recorded, describe_left_out
 from dgorl.evaluation.records import Records, collect
 from dgorl.evaluation.result_folder import REPORT, RESULTS, planned_files, smoothed_files, unrecorded_results
 from dgorl.evaluation.smoothed import compare_trajectories, summarize_smoothing, write_trajectories
+from dgorl.io import size_limits
+from dgorl.io.output_files import output_folder
+from dgorl.io.text import json_line
 from dgorl.logs.account import account_of
 from dgorl.logs.log import Log, measured_in
-from dgorl.output_files import output_folder
 from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import Losses
 from dgorl.plotting.page.html import write_report
 from dgorl.replay import Replay, Tick, replay
-from dgorl.resources import gc_frozen
+from dgorl.runtime.resources import gc_frozen
 from dgorl.smoothing.smoother import Smoother
-from dgorl.text import json_line
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ from rich.console import Console
 from rich.live import Live
 from rich.text import Text
 
-from dgorl.text import printable
+from dgorl.io.text import printable
 
 
 def terminal(*, stderr: bool = False, width: int | None = None) -> Console:

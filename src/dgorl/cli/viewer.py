@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from dgorl.errors import DgorlError, MissingExtraError, pip_install
+from dgorl.io.output_files import output_file
+from dgorl.io.text import printable
 from dgorl.live.telemetry.report import estimates_of
 from dgorl.live.telemetry.telemetry import Telemetry
-from dgorl.output_files import output_file
 from dgorl.plotting.live import draw_live
 from dgorl.plotting.style import picture
-from dgorl.text import printable
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

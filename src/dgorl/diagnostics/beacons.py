@@ -16,12 +16,12 @@ import numpy as np
 from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.findings import Finding, ok, problem, warning
 from dgorl.estimate import Status
-from dgorl.kinds import robots_of
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at
 from dgorl.replay import replay
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL
+from dgorl.sensing.kinds import robots_of
 
 AREA = "beacons"
 _SETTLING_S, _LONGEST_TRIAL_S = 60.0, 300.0

@@ -10,9 +10,9 @@ from statistics import median
 from dgorl.diagnostics.findings import Finding, note, ok, problem
 from dgorl.estimator.store.selection import second
 from dgorl.estimator.store.tuning import STORE
-from dgorl.kinds import KINDS, kind_of, robots_of
 from dgorl.logs.log import Log
 from dgorl.measurements import Movement, RelativePose, Scalar
+from dgorl.sensing.kinds import KINDS, kind_of, robots_of
 
 AREA = "log"
 _MUTUAL = {"pose", *(kind.name for kind in KINDS if not kind.directed)}

@@ -24,8 +24,8 @@ from dgorl.estimator.sensors.height import Heights, heights_of
 from dgorl.logs.log import Log
 from dgorl.logs.stamps import active_spans
 from dgorl.measurements import Range, Rssi
-from dgorl.radio import antennas_of
 from dgorl.se2 import Array
+from dgorl.sensing.radio import antennas_of
 
 AREA = "log"
 _SAMPLE_PERIOD_S, _NEAREST_RANGE_S = 1.0, 1.0

@@ -11,12 +11,12 @@ import numpy as np
 
 from dgorl.configuration import Configuration, Motion, Place
 from dgorl.diagnostics.findings import Finding, problem, warning
+from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.logs.log import Log
 from dgorl.measurements import Height, Movement, Odometry, Range
 from dgorl.motion.trajectory import Trajectory, dead_reckon
-from dgorl.radio import antennas_of
 from dgorl.se2 import Array
-from dgorl.times import MAX_ODOMETRY_GAP_S
+from dgorl.sensing.radio import antennas_of
 
 AREA = "log"
 _FIRST_S = 5.0

@@ -20,17 +20,17 @@ from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.diagnostics.timing import check_clocks, check_time_units
+from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.evaluation.records import LOCATED
 from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_unexpected_noise, describe_wrong_settings
-from dgorl.kinds import robots_of
+from dgorl.io.text import as_dict
 from dgorl.logs.account import account_of
 from dgorl.logs.log import Log
 from dgorl.logs.names import similar_name
 from dgorl.logs.stamps import Span, active_spans
 from dgorl.measurements import Bearing, Measurement, Movement, Range, known_at
 from dgorl.motion.trajectory import dead_reckon
-from dgorl.text import as_dict
-from dgorl.times import MAX_ODOMETRY_GAP_S
+from dgorl.sensing.kinds import robots_of
 
 AREA = "log"
 _TRIAL_S = 60.0

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from dgorl.configuration import Configuration
 from dgorl.diagnostics.findings import Finding, warning
-from dgorl.kinds import robots_of
+from dgorl.io.text import brief, quoted
 from dgorl.logs.log import Log
 from dgorl.logs.names import similar_name
 from dgorl.measurements import Movement
-from dgorl.text import brief, quoted
+from dgorl.sensing.kinds import robots_of
 
 AREA = "config"
 

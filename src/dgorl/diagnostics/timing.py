@@ -8,11 +8,11 @@ from itertools import chain, pairwise
 from statistics import median
 
 from dgorl.diagnostics.findings import Finding, note, problem, warning
-from dgorl.kinds import robots_of
+from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
+from dgorl.io.text import UNITS
 from dgorl.logs.log import Log
 from dgorl.measurements import Measurement, Movement, RelativePose, Scalar, known_at
-from dgorl.text import UNITS
-from dgorl.times import MAX_ODOMETRY_GAP_S
+from dgorl.sensing.kinds import robots_of
 
 AREA = "log"
 _LONG_GAP_S = 3600.0

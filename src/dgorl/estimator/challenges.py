@@ -14,8 +14,8 @@ from dgorl.estimator.graph.component import Component, Group, Step, nearest_segm
 from dgorl.estimator.graph.marginalization import excerpt
 from dgorl.estimator.health.state import Health, HealthState
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking import Tracked
-from dgorl.times import CHECKPOINT_INTERVAL
 
 
 def run_challenges(previous: Checkpoint, tracked: Tracked) -> tuple[Tracked, Mapping[Group, Challenged]]:

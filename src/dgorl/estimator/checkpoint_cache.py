@@ -13,8 +13,8 @@ from math import ceil, floor, inf
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.pipeline import advance
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.resources import OPTIMISATION, stage
-from dgorl.times import CHECKPOINT_INTERVAL
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.runtime.resources import OPTIMISATION, stage
 
 
 class CheckpointCache:

@@ -21,9 +21,9 @@ from dgorl.estimator.graph.marginalization import excerpt
 from dgorl.estimator.sensors.models import prior_covariance
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.subset import restrict_store
-from dgorl.kinds import KINDS, robots_of
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
 from dgorl.measurements import WORLD, Displacement, Odometry
-from dgorl.times import CHECKPOINT_INTERVAL, window_start
+from dgorl.sensing.kinds import KINDS, robots_of
 
 
 def restrict_to_neighborhood(

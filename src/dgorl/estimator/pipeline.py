@@ -18,9 +18,9 @@ from dgorl.estimator.health.exclusion import locate
 from dgorl.estimator.jumps import count_jumps
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
 from dgorl.estimator.tracking import track
-from dgorl.resources import EXPANSION, FORMATION, stage
-from dgorl.times import CHECKPOINT_INTERVAL, window_start
+from dgorl.runtime.resources import EXPANSION, FORMATION, stage
 
 
 def advance(previous: Checkpoint, store: MeasurementStore, ego: str | None = None) -> Checkpoint:

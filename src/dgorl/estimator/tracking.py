@@ -29,6 +29,7 @@ from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.models import Calibration, Source
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
 from dgorl.estimator.tracking_filter import (
     Filtered,
     FilterMemory,
@@ -36,7 +37,6 @@ from dgorl.estimator.tracking_filter import (
     combine_memories,
     find_blocked_in_hindsight,
 )
-from dgorl.times import CHECKPOINT_INTERVAL, window_start
 
 
 class Tracked(NamedTuple):

@@ -30,9 +30,9 @@ from dgorl.estimator.sensors.models import ODOMETRY_PARAMETERS, OFFSETS, Paramet
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tables import Rows
-from dgorl.kinds import KINDS, LinkModel
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
+from dgorl.sensing.kinds import KINDS, LinkModel
 
 
 @dataclass(frozen=True, eq=False)

@@ -10,8 +10,8 @@ import numpy as np
 
 from dgorl.estimate import Edge, LinkState
 from dgorl.evaluation.sensors import plural_name
-from dgorl.kinds import BY_NAME, kind_of
 from dgorl.measurements import Measurement, Scalar
+from dgorl.sensing.kinds import BY_NAME, kind_of
 
 OUTLIER_SIGMAS = 4.0
 """A measurement is an outlier if its residual exceeds this many standard deviations."""

@@ -29,10 +29,10 @@ from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.evaluation.sensors import as_rows
 from dgorl.evaluation.suspicions import find_suspicions
+from dgorl.io.text import as_dict
 from dgorl.logs.convert.tum import tum_stem
-from dgorl.resources import peak_rss_mb
+from dgorl.runtime.resources import peak_rss_mb
 from dgorl.se2 import Array
-from dgorl.text import as_dict
 
 HEADER = "t,x,y,theta,var_xx,var_xy,var_xt,var_yy,var_yt,var_tt,status,probability,age,reason,resolve_by"
 HYPOTHESES_HEADER = "t,rank,probability,x,y,theta,var_xx,var_xy,var_xt,var_yy,var_yt,var_tt"
@@ -56,7 +56,7 @@ def write(
 ) -> dict[str, Any]:
     """Write summary.json and all CSV and TUM files into a directory, and return the summary.
 
-    Existing files are overwritten, so commands pass the staging folder of :func:`dgorl.output_files.output_folder`.
+    Existing files are overwritten, so commands pass the staging folder of :func:`dgorl.io.output_files.output_folder`.
     ``about`` holds the first entries of the summary, such as ``log``, ``robots`` and ``initial``. ``recorded`` holds
     the number of measurements that the log has for each link. Raises DgorlError if a robot's name is not a valid file
     name.

@@ -8,7 +8,7 @@ from statistics import median
 from typing import Any, NamedTuple
 
 from dgorl.estimate import TeamCalibration
-from dgorl.kinds import BY_NAME
+from dgorl.sensing.kinds import BY_NAME
 
 NORMAL_NOISE_FACTORS = 0.5, 1.5
 """A sensor's noise is not reported if its ratio to the configured noise lies within this range."""

@@ -17,13 +17,13 @@ from typing import Any, Literal
 
 from dgorl.configuration import Configuration, merge, supplied_settings
 from dgorl.errors import ConfigurationError, MeasurementError
+from dgorl.io.text import as_dict, coerced, nearest
+from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
 from dgorl.live.gossip.messages import HASH_BYTES
 from dgorl.live.transport.network import Network, read_network
 from dgorl.measurements import LONGEST_NAME, Start, start_priors, valid_name
 from dgorl.protocol.bundles.keys import UNSIGNED, KeyFileError, Roster, Signer, load_key, public_key
 from dgorl.protocol.releases import DEFAULTS_1FB5A3D, DEFAULTS_97BBDC4, Settings, overlay
-from dgorl.text import as_dict, coerced, nearest
-from dgorl.yaml_files import PlainYamlError, key_lines, plain_yaml
 
 SETTINGS = tuple(as_dict(Configuration()))
 KEYS = ("team", "robots", "insecure", "substep", "transport", "start", "start_stamp", *SETTINGS)

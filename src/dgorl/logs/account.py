@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from dgorl.kinds import base_class
 from dgorl.logs.log import Log
 from dgorl.logs.text import with_location
 from dgorl.measurements import Bearing, Displacement, Height, Odometry, Range, RelativePose, Rssi, YawRate
 from dgorl.motion.faults import SensorFault
+from dgorl.sensing.kinds import base_class
 
 _LABELS: Mapping[type, str] = {
     Odometry: "odometry steps",

@@ -8,10 +8,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from dgorl.errors import OutputError
+from dgorl.io.output_files import atomic_file, check_new
 from dgorl.logs.team_yaml import TeamYaml, team_text
 from dgorl.logs.writer import csv_line, measurement_tables
 from dgorl.measurements import Measurement
-from dgorl.output_files import atomic_file, check_new
 
 _REMEDY = "choose another path for the log"
 

@@ -12,7 +12,6 @@ from math import inf
 from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion
 from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.kinds import base_class
 from dgorl.logs.log import Log
 from dgorl.measurements import Bearing, Measurement, Movement, Odometry, Range, YawRate
 from dgorl.motion.faults import SensorFault
@@ -20,6 +19,7 @@ from dgorl.motion.gyro_check import Context
 from dgorl.motion.mirrored_bearings import mirrored_bearings
 from dgorl.motion.nlos_flags import without_stuck_flags
 from dgorl.motion.witness import CollectedData
+from dgorl.sensing.kinds import base_class
 
 
 def with_checked_sensors(

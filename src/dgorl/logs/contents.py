@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from math import inf
 
-from dgorl.kinds import kind_of, values_of
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Height, Odometry, RelativePose, YawRate, known_at
+from dgorl.sensing.kinds import kind_of, values_of
 
 
 @dataclass

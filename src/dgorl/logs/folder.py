@@ -10,7 +10,7 @@ from itertools import chain, pairwise
 from pathlib import Path
 
 from dgorl.errors import LogError
-from dgorl.kinds import KINDS, Kind
+from dgorl.io.size_limits import LOG_DURATION_S
 from dgorl.logs import layouts, sensor_tables
 from dgorl.logs.account import ReadReport
 from dgorl.logs.columns import Layout
@@ -26,8 +26,8 @@ from dgorl.logs.text import rounding
 from dgorl.logs.time_units import Timebase
 from dgorl.logs.truth import first_odometry, starts_from, truth_of
 from dgorl.measurements import Measurement, Movement, Start
-from dgorl.screening import screen
-from dgorl.size_limits import LOG_DURATION_S
+from dgorl.sensing.kinds import KINDS, Kind
+from dgorl.sensing.screening import screen
 
 _MOST_NAMES_IN_WIDE_TABLE = 30
 

@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from dgorl.errors import LogError
-from dgorl.kinds import KINDS
 from dgorl.logs.account import ReadReport
 from dgorl.logs.columns import normalized
+from dgorl.sensing.kinds import KINDS
 
 _STEMS: Mapping[str, str] = {
     "groundtruth": "groundtruth ground_truth truth gt mocap",

@@ -9,6 +9,7 @@ from os import PathLike
 from pathlib import Path
 
 from dgorl.errors import LogError
+from dgorl.io.size_limits import ROBOTS
 from dgorl.logs.bags.bag import is_bag
 from dgorl.logs.bags.read import GUESSED, BagOptions, read_bag
 from dgorl.logs.checks import with_checked_sensors
@@ -20,7 +21,6 @@ from dgorl.logs.log import Log, select
 from dgorl.logs.mrclam import read_mrclam
 from dgorl.logs.pyfg import read_pyfg
 from dgorl.protocol.journal.schema import is_journal
-from dgorl.size_limits import ROBOTS
 
 
 def read(

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import permutations
 
-from dgorl.kinds import Kind
 from dgorl.logs.columns import ANGLE, LENGTH, POWER, SPEED, TIME, TURN_RATE, Column, Layout, Units, normalized
+from dgorl.sensing.kinds import Kind
 
 T = Column(
     "t",

@@ -14,9 +14,8 @@ import numpy as np
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import LogError, expect_distinct_names, expect_leader
 from dgorl.estimate import same
-from dgorl.kinds import BY_NAME, KINDS, kind_of, robots_of, values_of
+from dgorl.io.text import nearest
 from dgorl.logs.elevation import Altitude, Terrain
-from dgorl.measurement_arrays import known_times
 from dgorl.measurements import (
     Bearing,
     ClockKey,
@@ -33,7 +32,8 @@ from dgorl.measurements import (
 )
 from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array
-from dgorl.text import nearest
+from dgorl.sensing.kinds import BY_NAME, KINDS, kind_of, robots_of, values_of
+from dgorl.sensing.measurement_arrays import known_times
 
 
 @dataclass(frozen=True)

@@ -25,8 +25,8 @@ from dgorl.logs.table import Table
 from dgorl.logs.text import Columns, backwards_text, dat_numbers, dat_rows, with_location, without_duplicates
 from dgorl.logs.truth import first_odometry, fixed_truth, starts_from, unique_by_time
 from dgorl.measurements import Bearing, Measurement, Movement, Range
-from dgorl.screening import invalid_value
 from dgorl.se2 import Array
+from dgorl.sensing.screening import invalid_value
 
 UNUSED_LANDMARK = "landmark"
 """The key in ``Log.skipped`` that counts observations of landmarks, which are read only on request."""

@@ -11,13 +11,13 @@ from dataclasses import replace
 import numpy as np
 
 from dgorl.errors import LogError
+from dgorl.io.size_limits import ROBOTS
+from dgorl.io.text import LONGEST_WORD, brief, nearest, quoted
 from dgorl.logs.account import ReadReport
 from dgorl.logs.cells import is_missing
 from dgorl.logs.table import Table, Texts
 from dgorl.logs.text import Row
 from dgorl.measurements import valid_name
-from dgorl.size_limits import ROBOTS
-from dgorl.text import LONGEST_WORD, brief, nearest, quoted
 
 _UNSUPPORTED_FRAME = re.compile(r"(^|[/_])(ned|frd|optical)($|[/_])", re.IGNORECASE)
 

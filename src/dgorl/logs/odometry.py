@@ -17,7 +17,6 @@ from dgorl.logs.account import ReadReport
 from dgorl.logs.pose_tables import planar_poses, with_checked_headings
 from dgorl.logs.table import HeaderError, Table, read_table
 from dgorl.logs.text import Row
-from dgorl.measurement_arrays import odometry_from_columns
 from dgorl.measurements import (
     LARGEST,
     LONGEST,
@@ -30,6 +29,7 @@ from dgorl.measurements import (
 from dgorl.motion.forms import Form
 from dgorl.motion.steps import MAX_TWIST_HOLD_S, Sample, Source, convert_recording, held_twists, roundings
 from dgorl.se2 import Array
+from dgorl.sensing.measurement_arrays import odometry_from_columns
 
 _OVERLAP_S, _OVERLAP_SHARE = 1.5e-3, 0.1
 """The overlap of odometry intervals that rounding to milliseconds can cause, in seconds and as a fraction."""

@@ -21,7 +21,8 @@ from pathlib import Path
 import numpy as np
 
 from dgorl.errors import LogError
-from dgorl.kinds import relative_position
+from dgorl.io.size_limits import BEACONS, ROBOTS
+from dgorl.io.text import brief, nearest, quoted
 from dgorl.logs.account import ReadReport
 from dgorl.logs.cells import is_missing
 from dgorl.logs.log import Log, in_order
@@ -30,9 +31,8 @@ from dgorl.logs.text import Columns, Row, TimeOrderCheck, lines_of, without_dupl
 from dgorl.logs.time_units import unit_of_stamps
 from dgorl.logs.truth import first_odometry, fixed_truth, starts_from, unique_by_time
 from dgorl.measurements import LONGEST, Bearing, Covariance, Displacement, Measurement, Range, RelativePose, Start
-from dgorl.screening import invalid_value, screen
-from dgorl.size_limits import BEACONS, ROBOTS
-from dgorl.text import brief, nearest, quoted
+from dgorl.sensing.kinds import relative_position
+from dgorl.sensing.screening import invalid_value, screen
 
 _RECORDS: Mapping[str, Columns] = {
     "VERTEX_SE2": ("type", "t", "pose", "x", "y", "theta"),

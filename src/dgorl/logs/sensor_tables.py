@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy as np
 
-from dgorl.kinds import Kind, relative_position
+from dgorl.io.text import brief, quoted
 from dgorl.logs import layouts
 from dgorl.logs.account import ReadReport
 from dgorl.logs.cells import is_missing
@@ -22,8 +22,8 @@ from dgorl.logs.pose_tables import quaternion_yaw
 from dgorl.logs.table import Table, Texts
 from dgorl.logs.text import Row
 from dgorl.measurements import SMALLEST_SIGMA, Bearing, Height, Measurement, RelativePose, Scalar, YawRate
-from dgorl.screening import invalid_value
-from dgorl.text import brief, quoted
+from dgorl.sensing.kinds import Kind, relative_position
+from dgorl.sensing.screening import invalid_value
 
 _DEFAULT_POSE_SIGMA = 0.1
 """The standard deviation, in meters and radians, of a relative pose that has no covariance."""

@@ -11,11 +11,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.errors import LogError
+from dgorl.io.text import UNITS, time_unit_hint
 from dgorl.logs.table import Table
 from dgorl.logs.text import Row
 from dgorl.measurements import LONGEST, Measurement, Movement
 from dgorl.se2 import Array
-from dgorl.text import UNITS, time_unit_hint
 
 Span = tuple[float, float]
 """The first and the last time of a period, in seconds."""

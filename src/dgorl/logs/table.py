@@ -22,12 +22,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.errors import LogError
+from dgorl.io.text import brief, quoted
 from dgorl.logs.account import ReadReport
 from dgorl.logs.cells import CellError, DateKind, NumberFormat, is_missing, parse_date
 from dgorl.logs.columns import Column, Layout, Match, is_complete, match_header, split_unit, unit_of
 from dgorl.logs.text import CHUNK_LINES, Row, line_blocks, parse_columns
 from dgorl.se2 import Array
-from dgorl.text import brief, quoted
 
 SEPARATORS = (",", ";", "\t", "|", " ")
 """The field separators that are recognized. A space stands for any sequence of spaces and tabs."""

@@ -12,12 +12,12 @@ from typing import Any
 
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import ConfigurationError, LogError
-from dgorl.kinds import KINDS
+from dgorl.io.size_limits import BEACONS, ROBOTS, YAML_BYTES
+from dgorl.io.text import as_dict, brief, coerced, nearest, quoted
+from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml, with_text_names, yaml_text
 from dgorl.logs.text import text_of
 from dgorl.measurements import LARGEST, valid_name
-from dgorl.size_limits import BEACONS, ROBOTS, YAML_BYTES
-from dgorl.text import as_dict, brief, coerced, nearest, quoted
-from dgorl.yaml_files import PlainYamlError, key_lines, plain_yaml, with_text_names, yaml_text
+from dgorl.sensing.kinds import KINDS
 
 FORMAT_VERSION = 1
 """The version of the log folder format. A team.yaml without the key ``version`` has version 1."""

@@ -11,9 +11,9 @@ from pathlib import Path
 import numpy as np
 
 from dgorl.errors import LogError, MeasurementError
+from dgorl.io.size_limits import TERRAIN_CELLS
 from dgorl.logs.elevation import Terrain
 from dgorl.se2 import Array
-from dgorl.size_limits import TERRAIN_CELLS
 
 ARRAYS = ("x", "y", "height")
 

@@ -16,9 +16,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.errors import LogError, MeasurementError
+from dgorl.io.size_limits import LINE_BYTES
+from dgorl.io.text import quoted
 from dgorl.se2 import Array
-from dgorl.size_limits import LINE_BYTES
-from dgorl.text import quoted
 
 Columns = tuple[str, ...]
 T = TypeVar("T")

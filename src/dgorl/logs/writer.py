@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from dgorl.errors import LogError
-from dgorl.kinds import KINDS, Kind, base_class, values_of
+from dgorl.io.output_files import output_folder
 from dgorl.logs.log import Log
 from dgorl.logs.team_yaml import SECTIONS, TeamYaml, team_text
 from dgorl.logs.terrain import terrain_bytes
@@ -23,7 +23,7 @@ from dgorl.measurements import (
     YawRate,
     valid_name,
 )
-from dgorl.output_files import output_folder
+from dgorl.sensing.kinds import KINDS, Kind, base_class, values_of
 
 FILES = (
     "odometry.csv", *(kind.file for kind in KINDS), "heights.csv", "relative_poses.csv", "altitude.csv", "terrain.npz",

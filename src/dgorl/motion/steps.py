@@ -14,12 +14,12 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import se2
-from dgorl.measurement_arrays import odometry_from_columns
 from dgorl.measurements import LONGEST, Displacement, Movement, Odometry
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.forms import Form, FormCheck, Step
-from dgorl.screening import PoseScreen, PoseVerdict
 from dgorl.se2 import Array
+from dgorl.sensing.measurement_arrays import odometry_from_columns
+from dgorl.sensing.screening import PoseScreen, PoseVerdict
 
 MAX_TWIST_HOLD_S = 1.1
 """A twist applies until the next one if that follows within this many seconds."""

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from dgorl.estimate import Edge, Estimate, TeamFormation
-from dgorl.kinds import BY_NAME
 from dgorl.measurements import WORLD
 from dgorl.plotting.frames import TeamView, decorate
 from dgorl.plotting.hypotheses import candidate_label, draw_ellipse, draw_hypotheses
 from dgorl.plotting.labels import write_names
 from dgorl.plotting.style import GREY, OUTLIER_SIGMA, has_heading
 from dgorl.se2 import Array, compose, rotation
+from dgorl.sensing.kinds import BY_NAME
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -13,8 +13,8 @@ import numpy as np
 
 from dgorl.errors import DgorlError, expect
 from dgorl.estimate import Estimate, OptimizedGraph, PeerEstimate, Status
+from dgorl.io.output_files import atomic_file
 from dgorl.measurements import WORLD
-from dgorl.output_files import atomic_file
 from dgorl.plotting.hypotheses import candidate_label, draw_ellipse, draw_hypotheses
 from dgorl.plotting.labels import write_names
 from dgorl.plotting.style import GREY, colors_of, has_heading, picture

@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 
 from dgorl.configuration import Radio
-from dgorl.radio import MINIMUM_DISTANCE, range_to_rssi
 from dgorl.se2 import Array
+from dgorl.sensing.radio import MINIMUM_DISTANCE, range_to_rssi
 from dgorl.simulation.bursts import burst_numbers
 from dgorl.simulation.racks import obstruction
 from dgorl.simulation.scenario import RSSI_AT_1M_DBM, RSSI_LOSS_DB, Scenario

@@ -11,11 +11,11 @@ from typing import Any
 import numpy as np
 
 from dgorl.errors import expect
-from dgorl.kinds import robots_of
 from dgorl.logs.log import Log, attribute_to_robot, in_order
 from dgorl.logs.truth import stationary_truth
 from dgorl.measurements import Height, Measurement, Range, Start
 from dgorl.se2 import Array, wrap
+from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.gyro import yaw_rates
 from dgorl.simulation.links import radio_of
 from dgorl.simulation.odometry import odometry

@@ -11,9 +11,9 @@ import re
 from pathlib import Path
 
 from dgorl.errors import OutputError
+from dgorl.io.output_files import CHOOSE_ANOTHER, check_output, output_folder, own_files, unused_path
 from dgorl.logs.log import Log
 from dgorl.logs.writer import FILES, write_folder
-from dgorl.output_files import CHOOSE_ANOTHER, check_output, output_folder, own_files, unused_path
 
 SIMULATED = "Simulated by dgorl, which may replace this log with another."
 """The comment in the first line of a simulated log's team.yaml."""

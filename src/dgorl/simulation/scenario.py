@@ -9,11 +9,11 @@ from typing import Literal
 
 import numpy as np
 
-from dgorl import size_limits
 from dgorl.configuration import OdometryType, typed
 from dgorl.errors import ConfigurationError
+from dgorl.io import size_limits
+from dgorl.io.text import nearest
 from dgorl.measurements import LONGEST
-from dgorl.text import nearest
 
 Motion = Literal["random-walk", "formation", "straight", "static"]
 Route = Literal["none", "warehouse", "convoy", "formation", "mowing"]

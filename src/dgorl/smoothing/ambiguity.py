@@ -19,12 +19,12 @@ from dgorl.errors import Undetermined
 from dgorl.estimator.expansion.hypotheses import probabilities
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import PoseSequence
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 from dgorl.smoothing.batch import Solution
 from dgorl.smoothing.causal import BLOCK, Group, Paths, Snapshot, clip
 from dgorl.smoothing.graph import Graph, align
 from dgorl.smoothing.tuning import SMOOTHING
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 class Rival(NamedTuple):

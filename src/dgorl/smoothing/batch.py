@@ -13,7 +13,6 @@ from typing import NamedTuple
 
 import numpy as np
 
-from dgorl.blas import one_blas_thread
 from dgorl.configuration import Configuration
 from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.joint import WindowParameters, eliminate, find_parameters
@@ -24,11 +23,12 @@ from dgorl.estimator.formation.relative_motion import formation_labels
 from dgorl.estimator.graph.constrained import Linearization, constrain
 from dgorl.estimator.sensors.models import Calibration, Sensors, Source, hold_odometry_parameters
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.runtime.blas import one_blas_thread
 from dgorl.smoothing.causal import BLOCK, Paths
 from dgorl.smoothing.graph import Fit, Graph, GraphBuilder
 from dgorl.smoothing.noise import Level, collect_evidence, current_level, estimate_levels, with_levels
 from dgorl.smoothing.tuning import SMOOTHING
-from dgorl.times import CHECKPOINT_INTERVAL
 
 
 class Priors(NamedTuple):

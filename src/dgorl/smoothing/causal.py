@@ -15,8 +15,8 @@ from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.graph.component import PoseSequence
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.smoothing.tuning import SMOOTHING
-from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 BLOCK = int(CHECKPOINT_INTERVAL * KEYFRAMES_PER_SECOND)
 """The number of keyframes between two checkpoints."""

@@ -21,15 +21,15 @@ from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import classify
 from dgorl.estimator.output.team_now import link_states
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.kinds import BY_NAME
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import BY_NAME
 from dgorl.smoothing.ambiguity import Rival
 from dgorl.smoothing.batch import Solution
 from dgorl.smoothing.causal import WORLD_PIECE, Piece
 from dgorl.smoothing.graph import Mask
 from dgorl.smoothing.misfits import find_misfits
 from dgorl.smoothing.relative import Pair, RelativePoses, Samples
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 class _Rows(NamedTuple):

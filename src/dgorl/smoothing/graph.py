@@ -25,10 +25,10 @@ from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Problem
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 from dgorl.smoothing.causal import Group, Paths, Piece
 from dgorl.smoothing.tuning import SMOOTHING
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 Mask = NDArray[np.bool_]
 

@@ -18,11 +18,11 @@ from dgorl.errors import Undetermined
 from dgorl.estimator.graph.component import PoseSequence
 from dgorl.estimator.store.segments import odometry
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 from dgorl.smoothing.causal import BLOCK, Paths, Piece, Snapshot, clip
 from dgorl.smoothing.graph import GraphBuilder, Mask, align
 from dgorl.smoothing.tuning import SMOOTHING
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 def find_initial_guess(store: MeasurementStore, builder: GraphBuilder) -> Paths:

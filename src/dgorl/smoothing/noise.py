@@ -24,11 +24,11 @@ from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Loss
 from dgorl.estimator.optimization.residuals import weights
 from dgorl.estimator.sensors.models import Calibration, Sensors, Source
-from dgorl.kinds import BY_NAME
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import BY_NAME
 from dgorl.smoothing.graph import Fit, Mask
 from dgorl.smoothing.tuning import SMOOTHING
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 _ODOMETRY = ("position", "position", "heading")
 _LEAST_PROBES = 4

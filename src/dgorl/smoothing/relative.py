@@ -16,10 +16,10 @@ from dgorl.estimator.output.dead_reckoning import calibrated_twist, move_covaria
 from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.sensors.range import RANGE_SCALE
 from dgorl.estimator.store.segments import Segment
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 from dgorl.smoothing.batch import Solution
 from dgorl.smoothing.causal import WORLD_PIECE, Piece
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 class Samples(NamedTuple):

@@ -26,6 +26,7 @@ from dgorl.estimator.output.team_now import calibration_of, optimized_graph
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.segments import Trajectory
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import checkpoint_due
 from dgorl.logs.log import Log
 from dgorl.measurements import LONGEST, Measurement, known_at
 from dgorl.replay import Replay, Tick, known_starts, localize
@@ -37,7 +38,6 @@ from dgorl.smoothing.estimates import GroupEstimates
 from dgorl.smoothing.graph import GraphBuilder
 from dgorl.smoothing.initial_guess import find_initial_guess
 from dgorl.smoothing.tuning import SMOOTHING
-from dgorl.times import checkpoint_due
 
 
 @dataclass(frozen=True, eq=False)

@@ -1,6 +1,6 @@
 """A deprecated import path of release 97bbdc4."""
 
-from dgorl.deprecation import forwarding
+from dgorl.runtime.deprecation import forwarding
 
 _MOVED = {
     "recompute": "dgorl.protocol.journal.recompute.recompute",

@@ -1,6 +1,6 @@
 """A deprecated import path of release 1fb5a3d."""
 
-from dgorl.deprecation import forwarding
+from dgorl.runtime.deprecation import forwarding
 
 _MOVED = {"with_bend": "dgorl.estimator.graph.propagation.with_second_order"}
 __all__ = list(_MOVED)

@@ -11,7 +11,7 @@ import pytest
 from dgorl.cli.commands import bench, calibrate, paper
 from dgorl.errors import DgorlError, OutputError, SizeLimitError
 from dgorl.evaluation.bench import baseline
-from dgorl.output_files import check_output
+from dgorl.io.output_files import check_output
 
 
 @pytest.fixture

@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 
 from dgorl import Localizer, RelativePose, Rssi, Team, se2
+from dgorl.estimator.times import IMMEDIATE_RECOMPUTATIONS
 from dgorl.measurements import WORLD, known_at
-from dgorl.times import IMMEDIATE_RECOMPUTATIONS
 from tests.support.sweeps import slow
 from tests.support.teams import all_measurements, causal_estimates, exact_estimates, settings, simulated, team_of, ticks
 

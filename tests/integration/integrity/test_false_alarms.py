@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 
 from dgorl import Team
+from dgorl.estimator.times import checkpoint_due
 from dgorl.measurements import known_at
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
-from dgorl.times import checkpoint_due
 from tests.support import clean_teams
 from tests.support.teams import all_measurements, settings
 

@@ -10,7 +10,7 @@ import pytest
 
 from dgorl import Localizer, Team
 from dgorl.estimate import Estimate
-from dgorl.kinds import robots_of
+from dgorl.io.text import as_dict
 from dgorl.live.agent.agent import BAD_LINE, Agent
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.telemetry.report import Report, estimates_of, peers_of
@@ -23,7 +23,7 @@ from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.recompute import recompute
 from dgorl.protocol.journal.schema import read_data_column
 from dgorl.replay import replay
-from dgorl.text import as_dict
+from dgorl.sensing.kinds import robots_of
 from tests.support.live.lab import STEP, assert_equal_to_centralized
 from tests.support.teams import settings, simulated
 

@@ -23,7 +23,7 @@ from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report, read_report
 from dgorl.live.transport.network import Network
 from dgorl.live.transport.zenoh import ZenohTransport
-from dgorl.resources import WireBytes
+from dgorl.runtime.resources import WireBytes
 from tests.support.live.ports import free_port
 
 ALONE = TeamFile("lab", {"r1": None}, insecure=True, transport=Network(multicast=False))

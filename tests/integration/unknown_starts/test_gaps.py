@@ -9,9 +9,9 @@ import pytest
 
 from dgorl import Displacement, Odometry
 from dgorl.estimate import Estimate
-from dgorl.kinds import robots_of
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at
+from dgorl.sensing.kinds import robots_of
 from tests.support.driven import (
     LOCATED,
     delayed_estimates,

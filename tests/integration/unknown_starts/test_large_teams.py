@@ -15,9 +15,9 @@ from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Step, extend
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.output.team_now import TeamNow
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.records import truth_at
 from dgorl.measurements import known_at
-from dgorl.times import CHECKPOINT_INTERVAL
 from tests.support.teams import settings, simulated
 
 pytestmark = pytest.mark.long

@@ -7,7 +7,7 @@ from itertools import combinations
 import numpy as np
 import pytest
 
-from dgorl.times import KEYFRAMES_PER_SECOND, checkpoint_due
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND, checkpoint_due
 from tests.integration.unknown_starts.test_unknown import TRIANGLE
 from tests.support.driven import localizers, random_walk_log, update_times
 from tests.support.sweeps import slow

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, Odometry, Range, Team, se2
-from dgorl.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from tests.support.sweeps import slow
 
 STEP, RETURNS_AT, CHECKPOINT = 0.5, 22.6, 25.0

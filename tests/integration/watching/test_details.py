@@ -10,9 +10,9 @@ from dgorl import Range
 from dgorl.cli.watch_table import remarks
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.snapshot import snapshot
-from dgorl.live.transport.memory import MemoryTransport
 from dgorl.live.transport.transport import DETAILS
 from tests.support.live.lab import Lab
+from tests.support.live.memory import MemoryTransport
 from tests.support.teams import simulated
 
 

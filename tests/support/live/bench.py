@@ -9,9 +9,9 @@ from dgorl.configuration import supplied_settings
 from dgorl.live.agent.agent import Agent
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report
-from dgorl.live.transport.memory import Air
 from dgorl.protocol.bundles.keys import UNSIGNED, Signer
 from dgorl.protocol.journal.journal import Journal
+from tests.support.live.memory import Air
 
 
 class Bench:

@@ -8,18 +8,18 @@ from pathlib import Path
 
 from dgorl import Localizer, Team
 from dgorl.configuration import Configuration, supplied_settings
-from dgorl.kinds import robots_of
 from dgorl.live.agent.agent import Agent
 from dgorl.live.agent.process import agent_class
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Peer, Report, peers_of, read_report
 from dgorl.live.transport.faults import Faults, Faulty
-from dgorl.live.transport.memory import Air
 from dgorl.logs.log import Log
 from dgorl.measurements import Measurement, known_at, start_priors
 from dgorl.protocol.bundles.keys import Key, generate
 from dgorl.protocol.journal.journal import Journal
+from dgorl.sensing.kinds import robots_of
+from tests.support.live.memory import Air
 from tests.support.teams import settings
 
 STEP = 0.05

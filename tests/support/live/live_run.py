@@ -11,7 +11,7 @@ import numpy as np
 
 from dgorl import Estimate, Localizer
 from dgorl.configuration import Configuration, supplied_settings
-from dgorl.kinds import robots_of
+from dgorl.estimator.times import journal_length
 from dgorl.live.agent.feed import Feed
 from dgorl.logs.log import Log, _order
 from dgorl.protocol.bundles.bundle import Sealed
@@ -20,7 +20,7 @@ from dgorl.protocol.bundles.keys import UNSIGNED, Roster
 from dgorl.protocol.bundles.wire import open_sealed, seal
 from dgorl.protocol.journal.journal import Journal
 from dgorl.replay import Tick, known_starts
-from dgorl.times import journal_length
+from dgorl.sensing.kinds import robots_of
 
 EPOCHS = {"r1": 2**64 - 1, "r2": 17, "r3": 18}
 

@@ -6,16 +6,16 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from dgorl.configuration import Configuration, supplied_settings
-from dgorl.kinds import robots_of
 from dgorl.live.agent.agent import Agent
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report
 from dgorl.live.transport.faults import Faults, Faulty
-from dgorl.live.transport.memory import Air
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at, start_priors
 from dgorl.protocol.bundles.keys import generate
 from dgorl.protocol.journal.journal import LIMIT, Journal
+from dgorl.sensing.kinds import robots_of
+from tests.support.live.memory import Air
 
 STEP = 0.1
 """The interval at which agents poll the network, in seconds."""

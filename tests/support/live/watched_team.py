@@ -13,12 +13,12 @@ from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.snapshot import snapshot
 from dgorl.live.transport.faults import Faults, Faulty
-from dgorl.live.transport.memory import Air, MemoryTransport
 from dgorl.live.transport.transport import Received
 from dgorl.logs.log import Log
 from dgorl.measurements import Odometry
 from dgorl.protocol.bundles.keys import Key, generate
 from dgorl.protocol.journal.journal import Journal
+from tests.support.live.memory import Air, MemoryTransport
 from tests.support.teams import settings
 
 STEP = 0.05

@@ -15,8 +15,8 @@ from dgorl.calibration.sensors import fit_ranges, fit_rssi
 from dgorl.calibration.settings import settings
 from dgorl.configuration import Motion
 from dgorl.errors import LogError
-from dgorl.kinds import BY_NAME
 from dgorl.measurements import Bearing, Range, Rssi
+from dgorl.sensing.kinds import BY_NAME
 from dgorl.simulation.links import range_bias
 from tests.support.drives import ODOMETRY_MODEL, odometry_log
 from tests.support.teams import simulated

@@ -23,11 +23,11 @@ from dgorl.evaluation.experiment.results import FinishedTrials, read, write
 from dgorl.evaluation.experiment.trials import Columns, Outcome, Trial, align, run, stacked
 from dgorl.evaluation.experiment.workers import on_processes
 from dgorl.evaluation.records import collect
-from dgorl.output_files import atomic_file
+from dgorl.io.output_files import atomic_file
 from dgorl.plotting.experiment.paper import write_paper_figures
 from dgorl.plotting.experiment.sweeps import plot_sweeps
 from dgorl.replay import replay
-from dgorl.resources import Stopwatch, stage
+from dgorl.runtime.resources import Stopwatch, stage
 from dgorl.se2 import transform
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario

@@ -11,7 +11,7 @@ from dgorl.configuration import Configuration, merge
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.evaluation.output import calibration_lines
 from dgorl.evaluation.sensors import as_rows, describe_odometry, describe_unexpected_noise, describe_wrong_settings
-from dgorl.text import as_dict
+from dgorl.io.text import as_dict
 
 
 def noise(kind: str, *factors: float, sigma: float = 0.1, released: bool = True) -> tuple[LearnedParameter, ...]:

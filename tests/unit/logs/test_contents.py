@@ -13,12 +13,12 @@ from hypothesis import strategies as st
 
 from dgorl import se2
 from dgorl.errors import LogError
-from dgorl.kinds import relative_position, robots_of
 from dgorl.logs import formats
 from dgorl.logs.elevation import Altitude
 from dgorl.logs.log import Log, select
 from dgorl.logs.truth import read_truth
 from dgorl.measurements import Bearing, Displacement, Odometry, Range, RelativePose, Rssi, Start, known_at
+from dgorl.sensing.kinds import relative_position, robots_of
 
 ODOMETRY = "t,robot,v,omega\n0,r1,0.5,0.1\n0.5,r2,0.4,0.2\n1,r1,0.6,0\n2.5,r2,0,0\n9,r1,0,0\n"
 

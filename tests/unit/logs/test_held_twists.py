@@ -12,12 +12,12 @@ from hypothesis import strategies as st
 
 from dgorl.diagnostics.findings import Level
 from dgorl.diagnostics.log import check_log
+from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.logs import formats
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Odometry, Range
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
-from dgorl.times import MAX_ODOMETRY_GAP_S
 
 RANGES = "t,from,to,range,sigma\n0.5,a,b,3,0.1\n"
 NO_RANGES = "t,from,to,range,sigma\n"

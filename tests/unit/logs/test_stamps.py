@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from dgorl.errors import LogError
+from dgorl.io.text import QUOTED
 from dgorl.logs import formats
 from dgorl.logs.stamps import OTHER_CLOCK_S
 from dgorl.logs.truth import read_truth
 from dgorl.measurements import Displacement, Odometry
-from dgorl.text import QUOTED
 from tests.unit.logs.test_corrupt_files import FOLDER, MRCLAM, PYFG, assert_refused, replace_line, write_files
 
 UNIX = 1_650_000_000.0

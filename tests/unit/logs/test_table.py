@@ -14,11 +14,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dgorl.errors import LogError
-from dgorl.kinds import BY_NAME
+from dgorl.io.size_limits import LINE_BYTES
 from dgorl.logs.account import ReadReport
 from dgorl.logs.layouts import between_robots
 from dgorl.logs.table import Table, read_table
-from dgorl.size_limits import LINE_BYTES
+from dgorl.sensing.kinds import BY_NAME
 
 NAMES = ("t", "from", "to", "range")
 HEADER = "t,from,to,range\n"

@@ -13,7 +13,6 @@ import dgorl
 from dgorl import Bearing, Configuration, se2
 from dgorl.configuration import Bearings
 from dgorl.diagnostics.unit_errors import find_unit_error
-from dgorl.kinds import BY_NAME
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Displacement, Movement, Range
@@ -21,6 +20,7 @@ from dgorl.motion.forms import Form
 from dgorl.motion.steps import OdometryStream, Sample, Source
 from dgorl.motion.trajectory import dead_reckon
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import BY_NAME
 from tests.support.curves import ROBOTS, STEP, TIMES, measurements, motion
 
 OMEGA = motion("r1")[1]

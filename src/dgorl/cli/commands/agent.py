@@ -110,8 +110,8 @@ def _predict_rate(text: str) -> float:
 def team_of(path: Path, robot: str) -> TeamFile:
     """Read a team file. Raises ConfigurationError if it is invalid or does not list the robot."""
     from dgorl.errors import ConfigurationError
+    from dgorl.io.text import nearest
     from dgorl.live.team_file import TeamFile
-    from dgorl.text import nearest
 
     team = TeamFile.read(path)
     if robot not in team.robots:
@@ -161,7 +161,7 @@ def _setup(options: argparse.Namespace) -> Setup:
     from dgorl.live.agent.robot_clock import RecordingClock, wait_for_start
     from dgorl.live.transport.fault_file import read_faults
     from dgorl.protocol.journal.file import default_journal
-    from dgorl.resources import end_with_parent
+    from dgorl.runtime.resources import end_with_parent
 
     for name, least in (("rate", 0.001), ("settle", 0.0), ("origin", -inf), ("at", -inf), ("until", -inf)):
         value = getattr(options, name)

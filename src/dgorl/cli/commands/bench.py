@@ -32,8 +32,8 @@ from dgorl.evaluation.bench.measure import Effort, Outcome, UpdateSummary, measu
 from dgorl.evaluation.experiment.workers import on_processes
 from dgorl.evaluation.solvers.graphs import Sensor
 from dgorl.evaluation.solvers.table import SolverSummary
-from dgorl.size_limits import Limit
-from dgorl.text import json_line
+from dgorl.io.size_limits import Limit
+from dgorl.io.text import json_line
 
 USUAL, QUICK = (5, 10), (2, 3)
 """The default (graphs per case, repeats per graph) of a normal run and of a run with ``--quick``."""

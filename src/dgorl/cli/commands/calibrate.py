@@ -23,10 +23,10 @@ from dgorl.cli.parsing import File, Folder, LogArgument, OutFile
 from dgorl.cli.reading import bag_options
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.errors import DgorlError, MissingExtraError
+from dgorl.io.output_files import check_output, output_file
+from dgorl.io.text import json_line
 from dgorl.logs.log import Log
-from dgorl.output_files import check_output, output_file
 from dgorl.plotting.calibration import plot_calibration
-from dgorl.text import json_line
 
 EARLIER_HEADER = "# Fitted by `dgorl calibrate`"
 """The start of a settings file that was written by a release without output manifests."""

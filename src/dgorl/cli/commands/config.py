@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from dgorl.configuration import Configuration
-from dgorl.text import as_dict
+from dgorl.io.text import as_dict
 
 LINE_WIDTH = 100
 HEADER = """\

@@ -20,9 +20,9 @@ from dgorl.cli.terminal import print_line, terminal
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import DgorlError
 from dgorl.evaluation.sightings import of_folder, of_records
+from dgorl.io.output_files import check_new
+from dgorl.io.text import json_line, printable
 from dgorl.logs.convert.targets import REMEDY, TARGETS, prepare_for_format, target_of, write
-from dgorl.output_files import check_new
-from dgorl.text import json_line, printable
 
 MCAP = TARGETS["mcap"]
 

@@ -28,7 +28,7 @@ from dgorl.diagnostics.findings import Finding, Level, problem
 from dgorl.diagnostics.installation import installation
 from dgorl.diagnostics.log import check_log
 from dgorl.errors import ConfigurationError, DgorlError, LogError
-from dgorl.text import json_line
+from dgorl.io.text import json_line
 
 MARKS = {
     Level.OK: ("✓", "green"),

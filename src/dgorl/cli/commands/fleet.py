@@ -19,7 +19,6 @@ from typing import Any
 
 from rich.console import Console
 
-from dgorl import size_limits
 from dgorl.cli.fleet_options import Options, check_at_least, parse_events, parse_faults, parse_robot_values
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import check_outside_logs
@@ -37,16 +36,17 @@ from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.errors import ConfigurationError, DgorlError, OutputError
 from dgorl.evaluation import output
 from dgorl.evaluation.result_folder import RESULTS, fleet_files, planned_files, unrecorded_results
+from dgorl.io import size_limits
+from dgorl.io.output_files import check_output, output_folder, reporting_write_errors, unused_path
+from dgorl.io.text import json_line
 from dgorl.live.fleet import results
 from dgorl.live.fleet.fleet import Fleet, recommended_substep, run
 from dgorl.live.team_file import find_distribution_problem
 from dgorl.live.telemetry.report import Report, Rounds
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at
-from dgorl.output_files import check_output, output_folder, reporting_write_errors, unused_path
 from dgorl.replay import known_starts
 from dgorl.simulation.recording import simulate
-from dgorl.text import json_line
 
 Reports = Mapping[str, Sequence[Report]]
 

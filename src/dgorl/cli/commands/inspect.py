@@ -22,6 +22,8 @@ from dgorl.cli.parsing import File, Folder, LogArgument
 from dgorl.cli.reading import bag_options, with_progress
 from dgorl.cli.terminal import plain_text, print_line, terminal
 from dgorl.errors import DgorlError, LogError
+from dgorl.io.output_files import check_new, new_path
+from dgorl.io.text import json_line, printable
 from dgorl.logs import formats
 from dgorl.logs.bags.bag import Bag, open_bag
 from dgorl.logs.bags.guess import Guess, guess
@@ -30,8 +32,6 @@ from dgorl.logs.bags.read import apply_map, beacons_in
 from dgorl.logs.bags.robot_motion import Account
 from dgorl.logs.contents import Series, contents
 from dgorl.logs.convert.recorded import is_exported_log, topic_uses
-from dgorl.output_files import check_new, new_path
-from dgorl.text import json_line, printable
 
 NEW_FILE = "give --write the name of a new file"
 WIDE_TERMINAL = 100

@@ -14,10 +14,10 @@ from typing import Annotated
 from tyro.conf import arg
 
 from dgorl.errors import DgorlError
+from dgorl.io.text import json_line, printable
+from dgorl.io.yaml_files import plain_yaml
 from dgorl.measurements import valid_name
 from dgorl.protocol.bundles.keys import load_key, make_key
-from dgorl.text import json_line, printable
-from dgorl.yaml_files import plain_yaml
 
 
 @dataclass(frozen=True)

@@ -22,8 +22,8 @@ from dgorl.cli.terminal import terminal
 from dgorl.cli.watch_table import WIDTH, tables
 from dgorl.cli.watcher import Watcher
 from dgorl.errors import ConfigurationError
+from dgorl.io.text import json_line, nearest
 from dgorl.live.team_file import TeamFile
-from dgorl.text import json_line, nearest
 
 
 @dataclass(frozen=True)

@@ -35,10 +35,10 @@ from dgorl.evaluation.experiment.report import cells, write_claims
 from dgorl.evaluation.experiment.results import FinishedTrials, parquet
 from dgorl.evaluation.experiment.rounds import measure_all
 from dgorl.evaluation.experiment.trials import Outcome, Trial
-from dgorl.output_files import output_folder
+from dgorl.io.output_files import output_folder
+from dgorl.io.size_limits import Limit
+from dgorl.io.text import json_line
 from dgorl.plotting.experiment.figures import one_trial, trial_summary, write_figures
-from dgorl.size_limits import Limit
-from dgorl.text import json_line
 
 COLUMNS = (0, 1, 2, 3, 6, 7)
 """The columns of the claims table that are shown in a terminal."""

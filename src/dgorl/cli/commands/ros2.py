@@ -131,7 +131,7 @@ def _apply_parameters(options: argparse.Namespace, node: Node) -> argparse.Names
 def _bridge_settings(options: argparse.Namespace) -> BridgeSettings:
     from dgorl.live.ros2.live_map import ABSOLUTE_NAME, read_live_map, resolve
     from dgorl.live.ros2.settings import BridgeSettings, Frames, check_ros_names
-    from dgorl.radio import antennas_of
+    from dgorl.sensing.radio import antennas_of
 
     if options.local is not None and options.use_sim_time:
         raise ConfigurationError("--use-sim-time needs the agent in this process. Leave out --local.")
@@ -193,7 +193,7 @@ def _feed_agent(options: argparse.Namespace, settings: BridgeSettings, node: Nod
     """Connect ROS 2 to an agent in another process, until SIGTERM or SIGINT."""
     from dgorl.live.ros2.bridge import Bridge
     from dgorl.live.ros2.remote import RemoteAgent
-    from dgorl.resources import StopSignals
+    from dgorl.runtime.resources import StopSignals
 
     with (
         StopSignals() as stop,

@@ -15,11 +15,11 @@ from typing import Annotated
 from tyro.conf import OmitArgPrefixes, arg
 
 from dgorl.cli.terminal import print_line, terminal
+from dgorl.io.text import json_line, printable
 from dgorl.logs.log import Log
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.saving import SIMULATED, check_replaceable, save_simulated
 from dgorl.simulation.scenario import Scenario
-from dgorl.text import json_line, printable
 
 __all__ = ["SIMULATED", "Options", "check_replaceable", "main", "write_simulated"]
 

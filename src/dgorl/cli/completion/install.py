@@ -9,8 +9,8 @@ from pathlib import Path
 
 from dgorl.cli.completion.scripts import SHELLS, SIGNATURE, completion_script
 from dgorl.errors import DgorlError
-from dgorl.output_files import atomic_file
-from dgorl.text import nearest, printable
+from dgorl.io.output_files import atomic_file
+from dgorl.io.text import nearest, printable
 
 
 def complete(option: str, shell: str | None, commands: Mapping[str, str]) -> None:

@@ -37,8 +37,8 @@ from dgorl.estimator.sensors.models import (
 from dgorl.estimator.sensors.range import RANGE_SCALE
 from dgorl.estimator.sensors.rssi import EXPONENT, REFERENCE_POWER
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 
 class WindowParameters(NamedTuple):

@@ -29,9 +29,9 @@ from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Loss
 from dgorl.estimator.optimization.residuals import weights
 from dgorl.estimator.sensors.models import Source
-from dgorl.kinds import BY_NAME
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL
+from dgorl.sensing.kinds import BY_NAME
 
 
 class NoiseLevel(NamedTuple):

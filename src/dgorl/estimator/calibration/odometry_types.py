@@ -21,8 +21,8 @@ from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization import native
 from dgorl.estimator.sensors.odometry import ODOMETRY_MODELS, declared_type, motion_settings
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL
 
 
 class NoiseModel(NamedTuple):

@@ -44,8 +44,8 @@ from dgorl.estimator.sensors.models import (
 )
 from dgorl.estimator.sensors.range import RANGE_SCALE
 from dgorl.estimator.sensors.rssi import EXPONENT, LEAST_EXPONENT
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL
 
 
 class Provenance(Enum):

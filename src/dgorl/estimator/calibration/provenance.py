@@ -7,7 +7,7 @@ from math import inf
 from dgorl.estimator.calibration.parameters import Provenance
 from dgorl.estimator.sensors.models import CALIBRATION_GROUPS, supplied_groups
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.kinds import DEFAULT_BEARING_SIGMA, DEFAULT_RANGE_SIGMA
+from dgorl.sensing.kinds import DEFAULT_BEARING_SIGMA, DEFAULT_RANGE_SIGMA
 
 
 def find_provenance(store: MeasurementStore, g: float) -> tuple[Provenance, bool]:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from dgorl import _core
 from dgorl.estimator.sensors.models import ODOMETRY_PARAMETERS, OFFSETS, SHARED, Parameter
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.kinds import KINDS
+from dgorl.sensing.kinds import KINDS
 
 Links = tuple[tuple[str, tuple[int, ...] | None], ...]
 """Kinds of measurement, each with the pairs (a, b) of n members that have one, as n a + b, or None for all pairs."""

@@ -18,8 +18,8 @@ from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL
 
 FADING = 2.0 ** np.arange(-2.0, 8.0, 0.25)
 """The grid of fading variances, in dB²."""

@@ -55,8 +55,8 @@ from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.health.fit import Misfits, assess_fit, find_contradicted
 from dgorl.estimator.health.residuals import Residuals
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 def expand(

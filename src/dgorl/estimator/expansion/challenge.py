@@ -33,8 +33,8 @@ from dgorl.estimator.optimization.problem import DensePrior
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.segments import SegmentKey, odometry
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 class Contradiction(NamedTuple):

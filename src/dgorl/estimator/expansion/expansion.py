@@ -46,8 +46,8 @@ from dgorl.estimator.graph.marginalization import excerpt
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.resources import FORMATION, stage
-from dgorl.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.runtime.resources import FORMATION, stage
 
 
 @dataclass(frozen=True)

@@ -31,8 +31,8 @@ from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization import native
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 
 def resolve_flips(

@@ -22,7 +22,7 @@ from dgorl.estimator.graph.marginalization import split_poses
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.optimization.residuals import measures_distance
 from dgorl.estimator.store.segments import Segment, odometry
-from dgorl.times import KEYFRAMES_PER_SECOND, MAX_ODOMETRY_GAP_S
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND, MAX_ODOMETRY_GAP_S
 
 
 def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Group]) -> HypothesisSet | None:

@@ -15,8 +15,8 @@ from dgorl.estimator.formation.stationary import is_stationary
 from dgorl.estimator.graph.component import Step
 from dgorl.estimator.sensors.models import supplied_groups
 from dgorl.estimator.store.segments import SegmentKey, odometry
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 def odometry_wander(delta: Array, covariance: Array) -> float:

@@ -18,8 +18,8 @@ from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.residuals import measures_distance
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 BLOCK = int(CHECKPOINT_INTERVAL * KEYFRAMES_PER_SECOND)
 """Relative motion is tested over blocks of this many keyframes."""

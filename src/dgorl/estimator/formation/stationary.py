@@ -10,8 +10,8 @@ from numpy.typing import ArrayLike, NDArray
 from dgorl import _core
 from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.store.segments import Segment, odometry
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 def motion_constraint(

@@ -20,9 +20,9 @@ from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey, odome
 from dgorl.estimator.store.selection import pose_order, sample
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tuning import STORE
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, window_start
 from dgorl.measurements import RelativePose
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, window_start
 
 
 @dataclass(frozen=True)

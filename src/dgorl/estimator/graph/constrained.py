@@ -23,8 +23,8 @@ from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import DensePrior, Indices, Problem, RelativePoses, Scalars
 from dgorl.estimator.optimization.residuals import displacement, reported, residuals
-from dgorl.kinds import BY_NAME
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import BY_NAME
 
 
 class Linearization(NamedTuple):

@@ -11,7 +11,7 @@ from dgorl.configuration import Limits
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization.constraints import Constraints, box, concatenate_constraints, disc, distances
 from dgorl.estimator.optimization.problem import Indices
-from dgorl.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 
 
 def constraints(limits: Limits, window: Window) -> Constraints:

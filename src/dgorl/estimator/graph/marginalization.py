@@ -21,8 +21,8 @@ from dgorl.estimator.optimization.problem import Indices, Solution
 from dgorl.estimator.optimization.solver import solve
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 def optimize_window(configuration: Configuration, window: Window, select: Indices, tolerance: float) -> Solution:

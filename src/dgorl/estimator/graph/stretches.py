@@ -16,8 +16,8 @@ from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.selection import UNREPORTED
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.kinds import BY_NAME
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import BY_NAME
 
 RANGES = list(BY_NAME).index("range")
 """The number of the ranges among the sources of a window in the core."""

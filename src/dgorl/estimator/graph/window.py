@@ -23,8 +23,8 @@ from dgorl.estimator.optimization.problem import DensePrior, Indices, Loss, Prob
 from dgorl.estimator.optimization.residuals import MODELS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.kinds import KINDS
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import KINDS
 
 ANTENNAS = 256
 """The core numbers a pair of antennas as this many times the first one's index, plus the second one's."""

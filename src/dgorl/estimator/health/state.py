@@ -20,7 +20,7 @@ from typing import NamedTuple
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.times import CHECKPOINT_INTERVAL
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 
 
 class HealthState(Enum):

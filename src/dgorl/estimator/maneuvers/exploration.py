@@ -17,8 +17,8 @@ from dgorl.estimator.maneuvers.paths import Path, arcs, distances_along, positio
 from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Pair, Situation, sigma_points
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL, DELAY
 
 Command = tuple[float, float]
 """A forward speed in m/s and a turn rate in rad/s."""

@@ -22,7 +22,7 @@ from dgorl.estimator.maneuvers.weave import mean_command, plan_weaves
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.times import CHECKPOINT_INTERVAL, DELAY
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY
 
 
 @dataclass(frozen=True)

@@ -23,8 +23,8 @@ from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tables import Rows
-from dgorl.kinds import DEFAULT_RANGE_SIGMA
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import DEFAULT_RANGE_SIGMA
 
 Pair = tuple[SegmentKey, SegmentKey]
 """Two trajectory segments in canonical order."""

@@ -20,8 +20,8 @@ from dgorl.estimator.maneuvers.paths import Path, arcs, positions
 from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Situation, pair_of
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.store.segments import Segment, SegmentKey, odometry
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 _SURGE = np.array([0.5, 0.5, 0.0, -0.5, -0.5])
 """The change of speed in each second that moves a robot one meter ahead and back."""

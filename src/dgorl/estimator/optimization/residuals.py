@@ -14,9 +14,10 @@ from typing import Literal
 
 import numpy as np
 
-from dgorl import radio, se2
+from dgorl import se2
 from dgorl.estimator.optimization.problem import DensePrior, Loss, Problem, Scalars
 from dgorl.se2 import Array
+from dgorl.sensing import radio
 
 NEAREST = 1e-3
 """Distances are clamped to this minimum, in meters, to keep the gradients of ranges and bearings finite."""

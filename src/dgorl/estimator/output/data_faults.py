@@ -10,7 +10,7 @@ from dgorl.estimator.output.reasons import Discontinuity, Reason, because
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import Segment
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.times import MAX_ODOMETRY_GAP_S
+from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 
 
 def rejected_odometry(store: MeasurementStore, robot: str, since: float = -inf) -> Reason | None:

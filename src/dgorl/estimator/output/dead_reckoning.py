@@ -21,9 +21,9 @@ from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY, ODOMETRY_PARAMETERS
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.store.segments import Row, Segment, SegmentKey, motion_values, odometry_row
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import Movement, YawRate
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 Twist = tuple[float, float, float]
 """A velocity (vx, vy, omega) in the robot's own frame, in m/s and rad/s."""

@@ -22,8 +22,8 @@ from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.models import Calibration, Sensors
 from dgorl.estimator.store.segments import WORLD_KEY, Segment
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.kinds import BY_NAME
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import BY_NAME
 
 
 class Corrected(NamedTuple):

@@ -11,7 +11,6 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.configuration import Configuration
-from dgorl.deferred import changed, defer
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status, remaining_maneuvers
 from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, move_covariance
@@ -20,6 +19,7 @@ from dgorl.estimator.output.dead_reckoning import calibrated_twist as calibrated
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify
 from dgorl.measurements import WORLD
+from dgorl.runtime.deferred import changed, defer
 from dgorl.se2 import Array
 
 _RANK = {Status.TRACKED: 0, Status.POSITION: 1, Status.UNOBSERVABLE: 2}

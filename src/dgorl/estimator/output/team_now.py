@@ -10,7 +10,6 @@ from types import MappingProxyType
 import numpy as np
 
 from dgorl.configuration import Radio
-from dgorl.deferred import Deferring, deferrable
 from dgorl.estimate import (
     ClockState,
     Edge,
@@ -35,7 +34,8 @@ from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.models import PARAMETERS, Calibration, Source
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.kinds import BY_NAME
+from dgorl.runtime.deferred import Deferring, deferrable
+from dgorl.sensing.kinds import BY_NAME
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,6 @@ from dataclasses import replace
 from functools import cache, partial
 
 from dgorl.configuration import Limits
-from dgorl.deferred import changed, defer
 from dgorl.errors import Undetermined
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.flips import has_close_pass, may_have_flips, resolve_flips
@@ -29,9 +28,10 @@ from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, calibrati
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import window_start
 from dgorl.estimator.tracking import run_filters, start_filters
 from dgorl.estimator.tracking_filter import Filtered
-from dgorl.times import window_start
+from dgorl.runtime.deferred import changed, defer
 
 _UNLIMITED = Limits()
 

@@ -9,7 +9,6 @@ from math import inf, radians, sqrt
 
 import numpy as np
 
-from dgorl.deferred import changed, defer
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status
 from dgorl.estimator.formation.contacts import contacts
 from dgorl.estimator.formation.formation import rpmg
@@ -28,6 +27,7 @@ from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import WORLD
+from dgorl.runtime.deferred import changed, defer
 
 Peers = Mapping[SegmentKey, Relative]
 """The pose of each other robot's trajectory segment relative to the observing robot, with its covariances."""

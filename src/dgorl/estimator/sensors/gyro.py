@@ -15,11 +15,11 @@ from typing import NamedTuple
 
 from dgorl.configuration import Motion
 from dgorl.estimator.sensors.parameter import ParameterModel
+from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.measurements import SMALLEST_SIGMA, Covariance, Displacement, Movement, Odometry, YawRate
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.gyro_check import CHECK, Context, GyroCheck, Window
 from dgorl.motion.stuck_gyro import Run
-from dgorl.times import MAX_ODOMETRY_GAP_S
 
 
 @dataclass(frozen=True)

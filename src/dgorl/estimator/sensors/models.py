@@ -23,8 +23,8 @@ from dgorl.estimator.sensors import range as ranging
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 from dgorl.estimator.sensors.parameter import Parameter as Parameter
-from dgorl.kinds import BY_NAME
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import BY_NAME
 
 PARAMETERS: Mapping[str, ParameterModel] = {
     name: model for sensor in (odometry, gyro, ranging, rssi, bearing) for name, model in sensor.PARAMETERS.items()

@@ -8,9 +8,9 @@ import numpy as np
 
 from dgorl.estimator.store.segments import Trajectory
 from dgorl.estimator.store.tuning import STORE
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.measurements import Displacement, Odometry, RelativePose, Start, start_prior
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 
 def steps_of(rows: Array) -> set[int]:

@@ -16,9 +16,9 @@ from itertools import groupby
 from operator import attrgetter
 from typing import Any, NamedTuple, get_args
 
-from dgorl.kinds import base_class
+from dgorl.estimator.times import IMMEDIATE_RECOMPUTATIONS, LATE
 from dgorl.measurements import Measurement, Movement
-from dgorl.times import IMMEDIATE_RECOMPUTATIONS, LATE
+from dgorl.sensing.kinds import base_class
 
 Batch = dict[type, list[Any]]
 """Measurements by their built-in class. Each list is in the order in which they became available, and is not empty."""

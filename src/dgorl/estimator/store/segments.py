@@ -20,9 +20,9 @@ from dgorl import _core
 from dgorl.configuration import Motion
 from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY
 from dgorl.estimator.store.tuning import STORE
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import WORLD, Displacement, Odometry, RelativePose
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 Row = tuple[float, ...]
 """One odometry measurement as the C++ core stores it. Rows sort the same way in whatever order they arrive.

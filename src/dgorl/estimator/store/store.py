@@ -28,7 +28,7 @@ from dgorl.estimator.store.pending import Batch, PendingQueue
 from dgorl.estimator.store.segments import Segment, SegmentKey, Trajectory, find_pose_segments, motion_values
 from dgorl.estimator.store.selection import UNREPORTED, ScalarMeasurement
 from dgorl.estimator.store.tables import Rows, Table
-from dgorl.kinds import BY_CLASS, KINDS, OPTIONAL, Kind
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import (
     WORLD,
     Displacement,
@@ -42,9 +42,9 @@ from dgorl.measurements import (
 )
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.gyro_check import Context
-from dgorl.radio import antennas_of
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
+from dgorl.sensing.kinds import BY_CLASS, KINDS, OPTIONAL, Kind
+from dgorl.sensing.radio import antennas_of
 
 if TYPE_CHECKING:  # These modules are loaded only if there are heights or beacons.
     from dgorl.estimator.sensors.height import Heights

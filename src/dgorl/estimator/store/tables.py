@@ -21,8 +21,8 @@ from dgorl import _core
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.selection import Exchanges, Order, ScalarMeasurement, sample, second, select_excess
 from dgorl.estimator.store.tuning import STORE
-from dgorl.kinds import Kind, LinkModel
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import Kind, LinkModel
 
 UNCONTESTED_SLOT = ("each",)
 """The group of measurements that belong to no time bin or two-way ranging exchange, and are therefore all used."""

@@ -13,10 +13,10 @@ from dgorl.evaluation.baselines.gyro import GyroAided
 from dgorl.evaluation.baselines.intersection import IntersectionTeam, NaiveTeam, SplitIntersectionTeam
 from dgorl.evaluation.baselines.navigation import TerrainTeam
 from dgorl.evaluation.baselines.unknown import AfterTracking
+from dgorl.io.text import nearest
 from dgorl.localizer import Team
 from dgorl.logs.elevation import Altitude, Terrain
 from dgorl.logs.log import Log
-from dgorl.text import nearest
 
 Name = Literal["dgorl", "dead-reckoning", "naive", "ci", "split-ci", "trn", "gtsam-fixed-lag"]
 NAMES: tuple[Name, ...] = get_args(Name)

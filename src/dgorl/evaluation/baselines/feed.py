@@ -14,10 +14,10 @@ import numpy as np
 from dgorl.estimator.optimization.problem import Loss
 from dgorl.estimator.store.segments import Segment
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import LATE
 from dgorl.evaluation.baselines.ends import ends_of
-from dgorl.kinds import BY_NAME
 from dgorl.se2 import Array
-from dgorl.times import LATE
+from dgorl.sensing.kinds import BY_NAME
 
 
 @dataclass(frozen=True, eq=False)

@@ -13,11 +13,11 @@ from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND, LATE
 from dgorl.evaluation.baselines.beliefs import Belief, advance, at, initial_belief
 from dgorl.evaluation.baselines.feed import MeasurementFeed, PairMeasurement
 from dgorl.evaluation.baselines.views import team_view
 from dgorl.measurements import LARGEST, WORLD, Measurement, RelativePose
-from dgorl.times import KEYFRAMES_PER_SECOND, LATE
 
 KEYFRAME_TOLERANCE_S = 1e-9
 """A timestamp within this many seconds before a keyframe counts as being at that keyframe."""

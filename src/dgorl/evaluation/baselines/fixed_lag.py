@@ -21,11 +21,11 @@ from dgorl.estimate import Estimate, OptimizedGraph, PeerEstimate, Status
 from dgorl.estimator.graph.propagation import Relative, relative_to
 from dgorl.estimator.output.status import classify_as_text
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, LATE
 from dgorl.evaluation.baselines.fixed_lag_factors import MeasurementFactors
 from dgorl.evaluation.baselines.fixed_lag_graph import KeyframeChain, SmootherInput
 from dgorl.measurements import LARGEST, WORLD, Measurement
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, LATE
 
 COARSE, FINE = 1.0, 0.01
 """Relinearization thresholds for RSSI and for other sensors, in meters and radians.

@@ -20,12 +20,12 @@ from dgorl.estimator.optimization.problem import Loss, Problem, Scalars
 from dgorl.estimator.optimization.residuals import MODELS, measures_distance
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tables import Rows, Table
+from dgorl.estimator.times import LATE
 from dgorl.evaluation.baselines.ends import ends_of
 from dgorl.evaluation.baselines.fixed_lag_graph import KeyframeRef, SmootherInput
-from dgorl.kinds import BY_NAME, KINDS
-from dgorl.radio import MINIMUM_DISTANCE
 from dgorl.se2 import Array
-from dgorl.times import LATE
+from dgorl.sensing.kinds import BY_NAME, KINDS
+from dgorl.sensing.radio import MINIMUM_DISTANCE
 
 
 class MeasurementFactors:

@@ -11,9 +11,9 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.measurements import RelativePose
 from dgorl.se2 import Array
-from dgorl.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 RIGID = 1e-3
 """Standard deviation of the factor that ties an intermediate pose to its keyframe, in meters and radians.

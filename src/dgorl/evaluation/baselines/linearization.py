@@ -13,8 +13,8 @@ from dgorl.configuration import Radio
 from dgorl.estimator.optimization.problem import Loss
 from dgorl.estimator.optimization.residuals import MODELS, weights
 from dgorl.evaluation.baselines.feed import PairMeasurement
-from dgorl.radio import MINIMUM_DISTANCE
 from dgorl.se2 import Array
+from dgorl.sensing.radio import MINIMUM_DISTANCE
 
 MIN_WEIGHT = 1e-6
 

@@ -15,7 +15,7 @@ import numpy as np
 
 from dgorl.errors import DgorlError
 from dgorl.evaluation.solvers.reference import Figure
-from dgorl.output_files import atomic_file
+from dgorl.io.output_files import atomic_file
 
 Figures = Mapping[str, Mapping[str, Figure]]
 """Benchmark results (CPU time or instructions), by case name and then by random seed."""

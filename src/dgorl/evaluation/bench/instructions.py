@@ -17,10 +17,10 @@ from tempfile import TemporaryDirectory
 
 from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.bench.counted import SolveJob, UpdateJob
 from dgorl.evaluation.solvers.graphs import SolverGraph
-from dgorl.resources import supervised_process
-from dgorl.times import CHECKPOINT_INTERVAL
+from dgorl.runtime.resources import supervised_process
 
 COUNTED = re.compile(r"==(\d+)== Collected\s*:\s*(\d+)")
 

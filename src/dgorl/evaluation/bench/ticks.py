@@ -12,6 +12,7 @@ import numpy as np
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import MissingExtraError
 from dgorl.estimate import Estimate
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.baselines.fixed_lag import FixedLagTeam
 from dgorl.evaluation.bench.counted import UpdateJob
 from dgorl.evaluation.solvers.reference import Figure, reference_ms
@@ -22,7 +23,6 @@ from dgorl.replay import known_starts
 from dgorl.se2 import Array, between
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
-from dgorl.times import CHECKPOINT_INTERVAL
 
 OURS, UNCALIBRATED, SMOOTHER = "dgorl", "calibration: false", "gtsam"
 """The names of the estimators. The second is DGORL without online calibration, which the smoother also lacks."""

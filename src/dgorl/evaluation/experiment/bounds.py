@@ -21,12 +21,12 @@ from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import DensePrior, Loss, Problem, Solution
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.evaluation.baselines.gyro import TeamGyroFusion
 from dgorl.evaluation.records import truth_at
 from dgorl.logs.log import Log
 from dgorl.measurements import LARGEST, Measurement, known_at
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 VAGUE_SIGMA = (1e3, 1e3, 30.0)
 """The standard deviations (m, m, rad) of a very weak prior on the first pose of each trajectory segment.

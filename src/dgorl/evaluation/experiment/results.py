@@ -19,7 +19,7 @@ import numpy as np
 import dgorl
 from dgorl.errors import MissingExtraError, pip_install
 from dgorl.evaluation.experiment.trials import Columns, Outcome, Trial, stacked
-from dgorl.output_files import atomic_file, reporting_write_errors
+from dgorl.io.output_files import atomic_file, reporting_write_errors
 
 _UNRELATED_PACKAGES = ("cli", "diagnostics", "live", "plotting")
 """The packages of DGORL that cannot affect the result of a trial, so that editing them keeps the cache valid."""

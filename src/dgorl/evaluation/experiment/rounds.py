@@ -24,13 +24,13 @@ from dgorl.estimator.optimization.problem import Indices, Problem, filter_factor
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.evaluation.experiment.results import FinishedTrials, write_text
 from dgorl.evaluation.experiment.workers import on_processes
-from dgorl.kinds import robots_of
 from dgorl.logs.log import Log
 from dgorl.measurements import Rssi
 from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.wire import size
 from dgorl.replay import known_starts
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 

@@ -21,7 +21,7 @@ from dgorl.evaluation.records import PairRecord, Records, collect, truth_at
 from dgorl.logs.log import Log
 from dgorl.measurements import WORLD, Measurement
 from dgorl.replay import known_starts, replay
-from dgorl.resources import STAGES, Stopwatch
+from dgorl.runtime.resources import STAGES, Stopwatch
 from dgorl.se2 import Array, between, inverse
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario

@@ -17,7 +17,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from dgorl.errors import MissingExtraError, pip_install
-from dgorl.resources import supervised_process
+from dgorl.runtime.resources import supervised_process
 
 SOURCE = Path(__file__).with_name("edges.cpp")
 LIBRARIES = ("g2o_types_slam2d", "g2o_core", "g2o_stuff")

@@ -12,11 +12,11 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.configuration import Configuration, merge
 from dgorl.estimator.optimization.problem import Indices, Problem
-from dgorl.kinds import robots_of
 from dgorl.localizer import Team
 from dgorl.measurements import known_at
 from dgorl.replay import known_starts
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 

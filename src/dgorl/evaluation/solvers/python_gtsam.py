@@ -11,7 +11,7 @@ import numpy as np
 from dgorl.errors import MissingExtraError, pip_install
 from dgorl.estimator.optimization.problem import Indices, Problem
 from dgorl.evaluation.solvers.run import FactorArrays, SolverRun, factor_arrays
-from dgorl.radio import MINIMUM_DISTANCE
+from dgorl.sensing.radio import MINIMUM_DISTANCE
 
 
 def optimize(problem: Problem, newest: Indices, iterations: int) -> SolverRun:

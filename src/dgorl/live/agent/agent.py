@@ -33,7 +33,7 @@ from dgorl.protocol.bundles.keys import Signer
 from dgorl.protocol.bundles.wire import open_sealed, seal
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
-from dgorl.screening import StreamScreen
+from dgorl.sensing.screening import StreamScreen
 
 BAD_LINE, DISK = "bad line", "journal"
 """The keys under which an estimate's ``rejected`` counts unreadable input lines and failed journal writes."""

@@ -20,6 +20,7 @@ from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate, LinkState, ReasonCode, Status
 from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.team_now import TeamNow
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, LATE, checkpoint_due
 from dgorl.live.agent.feed import Feed, Pacing
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.team_file import TeamFile
@@ -29,7 +30,6 @@ from dgorl.measurements import ClockKey, Measurement, Movement, known_at, start_
 from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
-from dgorl.times import CHECKPOINT_INTERVAL, DELAY, LATE, checkpoint_due
 
 if TYPE_CHECKING:
     from dgorl.live.clocks.team_time import ClockedTeam

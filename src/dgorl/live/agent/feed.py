@@ -17,11 +17,11 @@ from itertools import count
 from math import inf
 
 from dgorl.configuration import Configuration
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, LATE, checkpoint_due
 from dgorl.measurements import known_at
 from dgorl.protocol.bundles.bundle import Ranges, Sealed
 from dgorl.protocol.bundles.wire import reopen
 from dgorl.protocol.journal.schema import data_column
-from dgorl.times import CHECKPOINT_INTERVAL, LATE, checkpoint_due
 
 REVISION_INTERVAL_S = 1.5
 """While some robot's data is still missing, past results are recomputed at most once in this many seconds."""

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from types import TracebackType
 from typing import Any
 
+from dgorl.io.text import printable
 from dgorl.motion.faults import SensorFault
-from dgorl.text import printable
 
 SUMMARY_INTERVAL_S = 60.0
 """Repeats of a warning are summarized once in this many seconds."""

@@ -18,9 +18,9 @@ from typing import Protocol
 import zenoh
 from zenoh.handlers import Callback
 
+from dgorl.io.text import printable_line
 from dgorl.live.agent.sensor_lines import LONGEST_LINE
 from dgorl.live.transport.zenoh import NetworkError, open_session
-from dgorl.text import printable_line
 
 LINES_WAITING = 10_000
 """The largest number of lines in the input queue and in the output queue."""

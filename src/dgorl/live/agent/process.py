@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 from dgorl.configuration import supplied_settings
 from dgorl.errors import ConfigurationError, DgorlError
+from dgorl.estimator.times import journal_length
 from dgorl.live.agent.agent import Agent
 from dgorl.live.agent.event_log import EventLog
 from dgorl.live.agent.hangup import Hangup
@@ -30,8 +31,7 @@ from dgorl.measurements import start_priors
 from dgorl.protocol.journal.file import make_folder, set_aside
 from dgorl.protocol.journal.journal import Journal, Synchronous
 from dgorl.protocol.journal.schema import JournalError
-from dgorl.resources import StopSignals, WireBytes, limit_heap_growth, peak_rss_mb
-from dgorl.times import journal_length
+from dgorl.runtime.resources import StopSignals, WireBytes, limit_heap_growth, peak_rss_mb
 
 if TYPE_CHECKING:
     from dgorl.live.transport.faults import Faults

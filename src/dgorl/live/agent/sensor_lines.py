@@ -13,7 +13,8 @@ from typing import Any, Union
 import msgspec
 
 from dgorl.errors import MeasurementError
-from dgorl.kinds import KINDS, Kind, kind_of, relative_position, robots_of
+from dgorl.io.size_limits import LINE_BYTES, json_problem
+from dgorl.io.text import nearest
 from dgorl.measurements import (
     LARGEST,
     Bearing,
@@ -28,9 +29,8 @@ from dgorl.measurements import (
     known_at,
 )
 from dgorl.protocol.bundles.bundle import Moved
-from dgorl.screening import invalid_value
-from dgorl.size_limits import LINE_BYTES, json_problem
-from dgorl.text import nearest
+from dgorl.sensing.kinds import KINDS, Kind, kind_of, relative_position, robots_of
+from dgorl.sensing.screening import invalid_value
 
 LONGEST_LINE = LINE_BYTES.maximum
 

@@ -23,10 +23,10 @@ from collections.abc import Sequence
 from itertools import pairwise
 from math import floor, inf
 
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.live.clocks.lines import Pair, pair_point
 from dgorl.live.clocks.maps import LAG, MEMORY, ClockCheckpoint, ClockMap, Pairs, next_checkpoint
 from dgorl.measurements import LARGEST, ClockKey, ClockReading
-from dgorl.times import CHECKPOINT_INTERVAL
 
 Piece = tuple[float, ClockMap]
 """The start in seconds of a 5 s interval of team time, and one clock's conversion to team time in that interval."""

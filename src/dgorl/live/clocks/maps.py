@@ -15,9 +15,9 @@ from typing import NamedTuple
 
 import numpy as np
 
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.live.clocks.lines import WANDER, Line, Pair, fit
 from dgorl.measurements import LARGEST, ClockKey
-from dgorl.times import CHECKPOINT_INTERVAL
 
 LAG = 10.0
 """A clock conversion uses only messages that are this many seconds old, so late ones rarely force a recomputation."""

@@ -19,10 +19,10 @@ from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, checkpoint_due
 from dgorl.live.clocks.clocks import Clocks, Piece
 from dgorl.localizer import Team
 from dgorl.measurements import ClockKey, ClockReading, Displacement, Measurement, Odometry, known_at
-from dgorl.times import CHECKPOINT_INTERVAL, DELAY, checkpoint_due
 
 EXTRA_RETENTION_S = 30.0
 """The original measurements are kept this many seconds longer than the history."""

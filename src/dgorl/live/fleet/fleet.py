@@ -19,7 +19,7 @@ from typing import Any
 
 from dgorl.configuration import Configuration, supplied_settings
 from dgorl.errors import DgorlError
-from dgorl.kinds import robots_of
+from dgorl.io.yaml_files import yaml_text
 from dgorl.live.agent.robot_clock import RecordingClock
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.fleet.agent_process import AgentProcess
@@ -28,7 +28,7 @@ from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Measurement, Odometry, Start, known_at
 from dgorl.protocol.bundles.bundle import Moved
 from dgorl.protocol.bundles.keys import make_key
-from dgorl.yaml_files import yaml_text
+from dgorl.sensing.kinds import robots_of
 
 LEAD_S = 0.5, 0.1
 """The agents get this many seconds to connect before the log begins: a fixed time, and a time per agent."""

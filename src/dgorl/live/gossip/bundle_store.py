@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from math import inf
 
+from dgorl.estimator.times import RETENTION_MARGIN_S
 from dgorl.live.gossip.epochs import EpochRegistry, OwnEpochMonitor
 from dgorl.live.gossip.messages import Key
 from dgorl.live.gossip.neighbors import RECENT_S, Vicinity
@@ -16,7 +17,6 @@ from dgorl.protocol.bundles.bundle import Name, Ranges, Sealed
 from dgorl.protocol.bundles.envelope import Reason, Rejected, verify, version_of
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.wire import PURPOSE, Body, SizeLimits, content, open_sealed, peek, unwrap_bundle
-from dgorl.times import RETENTION_MARGIN_S
 
 EPOCH_BYTES = 4_000_000
 """The largest number of bundle bytes that are kept for one epoch."""

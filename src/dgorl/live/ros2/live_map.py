@@ -12,10 +12,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from dgorl.errors import ConfigurationError, LogError
+from dgorl.io.text import nearest, quoted
 from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import SECTIONS, BagMap, MeasurementRule, PoseSource, Robot
 from dgorl.logs.bags.readings import RadioNames
-from dgorl.text import nearest, quoted
 
 ABSOLUTE_NAME = re.compile(r"(/[A-Za-z_]\w*)+", re.ASCII)
 

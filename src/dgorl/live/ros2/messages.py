@@ -10,9 +10,9 @@ from math import atan2, cos, hypot, log, sin, sqrt
 from typing import Any, NamedTuple
 
 from dgorl.estimate import Status
+from dgorl.io.text import printable
 from dgorl.live.telemetry.report import Move, Peer, Pose, Report, Upper
 from dgorl.motion.faults import SensorFault
-from dgorl.text import printable
 
 POSE = "geometry_msgs/msg/PoseWithCovarianceStamped"
 VELOCITY = "geometry_msgs/msg/TwistStamped"

@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from dgorl.errors import LogError, MeasurementError
-from dgorl.kinds import robots_of
 from dgorl.live.agent.own_sensors import LATE_INPUT_S
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.ros2.decoding import UndecodableMessage, decode
@@ -28,6 +27,7 @@ from dgorl.logs.bags.stamps import header_stamp, seconds
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.measurements import Measurement
 from dgorl.motion.faults import SensorFault
+from dgorl.sensing.kinds import robots_of
 
 if TYPE_CHECKING:
     from rosbags.typesys.store import Typestore

@@ -18,8 +18,8 @@ from types import MappingProxyType
 from typing import Any, Literal
 
 from dgorl.errors import ConfigurationError
+from dgorl.io.text import coerced, nearest
 from dgorl.live.transport.transport import NetworkTransport
-from dgorl.text import coerced, nearest
 
 MODES = ("peer", "client")
 ZENOH = "dgorl.live.transport.zenoh:ZenohTransport"

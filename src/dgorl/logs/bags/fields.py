@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from dgorl.text import nearest, quoted
+from dgorl.io.text import nearest, quoted
 
 Definitions = Mapping[str, tuple[Any, Any]]
 """The constants and fields of each message type, in the form that ``rosbags`` uses."""

@@ -14,10 +14,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from dgorl.errors import DgorlError, LogError, MissingExtraError, pip_install
+from dgorl.io.output_files import reporting_write_errors
 from dgorl.logs.bags.message_types import EXPORT_TOPIC
 from dgorl.logs.bags.storage import mcap, ros1, sqlite
 from dgorl.logs.bags.storage.base import ZSTD_MAGIC, StorageFile, zstd
-from dgorl.output_files import reporting_write_errors
 
 METADATA = "metadata.yaml"
 SUFFIX = re.compile(r"(\.orig)?\.(bag|db3|mcap)(\.orig)?(\.active)?(\.zstd?)?$", re.IGNORECASE)

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
+from dgorl.io.text import nearest
 from dgorl.logs.bags.bag import Source
 from dgorl.logs.bags.fields import FieldError, fields_of
 from dgorl.logs.bags.mapping import POSES, BagMap, MeasurementRule
@@ -15,7 +16,6 @@ from dgorl.logs.bags.relative import relative_pose_converter
 from dgorl.logs.bags.stamps import seconds
 from dgorl.logs.log import attribute_to_robot
 from dgorl.measurements import Measurement, Range, Rssi
-from dgorl.text import nearest
 
 MessageCallback = Callable[[Any, int], None]
 """A callback that receives a ROS message and its timestamp in nanoseconds."""

@@ -9,6 +9,8 @@ from typing import Any, get_args
 
 from dgorl.configuration import Configuration, OdometryType, merge
 from dgorl.errors import ConfigurationError, LogError
+from dgorl.io.text import brief, nearest, quoted
+from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
 from dgorl.logs.bags.axes import DIRECTIONS, is_axes_code
 from dgorl.logs.bags.mapping import (
     HEIGHTS,
@@ -27,8 +29,6 @@ from dgorl.logs.bags.mapping import (
 )
 from dgorl.logs.text import text_of
 from dgorl.measurements import valid_name
-from dgorl.text import brief, nearest, quoted
-from dgorl.yaml_files import PlainYamlError, key_lines, plain_yaml
 
 KEYS = ("version", "stamps", "robots", "beacons", *SECTIONS, HEIGHTS, POSES)
 ROBOT = ("odometry", "truth", "tags", "imu", "time_offset")

@@ -11,8 +11,8 @@ from typing import Any, Literal
 
 from dgorl.configuration import OdometryType
 from dgorl.errors import LogError
-from dgorl.kinds import KINDS, Kind
-from dgorl.yaml_files import yaml_text
+from dgorl.io.yaml_files import yaml_text
+from dgorl.sensing.kinds import KINDS, Kind
 
 MAP_VERSION = 2
 """The format version of topic map files. Version 1 had no ``version`` key, and all of its keys keep their meaning."""

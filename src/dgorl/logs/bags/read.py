@@ -9,10 +9,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from dgorl import size_limits
 from dgorl.configuration import Configuration, load, merge
 from dgorl.errors import LogError
-from dgorl.kinds import robots_of
+from dgorl.io import size_limits
 from dgorl.logs.bags import message_types
 from dgorl.logs.bags.antennas import with_antennas_from_tf
 from dgorl.logs.bags.bag import Bag, open_bag
@@ -27,7 +26,8 @@ from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.convert.recorded import is_exported_log, read_exported_log
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.truth import first_odometry, starts_from
-from dgorl.screening import screen
+from dgorl.sensing.kinds import robots_of
+from dgorl.sensing.screening import screen
 
 Watch = Callable[[Iterable[Any], int], Iterable[Any]]
 """Wraps an iterable of messages, given their total count, so that a caller can show progress."""

@@ -8,11 +8,11 @@ from math import inf, sqrt
 from typing import Any
 
 from dgorl.errors import MeasurementError
+from dgorl.io.text import brief, nearest
 from dgorl.logs.bags.fields import Definitions, Field, FieldError, field, fields_of, number
 from dgorl.logs.bags.mapping import HEIGHTS, SECTIONS, UNITS, BagMap, MeasurementRule
 from dgorl.measurements import SMALLEST_SIGMA, Height, Scalar, valid_name
-from dgorl.screening import invalid_value
-from dgorl.text import brief, nearest
+from dgorl.sensing.screening import invalid_value
 
 Rows = Callable[[Any], Iterator[tuple[Any, ...]]]
 Converter = Callable[[Any, float], Iterator[Scalar | Height]]

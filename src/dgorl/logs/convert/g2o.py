@@ -13,13 +13,13 @@ from pathlib import Path
 import numpy as np
 
 from dgorl.errors import LogError
+from dgorl.io.text import brief
 from dgorl.logs.convert.chains import Chain, at_start, chains
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.text import Columns, Row, text_of
 from dgorl.logs.truth import first_odometry
 from dgorl.measurements import Covariance, Displacement, Measurement, RelativePose, Start, valid_name
 from dgorl.se2 import Array
-from dgorl.text import brief
 
 UPPER = np.triu_indices(3)
 

@@ -17,14 +17,14 @@ import msgspec
 import numpy as np
 
 from dgorl.errors import LogError, MissingExtraError, pip_install
-from dgorl.kinds import robots_of
+from dgorl.io.text import as_dict
 from dgorl.logs.bags.message_types import EXPORT_TOPIC
 from dgorl.logs.convert.messages import TICK, Message, MessageFactory, TimedMessage, message_of, nanoseconds
 from dgorl.logs.convert.views import PeerSeries, views
 from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Log, Part
 from dgorl.measurements import ClockReading, known_at
-from dgorl.text import as_dict
+from dgorl.sensing.kinds import robots_of
 
 FORMAT_VERSION = 3
 """The version of DGORL's MCAP format.

@@ -13,12 +13,12 @@ from typing import Any, NamedTuple, get_args
 
 from dgorl.configuration import Configuration
 from dgorl.errors import LogError
-from dgorl.kinds import KINDS, robots_of
+from dgorl.io.text import as_dict, nearest, quoted
 from dgorl.logs.log import Log, transform_measurements
 from dgorl.logs.team_yaml import SECTIONS
 from dgorl.logs.truth import first_odometry, starts_from
 from dgorl.measurements import Displacement, Measurement, Odometry, Range
-from dgorl.text import as_dict, nearest, quoted
+from dgorl.sensing.kinds import KINDS, robots_of
 
 ODOMETRY, YAW_RATE = "odometry", "yaw-rate"
 ANTENNAS = ("from_antenna", "to_antenna")

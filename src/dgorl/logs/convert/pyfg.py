@@ -18,12 +18,12 @@ from typing import Any
 import numpy as np
 
 from dgorl.configuration import Configuration, merge
-from dgorl.kinds import BY_NAME
 from dgorl.logs.convert.chains import Chain, chains
 from dgorl.logs.log import Log
 from dgorl.logs.truth import first_odometry, starts_from
 from dgorl.measurements import START_SIGMA, Range, Start
 from dgorl.se2 import Array, wrap
+from dgorl.sensing.kinds import BY_NAME
 
 LETTERS = ascii_uppercase.replace("L", "")
 SAMPLED = 0.9

@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from dgorl.errors import LogError, MeasurementError
-from dgorl.kinds import robots_of
+from dgorl.io.text import brief
 from dgorl.logs.bags.bag import Bag
 from dgorl.logs.convert.mcap import ABOUT, FORMAT_VERSION, TICKS, About
 from dgorl.logs.convert.messages import CLASSES, TICK, message_of
@@ -19,7 +19,7 @@ from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.logs.truth import unique_by_time
 from dgorl.measurements import WORLD, ClockReading, Measurement, RelativePose, Start, valid_name
-from dgorl.text import brief
+from dgorl.sensing.kinds import robots_of
 
 TRUTH = "geometry_msgs/msg/PoseStamped"
 Watch = Callable[[Iterable[Any], int], Iterable[Any]]

@@ -7,13 +7,13 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from dgorl.errors import DgorlError, LogError
+from dgorl.io.output_files import new_path
 from dgorl.logs.convert import g2o, pyfg, tum
 from dgorl.logs.convert.mcap import write_mcap
 from dgorl.logs.convert.odometry import with_fused_gyro, with_uniform_odometry
 from dgorl.logs.convert.parts import MEASURED, ODOMETRY, PARTS, YAW_RATE, parts, without
 from dgorl.logs.log import Log
 from dgorl.logs.writer import write_folder
-from dgorl.output_files import new_path
 
 REMEDY = "name a new file or folder"
 

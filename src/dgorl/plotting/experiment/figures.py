@@ -14,6 +14,7 @@ from dgorl.evaluation.experiment.rounds import Curve, Setting
 from dgorl.evaluation.experiment.trials import Outcome
 from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.records import Records, collect
+from dgorl.io.text import as_dict
 from dgorl.plotting.experiment.paper import saved_figure, write_paper_figures
 from dgorl.plotting.experiment.rounds import plot_rounds
 from dgorl.plotting.experiment.sweeps import plot_sweeps
@@ -24,7 +25,6 @@ from dgorl.plotting.trajectories import draw_paths
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
-from dgorl.text import as_dict
 
 
 def write_figures(

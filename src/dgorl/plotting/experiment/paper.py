@@ -13,7 +13,7 @@ from dgorl.evaluation.experiment.claims import TrialRows
 from dgorl.evaluation.experiment.statistics import bootstrap, root_ratio
 from dgorl.evaluation.experiment.trials import Columns, Outcome
 from dgorl.plotting.style import GREY, colors_of, picture
-from dgorl.resources import STAGES
+from dgorl.runtime.resources import STAGES
 from dgorl.se2 import Array
 
 if TYPE_CHECKING:

@@ -14,12 +14,12 @@ from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormatio
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.records import PairRecord, Records, truth_at
 from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_odometry
+from dgorl.io.text import printable
 from dgorl.measurements import WORLD
 from dgorl.plotting.frames import team_view
 from dgorl.plotting.sensors import panel_labels, parameter_series
 from dgorl.plotting.style import OUTLIER_SIGMA, ROBOTS, STATUSES, colors_of, has_heading, on_dark
 from dgorl.se2 import Array
-from dgorl.text import printable
 
 MAX_SAMPLES = 100_000
 """Limit on pairs × updates in one report. Longer runs are subsampled in time."""

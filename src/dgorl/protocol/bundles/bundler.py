@@ -15,7 +15,6 @@ from dgorl import se2
 from dgorl.errors import MeasurementError
 from dgorl.estimator.sensors.gyro import GyroFusion
 from dgorl.estimator.store.selection import UNREPORTED, Order, pose_order, sample
-from dgorl.kinds import KINDS, robots_of, values_of
 from dgorl.measurements import (
     ClockReading,
     Covariance,
@@ -31,6 +30,7 @@ from dgorl.measurements import (
 from dgorl.protocol.bundles.bundle import Bundle, Moved, segment_epoch
 from dgorl.protocol.bundles.gyro_queue import GyroQueue
 from dgorl.protocol.bundles.wire import LIMITS, NAMES, ROWS, SizeLimits, peers, size
+from dgorl.sensing.kinds import KINDS, robots_of, values_of
 
 CLOCK_SAMPLE_INTERVAL_S = 1.0
 """A robot publishes at most one clock sample of each peer in this many seconds."""

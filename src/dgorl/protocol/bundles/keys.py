@@ -129,7 +129,7 @@ def make_key(path: Path, robot: str | None = None) -> Key:
     If ``robot`` is given, the first line of the file names it. Raises KeyFileError if the file exists or cannot be
     written.
     """
-    from dgorl.output_files import new_path  # An agent only reads keys, and must stay small.
+    from dgorl.io.output_files import new_path  # An agent only reads keys, and must stay small.
 
     private = Ed25519PrivateKey.generate()
     text = private.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())

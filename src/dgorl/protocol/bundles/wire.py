@@ -16,7 +16,6 @@ import msgspec
 from msgspec import Meta
 
 from dgorl.errors import MeasurementError
-from dgorl.kinds import KINDS, Kind, kind_of, robots_of, values_of
 from dgorl.measurements import (
     LARGEST,
     ClockReading,
@@ -41,6 +40,7 @@ from dgorl.protocol.bundles.envelope import (
     wrap,
 )
 from dgorl.protocol.bundles.keys import Roster, Signer
+from dgorl.sensing.kinds import KINDS, Kind, kind_of, robots_of, values_of
 
 PURPOSE = "bundle"
 

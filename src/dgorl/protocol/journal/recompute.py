@@ -8,12 +8,12 @@ from pathlib import Path
 
 from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate
+from dgorl.estimator.times import checkpoint_due
 from dgorl.localizer import Localizer
 from dgorl.measurements import RelativePose, known_at
 from dgorl.protocol.bundles.bundle import Bundle, Name, Ranges
 from dgorl.protocol.journal.read import Contents, contents
 from dgorl.protocol.journal.schema import Held, JournalError, data_column, read_data_column
-from dgorl.times import checkpoint_due
 
 
 def names_by_epoch(names: Iterable[Name]) -> dict[tuple[str, int], Ranges]:

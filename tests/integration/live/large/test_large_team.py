@@ -8,12 +8,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from dgorl.estimator.times import RETENTION_MARGIN_S
 from dgorl.live.gossip.epochs import OUTDATED_JOURNAL
 from dgorl.live.gossip.gossip import CLEANUP_INTERVAL_S
 from dgorl.live.gossip.neighbors import CATCH_UP, HOPS, LINGER_S, LINK_TIMEOUT_S, RECENT_S
 from dgorl.live.transport.faults import Faults, topology
 from dgorl.protocol.journal.schema import read_data_column
-from dgorl.times import RETENTION_MARGIN_S
 from tests.support.team_network import Disk, Network, Robot, lossy
 from tests.support.teams import simulated
 

@@ -19,7 +19,7 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.evaluation.theory.structure import lemma_1
 from dgorl.measurements import Bearing, Measurement, Odometry, RelativePose, Rssi, known_at
-from dgorl.radio import rssi_to_range
+from dgorl.sensing.radio import rssi_to_range
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 

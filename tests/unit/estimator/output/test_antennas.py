@@ -10,11 +10,11 @@ import pytest
 from dgorl import Configuration, Displacement, Localizer, Range, Status, se2
 from dgorl.configuration import merge
 from dgorl.errors import ConfigurationError
+from dgorl.io.text import as_dict
 from dgorl.logs.log import Log
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
-from dgorl.text import as_dict
 
 END = 20.0
 

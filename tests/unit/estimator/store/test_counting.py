@@ -14,9 +14,9 @@ from dgorl.estimator.store.selection import Order, ScalarMeasurement, sample, se
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tables import Table
 from dgorl.estimator.store.tuning import STORE
-from dgorl.kinds import BY_NAME
 from dgorl.measurements import Range, Rssi
 from dgorl.protocol.bundles.bundler import Bundler
+from dgorl.sensing.kinds import BY_NAME
 
 NAMES = ("a", "b", "c", "d", "e", "f", "g")
 

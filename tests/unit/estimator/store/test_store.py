@@ -17,8 +17,8 @@ from dgorl import Bearing, Configuration, Displacement, Height, Odometry, Range,
 from dgorl.configuration import merge
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import IMMEDIATE_RECOMPUTATIONS
 from dgorl.measurements import Measurement
-from dgorl.times import IMMEDIATE_RECOMPUTATIONS
 
 COVARIANCE = (0.01, 0.0, 0.0, 0.01, 0.0, 0.001)
 MEASUREMENTS: tuple[Measurement, ...] = (

@@ -14,13 +14,13 @@ from scipy.spatial.transform import Rotation
 import dgorl
 from dgorl import se2
 from dgorl.cli.commands import inspect
-from dgorl.kinds import robots_of
 from dgorl.live.agent.sensor_lines import read_line
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import read_live_map
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.logs.log import in_order
 from dgorl.measurements import Measurement
+from dgorl.sensing.kinds import robots_of
 from tests.support.bags import team
 from tests.support.bags.recorder import Recorded
 from tests.support.bags.team import COUNT, ROBOTS, TURN_RATE, odometry, pose, record, spatial, transform

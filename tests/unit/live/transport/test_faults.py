@@ -8,8 +8,8 @@ from itertools import pairwise
 import pytest
 
 from dgorl.live.transport.faults import Faults, Faulty, Partition, topology
-from dgorl.live.transport.memory import QUEUE, Air
 from dgorl.live.transport.transport import Traffic
+from tests.support.live.memory import QUEUE, Air
 
 COUNT = 4000
 

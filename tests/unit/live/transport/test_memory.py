@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dgorl.live.transport.memory import Air
+from tests.support.live.memory import Air
 
 
 def test_only_robots_in_range_receive() -> None:

@@ -19,8 +19,8 @@ from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, body
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.residuals import errors, gradients, measures_distance
-from dgorl.radio import MINIMUM_DISTANCE
 from dgorl.se2 import Array
+from dgorl.sensing.radio import MINIMUM_DISTANCE
 
 
 @dataclass(frozen=True)

@@ -27,8 +27,8 @@ from dgorl.estimator.graph.component import Component, Step, single_component
 from dgorl.estimator.health.fit import find_contradicted
 from dgorl.estimator.health.residuals import Residuals
 from dgorl.estimator.store.segments import WORLD_KEY
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.times import KEYFRAMES_PER_SECOND
 
 
 def search_from_scratch(shapes: Shapes, k: int) -> Array:

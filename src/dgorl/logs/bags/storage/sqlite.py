@@ -8,8 +8,8 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import closing
 from pathlib import Path
 
+from dgorl.io.output_files import reporting_write_errors
 from dgorl.logs.bags.storage.base import Channel, Record, StorageFile
-from dgorl.output_files import reporting_write_errors
 
 MAGIC = b"SQLite format 3\x00"
 

@@ -24,8 +24,8 @@ from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.radio import range_to_rssi
-from dgorl.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.sensing.radio import range_to_rssi
 from tests.support.reference import retract
 
 Array = np.ndarray

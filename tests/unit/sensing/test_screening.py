@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 from dgorl.measurements import Measurement, Odometry, Range, Rssi
-from dgorl.screening import PoseScreen, PoseVerdict, StreamScreen, invalid_value, screen
+from dgorl.sensing.screening import PoseScreen, PoseVerdict, StreamScreen, invalid_value, screen
 
 Screen = Callable[[Sequence[Measurement]], list[Measurement]]
 

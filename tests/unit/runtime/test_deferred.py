@@ -9,7 +9,7 @@ from dataclasses import FrozenInstanceError, asdict, replace
 import pytest
 
 from dgorl import PeerEstimate, Status
-from dgorl.deferred import changed, defer
+from dgorl.runtime.deferred import changed, defer
 
 PLAIN = PeerEstimate(None, None, Status.ISOLATED, 0.0, 1.0, "why", "how")
 

@@ -222,7 +222,7 @@ def end_with_parent(*, group: bool = False) -> None:
 
 _SUPERVISOR = """
 import subprocess, sys
-from dgorl.resources import end_with_parent
+from dgorl.runtime.resources import end_with_parent
 end_with_parent(group=True)
 sys.exit(subprocess.call(sys.argv[1:]))
 """

@@ -7,7 +7,7 @@ from typing import Any
 
 import yaml
 
-from dgorl import size_limits
+from dgorl.io import size_limits
 
 
 class PlainYamlError(ValueError):

@@ -9,7 +9,15 @@ from pathlib import Path
 import pytest
 
 from dgorl.errors import DgorlError, OutputError
-from dgorl.output_files import MANIFEST, STAGING_PREFIX, atomic_file, new_path, output_file, output_folder, unused_path
+from dgorl.io.output_files import (
+    MANIFEST,
+    STAGING_PREFIX,
+    atomic_file,
+    new_path,
+    output_file,
+    output_folder,
+    unused_path,
+)
 
 
 def put(folder, files):

@@ -8,7 +8,7 @@ import pytest
 from threadpoolctl import threadpool_info, threadpool_limits
 
 from dgorl import Scenario, localize, simulate
-from dgorl.blas import one_blas_thread
+from dgorl.runtime.blas import one_blas_thread
 
 
 def threads():

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from dgorl.resources import STAGES, Stopwatch, stage
+from dgorl.runtime.resources import STAGES, Stopwatch, stage
 from tests.support.work import CpuClock
 
 
@@ -24,7 +24,7 @@ def test_nested_time_counts_only_for_the_inner_stage(monkeypatch: pytest.MonkeyP
 
 MANY_SIGNALS = """
 import signal, time
-from dgorl.resources import StopSignals
+from dgorl.runtime.resources import StopSignals
 
 end = time.monotonic() + 1.0
 with StopSignals() as stop:

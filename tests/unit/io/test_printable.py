@@ -20,10 +20,10 @@ from dgorl.cli.commands import doctor
 from dgorl.cli.main import main
 from dgorl.cli.terminal import terminal
 from dgorl.diagnostics.findings import problem
+from dgorl.io.text import MARKS, json_line, printable, printable_line
 from dgorl.live.agent.json_logs import JsonLines
 from dgorl.live.agent.lines import LinesOut
 from dgorl.live.telemetry.report import ErrorLine
-from dgorl.text import MARKS, json_line, printable, printable_line
 
 UNPRINTABLE = st.sampled_from(
     ["\x1b[2J\x1b[31m", "\r", "\n✓ network all is well", "\x9b31m", "\x7f\b\b", "\u202egnp", "\u2028", "[red]x[/]",

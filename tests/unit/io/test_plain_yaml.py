@@ -12,9 +12,9 @@ from hypothesis import strategies as st
 
 from dgorl.configuration import load
 from dgorl.errors import DgorlError
+from dgorl.io.yaml_files import PlainYamlError, plain_yaml, yaml_text
 from dgorl.live.team_file import TeamFile
 from dgorl.logs.team_yaml import read_team
-from dgorl.yaml_files import PlainYamlError, plain_yaml, yaml_text
 
 READERS = (load, read_team, TeamFile.read)
 

@@ -1,0 +1,1 @@
+"""Services of the Python process: timing, memory, signals, threads, deferred fields and deprecated imports."""
