@@ -314,9 +314,9 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
         """Restore a pickled estimate. Those of earlier releases have no maneuvers."""
         vars(self).update({"maneuvers": {}, **state})
 
-    def __getstate__(self) -> dict[str, Any]:
-        """Compute the graph before the estimate is pickled."""
-        return {**vars(self), "_graph": partial(_same, self.graph)}
+    def __post_init__(self) -> None:
+        if not isinstance(self._graph, _GraphGetter):
+            object.__setattr__(self, "_graph", _GraphGetter(self._graph))
 
     def __getitem__(self, peer: str) -> PeerEstimate:
         if peer == self.robot:
@@ -360,6 +360,13 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
 def remaining_maneuvers(maneuvers: Mapping[str, Maneuver], elapsed: float) -> dict[str, Maneuver]:
     """Return the robots' suggested motions as they are ``elapsed`` seconds later: shortened, or left out if expired."""
     return {name: Maneuver(v, omega, left - elapsed) for name, (v, omega, left) in maneuvers.items() if left > elapsed}
+
+
+class _GraphGetter(partial[OptimizedGraph]):
+    """Computes a graph from the estimator's state. That state cannot be copied, so a copy holds the graph instead."""
+
+    def __reduce__(self) -> Any:
+        return partial, (_same, self())
 
 
 def _same(graph: OptimizedGraph) -> OptimizedGraph:
