@@ -2,20 +2,33 @@
 
 The estimator's matrices are too small to gain from more threads, which then wait busily and double its CPU time. They
 would also make the last digits of an estimate depend on the number of cores.
+
+The limit applies to the whole process. If another thread used threadpoolctl meanwhile, it would take the limit for the
+program's own setting and restore it for good. Nothing is therefore changed in a program that has several threads and
+has imported threadpoolctl.
 """
 
 from __future__ import annotations
 
+import sys
 from contextlib import ContextDecorator
 from functools import cached_property
-from threading import Lock
+from threading import Lock, active_count
 from typing import Any
 
-from threadpoolctl import ThreadpoolController
+
+def _load_controller() -> Any:
+    """Return threadpoolctl's controller. ``sys.modules`` lists that module only if the program imports it too."""
+    was_imported = "threadpoolctl" in sys.modules
+    from threadpoolctl import ThreadpoolController
+
+    if not was_imported:
+        sys.modules.pop("threadpoolctl", None)
+    return ThreadpoolController()
 
 
 class _OneThread(ContextDecorator):
-    """The limit applies to the whole process, so the last thread that leaves this context restores the earlier one."""
+    """The first thread that enters this context sets the limit, and the last one that leaves restores the setting."""
 
     def __init__(self) -> None:
         self._lock, self._users, self._before = Lock(), 0, list[int]()
@@ -23,13 +36,14 @@ class _OneThread(ContextDecorator):
     @cached_property
     def _libraries(self) -> list[Any]:
         # This is the BLAS of NumPy's wheels. Others may keep a separate limit for each thread.
-        found = ThreadpoolController().select(internal_api="openblas").lib_controllers
+        found = _load_controller().select(internal_api="openblas").lib_controllers
         return [library for library in found if library.threading_layer == "pthreads"]
 
     def __enter__(self) -> None:
         with self._lock:
             if not self._users:
-                self._before = [library.get_num_threads() for library in self._libraries]
+                is_shared = "threadpoolctl" in sys.modules and active_count() > 1
+                self._before = [] if is_shared else [library.get_num_threads() for library in self._libraries]
                 self._set([1] * len(self._before))
             self._users += 1
 
@@ -40,7 +54,7 @@ class _OneThread(ContextDecorator):
                 self._set(self._before)
 
     def _set(self, counts: list[int]) -> None:
-        for library, before, count in zip(self._libraries, self._before, counts, strict=True):
+        for library, before, count in zip(self._libraries, self._before, counts, strict=False):
             if before != 1:
                 library.set_num_threads(count)
                 # Recent versions of threadpoolctl ignore all other threads until this one gives up control.

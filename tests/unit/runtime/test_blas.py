@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import threadpoolctl
 from threadpoolctl import threadpool_info, threadpool_limits
 
 from dgorl import Scenario, localize, simulate
@@ -16,7 +19,9 @@ def threads():
 
 
 @pytest.fixture
-def two_threads():
+def two_threads(monkeypatch):
+    """Two BLAS threads, in a program that does not use threadpoolctl itself."""
+    monkeypatch.delitem(sys.modules, "threadpoolctl")
     with threadpool_limits(2, "blas"):
         if threads() != {2}:
             pytest.skip("NumPy does not use the OpenBLAS of its wheels")
@@ -32,6 +37,21 @@ def test_the_limit_applies_in_every_thread_until_the_last_one_leaves(two_threads
         assert threads() == {2}
         assert worker.submit(one_blas_thread(threads)).result() == {1}
     assert threads() == {2}
+
+
+def test_a_threaded_program_that_uses_threadpoolctl_gets_its_own_setting_back(two_threads, monkeypatch):
+    monkeypatch.setitem(sys.modules, "threadpoolctl", threadpoolctl)
+    with ThreadPoolExecutor(1) as worker:
+        worker.submit(one_blas_thread.__enter__).result()
+        with threadpool_limits(1, "blas"):
+            worker.submit(one_blas_thread.__exit__).result()
+            assert threads() == {1}
+    assert threads() == {2}
+
+
+def test_the_limit_does_not_make_a_program_look_like_a_user_of_threadpoolctl():
+    program = "import sys, dgorl; dgorl.Localizer('r1').update(0.0); assert 'threadpoolctl' not in sys.modules"
+    subprocess.run([sys.executable, "-c", program], check=True)
 
 
 def test_an_exception_restores_the_number_of_threads(two_threads):
