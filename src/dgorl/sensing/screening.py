@@ -8,17 +8,18 @@ kernels deal with those.
 
 from __future__ import annotations
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from heapq import nlargest
-from itertools import compress, groupby
-from math import hypot, isfinite, isnan, remainder, tau
-from operator import attrgetter
+from itertools import compress
+from math import hypot, inf, isfinite, isnan, remainder, tau
+from operator import attrgetter, itemgetter
 
 from dgorl.measurements import Displacement, Measurement, Movement, Range, Rssi
+from dgorl.sensing.repeats import Run, Variation, follow
 
 RSSI_SENTINELS_DBM = frozenset({0.0, -1.0, 127.0, -127.0, -128.0, 255.0})
 """RSSI values that radio drivers use for "not available"."""
@@ -36,10 +37,6 @@ class _Thresholds:
     """The largest plausible range. Larger values are saturated 32-bit numbers, whether in meters or millimeters."""
     largest_rssi_db: float = 200.0
     """The largest plausible magnitude of an RSSI value, in dB."""
-    least_changes: int = 20
-    """A sensor's resolution and noise are judged only after its value has changed this often."""
-    least_repeat_probability: float = 0.02
-    """The lowest assumed probability that a value repeats by chance, even for a sensor with a fine resolution."""
     recorded_run_probability: float = 1e-7
     """Consecutive equal values in a recording count as stale if their probability by chance is below this."""
     live_run_probability: float = 1e-3
@@ -55,13 +52,6 @@ class _Thresholds:
     """
     stationary_travel_m: float = 0.02
     """A robot that has traveled less than this counts as stationary."""
-    noisy_reversals: float = 0.1
-    """A sensor counts as noise-free, and may repeat values, if a smaller fraction of its changes reverse direction."""
-    noise_dominated_reversals: float = 0.5
-    """A sensor is expected to vary even on stationary robots if this fraction of its changes reverse direction.
-
-    Pure noise reverses direction in two of three changes.
-    """
     saturation_count: int = 4
     """The most extreme value counts as saturated if it occurs this many times as often as any of the next values."""
     least_distinct_values: int = 8
@@ -84,6 +74,7 @@ _Link = tuple[str, str, str, str | None, str | None]
 """Identifies a series of measurements: their kind (range or rssi), the two robots and the two antennas."""
 
 _END = attrgetter("end")
+_STAMP_AND_VALUE = itemgetter(0, 2)
 _NAMES = {"range": "range", "rssi": "RSSI"}
 
 
@@ -131,50 +122,6 @@ def _distance_of(step: Movement) -> float:
     return hypot(step.dx, step.dy) if isinstance(step, Displacement) else abs(step.v) * (step.end - step.start)
 
 
-class _Variation:
-    """Statistics of how a sensor's value changes between samples, which show how likely it is to repeat by chance.
-
-    Repeated values are not counted, so stale values cannot distort the statistics.
-    """
-
-    def __init__(self) -> None:
-        self._changes = self._reversals = self._smallest_changes = 0
-        self._resolution = float("inf")
-
-    def add(self, change: float, previous_change: float) -> None:
-        self._changes += 1
-        self._reversals += change * previous_change < 0
-        if abs(change) < 0.75 * self._resolution:
-            self._resolution, self._smallest_changes = abs(change), 0
-        self._smallest_changes += abs(change) < 1.5 * self._resolution
-
-    @property
-    def repeat_probability(self) -> float:
-        """An upper estimate of the chance that a working sensor reports the same value twice in a row.
-
-        It is the fraction of the changes that were only one step of the sensor's resolution.
-        """
-        if self._changes < _THRESHOLDS.least_changes or self._reversals < _THRESHOLDS.noisy_reversals * self._changes:
-            return 1.0
-        return max(self._smallest_changes / self._changes, _THRESHOLDS.least_repeat_probability)
-
-    @property
-    def is_noise_dominated(self) -> bool:
-        return self._reversals >= _THRESHOLDS.noise_dominated_reversals * self._changes
-
-
-@dataclass
-class _Run:
-    """The latest sequence of consecutive equal values between two robots."""
-
-    value: float
-    start: float
-    stamp: float
-    change: float
-    travel_at_start: float
-    repeats: int = 0
-
-
 class StreamScreen:
     """Rejects invalid and stale ranges and RSSI values as they arrive. ``skipped`` counts them by reason.
 
@@ -189,8 +136,9 @@ class StreamScreen:
 
     def __init__(self, skipped: Counter[str] | None = None) -> None:
         self.skipped: Counter[str] = Counter() if skipped is None else skipped
-        self._runs: dict[_Link, _Run] = {}
-        self._variation: dict[str, _Variation] = defaultdict(_Variation)
+        self._runs: dict[_Link, tuple[Run, float]] = {}
+        """The latest run of each link, and the distance that its robots had traveled when the run began."""
+        self._variation: dict[str, Variation] = defaultdict(Variation)
         self._travel: dict[str, float] = {}
         self._positive_rssi_lead = 0
 
@@ -213,22 +161,18 @@ class StreamScreen:
         return reason is None
 
     def _is_stale(self, link: _Link, stamp: float, value: float) -> bool:
-        variation, run = self._variation[link[0]], self._runs.get(link)
+        if link not in self._runs and len(self._runs) >= self.MOST_LINKS:
+            self._runs.clear()
+        before, travel_at_start = self._runs.get(link, (Run(), 0.0))
+        run, variation = follow(before, self._variation[link[0]], [(stamp, value)])
         travel = sum(self._travel.get(robot, 0.0) for robot in link[1:3])
-        if run is None or value != run.value:
-            if run is not None:
-                variation.add(value - run.value, run.change)
-            elif len(self._runs) >= self.MOST_LINKS:
-                self._runs.clear()
-            self._runs[link] = _Run(value, stamp, stamp, value - run.value if run else 0.0, travel)
+        self._variation[link[0]] = variation
+        self._runs[link] = run, travel_at_start if value == before.value else travel
+        if run.probability(variation) >= _THRESHOLDS.live_run_probability:
             return False
-        run.repeats += stamp != run.stamp
-        run.stamp = stamp
-        if variation.repeat_probability**run.repeats >= _THRESHOLDS.live_run_probability:
+        if stamp - run.since < _THRESHOLDS.live_run_duration_s:
             return False
-        if stamp - run.start < _THRESHOLDS.live_run_duration_s:
-            return False
-        if travel - run.travel_at_start > _THRESHOLDS.stationary_travel_m:
+        if travel - travel_at_start > _THRESHOLDS.stationary_travel_m:
             return True
         peer_may_move = any(robot not in self._travel for robot in link[1:3])
         return peer_may_move and variation.is_noise_dominated
@@ -299,15 +243,14 @@ def _positive_rssi(kind: str, links: dict[_Link, list[_Sample]], _: _Odometers) 
             yield from ((index, _POSITIVE_RSSI) for index in positive)
 
 
-def _variation_of(links: dict[_Link, list[_Sample]]) -> _Variation:
-    variation = _Variation()
-    for samples in links.values():
-        previous = 0.0
-        for k in range(1, len(samples)):
-            if change := samples[k][2] - samples[k - 1][2]:
-                variation.add(change, previous)
-                previous = change
-    return variation
+def _repeats(links: dict[_Link, list[_Sample]]) -> tuple[dict[_Link, list[Run]], Variation]:
+    """Return the runs of repeated values of each link, and the variation of all links together."""
+    variation = Variation()
+    runs: dict[_Link, list[Run]] = {link: [] for link in links}
+    for link, samples in links.items():
+        last, variation = follow(Run(), variation, map(_STAMP_AND_VALUE, samples), runs[link])
+        runs[link].append(last)
+    return runs, variation
 
 
 def _saturated(kind: str, links: dict[_Link, list[_Sample]], odometers: _Odometers) -> Iterator[tuple[int, str]]:
@@ -335,23 +278,23 @@ def _saturated(kind: str, links: dict[_Link, list[_Sample]], odometers: _Odomete
         if len(hits) < len(samples):  # A link with a single value may join robots at a fixed distance.
             indices += [index for _, index in hits]
             while_moving += sum(odometers.travel(link, t - 0.5, t) > _THRESHOLDS.stationary_travel_m for t, _ in hits)
-    if while_moving > needed and (is_isolated or _variation_of(links).repeat_probability < 0.5):
+    if while_moving > needed and (is_isolated or _repeats(links)[1].repeat_probability < 0.5):
         reason = f"saturated range of {limit:g}" if kind == "range" else f"saturated RSSI of {-limit:g} dBm"
         yield from ((index, reason) for index in indices)
 
 
 def _stale(kind: str, links: dict[_Link, list[_Sample]], odometers: _Odometers) -> Iterator[tuple[int, str]]:
     """Yield (index, reason) for each value that repeats more often than chance explains while the robots moved."""
-    probability = _variation_of(links).repeat_probability
+    runs, variation = _repeats(links)
     for link, samples in links.items():
-        for _, equal in groupby(samples, key=lambda sample: sample[2]):
-            run = list(equal)
+        for run in runs[link]:
             if (
-                len(run) > 1
-                and probability ** (len({stamp for stamp, _, _ in run}) - 1) < _THRESHOLDS.recorded_run_probability
-                and odometers.travel(link, run[0][0], run[-1][0]) > _THRESHOLDS.recorded_travel_m
+                run.probability(variation) < _THRESHOLDS.recorded_run_probability
+                and odometers.travel(link, run.since, run.until) > _THRESHOLDS.recorded_travel_m
             ):
-                yield from ((index, _stale_reason(kind)) for _, index, _ in run[1:])
+                during = samples[bisect_left(samples, (run.since,)) : bisect_right(samples, (run.until, inf))]
+                equal = [index for _, index, value in during if value == run.value]
+                yield from ((index, _stale_reason(kind)) for index in equal[1:])
 
 
 class PoseVerdict(Enum):

@@ -19,7 +19,7 @@ from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.measurements import SMALLEST_SIGMA, Covariance, Displacement, Movement, Odometry, YawRate
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.gyro_check import CHECK, Context, GyroCheck, Window
-from dgorl.motion.stuck_gyro import Run
+from dgorl.motion.stuck_gyro import GyroRun
 
 
 @dataclass(frozen=True)
@@ -87,8 +87,8 @@ class GyroState(NamedTuple):
     """The start of the first odometry step that gyro samples covered."""
     breaks: int = 0
     """How often a correction has shown that the path so far is useless."""
-    run: Run = Run()
-    stuck: tuple[float, Run] | None = None
+    run: GyroRun = GyroRun()
+    stuck: tuple[float, GyroRun] | None = None
     """When the gyro was first stuck at one value, and the latest such run."""
     window: Window | None = None
     check: GyroCheck = GyroCheck()
