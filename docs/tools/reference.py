@@ -5,7 +5,6 @@ Run ``python docs/tools/reference.py`` after changing an option or a setting. A 
 
 from __future__ import annotations
 
-import argparse
 import ast
 import dataclasses
 import inspect
@@ -16,7 +15,7 @@ from collections.abc import Iterator, Mapping
 from importlib import import_module
 from itertools import pairwise
 from pathlib import Path
-from types import ModuleType, UnionType
+from types import UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_type_hints
 
 from tyro.conf import OmitArgPrefixes, Positional
@@ -146,22 +145,6 @@ def dataclass_rows(options: type, prefix: str = "") -> Iterator[str]:
         yield row(name, format_default(field.default), descriptions.get(field.name, ""), choices(plain))
 
 
-def argparse_rows(parser: argparse.ArgumentParser) -> Iterator[str]:
-    """Yield a table row for each option of an argparse parser."""
-    for action in parser._actions:
-        if action.dest != "help" and action.help != argparse.SUPPRESS:
-            name = ", ".join(action.option_strings) + ("" if action.nargs == 0 else f" {action.metavar or 'VALUE'}")
-            description = (action.help or "").replace("%%", "%")
-            yield row(name, format_default(action.default), description, list(map(str, action.choices or ())))
-
-
-def option_rows(module: ModuleType) -> list[str]:
-    """Return the table rows of a command's options."""
-    if hasattr(module, "Options"):
-        return list(dataclass_rows(module.Options))
-    return list(argparse_rows(module._parser()))
-
-
 def option_table(command: str, rows: list[str], first_described: dict[str, str]) -> list[str]:
     """Return a command's option table. Options that another command describes become a link to it.
 
@@ -198,7 +181,7 @@ def commands_page() -> str:
         lines += ["", f"## dgorl {name}", "", prose(description), ""]
         if examples:
             lines += ["```text", textwrap.dedent(examples[0]).strip(), "```", ""]
-        lines += option_table(name, option_rows(module), first_described)
+        lines += option_table(name, list(dataclass_rows(module.Options)), first_described)
     return "\n".join(lines) + "\n"
 
 

@@ -184,7 +184,7 @@ def command(_):
         print("cleaned up")
 
 sys.unraisablehook = lambda unraisable: None
-line.import_module = lambda name: type("Module", (), {"main": staticmethod(command)})
+line.import_module = lambda name: type("Module", (), {"start": staticmethod(command)})
 sys.exit(line.main(["demo"]))
 """
     done = subprocess.run(

@@ -12,7 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from dgorl.cli.commands.agent import _parser
+from dgorl.cli.commands.agent import Options
+from dgorl.cli.parsing import parse
 from tests.support.commandline import ENVIRONMENT
 from tests.support.live.ports import free_port
 
@@ -26,7 +27,7 @@ def test_the_agent_accepts_the_command_of_the_systemd_unit():
     (command,) = re.findall(r"^ExecStart=(.*)$", UNIT.read_text(encoding="utf-8"), re.MULTILINE)
     program, agent, *arguments = shlex.split(command.replace("%i", "r1"))
     assert (Path(program).name, agent) == ("dgorl", "agent")
-    options = _parser().parse_args(arguments)
+    options = parse(Options, "agent", None, arguments)
     assert (options.robot, options.local) == ("r1", "tcp/127.0.0.1:7448")
     assert options.key
     assert options.journal

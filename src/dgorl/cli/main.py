@@ -72,12 +72,12 @@ def _dispatch(arguments: list[str]) -> int:
         complete(command, arguments[1] if len(arguments) > 1 else None, COMMANDS)
     elif command in COMMANDS:
         module = import_module(f"dgorl.cli.commands.{command}")
-        if hasattr(module, "Options"):
-            from dgorl.cli.parsing import parse  # tyro is large, and agents do not need it.
+        if hasattr(module, "start"):  # A robot's commands log usage errors as JSON, and split off ROS's arguments.
+            module.start(arguments[1:])
+        else:
+            from dgorl.cli.parsing import parse  # Importing late keeps --help and --version fast.
 
             module.main(parse(module.Options, command, module.__doc__, arguments[1:]))
-        else:
-            module.main(arguments[1:])
     else:
         message = f"unknown command `{command}`{nearest(command, COMMANDS)}" if command else "no command given"
         print(f"dgorl: {printable(message)}\n\n{_overview()}", file=sys.stderr)

@@ -3,26 +3,30 @@
 from __future__ import annotations
 
 import io
+import re
+import shutil
 import sys
-from collections.abc import Sequence
+import textwrap
+from collections.abc import Callable, Sequence
 from contextlib import nullcontext, redirect_stderr
 from pathlib import Path
-from typing import Annotated, Any, Literal, TypeVar, get_args, get_origin
+from typing import Annotated, Any, Literal, Optional, TypeVar, get_args, get_origin
 
 import tyro
 from tyro.conf import FlagCreatePairsOff, Positional, UseAppendAction, arg
 from tyro.constructors import ConstructorRegistry, PrimitiveConstructorSpec, PrimitiveTypeInfo
 
-from dgorl.cli.terminal import format_description
 from dgorl.io.text import nearest, printable
 
 T = TypeVar("T")
 
 _NO_HINT = ""
 """Suppresses tyro's hint "(default: None)". Instead, an option's docstring says what happens if it is omitted."""
-Seconds = Annotated[float | None, arg(metavar="SECONDS", help_behavior_hint=_NO_HINT)]
-Folder = Annotated[Path | None, arg(metavar="DIR", help_behavior_hint=_NO_HINT)]
-File = Annotated[Path | None, arg(metavar="FILE", help_behavior_hint=_NO_HINT)]
+# For `X | None`, tyro loads typeguard, which takes 8 MB. The options of a robot's commands therefore use Optional.
+Endpoint = Annotated[Optional[str], arg(metavar="ENDPOINT", help_behavior_hint=_NO_HINT)]  # noqa: UP045
+Seconds = Annotated[Optional[float], arg(metavar="SECONDS", help_behavior_hint=_NO_HINT)]  # noqa: UP045
+Folder = Annotated[Optional[Path], arg(metavar="DIR", help_behavior_hint=_NO_HINT)]  # noqa: UP045
+File = Annotated[Optional[Path], arg(metavar="FILE", help_behavior_hint=_NO_HINT)]  # noqa: UP045
 OutFolder = Annotated[Path | None, arg(metavar="DIR", help_behavior_hint=_NO_HINT, aliases=("-o",))]
 OutFile = Annotated[Path | None, arg(metavar="FILE", help_behavior_hint=_NO_HINT, aliases=("-o",))]
 LogPath = Annotated[Path | None, arg(metavar="LOG", help_behavior_hint=_NO_HINT)]
@@ -53,25 +57,49 @@ def one_of(choices: Sequence[str]) -> PrimitiveConstructorSpec[str]:
 
 
 _registry = ConstructorRegistry()
+_DECORATION = re.compile(r"\x1b\[[\d;]*m|╭.*|[\u2500-\u257f]")
+"""Matches the colors, the title and the box that tyro draws around an error."""
 
 
-def parse(options: type[T], command: str, description: str | None, arguments: Sequence[str]) -> T:
-    """Parse the arguments of ``dgorl COMMAND``. Raises SystemExit after printing help (0) or a usage error (2)."""
+def parse(
+    options: type[T],
+    command: str,
+    description: str | None,
+    arguments: Sequence[str],
+    *,
+    report: Callable[[str], None] | None = None,
+    default: T | None = None,
+) -> T:
+    """Parse the arguments of ``dgorl COMMAND``. Raises SystemExit after printing help (0) or a usage error (2).
+
+    If ``report`` is given, it receives a usage error as one line, which is then not printed. ``default`` supplies the
+    values of all omitted options, including the required ones.
+    """
     captured = io.StringIO()
     # tyro echoes arguments unescaped, and a shell glob can turn a file name with control characters into one.
     is_printable = all(argument == printable(argument) for argument in arguments)
     try:
-        with _registry, nullcontext() if is_printable else redirect_stderr(captured):
+        with _registry, nullcontext() if is_printable and report is None else redirect_stderr(captured):
             return tyro.cli(
                 options,
                 prog=f"dgorl {command}",
-                description=format_description(description or ""),
+                description=_format_description(description or ""),
                 args=list(arguments),
+                default=tyro.MISSING_NONPROP if default is None else default,
                 config=(FlagCreatePairsOff,),
             )
     finally:
-        for line in captured.getvalue().splitlines():
-            print(printable(line), file=sys.stderr)
+        if report is None:
+            for line in captured.getvalue().splitlines():
+                print(printable(line), file=sys.stderr)
+        elif error := captured.getvalue():
+            report(" ".join(_DECORATION.sub(" ", error).split()))
+
+
+def _format_description(documentation: str) -> str:
+    """Wrap the first paragraph of a command's docstring to the terminal width, and leave its examples unchanged."""
+    summary, _, examples = documentation.strip().partition("\n\n")
+    return f"{textwrap.fill(' '.join(summary.split()), shutil.get_terminal_size().columns)}\n\n{examples}".strip()
 
 
 @_registry.primitive_rule

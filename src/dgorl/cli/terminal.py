@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
-import textwrap
 from contextlib import AbstractContextManager, nullcontext
 
 from rich.console import Console
@@ -40,9 +38,3 @@ def plain_text(text: str, style: str = "") -> Text:
 def print_line(console: Console, text: str) -> None:
     """Print untrusted text as one line. It is not wrapped, so that paths in it can be copied."""
     console.print(plain_text(text), soft_wrap=True)
-
-
-def format_description(documentation: str) -> str:
-    """Wrap the first paragraph of a command's docstring to the terminal width, and leave its examples unchanged."""
-    summary, _, examples = documentation.strip().partition("\n\n")
-    return f"{textwrap.fill(' '.join(summary.split()), shutil.get_terminal_size().columns)}\n\n{examples}".strip()

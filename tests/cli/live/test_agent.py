@@ -252,14 +252,18 @@ def test_startup_errors_are_one_line(dgorl: Dgorl, folder: Path) -> None:
     assert "not the key of r1" in agent("--key", folder / "r2.key")
     assert "must be on loopback" in agent(*key, "--local", "tcp/0.0.0.0:7448")
     assert "no-such.yaml" in dgorl("agent", "--robot", "r1", "--team", folder / "no-such.yaml").stderr
-    done = dgorl("agent", "--robot", "r1")
-    assert done.returncode == 2
+    for mistake, named in (((), "--team"), (("--team", "t", "--predict-rate", "-1"), "--predict-rate")):
+        done = dgorl("agent", "--robot", "r1", *mistake)
+        assert done.returncode == 2
+        assert named in json.loads(done.stderr)["event"]
 
 
 def test_the_agent_loads_no_large_libraries() -> None:
     program = (
         "import sys; from dgorl.cli.main import main; import dgorl.live.agent.process, dgorl.cli.commands.agent;"
-        "print(sorted({'tyro', 'rich', 'scipy', 'matplotlib', 'gtsam'} & set(sys.modules)))"
+        "from dgorl.cli.commands.agent import Options, parse_robot_options;"
+        "parse_robot_options(Options, 'agent', None, ['--robot', 'r1', '--team', 'team.yaml']);"
+        "print(sorted({'typeguard', 'rich', 'scipy', 'matplotlib', 'gtsam'} & set(sys.modules)))"
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     assert done.stdout == "[]\n"

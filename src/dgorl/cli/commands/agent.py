@@ -5,20 +5,20 @@ Examples:
   dgorl agent --robot r1 --team team.yaml --key r1.key --local tcp/127.0.0.1:7448
 """
 
-# This command uses argparse instead of tyro, so that the agent starts quickly and needs little memory.
-
 from __future__ import annotations
 
-import argparse
 import logging
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from dataclasses import dataclass
 from math import inf, isfinite
 from pathlib import Path
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, Annotated, Literal, TypeVar
+
+from tyro.conf import arg
 
 from dgorl.cli.main import FAILURE, USAGE
+from dgorl.cli.parsing import Endpoint, File, Seconds, parse
 from dgorl.cli.signals import INTERRUPTED, Terminated
 from dgorl.errors import DgorlError
 from dgorl.live.agent.json_logs import log_to_stderr
@@ -30,26 +30,94 @@ if TYPE_CHECKING:
 log = logging.getLogger("dgorl.agent")
 
 
-def main(arguments: Sequence[str]) -> None:
-    """Run the agent until it receives SIGTERM or SIGINT."""
-    options = _parser().parse_args(arguments)
+@dataclass(frozen=True)
+class RobotOptions:
+    """The options of all commands that run on a robot."""
 
-    def start() -> None:
+    robot: Annotated[str, arg(metavar="NAME")]
+    """Name of this robot in the team file."""
+    team: Annotated[Path, arg(metavar="FILE")]
+    """Team file, the same on all robots. SIGHUP reloads it."""
+    key: File = None
+    """Private signing key of this robot, from `dgorl keys`."""
+    journal: File = None
+    """Journal for resuming after a restart (default: ~/.local/state/dgorl/TEAM/NAME.journal)."""
+    sync: Literal["full", "normal"] = "full"
+    """With full, sent data survives a power cut. With normal, it survives only a crash, but writing is faster."""
+    log_level: Literal["debug", "info", "warning", "error"] = "info"
+    """Lowest level that is logged on stderr."""
+    predict_rate: Annotated[float, arg(metavar="HZ", help_behavior_hint="")] = 0.0
+    """Also publish the latest estimate, propagated to the current time, at this rate (default: off)."""
+
+
+@dataclass(frozen=True)
+class Options(RobotOptions):
+    """The options of ``dgorl agent``. Those from ``origin`` on simulate a clock and a network for ``dgorl fleet``."""
+
+    stdin: bool = False
+    """Read this robot's measurements as JSON lines from stdin."""
+    local: Endpoint = None
+    """Exchange JSON lines over Zenoh on loopback, such as tcp/127.0.0.1:7448."""
+    origin: Seconds = None
+    """Simulate a clock, as `dgorl fleet` does, for a recording that begins at this time."""
+    at: Seconds = None
+    """Time on the monotonic clock at which the recording begins (default: the first line of stdin)."""
+    rate: Annotated[float, arg(metavar="FACTOR")] = 1.0
+    """Playback speed relative to real time."""
+    clock_offset: Annotated[float, arg(metavar="SECONDS")] = 0.0
+    """Offset of the simulated clock."""
+    clock_drift: Annotated[float, arg(metavar="PPM")] = 0.0
+    """Drift of the simulated clock, in parts per million."""
+    until: Seconds = None
+    """Time of the last update, on the robot's clock."""
+    settle: Annotated[float, arg(metavar="SECONDS")] = 0.0
+    """Time to keep exchanging data after the last update."""
+    faults: File = None
+    """JSON file with network faults to simulate, as `dgorl fleet` writes it."""
+
+
+T = TypeVar("T", bound=RobotOptions)
+
+
+def start(arguments: Sequence[str]) -> None:
+    """Run the agent until it receives SIGTERM or SIGINT."""
+    options = parse_robot_options(Options, "agent", __doc__, arguments)
+
+    def run_agent() -> None:
         from dgorl.live.agent.process import run  # Importing late keeps --help and usage errors fast.
 
         run(_setup(options))
 
-    run_robot(options, start)
+    run_robot(options, run_agent)
 
 
-def run_robot(options: argparse.Namespace, start: Callable[[], None], interrupted: int = INTERRUPTED) -> None:
-    """Call ``start`` with JSON logging on stderr. Log any error and raise SystemExit with the matching code.
+def parse_robot_options(
+    options: type[T], command: str, description: str | None, arguments: Sequence[str], default: T | None = None
+) -> T:
+    """Parse a robot's command line. A usage error is logged as JSON, like everything else on the agent's stderr."""
+
+    def report(message: str) -> None:
+        log_to_stderr("", "info")
+        log.critical(f"wrong usage: {message}")
+
+    parsed = parse(options, command, description, arguments, report=report, default=default)
+    if parsed.predict_rate:
+        from dgorl.live.agent.predictions import HIGHEST_RATE_HZ
+
+        if not 0.0 < parsed.predict_rate <= HIGHEST_RATE_HZ:
+            report(f"--predict-rate must be a number from 0 to {HIGHEST_RATE_HZ:g}, got {parsed.predict_rate:g}")
+            raise SystemExit(USAGE)
+    return parsed
+
+
+def run_robot(options: RobotOptions, run: Callable[[], None], interrupted: int = INTERRUPTED) -> None:
+    """Call ``run`` with JSON logging on stderr. Log any error and raise SystemExit with the matching code.
 
     ``interrupted`` is the exit code after Ctrl-C.
     """
     log_to_stderr(options.robot, options.log_level)
     try:
-        start()
+        run()
     except (DgorlError, OSError) as error:
         log.critical(str(error))
         raise SystemExit(FAILURE) from error
@@ -57,54 +125,6 @@ def run_robot(options: argparse.Namespace, start: Callable[[], None], interrupte
         raise
     except KeyboardInterrupt as error:
         raise SystemExit(interrupted) from error
-
-
-class _Parser(argparse.ArgumentParser):
-    """An argument parser that reports usage errors as JSON, like everything else on the agent's stderr."""
-
-    def error(self, message: str) -> NoReturn:
-        log_to_stderr("", "info")
-        log.critical(f"wrong usage: {message}; see `{self.prog} --help`")
-        raise SystemExit(USAGE)
-
-    def format_help(self) -> str:
-        """Return the help in the same style as that of the other commands."""
-        from dgorl.cli.boxes import boxed  # This loads rich, which a running agent does not need.
-
-        return boxed(self, self.description or "")
-
-
-def robot_parser(command: str, doc: str | None) -> argparse.ArgumentParser:
-    """Return a parser with the options that all robot commands share. ``doc`` is the command's description."""
-    parser = _Parser(f"dgorl {command}", description=doc, allow_abbrev=False)
-    add = parser.add_argument
-    add("--robot", required=True, metavar="NAME", help="Name of this robot in the team file.")
-    add(
-        "--team", required=True, type=Path, metavar="FILE", help="Team file, the same on all robots. SIGHUP reloads it."
-    )
-    add("--key", type=Path, metavar="FILE", help="Private signing key of this robot, from `dgorl keys`.")
-    journal = "Journal for resuming after a restart (default: ~/.local/state/dgorl/TEAM/NAME.journal)."
-    add("--journal", type=Path, metavar="FILE", help=journal)
-    sync = "With full, sent data survives a power cut. With normal, it survives only a crash, but writing is faster."
-    add("--sync", choices=("full", "normal"), default="full", help=sync)
-    add(
-        "--log-level",
-        choices=("debug", "info", "warning", "error"),
-        default="info",
-        help="Lowest level that is logged on stderr.",
-    )
-    predict = "Also publish the latest estimate, propagated to the current time, at this rate (default: off)."
-    add("--predict-rate", type=_predict_rate, default=0.0, metavar="HZ", help=predict)
-    return parser
-
-
-def _predict_rate(text: str) -> float:
-    from dgorl.live.agent.predictions import HIGHEST_RATE_HZ
-
-    with suppress(ValueError):
-        if 0.0 <= (rate := float(text)) <= HIGHEST_RATE_HZ:
-            return rate
-    raise argparse.ArgumentTypeError(f"must be a number from 0 to {HIGHEST_RATE_HZ:g}, got {text!r}")
 
 
 def team_of(path: Path, robot: str) -> TeamFile:
@@ -120,41 +140,7 @@ def team_of(path: Path, robot: str) -> TeamFile:
     return team
 
 
-def _parser() -> argparse.ArgumentParser:
-    parser = robot_parser("agent", __doc__)
-    add = parser.add_argument
-    add("--stdin", action="store_true", help="Read this robot's measurements as JSON lines from stdin.")
-    add("--local", metavar="ENDPOINT", help="Exchange JSON lines over Zenoh on loopback, such as tcp/127.0.0.1:7448.")
-    fleet = parser.add_argument_group("simulated clock and network, as used by dgorl fleet")
-    add = fleet.add_argument
-    add("--origin", type=float, metavar="S", help="Time at which the recording begins, in seconds.")
-    add(
-        "--at",
-        type=float,
-        metavar="S",
-        help="Time on the monotonic clock at which the recording begins (default: the first line of stdin).",
-    )
-    add("--rate", type=float, default=1.0, metavar="R", help="Playback speed relative to real time.")
-    add("--clock-offset", type=float, default=0.0, metavar="S", help="Offset of the robot's clock, in seconds.")
-    add(
-        "--clock-drift",
-        type=float,
-        default=0.0,
-        metavar="PPM",
-        help="Drift of the robot's clock, in parts per million.",
-    )
-    add("--until", type=float, metavar="S", help="Time of the last update, in seconds on the robot's clock.")
-    add("--settle", type=float, default=0.0, metavar="S", help="Seconds to keep exchanging data after the last update.")
-    add(
-        "--faults",
-        type=Path,
-        metavar="FILE",
-        help="JSON file with network faults to simulate, as `dgorl fleet` writes it.",
-    )
-    return parser
-
-
-def _setup(options: argparse.Namespace) -> Setup:
+def _setup(options: Options) -> Setup:
     from dgorl.errors import ConfigurationError
     from dgorl.live.agent.lines import LinesIn
     from dgorl.live.agent.process import Setup

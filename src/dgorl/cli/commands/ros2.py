@@ -8,21 +8,21 @@ Examples:
   dgorl ros2 --robot r1 --team team.yaml --map map.yaml --local tcp/127.0.0.1:7448
 """
 
-# This command uses argparse for the same reason as `dgorl agent`: it keeps the process small.
-
 from __future__ import annotations
 
-import argparse
 import logging
 import os
 import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated, Literal, Optional
 
-from dgorl.cli.commands.agent import robot_parser, run_robot, team_of
+from tyro.conf import arg
+
+from dgorl.cli.commands.agent import RobotOptions, parse_robot_options, run_robot, team_of
+from dgorl.cli.parsing import Endpoint, Folder
 from dgorl.errors import ConfigurationError
 from dgorl.live.agent.json_logs import log_to_stderr
 
@@ -34,63 +34,59 @@ if TYPE_CHECKING:
 
 STOP_POLL_PERIOD_S = 0.05
 CLOCK_WARNING_PERIOD_S = 5.0
-NODE_OPTIONS = ("help", "namespace", "domain", "middleware", "ros_python")
+NODE_OPTIONS = ("namespace", "domain", "middleware", "ros_python")
 """These options are needed to create the node, so they cannot be ROS parameters."""
 
 log = logging.getLogger("dgorl.ros2")
 
 
-def main(arguments: Sequence[str]) -> None:
+@dataclass(frozen=True, kw_only=True)
+class Options(RobotOptions):
+    """The options of ``dgorl ros2``."""
+
+    map: Annotated[Path, arg(metavar="FILE")]
+    """The YAML file that assigns topics to sensors."""
+    msgs: Folder = None
+    """A folder with the .msg files of custom types, if ROS is not used."""
+    domain: Annotated[Optional[int], arg(metavar="ID", help_behavior_hint="")] = None  # noqa: UP045
+    """The ROS domain (default: $ROS_DOMAIN_ID, or 0)."""
+    namespace: Annotated[str, arg(metavar="NAME")] = "/"
+    """The namespace of the node and of relative topic names."""
+    tf: bool = False
+    """Publish transforms to the peers' odom frames. Use on one robot per TF tree."""
+    tf_topic: Annotated[str, arg(metavar="TOPIC")] = "/tf"
+    """The TF topic. Use `tf` for a namespaced one."""
+    base_frame: Annotated[str, arg(metavar="FRAME")] = "{robot}/base_link"
+    """The name of a robot's body frame."""
+    odom_frame: Annotated[str, arg(metavar="FRAME")] = "{robot}/odom"
+    """The name of a robot's odometry frame."""
+    use_sim_time: bool = False
+    """Take the time from /clock."""
+    local: Endpoint = None
+    """Use the agent of `dgorl agent --local ENDPOINT` instead of starting one."""
+    middleware: Literal["auto", "rclpy", "relay", "dds"] = "auto"
+    """Use rclpy in this process, rclpy in ROS's own Python (relay), or DDS without ROS. With auto, the first that is
+    available is used.
+    """
+    ros_python: Annotated[Optional[str], arg(metavar="FILE", help_behavior_hint="")] = None  # noqa: UP045
+    """The Python interpreter for the relay (default: /usr/bin/python3)."""
+
+
+_NOT_GIVEN = Path()
+"""Stands for a required file until the ROS parameters are read, which may supply it."""
+
+
+def start(arguments: Sequence[str]) -> None:
     """Run the node until SIGTERM or SIGINT."""
     split = arguments.index("--ros-args") if "--ros-args" in arguments else len(arguments)
     own, ros_arguments = arguments[:split], arguments[split:]
-    parser = _parser()
-    if ros_arguments:  # ROS parameters may supply the required options.
-        for action in parser._actions:
-            action.required = False
-    options = parser.parse_args(own)
-    options.robot = options.robot or ""
+    default = Options(robot="", team=_NOT_GIVEN, map=_NOT_GIVEN) if ros_arguments else None
+    options = parse_robot_options(Options, "ros2", __doc__, own, default)
     # ROS launch stops its nodes with SIGINT, and reports any other exit code than 0 as a crash.
     run_robot(options, lambda: _start(options, ros_arguments), interrupted=0)
 
 
-def _parser() -> argparse.ArgumentParser:
-    parser = robot_parser("ros2", __doc__)
-    add = parser.add_argument
-    add("--map", required=True, type=Path, metavar="FILE", help="The YAML file that assigns topics to sensors.")
-    add("--msgs", type=Path, metavar="DIR", help="A folder with the .msg files of custom types, if ROS is not used.")
-    add("--domain", type=int, metavar="ID", help="The ROS domain (default: $ROS_DOMAIN_ID, or 0).")
-    add("--namespace", default="/", metavar="NAME", help="The namespace of the node and of relative topic names.")
-    add("--tf", action="store_true", help="Publish transforms to the peers' odom frames. Use on one robot per TF tree.")
-    add(
-        "--tf-topic", default="/tf", metavar="TOPIC", help="The TF topic (default: /tf). Use `tf` for a namespaced one."
-    )
-    add(
-        "--base-frame",
-        default="{robot}/base_link",
-        metavar="FRAME",
-        help=("The name of a robot's body frame (default: {robot}/base_link)."),
-    )
-    add(
-        "--odom-frame",
-        default="{robot}/odom",
-        metavar="FRAME",
-        help=("The name of a robot's odometry frame (default: {robot}/odom)."),
-    )
-    add("--use-sim-time", action="store_true", help="Take the time from /clock.")
-    add("--local", metavar="ENDPOINT", help="Use the agent of `dgorl agent --local ENDPOINT` instead of starting one.")
-    add(
-        "--middleware",
-        choices=("auto", "rclpy", "relay", "dds"),
-        default="auto",
-        help="Use rclpy in this process, rclpy in ROS's own Python (relay), or DDS without ROS. "
-        "By default, the first that is available is used.",
-    )
-    add("--ros-python", metavar="FILE", help="The Python interpreter for the relay (default: /usr/bin/python3).")
-    return parser
-
-
-def _start(options: argparse.Namespace, ros_arguments: Sequence[str]) -> None:
+def _start(options: Options, ros_arguments: Sequence[str]) -> None:
     from dgorl.live.ros2.live_map import check_namespace
     from dgorl.live.ros2.middleware import NodeSettings, open_node
     from dgorl.live.ros2.settings import ros_name
@@ -107,14 +103,17 @@ def _start(options: argparse.Namespace, ros_arguments: Sequence[str]) -> None:
         options = _apply_parameters(options, node)
         log_to_stderr(options.robot, options.log_level)
         log.info("created the ROS 2 node", extra={"fields": {"middleware": middleware, "domain": domain}})
-        run = _run_agent if options.local is None else _feed_agent
-        run(options, _bridge_settings(options), node, subscribe_early=middleware != "dds")
+        settings, subscribe_early = _bridge_settings(options), middleware != "dds"
+        if options.local is None:
+            _run_agent(options, settings, node, subscribe_early=subscribe_early)
+        else:
+            _feed_agent(options.local, settings, node, subscribe_early=subscribe_early)
 
 
-def _apply_parameters(options: argparse.Namespace, node: Node) -> argparse.Namespace:
+def _apply_parameters(options: Options, node: Node) -> Options:
     """Declare each option as a ROS parameter, and parse the resulting values as a command line."""
     defaults = {
-        name: value if isinstance(value, bool) else "" if value is None else str(value)
+        name: value if isinstance(value, bool) else "" if value in (None, _NOT_GIVEN) else str(value)
         for name, value in vars(options).items()
         if name not in NODE_OPTIONS
     }
@@ -125,10 +124,10 @@ def _apply_parameters(options: argparse.Namespace, node: Node) -> argparse.Names
             arguments += [flag] * value
         elif value != "":
             arguments.append(f"{flag}={value}")
-    return _parser().parse_args(arguments)
+    return parse_robot_options(Options, "ros2", __doc__, arguments)
 
 
-def _bridge_settings(options: argparse.Namespace) -> BridgeSettings:
+def _bridge_settings(options: Options) -> BridgeSettings:
     from dgorl.live.ros2.live_map import ABSOLUTE_NAME, read_live_map, resolve
     from dgorl.live.ros2.settings import BridgeSettings, Frames, check_ros_names
     from dgorl.sensing.radio import antennas_of
@@ -162,7 +161,7 @@ def _bridge_settings(options: argparse.Namespace) -> BridgeSettings:
     )
 
 
-def _run_agent(options: argparse.Namespace, settings: BridgeSettings, node: Node, *, subscribe_early: bool) -> None:
+def _run_agent(options: Options, settings: BridgeSettings, node: Node, *, subscribe_early: bool) -> None:
     """Run the agent in this process, with its inputs and outputs connected to the ROS 2 node."""
     from dgorl.live.agent.process import Setup, run
     from dgorl.live.ros2.bridge import Bridge
@@ -189,7 +188,7 @@ def _run_agent(options: argparse.Namespace, settings: BridgeSettings, node: Node
     run(setup)
 
 
-def _feed_agent(options: argparse.Namespace, settings: BridgeSettings, node: Node, *, subscribe_early: bool) -> None:
+def _feed_agent(endpoint: str, settings: BridgeSettings, node: Node, *, subscribe_early: bool) -> None:
     """Connect ROS 2 to an agent in another process, until SIGTERM or SIGINT."""
     from dgorl.live.ros2.bridge import Bridge
     from dgorl.live.ros2.remote import RemoteAgent
@@ -197,7 +196,7 @@ def _feed_agent(options: argparse.Namespace, settings: BridgeSettings, node: Nod
 
     with (
         StopSignals() as stop,
-        closing(RemoteAgent(settings.robot, options.local)) as agent,
+        closing(RemoteAgent(settings.robot, endpoint)) as agent,
         closing(Bridge(settings, node, agent.send_line, subscribe_early=subscribe_early)) as bridge,
     ):
         agent.listen("estimate", bridge.estimate)

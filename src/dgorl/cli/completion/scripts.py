@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import argparse
 import io
 import re
 from collections.abc import Mapping
 from contextlib import redirect_stdout, suppress
-from dataclasses import field, make_dataclass
+from dataclasses import make_dataclass
 from importlib import import_module
-from pathlib import Path
 from typing import Any, Literal
 
 import tyro
@@ -40,7 +38,7 @@ if [[ $funcstack[1] == _dgorl ]]; then _dgorl "$@"; else compdef _dgorl dgorl; f
 
 def completion_script(shell: str, commands: Mapping[str, str]) -> str:
     """Return the script for one of ``SHELLS``. ``commands`` maps each command's name to its summary."""
-    options: dict[str, Any] = {name: _options_type(name) for name in commands}
+    options: dict[str, Any] = {name: import_module(f"dgorl.cli.commands.{name}").Options for name in commands}
     options["help"] = make_dataclass("Help", [("command", Positional[Literal[tuple(commands)]])])  # type: ignore[misc]
     with redirect_stdout(io.StringIO()) as output, suppress(SystemExit):
         tyro.extras.subcommand_cli_from_dict(
@@ -50,21 +48,3 @@ def completion_script(shell: str, commands: Mapping[str, str]) -> str:
     # tyro would offer each further line of a help text as if it were an option.
     script = re.sub(r"COMPLETION_SPEC = .*", lambda line: re.sub(r"\\+n", " ", line[0]), script, count=1)
     return f"{script}\n# Completion of dgorl for {shell}, {SIGNATURE}.{ENDINGS[shell]}"
-
-
-def _options_type(command: str) -> Any:
-    """Return the dataclass of a command's options. For a command that uses argparse, build an equivalent one."""
-    module = import_module(f"dgorl.cli.commands.{command}")
-    if hasattr(module, "Options"):
-        return module.Options
-    actions = [action for action in module._parser()._actions if action.dest != "help"]
-    return make_dataclass(command, [_field(action) for action in actions], kw_only=True)
-
-
-def _field(action: argparse.Action) -> tuple[str, Any, Any]:
-    name = action.option_strings[0].removeprefix("--").replace("-", "_")
-    if action.nargs == 0:
-        return name, bool, field(default=False)
-    if action.choices:
-        return name, Literal[tuple(action.choices)], field()
-    return name, Path if action.type is Path else float, field()  # tyro offers no values for a float.
