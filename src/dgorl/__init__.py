@@ -36,6 +36,7 @@ if TYPE_CHECKING:
         Status,
         TeamCalibration,
         TeamFormation,
+        TeamPose,
     )
     from dgorl.estimator.output.chain import chain
     from dgorl.localizer import Localizer, Team
@@ -110,6 +111,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Team",
     "TeamCalibration",
     "TeamFormation",
+    "TeamPose",
     "Tick",
     "YawRate",
     "__version__",
@@ -132,6 +134,7 @@ _MODULES = {
     "estimate": (
         *("ClockState", "Edge", "Estimate", "FormationEdge", "LearnedParameter", "Maneuver", "OptimizedGraph"),
         *("PeerEstimate", "PeerHypothesis", "LinkState", "ReasonCode", "Status", "TeamCalibration", "TeamFormation"),
+        "TeamPose",
     ),
     "sensing.kinds": ("relative_position",),
     "localizer": ("Localizer", "Team"),

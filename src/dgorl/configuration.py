@@ -254,6 +254,8 @@ class Configuration:
     maneuvers: Maneuvers = field(default_factory=Maneuvers)
     devices: Mapping[str, Mapping[str, float]] = field(default_factory=lambda: MappingProxyType({}))
     """By name, a robot's own linear_scale and angular_scale, and a range_offset in meters that adds to its ranges."""
+    reference: str | None = None
+    """The robot whose odometry frame is the team frame, unless there is a world frame. Null selects the first name."""
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
     """Dotted names of the settings that a file, a flag or the caller chose. The other settings are only defaults."""
@@ -340,6 +342,11 @@ def merge(base: Configuration, changes: Mapping[str, Any], source: str) -> Confi
         return dataclasses.replace(base, **typed(Configuration, {**changes, **whole}), supplied=supplied)
     except ConfigurationError as error:
         raise ConfigurationError(f"{source}: {error}") from error
+
+
+def roles_of(configuration: Configuration) -> dict[str, str | None]:
+    """Return the settings that name one robot of the team, by their dotted names."""
+    return {"maneuvers.leader": configuration.maneuvers.leader, "reference": configuration.reference}
 
 
 def supplied_names(configuration: Configuration) -> frozenset[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from numbers import Real
 from pathlib import Path
 from typing import Any
@@ -29,17 +29,18 @@ def expect_distinct_names(robots: Iterable[str], beacons: Iterable[str], where: 
         raise ConfigurationError(f"{where}`{name}` is both a robot and a beacon: give the beacon another name")
 
 
-def expect_leader(leader: str | None, robots: Iterable[str], where: str = "") -> None:
-    """Raise ConfigurationError if the setting ``maneuvers.leader`` names none of the team's ``robots``.
+def expect_members(roles: Mapping[str, str | None], robots: Iterable[str], where: str = "") -> None:
+    """Raise ConfigurationError if one of the settings in ``roles`` names none of the team's ``robots``.
 
-    The message starts with ``where``. None is always accepted, because it selects a leader automatically.
+    The message starts with ``where``. None is always accepted, because it selects a robot automatically.
     """
     team = sorted(robots)
-    if leader is not None and leader not in team:
-        raise ConfigurationError(
-            f"{where}`maneuvers.leader` is {quoted(leader)}, but the team's robots are {', '.join(team)}"
-            + (nearest(leader, team) or "; name one of them, or remove the setting")
-        )
+    for setting, name in roles.items():
+        if name is not None and name not in team:
+            raise ConfigurationError(
+                f"{where}`{setting}` is {quoted(name)}, but the team's robots are {', '.join(team)}"
+                + (nearest(name, team) or "; name one of them, or remove the setting")
+            )
 
 
 class DgorlError(Exception):

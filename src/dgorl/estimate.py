@@ -282,7 +282,24 @@ class Maneuver(NamedTuple):
     duration: float
 
 
-@deferrable("calibration", "maneuvers")
+@dataclass(frozen=True)
+class TeamPose:
+    """A robot's own pose (x, y, theta) in the team frame, which all robots share.
+
+    ``frame`` is ``world``, or ``ROBOT/odom`` for the odometry frame of the reference robot. The covariances (3, 3) are
+    as in PeerEstimate, with ``covariance`` in the axes of the team frame. ``jumps`` changes whenever the frame restarts
+    or this robot is relocalized in it.
+    """
+
+    frame: str
+    pose: Array
+    covariance: Array
+    tangent_covariance: Array
+    jumps: int
+    __eq__ = same
+
+
+@deferrable("calibration", "maneuvers", "team_pose")
 @dataclass(frozen=True, eq=False)
 class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """The estimate that ``robot`` has of its peers at the time ``stamp``, as a mapping by name.
@@ -308,6 +325,8 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
 
     It is empty if none is needed.
     """
+    team_pose: TeamPose | None = None
+    """This robot's own pose in the team frame, or None while it is not tracked in that frame."""
     __eq__ = same
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -354,7 +373,7 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
         Covariances are lists of xx, xy, xt, yy, yt and tt. An infinite age becomes None.
         """
         told = ("robot", "stamp", "peers", "clocks", "rejected", "formation", "calibration", "maneuvers")
-        return {name: _plain(getattr(self, name)) for name in told}
+        return {name: _plain(getattr(self, name)) for name in (*told, "team_pose")}
 
 
 def remaining_maneuvers(maneuvers: Mapping[str, Maneuver], elapsed: float) -> dict[str, Maneuver]:

@@ -19,8 +19,8 @@ from warnings import warn
 
 import numpy as np
 
-from dgorl.configuration import Configuration
-from dgorl.errors import expect, expect_distinct_names, expect_leader
+from dgorl.configuration import Configuration, roles_of
+from dgorl.errors import expect, expect_distinct_names, expect_members
 from dgorl.estimate import Estimate
 from dgorl.estimator.arrivals import Arrivals, RecentOdometry
 from dgorl.estimator.checkpoint import Checkpoint
@@ -28,15 +28,17 @@ from dgorl.estimator.checkpoint_cache import CheckpointCache
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.output.dead_reckoning import DeadReckoning
 from dgorl.estimator.output.prediction import Predictor
+from dgorl.estimator.output.team_frame import TeamFrame
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.updates import Updates
 from dgorl.estimator.output.view import View
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.subset import restrict_store
 from dgorl.estimator.times import DELAY, LATE, checkpoint_due, checkpoint_settled, checkpoints_from, measurements_from
-from dgorl.measurements import LARGEST, ClockKey, ClockReading, Measurement
+from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Measurement, RelativePose
 from dgorl.motion.faults import SensorFault
 from dgorl.runtime.blas import one_blas_thread
+from dgorl.runtime.deferred import defer
 from dgorl.runtime.resources import FORMATION, OPTIMISATION, stage
 
 
@@ -71,6 +73,7 @@ class Team:
         """Localizers hold this lock while they use the team. Hold it too if you call the team from several threads."""
         self._arrivals: Arrivals = beside._arrivals if beside else Arrivals()
         self._recent: RecentOdometry = beside._recent if beside else RecentOdometry()
+        self.frame: TeamFrame = beside.frame if beside else TeamFrame()
         self.listeners: list[Callable[[Measurement], None]] = beside.listeners if beside else []
         """Functions that receive every added measurement, in the thread that adds it."""
         self.optimizes_updates: bool = beside.optimizes_updates if beside else False
@@ -98,6 +101,8 @@ class Team:
         """
         self._arrivals.add(measurement)
         self._recent.add(measurement)
+        if isinstance(measurement, RelativePose) and measurement.reference == WORLD:
+            self.frame.world_since = min(self.frame.world_since, measurement.stamp)
         for listener in self.listeners:
             listener(measurement)
 
@@ -185,7 +190,8 @@ class Team:
 
     def view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         """Return the estimate in the frame of one robot."""
-        return View(self._among(state.members), state, robot, now).estimate()
+        estimate = View(self._among(state.members), state, robot, now).estimate()
+        return defer(estimate, team_pose=self.frame.locate(self.history, state, estimate))
 
     @property
     def checkpoint(self) -> Checkpoint | None:
@@ -258,7 +264,9 @@ class Team:
             self._recent.keep(now - LATE)
         if due and self.configuration.window != "all":
             looked_back = max(history, float(self.configuration.window))
-            self.history.forget(measurements_from(now, history, looked_back))
+            before = measurements_from(now, history, looked_back)
+            self.frame.forget(self.history, before)
+            self.history.forget(before)
 
 
 class Localizer:
@@ -280,7 +288,9 @@ class Localizer:
         self._predictor: Predictor | None = None
         expect_distinct_names({robot, *self.robots}, self.team.configuration.beacons)
         if self.robots:
-            expect_leader(self.team.configuration.maneuvers.leader, {robot, *self.robots})
+            expect_members(roles_of(self.team.configuration), {robot, *self.robots})
+            with self.team.lock:
+                self.team.frame.robots.update(self.robots, [robot])
 
     __reduce__ = _refuse_copy
 

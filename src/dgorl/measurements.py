@@ -283,6 +283,28 @@ class RelativePose:
         check_covariance(self.covariance)
 
 
+@dataclass(frozen=True, slots=True)
+class FramePose:
+    """The pose that a live robot announces for itself in the team frame. The optimization never uses it.
+
+    Without a ``covariance``, this is the reference robot's pose in its own odometry frame. With that of a right
+    perturbation, it is an estimated world pose. ``epoch`` is that of the robot's odometry.
+    """
+
+    robot: str
+    stamp: float
+    x: float
+    y: float
+    theta: float
+    covariance: Covariance | None = None
+    epoch: int = 0
+
+    def __post_init__(self) -> None:
+        _check_finite(stamp=self.stamp, x=self.x, y=self.y, theta=self.theta)
+        if self.covariance is not None:
+            check_covariance(self.covariance)
+
+
 ClockKey = tuple[str, int]
 """Identifies a clock by a robot's name and epoch number. A robot that restarts without its state has a new clock."""
 

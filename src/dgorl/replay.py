@@ -12,8 +12,8 @@ from typing import Any, Literal, NoReturn, cast
 
 import numpy as np
 
-from dgorl.configuration import Configuration
-from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_leader
+from dgorl.configuration import Configuration, roles_of
+from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_members
 from dgorl.estimate import Estimate
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.optimization.problem import Exchange
@@ -123,6 +123,8 @@ class Replay:
                 shares_store = len(self._teams) > 1 and isinstance(team, Team)
                 for part in step.admitted if k == 0 or not shares_store else ():
                     _add_part(team, part)
+                    if self._log.live is not None and isinstance(team, Team | ClockedTeam):
+                        team.frame.add_bundle(part.frame_pose)
                 now = self._team_time(team, step.now)
                 if k == 0 and shares_store:  # Every real robot would do this work, so it counts for each of them.
                     cast(Team, team).receive(now)
@@ -142,9 +144,12 @@ class Replay:
 
         If ``beside`` is given, the new estimator shares that estimator's measurement store.
         """
-        return estimators.make(
+        team = estimators.make(
             self._estimator, self._log, configuration, initial=self._initial, around=around, beside=beside
         )
+        if isinstance(team, Team):
+            team.frame.robots.update(self._log.robots)
+        return team
 
     def _restart(self, step: LiveStep, egos: Sequence[str], beside: TeamEstimator | None) -> TeamEstimator:
         """Create a fresh estimator where the journal shows that the live agent was started or restarted."""
@@ -262,7 +267,7 @@ def replay(
             raise DgorlError(f"{log.path}: no robot named `{ego}`; the log has {', '.join(log.robots)}")
     expect_distinct_names(log.robots, configuration.beacons, f"{log.path}: ")
     if log.live is None:  # A journal lists only the robots whose data arrived, not the whole team.
-        expect_leader(configuration.maneuvers.leader, log.robots, f"{log.path}: ")
+        expect_members(roles_of(configuration), log.robots, f"{log.path}: ")
     if log.live and configuration.clock == "estimated" and estimator != "dgorl":
         raise DgorlError(
             f"{log.path}: this journal was recorded with `clock: estimated`, which baselines cannot replay"

@@ -35,8 +35,8 @@ def test_everything_is_written(results: Path) -> None:
             assert {f"relative/{ego}/{peer}{end}" for end in (".csv", ".tum", ".truth.tum")} <= written
     assert {"summary.json", "formation.csv", "figures/trajectories.png"} <= written
     assert {"calibration.csv", "figures/calibration.png"} <= written
-    assert {"report.html", "links.csv"} <= written
-    assert len(written) == 7 + 3 + 3 * 3 * 3
+    assert {"report.html", "links.csv", "team_frame.csv"} <= written
+    assert len(written) == 8 + 3 + 3 * 3 * 3
 
 
 def test_table_and_summary_agree(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:

@@ -12,7 +12,7 @@ from dgorl.configuration import StatusLimits
 from dgorl.estimator.graph.component import Component
 
 Pair = tuple[str, str]
-"""Two robot names in sorted order."""
+"""Two names in sorted order, of robots or of the world frame."""
 
 
 def count_jumps(
@@ -27,7 +27,7 @@ def count_jumps(
     earlier, counted, result = list(before), set[Pair](), dict(counts)
     for component in after:
         continued = {pair for old in earlier for pair in _continued(old, component, limits)}
-        names = sorted({key.robot for key in component.segments})
+        names = sorted({key.robot for key in component.sequences})
         for pair in set(combinations(names, 2)) - counted:
             result[pair] = counts[pair] + (pair not in continued) if pair in counts else 0
             counted.add(pair)
@@ -40,7 +40,7 @@ def _continued(old: Component, new: Component, limits: StatusLimits) -> list[Pai
     Both estimates are compared at the newest keyframe of ``old``. A change beyond the status ``limits`` is a jump.
     """
     names, then, now = [], [], []
-    for key in sorted(old.segments, key=lambda key: key.robot):
+    for key in sorted(old.sequences, key=lambda key: key.robot):
         past, present = old.sequences[key], new.sequences.get(key)
         index = -1 if present is None else past.last - present.first
         if present is not None and 0 <= index < len(present.poses):

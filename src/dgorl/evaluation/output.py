@@ -22,7 +22,7 @@ import numpy as np
 import dgorl
 from dgorl.configuration import Configuration
 from dgorl.errors import DgorlError
-from dgorl.estimate import TeamCalibration, TeamFormation
+from dgorl.estimate import TeamCalibration, TeamFormation, TeamPose
 from dgorl.evaluation.exchanges import summarize_exchanges
 from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
@@ -43,6 +43,7 @@ FORMATION_HEADER = "t,robot_a,robot_b,weight,erpmg,components,rank,needed_rank"
 TANGENT_HEADER = "var_tangent_xx,var_tangent_xy,var_tangent_xt,var_tangent_yy,var_tangent_yt,var_tangent_tt"
 HEIGHT_HEADER = "z,z_sigma"
 CONTROL_HEADER = "vx,vy,omega,reason_code,jumps"
+TEAM_FRAME_HEADER = "t,robot,frame,x,y,theta,var_xx,var_xy,var_xt,var_yy,var_yt,var_tt,jumps"
 _LINES_PER_WRITE = 1000
 _UPPER = np.triu_indices(3)
 
@@ -74,6 +75,8 @@ def write(
         if record.hypotheses:
             folder = make_folder(directory / "hypotheses" / file_name(ego))
             write_lines(folder / f"{name}.csv", hypotheses_lines(record))
+    if records.team_poses:
+        write_lines(directory / "team_frame.csv", team_frame_lines(records.team_poses))
     if records.formations:
         write_lines(directory / "formation.csv", formation_lines(records.formations))
     if records.calibrations:
@@ -144,6 +147,16 @@ def hypotheses_lines(record: PairRecord) -> Iterator[str]:
     columns = numbers, _whole_rows(np.array(tangents).reshape(-1, 6), len(ranked), 6)
     for (k, rank, _), *fields in zip(ranked, *columns, strict=True):
         yield ",".join([_number(record.t[k]), str(rank), *fields])
+
+
+def team_frame_lines(poses: Mapping[str, Mapping[float, TeamPose]]) -> Iterator[str]:
+    """Yield the lines of ``team_frame.csv``: each robot's pose in the team frame, whenever it has one."""
+    yield TEAM_FRAME_HEADER
+    rows, quoted = sorted((t, robot) for robot, own in poses.items() for t in own), cache(quote)
+    found = [poses[robot][t] for t, robot in rows]
+    numbers = _rows(np.array([[*each.pose, *each.covariance[_UPPER]] for each in found]))
+    for (t, robot), each, fields in zip(rows, found, numbers, strict=True):
+        yield f"{_number(t)},{quoted(robot)},{quoted(each.frame)},{fields},{each.jumps}"
 
 
 def formation_lines(formations: Iterable[TeamFormation]) -> Iterator[str]:

@@ -20,6 +20,7 @@ from dgorl.estimate import (
     Status,
     TeamCalibration,
     TeamFormation,
+    TeamPose,
 )
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.measurements import WORLD
@@ -99,6 +100,7 @@ class Records:
         link_states: For each entry of ``formations``, the state of each ranging link by the sorted names of its robots.
         left_out: The ranges that were not used, each as its timestamp, both robots, and ``nlos`` or ``stale``.
         trajectories: For a smoothed log, the positions (T, 2) of each robot in one frame, by method and robot.
+        team_poses: For each ego robot, its poses in the team frame by update time. Updates without one are omitted.
     """
 
     egos: tuple[str, ...]
@@ -115,6 +117,7 @@ class Records:
     link_states: tuple[Mapping[tuple[str, str], LinkState], ...] = ()
     left_out: tuple[tuple[float, str, str, LinkState], ...] = ()
     trajectories: Mapping[str, Mapping[str, Array]] = field(default_factory=dict)
+    team_poses: Mapping[str, Mapping[float, TeamPose]] = field(default_factory=dict)
 
     def of(self, ego: str) -> dict[str, PairRecord]:
         """Return the records of one ego robot by peer name, without ``world``."""
@@ -141,6 +144,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
     readings: list[Edge] = []
     left_out: list[tuple[float, str, str, LinkState]] = []
     exchanges: list[Exchange] = []
+    team_poses: dict[str, dict[float, TeamPose]] = {}
     for tick in ticks:
         stamps.append(tick.stamp)
         exchanges += tick.exchanges
@@ -154,6 +158,8 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
             left_out += (row for graph in graphs for row in graph.left_out)
         for ego, estimate in tick.estimates.items():
             tick_s.setdefault(ego, []).append(tick.cpu_s[ego])
+            if estimate.team_pose is not None:
+                team_poses.setdefault(ego, {})[tick.stamp] = estimate.team_pose
             if estimate.formation is not None:
                 formations[estimate.formation.stamp] = estimate.formation
             if estimate.calibration is not None:
@@ -181,6 +187,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
         tuple(exchanges),
         tuple(link_states.get(stamp, {}) for stamp in sorted(formations)),
         tuple(left_out),
+        team_poses=team_poses,
     )
 
 

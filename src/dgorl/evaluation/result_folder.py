@@ -19,6 +19,7 @@ _TABLE_HEADERS = {
     "formation.csv": output.FORMATION_HEADER,
     "calibration.csv": output.CALIBRATION_HEADER,
     "links.csv": output.LINKS_HEADER,
+    "team_frame.csv": output.TEAM_FRAME_HEADER,
 }
 _AGENT_SUFFIXES = ("key", "journal", "journal-mark", "jsonl", "log")
 _RELEASE_WITHOUT_MANIFEST = "0.1.0"

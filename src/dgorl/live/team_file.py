@@ -15,7 +15,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Literal
 
-from dgorl.configuration import Configuration, merge, supplied_settings
+from dgorl.configuration import Configuration, merge, roles_of, supplied_settings
 from dgorl.errors import ConfigurationError, MeasurementError
 from dgorl.io.text import as_dict, coerced, nearest
 from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
@@ -236,9 +236,10 @@ class _Reader:
                 if name not in (*robots, *configuration.beacons, "default"):
                     what = f"`{section}` names an unknown robot `{name}`{nearest(name, robots)}"
                     raise self.error(f"{section}.{name}", what)
-        if (leader := configuration.maneuvers.leader) is not None and leader not in robots:
-            what = f"`maneuvers.leader` names an unknown robot `{leader}`{nearest(leader, robots)}"
-            raise self.error("maneuvers.leader", what)
+        for setting, named_robot in roles_of(configuration).items():
+            if named_robot is not None and named_robot not in robots:
+                what = f"`{setting}` names an unknown robot `{named_robot}`{nearest(named_robot, robots)}"
+                raise self.error(setting, what)
         return configuration
 
     def _network(self, robots: Mapping[str, object]) -> Network:

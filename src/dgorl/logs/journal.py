@@ -71,5 +71,5 @@ def _steps(robot: str, story: RecordedRun) -> list[LiveStep]:
 
 def _part(bundle: Bundle, has_own_clocks: bool) -> Part:
     if has_own_clocks:
-        return Part(bundle.measurements, (bundle.robot, bundle.epoch), bundle.clocks)
-    return Part(bundle.measurements)
+        return Part(bundle.measurements, (bundle.robot, bundle.epoch), bundle.clocks, bundle.frame_pose)
+    return Part(bundle.measurements, frame_pose=bundle.frame_pose)

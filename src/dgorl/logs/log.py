@@ -11,8 +11,8 @@ from typing import Any
 
 import numpy as np
 
-from dgorl.configuration import Configuration, merge
-from dgorl.errors import LogError, expect_distinct_names, expect_leader
+from dgorl.configuration import Configuration, merge, roles_of
+from dgorl.errors import LogError, expect_distinct_names, expect_members
 from dgorl.estimate import same
 from dgorl.io.text import nearest
 from dgorl.logs.elevation import Altitude, Terrain
@@ -21,6 +21,7 @@ from dgorl.measurements import (
     ClockKey,
     ClockReading,
     Displacement,
+    FramePose,
     Height,
     Measurement,
     Odometry,
@@ -47,6 +48,8 @@ class Part:
     measurements: tuple[Measurement, ...]
     clock: ClockKey | None = None
     readings: tuple[ClockReading, ...] = ()
+    frame_pose: FramePose | None = None
+    """The pose in the team frame that their robot announced with them."""
 
 
 @dataclass(frozen=True)
@@ -122,7 +125,7 @@ class Log:
             found, source = merge(found, over, "settings"), "settings"
         expect_distinct_names(self.robots, found.beacons, f"{source}: ")
         if self.live is None:  # A journal lists only the robots whose data arrived, not the whole team.
-            expect_leader(found.maneuvers.leader, self.robots, f"{source}: ")
+            expect_members(roles_of(found), self.robots, f"{source}: ")
         return found
 
     @property

@@ -11,8 +11,8 @@ from typing import get_args
 import numpy as np
 
 from dgorl import se2
-from dgorl.configuration import Configuration, OdometryType
-from dgorl.errors import ConfigurationError, expect_leader
+from dgorl.configuration import Configuration, OdometryType, roles_of
+from dgorl.errors import ConfigurationError, expect_members
 from dgorl.estimate import Estimate, same
 from dgorl.localizer import Localizer, Team
 from dgorl.measurements import Range
@@ -88,7 +88,7 @@ class ClosedLoop:
         for what, holds in checks.items():
             if not holds:
                 raise ConfigurationError(what)
-        expect_leader(self.configuration.maneuvers.leader, self.starts)
+        expect_members(roles_of(self.configuration), self.starts)
 
     def run(self, controller: Controller, seconds: float = inf) -> Iterator[LoopStep]:
         """Run the simulation and yield every step up to the time ``seconds``. The result is reproducible.

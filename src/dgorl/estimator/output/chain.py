@@ -95,7 +95,7 @@ def chain(
             "add the estimates of the robots between them",
             reason_code=ReasonCode.NOT_LINKED,
         )
-    pose, covariance, tangent = _composed(steps)
+    pose, covariance, tangent = compose_steps(steps)
     status, reason = classify(ego, pose, covariance, configuration or Configuration(), first_order(pose, tangent))
     age = min((known[peer].age for known in estimates.values() if peer in known), default=inf)
     return PeerEstimate(pose, covariance, status, 1.0, age, reason.text, "", (), tangent, reason_code=reason.code)
@@ -148,7 +148,7 @@ def _shortest_path(estimates: Mapping[str, Mapping[str, PeerEstimate]], ego: str
     return []
 
 
-def _composed(steps: list[Step]) -> tuple[Array, Array, Array]:
+def compose_steps(steps: list[Step]) -> tuple[Array, Array, Array]:
     """Compose consecutive relative poses, and return the pose (3,) with two conservative covariances (3, 3).
 
     The first covariance describes (x, y, theta) and includes the second-order term. The second describes the right

@@ -11,13 +11,13 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.configuration import Configuration
-from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status, remaining_maneuvers
+from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status, TeamPose, remaining_maneuvers
 from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, move_covariance
 from dgorl.estimator.output.dead_reckoning import Twist as Twist
 from dgorl.estimator.output.dead_reckoning import calibrated_twist as calibrated_twist
 from dgorl.estimator.output.reasons import Reason, because
-from dgorl.estimator.output.status import blame_own_odometry, classify
+from dgorl.estimator.output.status import blame_own_odometry, classify, is_tracked
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import changed, defer
 from dgorl.se2 import Array
@@ -77,7 +77,11 @@ class Predictor(NamedTuple):
                 peer = _moved_peer(peers[name], seen, hypotheses, own, each)
                 peers[name] = self._lower_status(peer, seen, own, elapsed)
         predicted = changed(estimate, stamp=now, peers=peers, twist=estimate.twist if own is None else own.twist)
-        return defer(predicted, maneuvers=lambda: remaining_maneuvers(estimate.maneuvers, elapsed))
+        return defer(
+            predicted,
+            maneuvers=lambda: remaining_maneuvers(estimate.maneuvers, elapsed),
+            team_pose=lambda: _moved_team_pose(estimate.team_pose, own, configuration),
+        )
 
     def _lower_status(self, peer: PeerEstimate, seen: Relative, own: Step, elapsed: float) -> PeerEstimate:
         """Return a peer at the predicted pose ``seen`` with a lower status if it has become too uncertain."""
@@ -112,6 +116,18 @@ class _Moving(NamedTuple):
 def _without_pose(peer: PeerEstimate, status: Status, reason: Reason, age: float) -> PeerEstimate:
     remedy = reason.remedy or _WAIT
     return PeerEstimate(None, None, status, 0.0, age, reason.text, remedy, reason_code=reason.code, jumps=peer.jumps)
+
+
+def _moved_team_pose(known: TeamPose | None, own: Step | None, configuration: Configuration) -> TeamPose | None:
+    """Return the ego's pose in the team frame after its own step, or None if that step is too uncertain."""
+    if known is None or own is None or not is_tracked(own.motion, own.noise, configuration.status):
+        return None
+    pose, tangent = (
+        se2.compose(known.pose, own.motion),
+        move_covariance(known.tangent_covariance, own.motion) + own.noise,
+    )
+    second_order = known.covariance - first_order(known.pose, known.tangent_covariance)
+    return TeamPose(known.frame, pose, first_order(pose, tangent) + second_order, tangent, known.jumps)
 
 
 def _twist_of(pose: Array, velocity: Array, own: Twist) -> Twist:

@@ -44,6 +44,10 @@ class OutputTuning:
     """The published graph lists only measurements that are at most this many seconds old."""
     chain_lever_arm_m: float = 20.0
     """The lever arm in meters that converts heading σ to position σ when chains of relative poses are compared."""
+    kept_frame_poses: int = 32
+    """This many announced poses of a robot are kept, which is enough for updates that are 15 s behind."""
+    least_odometry_error: float = 0.05
+    """The share of a robot's reported motion that is uncertain even if its estimated scales are 1."""
     min_chain_weight: float = 0.05
     """The smallest covariance intersection weight of one relative pose in a chain, as a fraction of the largest.
 

@@ -13,6 +13,7 @@ from math import ceil, floor, inf
 
 from dgorl.errors import MeasurementError
 from dgorl.estimate import LinkState
+from dgorl.live.agent.announcer import Announcer
 from dgorl.live.agent.estimator import Estimator, Failure, Override
 from dgorl.live.agent.own_sensors import OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
@@ -22,10 +23,10 @@ from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.details import write_details
-from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, maneuvers_of
+from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, maneuvers_of, team_pose_of
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
-from dgorl.measurements import Measurement, known_at
+from dgorl.measurements import FramePose, Measurement, known_at
 from dgorl.protocol.bundles.bundle import Moved, Sealed
 from dgorl.protocol.bundles.bundler import Bundler, OdometryRow
 from dgorl.protocol.bundles.envelope import Reason, Rejected, Rejection
@@ -126,7 +127,9 @@ class Agent:
         try:
             measured = read_line(line, self.robot, self.team.roster.members, now, history, ahead)
             for each in measured if isinstance(measured, tuple) else (measured,):
-                if isinstance(each, Moved) or self._screen.accept(each):
+                if isinstance(each, FramePose):
+                    self._announcer.state(each)
+                elif isinstance(each, Moved) or self._screen.accept(each):
                     self.take(self._without_clock_step(each))
         except MeasurementError as error:
             self._rejected[error.reason if isinstance(error, InvalidValue) else BAD_LINE] += 1
@@ -301,7 +304,7 @@ class Agent:
             self._note_journal_error(error)
         for bundle in self._bundler.cut(until, final=final):
             self._upgrades.note_published(bundle)
-            self._unsent.append(seal(bundle, self._signer))
+            self._unsent.append(seal(self._announcer.announce(bundle, self.team, self.latest), self._signer))
             self._sensors.note(self._unsent[-1], now)
         while self._unsent and self._unsent[0].bundle.cut < until - self.team.configuration.history:
             self._unsent.popleft()
@@ -363,6 +366,7 @@ class Agent:
             losses=self._gossip.losses(now),
             maneuvers={} if self.latest is None else maneuvers_of(self.latest.estimate),
             faults=(*self._sensors.faults, *late_odometry(self.robot, self._odometry_end, now)),
+            team_pose=None if self.latest is None else team_pose_of(self.latest.estimate),
         )
 
     def close(self) -> None:
@@ -379,8 +383,10 @@ class Agent:
         self._gossip.restore(known, self.journal.accepted, now)
         for sealed in known:
             self._estimator.offer(sealed)
-        own = (s.bundle.track for s in known if (s.bundle.robot, s.bundle.epoch) == (self.robot, self.journal.epoch))
-        return max(own, default=0)
+        own = [s.bundle for s in known if (s.bundle.robot, s.bundle.epoch) == (self.robot, self.journal.epoch)]
+        poses = (bundle.frame_pose for bundle in own if bundle.frame_pose is not None)
+        self._announcer = Announcer(max(poses, key=lambda pose: pose.stamp, default=None))
+        return max((bundle.track for bundle in own), default=0)
 
     def _open_bundles(self, known: Iterable[bytes]) -> Iterator[Sealed]:
         """Verify and decode signed bundles from the journal.

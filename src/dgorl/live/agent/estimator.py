@@ -24,7 +24,7 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, LATE, checkpoint_d
 from dgorl.live.agent.feed import Feed, Pacing
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Clock, Peer, Sensors, clocks_of, peers_of, sensors_of
+from dgorl.live.telemetry.report import Clock, Peer, Sensors, clocks_of, peers_of, sensors_of, team_pose_of
 from dgorl.localizer import Team
 from dgorl.measurements import ClockKey, Measurement, Movement, known_at, start_priors
 from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
@@ -178,6 +178,7 @@ class Estimator:
                 team = self._team.update(self._team_stamp)
                 estimate = self._team.view(self._clock[0], override(team) if override else team, self._team_stamp)
                 parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, now)
+                team_pose_of(estimate)  # It is computed when it is first read, which must happen under the guard.
                 self.latest = LatestEstimate(self._team.predictor(estimate, self._recent), now)
         offsets = {robot: clock.offset for robot, clock in self.latest.estimate.clocks.items()} if self.latest else {}
         self._recent.keep(self._team_stamp - LATE, self._team_stamp + self._file.configuration.history, offsets)
@@ -243,6 +244,7 @@ class Estimator:
 
     def _add(self, bundle: Bundle) -> None:
         clock = bundle.robot, bundle.epoch
+        self._team.frame.add_bundle(bundle.frame_pose)
         for reading in bundle.clocks:
             self._team.add_reading(reading)
         for measurement in bundle.measurements:

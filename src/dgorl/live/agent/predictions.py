@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from dgorl.estimate import Estimate
 from dgorl.estimator.output.prediction import Predictor
-from dgorl.live.telemetry.report import Prediction, maneuvers_of, peers_of
+from dgorl.live.telemetry.report import Prediction, maneuvers_of, peers_of, team_pose_of
 
 HIGHEST_RATE_HZ = 200.0
 """The highest rate that may be requested. Each prediction costs CPU time for every peer."""
@@ -34,7 +34,8 @@ class LatestEstimate:
         """Return the estimate propagated to ``now`` seconds on the robot's clock."""
         now = max(now, self.stamp)
         predicted = self.predictor.predict(self.estimate.stamp + (now - self.stamp))
-        return Prediction(self.estimate.robot, now, peers_of(predicted), self.stamp, maneuvers=maneuvers_of(predicted))
+        peers, maneuvers = peers_of(predicted), maneuvers_of(predicted)
+        return Prediction(self.estimate.robot, now, peers, self.stamp, maneuvers, team_pose_of(predicted))
 
 
 class PredictionPublisher:

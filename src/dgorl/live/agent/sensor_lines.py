@@ -20,6 +20,7 @@ from dgorl.measurements import (
     Bearing,
     Covariance,
     Displacement,
+    FramePose,
     Height,
     Measurement,
     Odometry,
@@ -108,6 +109,13 @@ class _Height(_Line, frozen=True, tag="height"):
     sigma: float | None = None
 
 
+class _OdometryPose(_Line, frozen=True, tag="odometry_pose"):
+    stamp: float
+    x: float
+    y: float
+    theta: float
+
+
 class _Moved(_Line, frozen=True, tag="moved"):
     stamp: float
 
@@ -120,7 +128,9 @@ def _line(kind: Kind) -> Any:
 
 _SCALAR_LINES = {_line(kind): kind for kind in KINDS}
 
-_AnyLine: Any = Union[(_Odometry, _Displacement, _YawRate, _Height, _Position, _Pose, _Moved, *_SCALAR_LINES)]
+_AnyLine: Any = Union[
+    (_Odometry, _Displacement, _YawRate, _Height, _Position, _Pose, _OdometryPose, _Moved, *_SCALAR_LINES)
+]
 _lines: msgspec.json.Decoder[_Line] = msgspec.json.Decoder(_AnyLine)
 
 _VALUE_KEYS = {
@@ -137,7 +147,7 @@ _VALUE_KEYS = {
 
 def read_line(
     line: bytes, robot: str, team: Collection[str], now: float, history: float, ahead: float = 0.0
-) -> Measurement | Moved | tuple[Range, Bearing]:
+) -> Measurement | Moved | FramePose | tuple[Range, Bearing]:
     """Parse a line that ``robot`` measured. A position line gives a range and a bearing.
 
     ``team`` holds the names of all robots and beacons. Lines older than ``history`` seconds before ``now`` are refused.
@@ -153,17 +163,17 @@ def read_line(
     except ArithmeticError as error:
         raise MeasurementError(f"the values are too large or too small to compute with: {error}") from error
     first = measured[0] if isinstance(measured, tuple) else measured
-    for peer in () if isinstance(first, Moved) else robots_of(first)[1:]:
+    for peer in () if isinstance(first, Moved | FramePose) else robots_of(first)[1:]:
         if peer not in team:
             raise MeasurementError(f"`{peer}` is not in the team file{nearest(peer, team)}")
-    stamp = first.stamp if isinstance(first, Moved) else known_at(first)
+    stamp = first.stamp if isinstance(first, Moved | FramePose) else known_at(first)
     if not now - history <= stamp <= now + FUTURE_LIMIT_S:
         where = "ahead of" if stamp > now else "behind"
         raise MeasurementError(f"stamp {stamp} is {abs(stamp - now):.1f} s {where} this robot's clock, {now:.3f} s")
     return measured
 
 
-def line_of(measurement: Measurement | Moved) -> bytes:
+def line_of(measurement: Measurement | Moved | FramePose) -> bytes:
     """Return the JSON line for a measurement, without a line break. This is the inverse of :func:`read_line`.
 
     The field ``epoch`` of odometry is omitted, because the agent assigns it. Raises MeasurementError for a known
@@ -178,6 +188,8 @@ def line_of(measurement: Measurement | Moved) -> bytes:
             parsed = _YawRate(stamp, yaw_rate)
         case Height(_, stamp, z, sigma):
             parsed = _Height(stamp, z, sigma)
+        case FramePose(_, stamp, x, y, theta):
+            parsed = _OdometryPose(stamp, x, y, theta)
         case Moved(stamp):
             parsed = _Moved(stamp)
         case RelativePose(_, peer, stamp, x, y, theta, spread, False):
@@ -230,7 +242,7 @@ def _shift_timestamps(parsed: _Line, ahead: float) -> _Line:
     return msgspec.structs.replace(parsed, **stamps)
 
 
-def _measured(parsed: _Line, robot: str) -> Measurement | Moved | tuple[Range, Bearing]:
+def _measured(parsed: _Line, robot: str) -> Measurement | Moved | FramePose | tuple[Range, Bearing]:
     match parsed:
         case _Odometry():
             return Odometry(robot, parsed.start, parsed.end, parsed.v, parsed.omega, gyro_aided=parsed.gyro_aided)
@@ -248,6 +260,8 @@ def _measured(parsed: _Line, robot: str) -> Measurement | Moved | tuple[Range, B
             return RelativePose(robot, parsed.peer, parsed.stamp, parsed.x, parsed.y, parsed.theta, parsed.covariance)
         case _Height():
             return Height(robot, parsed.stamp, parsed.z, parsed.sigma)
+        case _OdometryPose():
+            return FramePose(robot, parsed.stamp, parsed.x, parsed.y, parsed.theta)
         case _Moved():
             if not abs(parsed.stamp) <= LARGEST:
                 raise MeasurementError(f"stamp must be a time in seconds, got {parsed.stamp}")

@@ -17,6 +17,7 @@ from dgorl.errors import MeasurementError
 from dgorl.estimate import ClockState, Estimate
 from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.prediction import Predictor
+from dgorl.estimator.output.team_frame import TeamFrame
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, checkpoint_due
@@ -43,6 +44,7 @@ class ClockedTeam:
         self.configuration = configuration
         self._around = around or home[0]
         self.clocks = Clocks(home, configuration.history)
+        self.frame = TeamFrame()
         self._team = self._new_team()
         self.rewinds = self.restarts = 0
         self._known: defaultdict[ClockKey, set[Measurement]] = defaultdict(set)
@@ -120,6 +122,7 @@ class ClockedTeam:
     def _new_team(self) -> Team:
         """Return an empty estimator that continues the counts of rejected data."""
         team = Team(self.configuration, self._around)
+        team.frame = self.frame
         team.history.rejected.update(self.clocks.rejected)
         self.clocks.rejected = team.history.rejected
         return team

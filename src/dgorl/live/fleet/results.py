@@ -13,7 +13,7 @@ import msgspec
 import numpy as np
 
 from dgorl.errors import DgorlError
-from dgorl.estimate import Estimate, Maneuver, OptimizedGraph, TeamCalibration
+from dgorl.estimate import Estimate, Maneuver, OptimizedGraph, TeamCalibration, TeamPose
 from dgorl.evaluation.records import PairRecord, Records, collect
 from dgorl.live.agent.robot_clock import RecordingClock
 from dgorl.live.fleet.exchanges import exchanges_of
@@ -57,6 +57,7 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
     """
     pairs: dict[tuple[str, str], PairRecord] = {}
     tick_s: dict[str, Array] = {}
+    team_poses: dict[str, Mapping[float, TeamPose]] = {}
     stamps: list[Array] = []
     calibrations: list[tuple[TeamCalibration, ...]] = [()]
     for robot, own_reports in _counted(fleet, reports).items():
@@ -64,6 +65,7 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
         data = tuple(report.data for report in own_reports)
         pairs |= {names: replace(pair, data=data) for names, pair in own.pairs.items()}
         tick_s |= own.tick_s
+        team_poses |= own.team_poses
         stamps.append(own.stamps)
         calibrations.append(own.calibrations)
     if not stamps:
@@ -75,7 +77,14 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
         (report for own_reports in reports.values() for report in own_reports), fleet.configuration.distribution
     )
     return Records(
-        tuple(sorted(tick_s)), every, tick_s, pairs, fleet.log.truth, calibrations=known, exchanges=exchanges
+        tuple(sorted(tick_s)),
+        every,
+        tick_s,
+        pairs,
+        fleet.log.truth,
+        calibrations=known,
+        exchanges=exchanges,
+        team_poses=team_poses,
     )
 
 
@@ -177,7 +186,8 @@ def _tick(report: Report, pace: RecordingClock) -> Tick:
 
 def _estimate(report: Report, stamp: float) -> Estimate:
     maneuvers = {name: Maneuver(move.v, move.omega, move.duration) for name, move in report.maneuvers.items()}
-    return Estimate(report.robot, stamp, estimates_of(report.peers), report.rejected, _no_graph, maneuvers=maneuvers)
+    peers, own = estimates_of(report.peers), None if report.team_pose is None else report.team_pose.to_team_pose()
+    return Estimate(report.robot, stamp, peers, report.rejected, _no_graph, maneuvers=maneuvers, team_pose=own)
 
 
 def _no_graph() -> OptimizedGraph:

@@ -8,7 +8,16 @@ from math import inf, isfinite
 import msgspec
 import numpy as np
 
-from dgorl.estimate import Estimate, LearnedParameter, PeerEstimate, PeerHypothesis, ReasonCode, Status, TeamCalibration
+from dgorl.estimate import (
+    Estimate,
+    LearnedParameter,
+    PeerEstimate,
+    PeerHypothesis,
+    ReasonCode,
+    Status,
+    TeamCalibration,
+    TeamPose,
+)
 from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array
 
@@ -49,6 +58,21 @@ class Peer(msgspec.Struct, frozen=True):
     velocity: tuple[float, float, float] | None = None
     reason_code: ReasonCode = ReasonCode.NONE
     jumps: int = 0
+
+
+class OwnPose(msgspec.Struct, frozen=True):
+    """The robot's pose in the team frame in an agent's JSON output, with the fields of :class:`dgorl.TeamPose`."""
+
+    frame: str
+    pose: Pose
+    covariance: Upper
+    tangent_covariance: Upper
+    jumps: int
+
+    def to_team_pose(self) -> TeamPose:
+        """Convert the pose from its JSON form."""
+        covariances = _matrix(self.covariance), _matrix(self.tangent_covariance)
+        return TeamPose(self.frame, np.array(self.pose), *covariances, self.jumps)
 
 
 class Clock(msgspec.Struct, frozen=True):
@@ -138,6 +162,7 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     rounds: Rounds | msgspec.UnsetType = msgspec.UNSET
     maneuvers: dict[str, Move] = {}
     faults: tuple[SensorFault, ...] = ()
+    team_pose: OwnPose | None = None
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""
@@ -155,6 +180,7 @@ class Prediction(msgspec.Struct, frozen=True, tag_field="type", tag="prediction"
     peers: dict[str, Peer]
     estimated: float = 0.0
     maneuvers: dict[str, Move] = {}
+    team_pose: OwnPose | None = None
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""
@@ -195,6 +221,13 @@ def peers_of(estimate: Estimate) -> dict[str, Peer]:
 def maneuvers_of(estimate: Estimate) -> dict[str, Move]:
     """Convert the maneuvers of an estimate to their JSON form."""
     return {name: Move(*maneuver) for name, maneuver in estimate.maneuvers.items()}
+
+
+def team_pose_of(estimate: Estimate) -> OwnPose | None:
+    """Convert the robot's pose in the team frame to its JSON form."""
+    if (own := estimate.team_pose) is None:
+        return None
+    return OwnPose(own.frame, _pose(own.pose), _upper(own.covariance), _upper(own.tangent_covariance), own.jumps)
 
 
 def clocks_of(estimate: Estimate) -> dict[str, Clock]:

@@ -11,7 +11,16 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from dgorl.measurements import ClockReading, Displacement, Height, Measurement, Odometry, RelativePose, Scalar
+from dgorl.measurements import (
+    ClockReading,
+    Displacement,
+    FramePose,
+    Height,
+    Measurement,
+    Odometry,
+    RelativePose,
+    Scalar,
+)
 
 
 class Name(NamedTuple):
@@ -51,6 +60,8 @@ class Bundle:
     clocks: tuple[ClockReading, ...] = ()
     heights: tuple[Height, ...] = ()
     poses: tuple[RelativePose, ...] = ()
+    frame_pose: FramePose | None = None
+    """The robot's own pose in the team frame, if it announces one."""
 
     @property
     def name(self) -> Name:

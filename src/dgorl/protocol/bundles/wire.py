@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import chain
-from math import copysign
+from math import copysign, inf
 from typing import Annotated, Any
 
 import msgspec
@@ -21,6 +21,7 @@ from dgorl.measurements import (
     ClockReading,
     Covariance,
     Displacement,
+    FramePose,
     Height,
     Measurement,
     Odometry,
@@ -243,8 +244,33 @@ def encode(bundle: Bundle) -> bytes:
     rows = sorted(bundle.odometry, key=lambda row: isinstance(row, Displacement))
     by_table["gyro_aided"] = [index for index, row in enumerate(rows) if row.gyro_aided]
     head = [bundle.team, bundle.robot, bundle.epoch, bundle.sequence, bundle.track, short(bundle.cut)]
-    tables = [stamps.values, list(names), twists, displacements, *by_table.values()]
+    tables = [
+        [*stamps.values, *_frame_values(bundle.frame_pose)],
+        list(names),
+        twists,
+        displacements,
+        *by_table.values(),
+    ]
     return msgspec.msgpack.encode(_trimmed(head, tables))
+
+
+def _frame_values(pose: FramePose | None) -> list[float]:
+    """Return the numbers that follow the timestamps: infinity, and then the time, pose and covariance, if any.
+
+    Earlier releases reject a bundle with a new table, but they ignore and relay timestamps to which no row refers.
+    """
+    if pose is None:
+        return []
+    return [inf, *map(short, (pose.stamp, pose.x, pose.y, pose.theta, *(pose.covariance or ())))]
+
+
+def _frame_pose(body: Body, epoch: int) -> FramePose | None:
+    """Return the pose that follows a bundle's timestamps. Other numbers of values are left to later releases."""
+    values: list[Any] = body.stamps[body.stamps.index(inf) + 1 :] if inf in body.stamps else []
+    if len(values) not in (4, 10):
+        return None
+    stamp, x, y, theta, *covariance = values
+    return FramePose(body.robot, stamp, x, y, theta, tuple(covariance) or None, epoch)
 
 
 def short(value: float) -> float | int:
@@ -281,6 +307,7 @@ def _bundle(body: Body) -> Bundle:
         tuple(ClockReading(me, body.epoch, names[peer], *rest) for peer, *rest in by_table["clocks"]),
         tuple(Height(me, t[m.stamp], m.z, m.sigma) for m in by_table["heights"]),
         tuple(RelativePose(me, names[peer], t[stamp], *values) for peer, stamp, *values in by_table["poses"]),
+        _frame_pose(body, epoch),
     )
 
 

@@ -49,6 +49,7 @@ def recompute(
     for due, group in groupby(bundles, key=lambda bundle: checkpoint_due(_known(bundle))):
         together = list(group)
         for bundle in together:
+            localizer.team.frame.add_bundle(bundle.frame_pose)
             for measurement in bundle.measurements:
                 localizer.add(measurement)
         if due < checkpoint_due(now):  # Without an update in between, the data would be rejected as too old.
