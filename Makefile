@@ -1,6 +1,7 @@
 # make demo            Install into .venv, simulate a warehouse team, localize it and draw the result.
 # make demo LOG=path   Do the same with your own log.
 # make test            Run the tests that take a few minutes in total. CI adds those marked `long`.
+# make test-slow       Run the larger and longer cases, which CI skips. Run them before each release.
 # make test-ros2       Test `dgorl ros2` against real rclpy and a discovery server, on loopback (Linux only).
 # make test-minimum    Test with the oldest versions of the dependencies that pyproject.toml allows.
 # make check           Check style, formatting and types.
@@ -39,7 +40,7 @@ MINIMUM_TESTS ?= tests/cli/test_completion.py tests/cli/test_run.py tests/integr
 SOURCES := pyproject.toml CMakeLists.txt $(shell find src cpp -type f -not -name '*.pyc' -not -name '*.so')
 FORMATTED := $(shell find cpp -name '*.cpp' -o -name '*.hpp')
 
-.PHONY: demo test test-ros2 test-minimum check docs results wheel sanitize clean
+.PHONY: demo test test-slow test-ros2 test-minimum check docs results wheel sanitize clean
 
 demo: $(VENV)/.demo
 	$(VENV)/bin/dgorl demo $(if $(LOG),--log "$(LOG)")
@@ -48,6 +49,9 @@ demo: $(VENV)/.demo
 
 test: $(VENV)/.dev
 	$(VENV)/bin/python $(PYTEST) $(PYTEST_ARGS)
+
+test-slow: $(VENV)/.dev
+	$(VENV)/bin/python $(PYTEST) -m slow $(PYTEST_ARGS)
 
 test-ros2: $(VENV)-ros2/.dev
 	DGORL_RCLPY_NEEDED=1 $(VENV)-ros2/bin/python -m pytest tests/ros2 $(PYTEST_ARGS)

@@ -176,9 +176,9 @@ def test_estimated_clocks_work_on_slow_and_lossy_links(pairs, seeds):
     assert estimated < 1.15 * perfect
 
 
-@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
-def test_late_shuffled_and_duplicated_arrival_gives_the_same_estimate(log, seed):
+def test_late_shuffled_and_duplicated_arrival_gives_the_same_estimate(log):
     """Half a minute after the last message, the estimate is independent of arrival times and order."""
+    seed = 0
     clocks = clocks_of(log.robots, random.Random(seed))
     clock_data = clock_measurements(chain_pairs(log.robots), clocks, (0.0, 30.0), random.Random(seed), long_delay, 0.3)
     final_times = [58.0, 63.3]

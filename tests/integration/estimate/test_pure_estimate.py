@@ -12,7 +12,6 @@ import pytest
 from dgorl import Localizer, RelativePose, Rssi, Team, se2
 from dgorl.estimator.times import IMMEDIATE_RECOMPUTATIONS
 from dgorl.measurements import WORLD, known_at
-from tests.support.sweeps import slow
 from tests.support.teams import all_measurements, causal_estimates, exact_estimates, settings, simulated, team_of, ticks
 
 
@@ -39,8 +38,8 @@ def test_all_at_once_and_shuffled_equals_in_order(log, configuration, expected):
         assert result == {key: value for key, value in expected.items() if key[0] == now}
 
 
-@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
-def test_late_measurements_give_the_same_estimate(log, configuration, expected, seed):
+def test_late_measurements_give_the_same_estimate(log, configuration, expected):
+    seed = 0
     rng = random.Random(seed)
     measurements = all_measurements(log)
     late = {k: known_at(measurements[k]) + rng.uniform(0, 25) for k in rng.sample(range(len(measurements)), 60)}

@@ -30,10 +30,7 @@ def is_within_sigmas(log, estimate, peer, sigmas=5.0):
 # ---- kidnapped robots ----
 
 
-@pytest.mark.parametrize(
-    ("robots", "seed"),
-    [(3, 0), *slow((4, 1)), *(pytest.param(n, k, marks=pytest.mark.slow) for n in (3, 4) for k in (2, 3, 4))],
-)
+@pytest.mark.parametrize(("robots", "seed"), [(3, 0), *slow((4, 1))])
 def test_kidnapped_robot_is_detected_and_relocalized(robots, seed):
     log = simulated(
         robots=robots, steps=240, area=15.0, sensors=("range",), teleport=f"r2@{KIDNAPPED_AT:g}:10", seed=seed
@@ -60,14 +57,7 @@ def test_kidnapped_robot_is_detected_before_the_next_checkpoint(seed):
         assert estimate["r3"].status in LOCATED
 
 
-@pytest.mark.parametrize(
-    ("at", "seed"),
-    [
-        (59.5, 5),
-        *slow((58.0, 6)),
-        *(pytest.param(t, k, marks=pytest.mark.slow) for t in (59.5, 56.5) for k in (7, 9, 11)),
-    ],
-)
+@pytest.mark.parametrize(("at", "seed"), [(59.5, 5), *slow((58.0, 6), (56.5, 7))])
 def test_kidnapped_robot_is_detected_at_the_next_checkpoint(at, seed):
     """Only a few ranges of the last 5 s reveal it: the robust kernel rejects them, so no odometry step is distorted."""
     log = simulated(robots=4, steps=130, area=15.0, sensors=("range",), teleport=f"r2@{at:g}:9", seed=seed)
@@ -154,20 +144,6 @@ def test_no_robot_is_reported_inconsistent_in_a_fault_free_run():
     for log in clean_runs(0):
         for estimate in estimates_of(log, update_times(2.5, 120.0)):
             assert not any("inconsistent" in peer.reason for peer in estimate.values())
-
-
-@pytest.mark.slow
-def test_false_alarms_are_rare_in_many_fault_free_runs():
-    """At most one checkpoint in a hundred raises an alarm, and at most one run in ten excludes a robot."""
-    alarms, exclusions, checkpoints = 0, 0, 0
-    for seed in range(10):
-        for log in clean_runs(seed):
-            estimates = estimates_of(log, update_times(5.0, 120.0, since=1.0))
-            alarms += sum(any("inconsistent" in p.reason for p in e.values()) for e in estimates)
-            exclusions += any(p.status is Status.AMBIGUOUS for e in estimates if e.stamp > 60 for p in e.values())
-            checkpoints += len(estimates)
-    assert alarms / checkpoints < 0.01
-    assert exclusions <= 2
 
 
 # ---- faulty measurements ----

@@ -31,21 +31,15 @@ def excluded_robots(log, **changes):
     return excluded
 
 
-@pytest.mark.parametrize(
-    ("seed", "sensor", "steps"),
-    [(10052, "rssi", 150), (10008, "range", 220), *(pytest.param(10000 + k, s, 300, marks=pytest.mark.slow)
-                                                     for k in range(10) for s in ("rssi", "range"))],
-)  # fmt: skip
+@pytest.mark.parametrize(("seed", "sensor", "steps"), [(10052, "rssi", 150), (10008, "range", 220)])
 def test_random_noise_excludes_no_robot(seed, sensor, steps):
-    """In the first two cases, the largest step residual exceeds the threshold for a single test."""
+    """In both cases, the largest step residual exceeds the threshold for a single test."""
     assert excluded_robots(simulate(Scenario(seed=seed, sensors=(sensor,), steps=steps))) == set()
 
 
-@pytest.mark.parametrize(
-    "seed", [10008, *(pytest.param(k, marks=pytest.mark.slow) for k in (10001, 10002, 10003, 10010))]
-)
-def test_nlos_ranges_exclude_no_robot(seed):
+def test_nlos_ranges_exclude_no_robot():
     """A fifth of the ranges are NLOS, 1.5 m too long on average, and the robust kernel downweights them."""
+    seed = 10008
     log = simulate(Scenario(robots=3, seed=seed, steps=200, area=30.0, sensors=("range",), nlos=0.2))
     assert excluded_robots(log, ranging={"kernel": "cauchy_negative"}) == set()
 

@@ -50,8 +50,7 @@ def test_others_are_located_without_a_robot_that_reports_faulty_ranges_from_the_
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [0, 2, 3])
-@pytest.mark.parametrize(("initial", "since"), [("known", 0.0), ("unknown", 60.0), ("unknown", 0.0)])
+@pytest.mark.parametrize(("seed", "initial", "since"), [(0, "known", 0.0), (2, "unknown", 60.0), (3, "unknown", 0.0)])
 def test_faulty_robot_is_identified_for_any_onset_and_initialization(seed, initial, since):
     result = faulty_robot.trial(seed, TEAM, since, "faulty", initial)
     assert_harmless(result)

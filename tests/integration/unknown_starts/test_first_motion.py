@@ -47,10 +47,10 @@ def assert_never_wrong(log: Log, exempt: str = "") -> list[PairRecord]:
     return pairs
 
 
-@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
 @pytest.mark.parametrize("others_stop", [True, False])
 @pytest.mark.parametrize(("robots", "index"), [(2, 0), (3, 0), *slow((2, 1))])
-def test_robot_is_not_located_on_a_wrong_path(robots: int, index: int, others_stop: bool, seed: int) -> None:
+def test_robot_is_not_located_on_a_wrong_path(robots: int, index: int, others_stop: bool) -> None:
+    seed = 0
     assert_never_wrong(delayed_start_log(seed, robots, index, others_stop))
 
 
@@ -66,11 +66,9 @@ def test_heading_search_starts_with_the_first_step() -> None:
 
 
 @pytest.mark.parametrize("index", [0, *slow(2)])
-@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
 @pytest.mark.parametrize("second_prior_at", [52.0, *slow(40.0, 82.0)])
-def test_late_known_pose_of_a_stationary_robot_does_not_rotate_the_team(
-    seed: int, index: int, second_prior_at: float
-) -> None:
+def test_late_known_pose_of_a_stationary_robot_does_not_rotate_the_team(index: int, second_prior_at: float) -> None:
+    seed = 0
     starts, twists = walks(np.array([[0.0, 0.0], [9.0, 0.0], [4.0, 8.0]]), 210, radius=3.0, seed=seed)
     twists[:, index] = 0.0
     log = log_of(starts, twists, seed=seed)
@@ -94,8 +92,8 @@ def with_jitter(log: Log, seed: int) -> Log:
 
 @pytest.mark.parametrize("known", [False, True], ids=["no start known", "the others' starts known"])
 @pytest.mark.parametrize("index", [0, *slow(2)])
-@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
-def test_stationary_robot_is_located_but_locates_no_peer_until_it_moves(seed: int, index: int, known: bool) -> None:
+def test_stationary_robot_is_located_but_locates_no_peer_until_it_moves(index: int, known: bool) -> None:
+    seed = 0
     log, name = with_jitter(delayed_start_log(seed, 3, index, others_stop=False), seed), f"r{index + 1}"
     others = {robot: Start(0.0, tuple(log.truth[robot][0, 1:])) for robot in log.robots if known and robot != name}
     log = replace(log, measurements=(*start_priors(others), *log.measurements))

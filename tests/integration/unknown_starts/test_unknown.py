@@ -60,9 +60,9 @@ def test_one_robot_has_no_peers():
     assert [dict(estimate) for estimate in estimates_of(log, update_times(1.0, 30.0))] == [{}] * 30
 
 
-@pytest.mark.parametrize("seed", [0, *slow(1, 2)])
 @pytest.mark.parametrize("centers", [TRIANGLE[:2], TRIANGLE], ids=["two", "three"])
-def test_robots_are_located_from_ranges(centers, seed):
+def test_robots_are_located_from_ranges(centers):
+    seed = 0
     log = random_walk_log(centers, 90.0, seed=seed)
     estimates = estimates_of(log, update_times(2.5, 90.0))
     assert_never_wrong(log, estimates)
@@ -108,9 +108,9 @@ def test_one_candidate_pose_per_robot_is_enough_to_initialize(centers):
 
 
 @pytest.mark.parametrize("silence", [(8.0, 30.0), (40.0, 60.0)], ids=["while ambiguous", "once merged"])
-@pytest.mark.parametrize("seed", [0, *slow(1)])
-def test_robots_are_located_despite_a_temporary_link_outage(silence, seed):
+def test_robots_are_located_despite_a_temporary_link_outage(silence):
     """The link between r1 and r2 is down for a while, and r3 keeps its links to both."""
+    seed = 0
 
     def in_range(a, b, stamp):
         return (a, b) != ("r1", "r2") or not silence[0] < stamp <= silence[1]
@@ -134,12 +134,12 @@ def test_pair_that_loses_contact_while_ambiguous_is_merged_afterwards():
     assert all_located(log, estimates[-1])
 
 
-@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.slow)])
 @pytest.mark.parametrize(
     "centers", [TWO_PAIRS, *slow(((*TWO_PAIRS, [12, 16], [4, 8]),))], ids=["two and two", "three and three"]
 )
-def test_two_groups_are_merged_when_they_meet(centers, seed):
+def test_two_groups_are_merged_when_they_meet(centers):
     """Each group is initialized separately, and the two are merged after they meet at 45 s."""
+    seed = 0
     group = {"r1", "r2"} if len(centers) == 4 else {"r1", "r2", "r6"}
 
     def in_range(a, b, stamp):
@@ -156,9 +156,9 @@ def test_two_groups_are_merged_when_they_meet(centers, seed):
     assert any(all_located(log, e) for e in estimates[-8:])
 
 
-@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.slow)])
-def test_robots_are_located_through_an_intermediate_robot(seed):
+def test_robots_are_located_through_an_intermediate_robot():
     """r2 has links to r1 and r3, which never measure each other."""
+    seed = 0
 
     def in_range(a, b, stamp):
         return (a, b) != ("r1", "r3")

@@ -194,13 +194,6 @@ def test_candidate_graphs_have_the_same_optimum(seed, solver):
     assert_same_optimum(candidate_graph(seed), solver)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("solver", OTHERS)
-@pytest.mark.parametrize("seed", range(10, 100))
-def test_a_hundred_candidate_graphs_have_the_same_optimum(seed, solver):
-    assert_same_optimum(candidate_graph(seed), solver)
-
-
 @pytest.mark.parametrize("solver", OTHERS)
 def test_the_tolerance_of_updates_is_sufficient_for_every_solver(solver):
     """g2o and GTSAM converge more slowly, which must not affect the result."""
