@@ -28,11 +28,12 @@ from dgorl.protocol.journal.schema import VERSION
 from tests.released.record import STOP_S, as_rows, private_key
 from tests.support.live.bench import Bench
 
-RELEASES = ("97bbdc4", "1fb5a3d", "30107c1")
+RELEASES = ("97bbdc4", "1fb5a3d", "30107c1", "bbb09ba")
 
 DOCUMENTED = {
     "": "Priors Motion Radio Ranging Bearings StatusLimits Limits chain draw localize open simulate Scenario "
-    "ClosedLoop LinkState LoopStep Maneuver Maneuvers ReasonCode Team YawRate relative_position se2",
+    "ClosedLoop LinkState LoopStep Maneuver Maneuvers ReasonCode Team YawRate relative_position se2 record smooth "
+    "Recording Smoothed",
     ".configuration": "Configuration Priors Motion Radio Ranging Bearings StatusLimits Limits",
     ".errors": "DgorlError ConfigurationError MeasurementError LogError MissingExtraError",
     ".estimate": "Estimate PeerEstimate Status PeerHypothesis OptimizedGraph Edge TeamFormation FormationEdge "
