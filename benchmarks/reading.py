@@ -27,7 +27,10 @@ _READ = """
 import gc, sys, time
 from pathlib import Path
 from dgorl.cli.reading import read
-from dgorl.runtime.resources import peak_rss_mb
+try:
+    from dgorl.runtime.resources import peak_rss_mb
+except ImportError:  # The other version is 0.3.0 or older.
+    from dgorl.resources import peak_rss_mb
 started = time.process_time()
 measurements = tuple(read(Path(sys.argv[1])).measurements)
 gc.collect(0)

@@ -45,6 +45,7 @@ RECORDINGS = (
     Recording("Labyrinth", "labyrinth", "UWB to anchors"),
     Recording("BLE", "ble", "RSSI to anchors", "known"),
     Recording("BLE", "ble", "RSSI to anchors"),
+    Recording("MILUV", "miluv", "UWB and heights"),
 )
 
 

@@ -13,13 +13,12 @@ from typing import Any
 
 import dgorl
 from benchmarks import recordings, teams
-from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, number, score, table
+from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, score, table
 from dgorl import Log, Scenario, simulate
 from dgorl.evaluation.records import PairRecord, collect
 from dgorl.logs.writer import write_folder
 
 SEEDS = 5
-RECORDINGS = (*recordings.RECORDINGS, recordings.Recording("MILUV", "miluv", "UWB and heights"))
 TEAMS = tuple(row for row in teams.ROWS if row[0] in ("Warehouse", "Warehouse with racks"))
 LONG = Scenario(robots=5, area=15.0, speed=0.15, sensors=("range",), range_bias=0.07)
 DURATIONS_S = (890.0, 8900.0)
@@ -33,12 +32,12 @@ def measure(options: Options) -> str:
     for title, sensors, initial, scenario in TEAMS:
         logs = [simulate(options.scenario(scenario, seed)) for seed in seeds]
         rows.append([f"Simulated: {title.lower()}", sensors, initial, *_cells(logs, initial)])
-    header = ("Log", "Sensors", "Initial poses", *SCORE_COLUMNS, "Live: located (%)", "Live: RMSE, all (m)")
+    header = ("Log", "Sensors", "Initial poses", *SCORE_COLUMNS)
     return f"{table(header, rows)}\n\nSimulated teams: {describe_seeds(seeds)} {_describe_cost(options)}"
 
 
 def _recording_rows(options: Options) -> Iterator[list[str]]:
-    for row in RECORDINGS:
+    for row in recordings.RECORDINGS:
         if options.data is not None and (options.data / row.path).exists():
             cells = _cells([recordings.load(row, options)], row.initial, row.egos, row.peers)
             yield [row.title, row.sensors, row.initial, *cells]
@@ -48,13 +47,10 @@ def _cells(
     logs: Sequence[Log], initial: str, egos: Sequence[str] | None = None, peers: Sequence[str] | None = None
 ) -> list[str]:
     smoothed: list[PairRecord] = []
-    live: list[PairRecord] = []
     for log in logs:
         result = dgorl.smooth(log, initial="known" if initial == "known" else "unknown", egos=egos)
-        for pairs, ticks in ((smoothed, result), (live, result.live)):
-            pairs += (pair for pair in collect(ticks, log.truth).between_robots() if pair.peer in (peers or log.robots))
-    causal = score(live)
-    return [*score(smoothed).cells(), number(100 * causal.located, 1), number(causal.all_rmse_m)]
+        smoothed += (pair for pair in collect(result, log.truth).between_robots() if pair.peer in (peers or log.robots))
+    return [*score(smoothed).cells()]
 
 
 def _describe_cost(options: Options) -> str:

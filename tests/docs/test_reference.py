@@ -20,5 +20,6 @@ def test_generated_page_is_current(name: str) -> None:
 
 
 def test_python_reference_lists_exactly_the_public_names() -> None:
-    listed = re.findall(r"^\| `(\w+)", (REFERENCE / "python-api.md").read_text("utf-8"), re.MULTILINE)
+    first_cells = re.findall(r"^\| (`[^|]+)", (REFERENCE / "python-api.md").read_text("utf-8"), re.MULTILINE)
+    listed = [name for cell in first_cells for name in re.findall(r"`(\w+)", cell)]
     assert set(listed) == {*dgorl.__all__, "open"}
