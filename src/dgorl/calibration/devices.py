@@ -54,10 +54,13 @@ def _odometry_type(log: Log, calibration: TeamCalibration, robot: str, angular_s
     kind = calibration.odometry.get(robot)
     if angular_scale is None or kind not in get_args(OdometryType):  # A gyro hides the turns of the wheels.
         return None
+    sideways_share = _sideways_share(log, robot)
+    if kind == "visual_inertial" and not sideways_share:  # Good wheels are as quiet, but a camera sees lateral motion.
+        kind = "differential"
     if kind in ("gyro_aided", "visual_inertial"):  # These types also promise that straight paths are reported as such.
         curvatures = (p for p in calibration.parameters if p.name == "curvature" and p.robots == (robot,))
         return None if any(abs(p.value) > Z_95 * p.sigma for p in curvatures) else kind
-    if _sideways_share(log, robot) > SIDEWAYS_SHARE:
+    if sideways_share > SIDEWAYS_SHARE:
         return "omnidirectional"
     skids = (
         angular_scale.value**2 < ODOMETRY_MODELS["skid_steer"].motion["angular_scale"]

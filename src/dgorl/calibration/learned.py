@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import sqrt
 from statistics import median
-from typing import Any
+from typing import Any, Literal
 
 from dgorl.calibration.devices import fit_devices, shifted, weighted_mean
 from dgorl.calibration.fit import Fit
@@ -15,15 +15,16 @@ from dgorl.calibration.statistics import FEWEST, Z_95, Value, interval
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import LogError
 from dgorl.estimate import Estimate, LearnedParameter, TeamCalibration
+from dgorl.estimator.calibration.parameters import Provenance
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, MOUNTING_PARAMETERS
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.sensors import NOISE
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Height, Odometry, RelativePose, YawRate
-from dgorl.replay import replay
+from dgorl.replay import localize, replay
 from dgorl.sensing.kinds import BY_NAME, KINDS, robots_of
-from dgorl.smoothing.smoother import smooth
+from dgorl.smoothing.smoother import Smoothed, Smoother
 
 MOUNTING = "sensor position and lag"
 """The title of the table with the lever arms and the lag."""
@@ -67,11 +68,18 @@ def _estimate(log: Log, configuration: Configuration) -> tuple[TeamCalibration |
     """Return the calibration of the smoothed log, and the scatter of each kind of measurement."""
     if log.live is not None and configuration.clock == "estimated":  # Such a journal cannot be smoothed.
         return last_calibration(checkpoint_estimates(log)), {}
-    smoothed = smooth(log, configuration, egos=None if log.live else log.robots[:1])
+    smoothed = _smooth(log, configuration, "unknown")
     if smoothed.trajectories.keys() < set(log.robots) <= log.starts.keys() and log.live is None:
         # Large sensor errors can prevent initialization, so retry with the known initial poses.
-        smoothed = smooth(log, configuration, initial="known", egos=log.robots[:1])
+        smoothed = _smooth(log, configuration, "known")
     return smoothed.calibration, smoothed.scatter
+
+
+def _smooth(log: Log, configuration: Configuration, initial: Literal["known", "unknown"]) -> Smoothed:
+    """Smooth a log without presuming that any sensor is exactly as configured."""
+    smoother = Smoother(log, configuration, initial, Provenance.QUESTIONED)
+    ticks = localize(log, configuration, initial=initial, egos=None if log.live else log.robots[:1])
+    return smoother.smooth(list(smoother.follow(ticks)))
 
 
 def _team_fits(

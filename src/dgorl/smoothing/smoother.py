@@ -17,6 +17,7 @@ from dgorl import se2
 from dgorl.configuration import Configuration
 from dgorl.errors import ConfigurationError, DgorlError, Undetermined, expect
 from dgorl.estimate import Estimate, LearnedParameter, PeerEstimate, ReasonCode, Status, TeamCalibration
+from dgorl.estimator.calibration.parameters import Provenance
 from dgorl.estimator.calibration.provenance import find_provenance
 from dgorl.estimator.calibration.update import without_overruled_types
 from dgorl.estimator.checkpoint import Checkpoint
@@ -122,7 +123,10 @@ def smooth(
 class Smoother:
     """Smooths a log in two steps: ``follow`` passes on the updates of its replay, and ``smooth`` then optimizes."""
 
-    def __init__(self, log: Log, configuration: Configuration, initial: str) -> None:
+    def __init__(
+        self, log: Log, configuration: Configuration, initial: str, provenance: Provenance | None = None
+    ) -> None:
+        """``provenance`` selects the prior of the calibration. By default, it follows from the supplied settings."""
         if configuration.neighbourhood != "all" and len(log.robots) > configuration.neighbourhood:
             raise ConfigurationError(f"{log.path}: smoothing optimizes the whole team; add `--neighbourhood all`")
         if log.live is not None and configuration.clock == "estimated":
@@ -131,6 +135,7 @@ class Smoother:
                 "synchronize the clocks and record with `clock: shared`"
             )
         self._log, self._configuration, self._initial, self._causal = log, configuration, initial, CausalRun()
+        self._provenance = provenance
 
     def follow(self, replay: Replay, ticks: Iterable[Tick] | None = None) -> Iterator[Tick]:
         """Yield the updates of a replay without their graphs, which hold whole windows, and record its checkpoints.
@@ -184,9 +189,8 @@ class Smoother:
         """Return the best solution that is found, and the rivals of each of its groups."""
         configuration, checkpoint = self._configuration, self._causal.calibrated
         known = checkpoint.sensors(configuration)
-        priors = Priors(
-            without_overruled_types(configuration, checkpoint), find_provenance(store, checkpoint.stamp)[0], known
-        )
+        provenance = self._provenance or find_provenance(store, checkpoint.stamp)[0]
+        priors = Priors(without_overruled_types(configuration, checkpoint), provenance, known)
         # A replay can mistake unrecognized NLOS for noise, and so wide a kernel would never recognize it.
         noise = {source: min(level, 1.0) if source[0] == "range" else level for source, level in known.noise.items()}
         sensors = Sensors(known.calibration, noise, known.correlated_share, odometry_factors=known.odometry_factors)

@@ -45,6 +45,19 @@ def test_a_range_bias_is_estimated(log: Log) -> None:
     assert {fit.of for fit in fits if fit.section == "motion"} >= {"r1", "r2", "r3"}
 
 
+def test_small_errors_of_the_speed_are_not_mistaken_for_none() -> None:
+    """The scales of this team are off by up to 1.7 %, which a prior that expects accurate sensors would hide."""
+    log = simulate(Scenario(robots=3, area=20, sensors=("range",), route="warehouse", steps=240, seed=4))
+    fits = [fit for fit in fit_estimated(replace(log, truth={})) if fit.section == "devices"]
+    assert len(fits) == 3
+    for fit in fits:
+        driven = np.hypot(*np.diff(log.truth[fit.of][:, 1:3], axis=0).T).sum()
+        reported = sum(
+            m.v * (m.end - m.start) for m in log.measurements if isinstance(m, Odometry) and m.robot == fit.of
+        )
+        assert fit.values["linear_scale"].low < driven / reported < fit.values["linear_scale"].high
+
+
 def test_the_settings_of_the_log_are_included(log: Log) -> None:
     corrected = replace(log, configuration={**log.configuration, "ranging": {"offset": -0.25, "sigma": 0.1}})
     (fit,) = (fit for fit in fit_estimated(corrected) if fit.section == "ranging" and not fit.of)

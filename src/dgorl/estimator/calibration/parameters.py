@@ -58,6 +58,8 @@ class Provenance(Enum):
     """The usual case. A stated noise or a declared type says nothing about an offset or a scale."""
     DECLARED = (0.98, 0.01, 0.01)
     """All noise is stated, and the calibration of every sensor in use is supplied."""
+    QUESTIONED = (0.0, 0.0, 1.0)
+    """The user asks for a calibration. Presuming any parameter accurate would make its interval too narrow."""
 
     @property
     def shares(self) -> Array:
@@ -65,6 +67,8 @@ class Provenance(Enum):
 
         They are fractions of the parameter's nominal prior standard deviation.
         """
+        if self is Provenance.QUESTIONED:
+            return np.array([SHARES[1], *SHARES[1:]])
         return np.array([DECLARED_SHARE, *SHARES[1:]]) if self is Provenance.DECLARED else SHARES
 
     @property
