@@ -21,7 +21,7 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_typ
 from tyro.conf import OmitArgPrefixes, Positional
 
 from dgorl.cli.main import COMMANDS
-from dgorl.configuration import Configuration
+from dgorl.configuration import Configuration, Correction
 from dgorl.io.text import as_dict
 
 FOLDER = Path(__file__).parents[1] / "reference"
@@ -208,6 +208,7 @@ def configuration_page() -> str:
         if dataclasses.is_dataclass(section):
             lines += ["", f"## {field.name}", "", prose(section.__doc__ or ""), ""]
             lines += setting_rows(section, f"{field.name}.")
+    lines += ["", "## corrections", "", prose(Correction.__doc__ or ""), "", *setting_rows(Correction())]
     return "\n".join(lines) + "\n"
 
 

@@ -15,7 +15,18 @@ from typing import Any, Literal
 
 from dgorl.errors import ConfigurationError
 from dgorl.io.size_limits import CANDIDATES
-from dgorl.io.text import NAME, Metres, as_dict, brief, coerced, describe_type, hints_of, nearest, of_type
+from dgorl.io.text import (
+    MAX_COORDINATE_M,
+    NAME,
+    Metres,
+    as_dict,
+    brief,
+    coerced,
+    describe_type,
+    hints_of,
+    nearest,
+    of_type,
+)
 from dgorl.io.yaml_files import PlainYamlError, plain_yaml
 
 Kernel = Literal["none", "huber", "cauchy", "huber_negative", "cauchy_negative"]
@@ -23,6 +34,7 @@ Solver = Literal["native", "g2o", "gtsam"]
 Clock = Literal["shared", "estimated"]
 OdometryType = Literal["differential", "skid_steer", "omnidirectional", "gyro_aided", "visual_inertial"]
 Place = tuple[float, float, float]
+SensorName = Literal["odometry", "gyro", "range", "rssi", "bearing"]
 
 
 @dataclass(frozen=True)
@@ -119,6 +131,32 @@ class _Device:
     linear_scale: float
     angular_scale: float
     range_offset: Metres
+
+
+@dataclass(frozen=True)
+class Correction:
+    """Each entry of the list `corrections` undoes one installation mistake. The entries apply in their order."""
+
+    sensors: tuple[SensorName, ...] = ()
+    """The sensors whose measurements are corrected. This key is required."""
+    robot: str | None = None
+    """The robot that took the measurements. Null is every robot."""
+    since: float | None = None
+    """Only measurements from this timestamp on are corrected. Null corrects all."""
+    time_offset: float = 0.0
+    """Seconds that are added to each timestamp."""
+    time_drift: float = 0.0
+    """Further seconds that are added to a timestamp for each second after `since`."""
+    invert: tuple[Literal["forward", "lateral", "turn"], ...] = ()
+    """The axes of the odometry or the gyro whose sign is changed."""
+    yaw_rate_offset: float = 0.0
+    """Offset that is added to the gyro's samples, in rad/s."""
+    swap: tuple[str, str] | None = None
+    """Two names that are exchanged at both ends of a measurement, because the radios are on each other's robot."""
+    swap_peers: tuple[str, str] | None = None
+    """Two names that are exchanged only as the measured peer, because their addresses are mixed up."""
+    ignore: tuple[str, ...] = ()
+    """Measurements that have one of these names at either end are left out."""
 
 
 @dataclass(frozen=True)
@@ -256,6 +294,8 @@ class Configuration:
     """By name, a robot's own linear_scale and angular_scale, and a range_offset in meters that adds to its ranges."""
     reference: str | None = None
     """The robot whose odometry frame is the team frame, unless there is a world frame. Null selects the first name."""
+    corrections: tuple[Mapping[str, Any], ...] = ()
+    """Corrections of timestamps, signs and names, as `dgorl doctor --write` writes them."""
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
     """Dotted names of the settings that a file, a flag or the caller chose. The other settings are only defaults."""
@@ -430,6 +470,11 @@ def _convert(value: Any, hint: Any, name: str) -> Any:
         return MappingProxyType({_named(k, name): _convert(v, OdometryType, f"{name}.{k}") for k, v in types.items()})
     if name == "devices" and isinstance(value, Mapping):
         return MappingProxyType({_named(k, name): _device(v, f"{name}.{k}") for k, v in value.items()})
+    if name == "corrections":
+        if not isinstance(value, list | tuple) or not all(isinstance(entry, Mapping) for entry in value):
+            example = "[{robot: r2, sensors: [odometry], time_offset: -1.0}]"
+            raise ConfigurationError(f"`corrections` must be a list such as {example}, got {brief(repr(value))}")
+        return tuple(_correction(entry, f"corrections[{number}]") for number, entry in enumerate(value, 1))
     try:
         return of_type(value, hint)
     except TypeError:
@@ -448,6 +493,30 @@ def _device(value: Any, name: str) -> Mapping[str, float]:
     found = typed(_Device, value, f"{name}.")
     if any(scale <= 0 for key, scale in found.items() if key != "range_offset"):
         raise ConfigurationError(f"the scales in `{name}` must be positive")
+    return MappingProxyType(found)
+
+
+def _correction(entry: Mapping[str, Any], name: str) -> Mapping[str, Any]:
+    found = typed(Correction, coerced(as_dict(entry), Correction), f"{name}.")
+    rule = Correction(**found)
+    sensors, swaps = set(rule.sensors), [pair for pair in (rule.swap, rule.swap_peers) if pair]
+    times = rule.since or 0.0, rule.time_offset
+    checks = {
+        f"needs `sensors`, which is {describe_type(tuple[SensorName, ...])}": bool(sensors),
+        f"must have times within ±{MAX_COORDINATE_M:.0e} s": max(map(abs, times)) <= MAX_COORDINATE_M,
+        "must have a `time_drift` between -0.5 and 0.5": abs(rule.time_drift) <= 0.5,
+        "needs `since`, the timestamp at which `time_drift` begins": rule.since is not None or not rule.time_drift,
+        "can `invert` only the odometry, and the turn of the gyro": not rule.invert
+        or sensors <= ({"odometry", "gyro"} if "turn" in rule.invert else {"odometry"}),
+        "can add a `yaw_rate_offset` only to the gyro": not rule.yaw_rate_offset or sensors == {"gyro"},
+        "can swap names only for range, rssi and bearing": not swaps or not sensors & {"odometry", "gyro"},
+        "must swap two different names of robots or beacons": all(
+            a != b and NAME.fullmatch(a) and NAME.fullmatch(b) for a, b in swaps
+        ),
+    }
+    for what, holds in checks.items():
+        if not holds:
+            raise ConfigurationError(f"`{name}` {what}")
     return MappingProxyType(found)
 
 

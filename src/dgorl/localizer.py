@@ -36,7 +36,9 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.subset import restrict_store
 from dgorl.estimator.times import DELAY, LATE, checkpoint_due, checkpoint_settled, checkpoints_from, measurements_from
 from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Measurement, RelativePose
+from dgorl.motion.corrections import Corrector
 from dgorl.motion.faults import SensorFault
+from dgorl.motion.nlos_flags import FlagCheck
 from dgorl.runtime.blas import one_blas_thread
 from dgorl.runtime.deferred import defer
 from dgorl.runtime.resources import FORMATION, OPTIMISATION, stage
@@ -74,8 +76,11 @@ class Team:
         self._arrivals: Arrivals = beside._arrivals if beside else Arrivals()
         self._recent: RecentOdometry = beside._recent if beside else RecentOdometry()
         self.frame: TeamFrame = beside.frame if beside else TeamFrame()
+        self._corrector = Corrector(self.configuration)
+        self.flags: FlagCheck = beside.flags if beside else FlagCheck()
+        """The check for radios that report NLOS for every range."""
         self.listeners: list[Callable[[Measurement], None]] = beside.listeners if beside else []
-        """Functions that receive every added measurement, in the thread that adds it."""
+        """Functions that receive every added measurement before any correction, in the thread that adds it."""
         self.optimizes_updates: bool = beside.optimizes_updates if beside else False
         """Whether every update optimizes its factor graph, instead of running only the tracking filter."""
         self._defers_until = -np.inf
@@ -94,15 +99,17 @@ class Team:
 
     __reduce__ = _refuse_copy
 
-    def add(self, measurement: Measurement, clock: ClockKey | None = None) -> None:
+    def add(self, measurement: Measurement, clock: ClockKey | None = None, *, check_flag: bool = False) -> None:
         """Add a measurement of any robot. The order does not matter, and duplicates are ignored.
 
         ``clock`` names the clock of its timestamps. This class ignores it, because all its robots share one clock.
+        ``check_flag`` drops the NLOS probability of a radio that has been stuck so far, which does depend on the order.
         """
-        self._arrivals.add(measurement)
-        self._recent.add(measurement)
         if isinstance(measurement, RelativePose) and measurement.reference == WORLD:
             self.frame.world_since = min(self.frame.world_since, measurement.stamp)
+        if (corrected := self._corrector.apply(measurement)) is not None:
+            self._arrivals.add(self.flags.apply(corrected) if check_flag else corrected)
+            self._recent.add(corrected)
         for listener in self.listeners:
             listener(measurement)
 
@@ -302,7 +309,7 @@ class Localizer:
         if clock is not None:
             warn("the `clock` argument of Localizer.add is deprecated; use Team.add", DeprecationWarning, stacklevel=2)
         expect(measurement, Measurement, "add takes one measurement at a time, as Range('r1', 'r2', 0.1, 4.2, 0.1)")
-        self.team.add(measurement, clock)
+        self.team.add(measurement, clock, check_flag=True)
 
     def prepare(self, now: float) -> bool:
         """Do one part of the work that ``update(now)`` needs after a pause, and return whether more parts remain."""
@@ -341,9 +348,9 @@ class Localizer:
         return self._predictor.predict(now)
 
     def sensor_faults(self) -> list[SensorFault]:
-        """Return the faults of the robots' gyros that were found up to the latest update, and what was done."""
+        """Return the faults of gyros and NLOS flags that were found up to the latest update, and what was done."""
         with self.team.lock:
-            return self.team.history.sensor_faults()
+            return [*self.team.history.sensor_faults(), *self.team.flags.faults()]
 
     def view(self, team: TeamNow, now: float) -> Estimate:
         """Convert an estimate of the whole team at ``now`` seconds to peer poses in this robot's frame."""

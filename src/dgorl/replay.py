@@ -23,6 +23,7 @@ from dgorl.evaluation.baselines.estimator import TeamEstimator
 from dgorl.io import size_limits
 from dgorl.live.clocks.team_time import ClockedTeam
 from dgorl.localizer import Team
+from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.journal import run_configuration
 from dgorl.logs.log import LiveStep, Log, Part
 from dgorl.measurements import (
@@ -67,6 +68,7 @@ class Replay:
         self, log: Log, configuration: Configuration, initial: str, egos: Sequence[str], estimator: str
     ) -> None:
         _check_size(log, configuration)
+        log, configuration = apply_corrections(log, configuration)
         self._log, self._configuration, self._initial, self._estimator = log, configuration, initial, estimator
         self._clock: ClockKey | None = None
         self.egos: tuple[str, ...] = tuple(egos)

@@ -10,7 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from dgorl.logs.writer import write_folder
 from tests.support.commandline import ENVIRONMENT, Dgorl, command, on_terminal
+from tests.support.wired_team import swapped_radios, wired_team, with_mistakes
 
 
 @pytest.fixture(scope="module")
@@ -111,3 +113,28 @@ def test_a_missing_network_is_reported(tmp_path: Path) -> None:
     result = subprocess.run(argv, capture_output=True, text=True, env=ENVIRONMENT, timeout=120, check=False)
     assert result.returncode == 1
     assert "✗ network this machine has no network: no interface has an address" in result.stdout
+
+
+@pytest.mark.long
+def test_a_run_names_a_mistake_and_the_written_settings_correct_it(dgorl: Dgorl, tmp_path: Path) -> None:
+    log, repairs, mine = tmp_path / "log", tmp_path / "repairs.yaml", tmp_path / "mine.yaml"
+    write_folder(with_mistakes(wired_team(seconds=40.0), swapped_radios("r2", "r3")), log)
+    mine.write_text("period: 2.5\n")
+    done = dgorl("run", log, "--config", mine, "--no-report", "--out", tmp_path / "before")
+    assert "Warning: the radios of r2 and r3 are swapped" in done.stdout
+    assert "contradicted the odometry" not in done.stdout
+    done = dgorl("doctor", log, "--config", mine, "--write", repairs)
+    assert done.returncode == 1
+    assert "set `corrections: [{sensors: [range], swap: [r2, r3]}]`" in done.stdout
+    done = dgorl("run", log, "--config", repairs, "--no-report", "--json", "--out", tmp_path / "after")
+    summary = json.loads(done.stdout)
+    assert (summary["configuration"]["period"], summary.get("diagnosis", [])) == (2.5, [])
+    assert summary["team"]["position_rmse_m"] < 0.4
+
+
+def test_the_doctor_does_not_overwrite_a_file_of_the_user(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
+    (mine := tmp_path / "team.yaml").write_text("window: 20\n")
+    done = dgorl("doctor", log, "--write", mine)
+    assert (done.returncode, mine.read_text()) == (1, "window: 20\n")
+    assert "team.yaml" in done.stderr
+    assert "--write needs either a log or a journal" in dgorl("doctor", "--write", tmp_path / "new.yaml").stderr

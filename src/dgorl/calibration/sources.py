@@ -15,6 +15,7 @@ from dgorl.errors import LogError
 from dgorl.logs import formats
 from dgorl.logs.account import ReadReport
 from dgorl.logs.bags.read import GUESSED, BagOptions
+from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
 from dgorl.logs.stamps import odometry_span
 from dgorl.logs.truth import read_truth
@@ -37,6 +38,7 @@ def fit_input(path: Path, truth: Path | None, bag: BagOptions) -> tuple[tuple[Fi
             raise LogError(path, None, "a survey table already contains the true distances; leave out --truth")
         return _with_input_notes(fit_table(read_table(path, report)), report.notes, report.skipped), None
     log = formats.read(path, bag=bag)
+    log = apply_corrections(log, log.settings())[0]
     if truth is not None:
         log = dataclasses.replace(log, truth=read_truth(truth, log.members, odometry_span(log.measurements), report))
     fits = fit_recording(log) if log.truth else fit_estimated(log)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext
@@ -15,19 +16,23 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from dgorl.cli.table import as_sentences, print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.configuration import Configuration, merge
-from dgorl.diagnostics.findings import finding_of
+from dgorl.diagnostics.findings import Level, finding_of
 from dgorl.diagnostics.initial_poses import check_initial_poses
+from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.evaluation import output
 from dgorl.evaluation.links import count_recorded, describe_left_out
 from dgorl.evaluation.records import Records, collect
 from dgorl.evaluation.result_folder import REPORT, RESULTS, planned_files, smoothed_files, unrecorded_results
+from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_wrong_settings
 from dgorl.evaluation.smoothed import compare_trajectories, summarize_smoothing, write_trajectories
+from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.io import size_limits
 from dgorl.io.output_files import output_folder
-from dgorl.io.text import json_line
+from dgorl.io.text import as_dict, json_line
 from dgorl.logs.account import account_of
+from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log, measured_in
 from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import Losses
@@ -35,6 +40,9 @@ from dgorl.plotting.page.html import write_report
 from dgorl.replay import Replay, Tick, replay
 from dgorl.runtime.resources import gc_frozen
 from dgorl.smoothing.smoother import Smoother
+
+POORLY_LOCATED = 0.6
+"""A run tries the repairs of ``dgorl doctor`` if it located less than this share of the peers' updates."""
 
 
 @dataclass(frozen=True)
@@ -74,6 +82,7 @@ def run_session(session: Session, *, as_json: bool) -> None:
     console = errors if as_json else terminal()
     summary, figures = _write_results(session, errors)
     print_summary(summary, console)
+    _print_diagnosis(summary, session.log, console)
     print_setup_warnings(session.log, session.configuration(), session.initial, console)
     print_line(console, f"Results: {session.out}")
     if figures:
@@ -86,6 +95,44 @@ def run_session(session: Session, *, as_json: bool) -> None:
         print_line(console, line)
     if as_json:
         print(json_line(summary))
+
+
+def _print_diagnosis(summary: Mapping[str, Any], log: Log, console: Console) -> None:
+    """Print what the repairs have shown, if the results were poor enough to try them."""
+    for finding in summary.get("diagnosis", ()):
+        print_line(console, as_sentences(f"warning: {finding['what']}", finding["advice"]))
+    if any(finding["settings"] for finding in summary.get("diagnosis", ())):
+        command = shlex.join(["dgorl", "doctor", str(log.path), "--write", "repairs.yaml"])
+        print_line(console, f"`{command}` writes these settings for --config.")
+    elif "diagnosis" in summary:
+        print_line(console, f"`{shlex.join(['dgorl', 'doctor', str(log.path)])}` checks the log for other mistakes.")
+
+
+def _is_poor(records: Records, configuration: Configuration) -> bool:
+    """Return whether a run located little, excluded a robot, or estimated a sensor error that suggests a mistake."""
+    pairs, rows = list(records.between_robots()), [row for last in records.calibrations[-1:] for row in as_rows(last)]
+    located = sum(int(pair.located.sum()) for pair in pairs)
+    return bool(
+        located < POORLY_LOCATED * sum(len(pair.located) for pair in pairs)
+        or find_suspicions(pairs, with_cleared=False)
+        or describe_late_ranges(rows)
+        or describe_wrong_settings(rows, as_dict(configuration))
+    )
+
+
+def _diagnose(log: Log, configuration: Configuration) -> list[dict[str, Any]]:
+    """Try the repairs, and return the entries of the summary's ``diagnosis``."""
+    report = try_repairs(log, configuration)
+    return [
+        {
+            "what": found.what,
+            "advice": found.advice,
+            "is_explained": found in report.mistakes,
+            "settings": found.settings,
+        }
+        for found in (*report.mistakes, *report.remarks)
+        if found.level is not Level.OK
+    ]
 
 
 def localize_log(log: Log, configuration: Configuration, errors: Console) -> Records:
@@ -114,7 +161,7 @@ def print_setup_warnings(log: Log, configuration: Configuration, initial: str, c
     """Warn of sensor faults, settings that name no robot and, if ``initial`` is known, contradicted initial poses."""
     findings = [*map(finding_of, log.faults), *check_setting_names(log, configuration)]
     if initial == "known":
-        findings += check_initial_poses(log, configuration)
+        findings += check_initial_poses(*apply_corrections(log, configuration))
     for finding in findings:
         print_line(console, as_sentences(f"warning: {finding.what}", finding.advice))
 
@@ -152,8 +199,9 @@ def print_report_path(out: Path, console: Console) -> None:
 
 def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], list[Path]]:
     """Replay the session's log and write the result folder. Return the summary and the paths of the figures."""
-    log, configuration = session.log, session.configuration()
-    ticks = replay(log, configuration, initial=session.initial, egos=session.egos or None, estimator=session.estimator)
+    configuration = session.configuration()
+    log, corrected = apply_corrections(session.log, configuration)
+    ticks = replay(log, corrected, initial=session.initial, egos=session.egos or None, estimator=session.estimator)
     if not len(ticks):
         raise DgorlError(
             f"{log.path}: there is nothing to localize, because the log is shorter than one update period "
@@ -169,7 +217,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
     if session.estimator != "dgorl" and session.initial == "unknown":
         about["starts"] = "the first poses that dgorl tracked"
     planned = planned_files(ticks.egos, log.members, with_report=session.with_report)
-    smoother = Smoother(log, configuration, session.initial) if session.is_smoothed else None
+    smoother = Smoother(log, corrected, session.initial) if session.is_smoothed else None
     planned += smoothed_files(log.robots) if smoother else []
     figures: list[Path] = []
     # The journals that a fleet left in live/ are recordings, and may even be the input of this run.
@@ -182,6 +230,9 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             live = list(smoother.follow(ticks, updates))
             with show_activity("smoothing", errors):
                 records, about["smoothed"] = _record_smoothed(smoother, live, log, folder)
+        if session.estimator == "dgorl" and _is_poor(records, configuration):
+            with show_activity("trying repairs", errors):
+                about["diagnosis"] = _diagnose(session.log, configuration)
         with show_activity("writing results", errors):
             summary = output.write(records, configuration, about, folder, count_recorded(log.measurements))
             if session.with_report:

@@ -47,7 +47,10 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         table.add_section()
         table.add_row("team", *_row(summary["team"], None), style="bold")
     console.print(table)
-    _print_unlocated(egos, console)
+    # The estimator's reasons and warnings would blame the wrong sensor or robot for a known mistake.
+    is_explained = any(finding["is_explained"] for finding in summary.get("diagnosis", ()))
+    if not is_explained:
+        _print_unlocated(egos, console)
     for line in _describe_smoothing(summary["smoothed"], robots) if "smoothed" in summary else ():
         print_line(console, line)
     unscored = [ego for ego, scores in egos.items() if not scores["truth_fraction"]]
@@ -58,23 +61,25 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         total_s = sum(end - start for start, end in pauses)
         count = "1 pause" if len(pauses) == 1 else f"{len(pauses)} pauses"
         print_line(console, f"Skipped {count} without measurements ({total_s:,.0f} s in total).")
-    calibration = summary.get("calibration", ())
-    for line in describe_odometry(summary.get("odometry", {})):
+    for line in () if is_explained else _describe_sensors(summary):
         print_line(console, line)
-    for what, advice in describe_unexpected_noise(calibration):
-        print_line(console, as_sentences(what, advice))
-    for line in describe_outlier_links(summary.get("links", ())):
-        print_line(console, f"{line}.")
-    for line in describe_wrong_settings(calibration, summary.get("configuration", {})):
-        print_line(console, f"Warning: {line}.")
-    for what, advice in (*describe_late_ranges(calibration), *describe_suspicions(summary.get("faulty", {}))):
-        print_line(console, f"Warning: {what}. {as_sentences(advice)}")
     if "distribution" in summary:
         print_line(console, _describe_distribution(summary["distribution"]))
     if not summary["measurements"]:
         is_known = summary["initial"] == "known"
         result = "the estimates are dead reckoning from the initial poses" if is_known else "no peer can be located"
         print_line(console, f"The log has no measurements between robots, so {result}.")
+
+
+def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:
+    """Yield sentences on what the online calibration and the fault detection found."""
+    calibration = summary.get("calibration", ())
+    yield from describe_odometry(summary.get("odometry", {}))
+    yield from (as_sentences(what, advice) for what, advice in describe_unexpected_noise(calibration))
+    yield from (f"{line}." for line in describe_outlier_links(summary.get("links", ())))
+    yield from (f"Warning: {line}." for line in describe_wrong_settings(calibration, summary.get("configuration", {})))
+    for what, advice in (*describe_late_ranges(calibration), *describe_suspicions(summary.get("faulty", {}))):
+        yield f"Warning: {what}. {as_sentences(advice)}"
 
 
 def as_sentences(*clauses: str) -> str:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from enum import StrEnum
+from typing import Any
 
 from dgorl.motion.faults import SensorFault
 
@@ -19,12 +21,16 @@ class Level(StrEnum):
 
 @dataclass(frozen=True)
 class Finding:
-    """One line of ``dgorl doctor``. ``area`` names what was checked, and ``advice`` may be empty."""
+    """One line of ``dgorl doctor``. ``area`` names what was checked, and ``advice`` may be empty.
+
+    ``settings`` holds the nested settings that correct a problem, if they are known.
+    """
 
     area: str
     level: Level
     what: str
     advice: str = ""
+    settings: Mapping[str, Any] = field(default_factory=dict, compare=False)
 
 
 def ok(area: str, what: str) -> Finding:

@@ -9,11 +9,14 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import closing
-from itertools import pairwise
+from dataclasses import replace
+from itertools import pairwise, takewhile
 from pathlib import Path
 
 from dgorl.diagnostics.findings import Finding, finding_of, note, ok, problem, warning
+from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.errors import LogError
+from dgorl.logs.journal import journal_as_log
 from dgorl.protocol.bundles.bundle import Ranges
 from dgorl.protocol.journal.journal import LIMIT
 from dgorl.protocol.journal.read import Contents, contents
@@ -25,7 +28,7 @@ MIN_FREE_BYTES = 2 * LIMIT
 
 
 def check_journal(path: Path) -> tuple[Finding, ...]:
-    """Check a robot's journal for damage, content and free disk space.
+    """Check a robot's journal for damage, content, installation mistakes and free disk space.
 
     The companion file, whose name ends in ``-mark``, is checked too.
     """
@@ -59,6 +62,12 @@ def _all(path: Path) -> Iterator[Finding]:
     yield from _updates(found)
     yield from _bundles(found)
     yield from map(finding_of, found.faults)
+    if runs := [story for story in found.runs if story.ticks]:
+        # Earlier settings may have had a mistake that the user has corrected since.
+        latest = list(takewhile(lambda story: story.run.settings == runs[-1].run.settings, reversed(runs)))
+        log = journal_as_log(path, replace(found, runs=tuple(reversed(latest))))
+        report = try_repairs(log, log.settings())
+        yield from (*report.mistakes, *report.remarks)
     if not path.with_name(path.name + "-mark").is_file():
         what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"
         yield warning(AREA, what, "copy it along with the journal")

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import pairwise
 
 import numpy as np
@@ -11,13 +12,13 @@ import numpy as np
 from dgorl.calibration.learned import checkpoint_estimates, last_calibration
 from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.beacons import check_beacons, coincident_beacons
-from dgorl.diagnostics.clock_steps import clock_steps
 from dgorl.diagnostics.connectivity import check_connectivity
 from dgorl.diagnostics.conventions import check_bearings, check_truth
 from dgorl.diagnostics.findings import Finding, Level, finding_of, note, ok, problem, warning
 from dgorl.diagnostics.heights import check_heights
 from dgorl.diagnostics.initial_poses import check_initial_poses
-from dgorl.diagnostics.plausibility import check_plausibility
+from dgorl.diagnostics.plausibility import check_plausibility, check_range_units
+from dgorl.diagnostics.repairs.advice import FitReport, try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.diagnostics.timing import check_clocks, check_time_units
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
@@ -25,10 +26,11 @@ from dgorl.evaluation.records import LOCATED
 from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_unexpected_noise, describe_wrong_settings
 from dgorl.io.text import as_dict
 from dgorl.logs.account import account_of
+from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
 from dgorl.logs.names import similar_name
 from dgorl.logs.stamps import Span, active_spans
-from dgorl.measurements import Bearing, Measurement, Movement, Range, known_at
+from dgorl.measurements import Bearing, Measurement, Movement, known_at
 from dgorl.motion.trajectory import dead_reckon
 from dgorl.sensing.kinds import robots_of
 
@@ -40,7 +42,9 @@ _TRIAL_S = 60.0
 def check_log(log: Log) -> tuple[Finding, ...]:
     """Check a log. If its data show no problem, also try the estimator on its first minute."""
     configuration = merge(Configuration(), log.configuration, str(log.path))
-    findings = (*dict.fromkeys(_check_data(log, configuration)), *check_setting_names(log, configuration))
+    names, fit = tuple(check_setting_names(log, configuration)), partial(try_repairs, log, configuration)
+    log, configuration = apply_corrections(log, configuration)
+    findings = (*dict.fromkeys(_check_data(log, configuration, fit)), *names)
     if not _has_problem(findings):  # Wrong units or clocks would make right initial poses look wrong.
         findings += tuple(check_initial_poses(log, configuration))
     if log.live is not None or _has_problem(findings):
@@ -72,7 +76,7 @@ def _try_estimator(log: Log) -> Iterator[Finding]:
         yield warning(AREA, *line.split("; ", 1))
 
 
-def _check_data(log: Log, configuration: Configuration) -> Iterator[Finding]:
+def _check_data(log: Log, configuration: Configuration, fit: Callable[[], FitReport]) -> Iterator[Finding]:
     if not log.measurements:
         yield problem(AREA, f"{log.path}: the log has no measurements", "record odometry, and ranges or RSSI")
         yield from _account(log)
@@ -94,20 +98,26 @@ def _check_data(log: Log, configuration: Configuration) -> Iterator[Finding]:
             yield from _odometry(robot, steps, log.rows.get(robot, len(steps)), pauses)
         else:
             yield _missing_odometry(robot, log, [other for other in odometry if odometry[other]])
-    yield from check_plausibility(log, configuration)
+    range_units, time_units = list(check_range_units(log, configuration)), list(check_time_units(log))
+    # The clocks cannot be compared until the units are right, and no repair can be judged until both are.
+    clocks = [] if time_units else list(check_clocks(measured, odometry, configuration.clock == "shared"))
+    report = FitReport() if _has_problem([*range_units, *time_units, *clocks]) else fit()
+    yield from report.mistakes
+    yield from report.remarks
+    yield from check_plausibility(log, configuration, report.change)
+    yield from range_units
     yield from check_connectivity(log, sum(end - start for start, end in spans))
     yield from _initial_poses_and_truth(log)
-    if wrong_units := list(check_time_units(log)):
-        yield from wrong_units  # The clocks cannot be compared until the units are right.
+    if time_units:
+        yield from time_units
         return
-    clocks = list(check_clocks(measured, odometry, configuration.clock == "shared"))
     yield from clocks
     if pauses and all(finding.level != Level.PROBLEM for finding in clocks):
         start, end = max(pauses, key=lambda pause: pause[1] - pause[0])
         what = f"the recording has {_count(len(pauses), 'pause')}; the longest lasts {end - start:.0f} s"
         yield note(AREA, f"{what} from t = {start:.12g} s", "a replay skips pauses, so no action is needed")
     if configuration.clock == "shared":
-        yield from check_heights(log, configuration)
+        yield from () if report.mistakes else check_heights(log, configuration)
         yield from _check_against_odometry(log, odometry, configuration)
 
 
@@ -169,15 +179,6 @@ def _check_against_odometry(
     log: Log, odometry: Mapping[str, Sequence[Movement]], configuration: Configuration
 ) -> Iterator[Finding]:
     trajectories = {robot: dead_reckon(steps) for robot, steps in odometry.items() if steps}
-    for step in clock_steps(trajectories, [m for m in log.measurements if isinstance(m, Range)], configuration):
-        recorded, corrected = step.misfit
-        yield problem(
-            AREA,
-            f"odometry of {step.robot} and the ranges that involve {step.robot} disagree in time by "
-            f"{step.length:.1f} s from t = {step.stamp:.12g} s: the ranges are off by {recorded:.2g} m, but by only "
-            f"{corrected:.2g} m if the gap in the odometry is closed",
-            "the robot's clock was changed during the recording; correct its later timestamps",
-        )
     scales = configuration.motion.linear_scale, configuration.motion.angular_scale
     bearings = [m for m in log.measurements if isinstance(m, Bearing)]
     bearings = [m for m in bearings if not configuration.bearings.is_mirrored(m.observer)]

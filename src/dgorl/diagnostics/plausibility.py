@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from math import pi, radians
+from dataclasses import replace
+from math import isclose, pi, radians
 
 import numpy as np
 
 from dgorl.configuration import Configuration
 from dgorl.diagnostics.findings import Finding, problem, warning
-from dgorl.diagnostics.unit_errors import UnitError, find_unit_error
-from dgorl.estimator.store.beacons import steps_of, zero_displacement
+from dgorl.diagnostics.repairs.streams import Change
+from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.io.yaml_files import yaml_line
 from dgorl.logs.log import Log
 from dgorl.measurements import Bearing, Displacement, Odometry, Range, Rssi
 from dgorl.se2 import Array, wrap
@@ -39,39 +41,25 @@ _RANGE_RATE_SHORTEST_S, _RANGE_RATE_LONGEST_S = 2.0, 10.0
 """The rate of change of a range is computed from measurements that are this many seconds apart."""
 
 
-def check_plausibility(log: Log, configuration: Configuration) -> Iterator[Finding]:
-    """Report the values of a log that are implausible under a configuration."""
+def check_plausibility(log: Log, configuration: Configuration, repaired: Change) -> Iterator[Finding]:
+    """Report the implausible odometry, RSSI values and bearings of a log. ``repaired`` is what the ranges reveal."""
     rows: dict[str, list[Odometry | Displacement]] = defaultdict(list)
     for m in log.measurements:
         if isinstance(m, Odometry | Displacement):
             rows[m.robot].append(m)
-    driven = np.array([(m.start, m.end) for own in rows.values() for m in own]).reshape(-1, 2)
-    for beacon in log.configuration.get("beacons", ()):
-        rows[beacon] = [zero_displacement(beacon, step) for step in sorted(steps_of(driven))]
-    ranges = [m for m in log.measurements if isinstance(m, Range)]
-    range_findings = list(_ranges(ranges, configuration))
-    unit_error = (
-        find_unit_error(rows, ranges, configuration) if not range_findings and configuration.clock == "shared" else None
-    )
-    advised = set()
     for robot in log.robots:
         if rows[robot]:
-            for finding in _motion(robot, rows[robot], configuration, unit_error):
-                advised.add(finding.advice)
-                yield finding
+            yield from _motion(robot, rows[robot], configuration, repaired)
             yield from _covariances(robot, rows[robot], configuration)
-    yield from range_findings
-    if unit_error is not None and unit_error.advice not in advised:
-        yield problem(AREA, unit_error.what, unit_error.advice)
     yield from _rssi([m.dbm for m in log.measurements if isinstance(m, Rssi)])
     yield from _bearings([m for m in log.measurements if isinstance(m, Bearing)], configuration)
 
 
 def _motion(
-    robot: str, rows: Sequence[Odometry | Displacement], configuration: Configuration, unit_error: UnitError | None
+    robot: str, rows: Sequence[Odometry | Displacement], configuration: Configuration, repaired: Change
 ) -> Iterator[Finding]:
-    """Report speeds and turn rates beyond the limits. ``unit_error`` is the error that the ranges reveal, if any."""
-    motion = configuration.motion
+    """Report speeds and turn rates beyond the limits, unless a repair explains them better than a guess at the unit."""
+    motion = motion_settings(configuration, robot)
     moved = np.array([_row_motion(m) for m in rows]) * [motion.linear_scale, motion.angular_scale]
     duration = np.array([m.end - m.start for m in rows])
     limits = motion.maximum_speed, motion.maximum_turn_rate
@@ -82,14 +70,16 @@ def _motion(
         usual = float(np.percentile(rate, _PERCENTILE))
         beyond = moved[:, k] > _JUMP_FACTOR * limits[k] * np.maximum(duration, _SHORTEST_STEP_S)
         if usual > _EXCESS * limits[k]:
-            advice = f"if that is real, set `motion: {{{names[k]}: {usual:.2g}}}`"
+            advice, scale = f"if that is real, set `motion: {{{names[k]}: {usual:.2g}}}`", 1.0
             if k == 0 and usual > 20 * limits[k]:
                 scale, size = (0.001, "mm") if usual > 200 * limits[k] else (0.01, "cm")
                 advice = f"if the odometry is in {size}, set `motion: {{linear_scale: {scale:g}}}`"
-            elif unit_error is not None and (unit_error.speed, unit_error.turns[0])[k] != 1.0:
-                advice = unit_error.advice
             elif k == 1 and usual * pi / 180 < limits[k]:
                 advice = "if the turn rates are in degrees, record radians or set `motion: {angular_scale: 0.0174533}`"
+                scale = pi / 180
+            fitted = (repaired.speed_scales, repaired.turn_scales)[k]
+            if any(name == robot or (name is None and not isclose(factor, scale)) for name, factor in fitted):
+                continue
             report = problem if k == 1 or usual > _JUMP_FACTOR * limits[k] else warning  # Degrees are a common error.
             lost = int(beyond.sum())
             left_out = f"; {lost} of {len(rows)} rows are left out" if lost else ""
@@ -104,7 +94,7 @@ def _motion(
         yield warning(
             AREA,
             f"{robot}: the odometry has an impossible step of {what}{more}",
-            "the step is far above `motion.maximum_speed`, so it is left out and the robot is relocalized",
+            "the step is far above `motion.maximum_speed`, so it counts as unknown motion",
         )
 
 
@@ -134,7 +124,9 @@ def _covariances(
         yield problem(AREA, what, advice)
 
 
-def _ranges(ranges: Sequence[Range], configuration: Configuration) -> Iterator[Finding]:
+def check_range_units(log: Log, configuration: Configuration) -> Iterator[Finding]:
+    """Report ranges and their standard deviations that cannot be in meters."""
+    ranges = [m for m in log.measurements if isinstance(m, Range)]
     if not ranges:
         return
     ranging, motion = configuration.ranging, configuration.motion
@@ -152,9 +144,10 @@ def _ranges(ranges: Sequence[Range], configuration: Configuration) -> Iterator[F
         size = f"{middle / 1000:.2g} km" if middle >= 1000 else f"{middle:.3g} m"
         fast = f", and the ranges change by {change:.3g} m/s" if is_too_fast else ""
         report = problem if is_too_fast else warning
-        sigma_setting = _scaled_sigma(ranges, configuration, scale)
-        advice = f"if they are not in meters, set `ranging: {{scale: {scale:.4g}{sigma_setting}}}`"
-        yield report(AREA, f"range: the median range is {size}{fast}", advice)
+        settings = {"ranging": {"scale": float(f"{scale:.4g}"), **_scaled_sigma(ranges, configuration, scale)}}
+        advice = f"if they are not in meters, set `{yaml_line(settings)}`"
+        finding = report(AREA, f"range: the median range is {size}{fast}", advice)
+        yield replace(finding, settings=settings) if is_too_fast else finding
         return
     sigma = np.array([m.sigma for m in ranges if m.sigma is not None])
     if ranging.sigma is not None or not len(sigma):
@@ -166,14 +159,14 @@ def _ranges(ranges: Sequence[Range], configuration: Configuration) -> Iterator[F
         yield report(AREA, what, "give a standard deviation in meters, not a variance, or set `ranging: {sigma: …}`")
 
 
-def _scaled_sigma(ranges: Sequence[Range], configuration: Configuration, scale: float) -> str:
-    """Return the text ", sigma: X" to append to advice on rescaling ranges, or "" if no such advice is needed.
+def _scaled_sigma(ranges: Sequence[Range], configuration: Configuration, scale: float) -> dict[str, float]:
+    """Return the setting ``sigma`` that belongs to a new scale of the ranges, if one is needed.
 
     The range scale setting does not rescale the σ that the measurements report, so σ must then be set as well.
     """
     stated = [m.sigma for m in ranges if m.sigma is not None]
     sigma = scale * float(np.median(stated)) if stated else 0.0
-    return f", sigma: {sigma:.2g}" if configuration.ranging.sigma is None and sigma >= _BEST_SIGMA_M else ""
+    return {"sigma": float(f"{sigma:.2g}")} if configuration.ranging.sigma is None and sigma >= _BEST_SIGMA_M else {}
 
 
 def _rssi(dbm: Sequence[float]) -> Iterator[Finding]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from dgorl.configuration import Configuration
 from dgorl.diagnostics.findings import Finding, warning
@@ -10,22 +10,24 @@ from dgorl.io.text import brief, quoted
 from dgorl.logs.log import Log
 from dgorl.logs.names import similar_name
 from dgorl.measurements import Movement
+from dgorl.motion.corrections import corrected_names
 from dgorl.sensing.kinds import robots_of
 
 AREA = "config"
 
 
 def check_setting_names(log: Log, configuration: Configuration) -> Iterator[Finding]:
-    """Warn of entries under ``odometry``, ``devices``, ``antennas`` and ``beacons`` whose names do not match the log.
+    """Warn of settings for single robots and beacons whose names do not match the log.
 
     They are not errors, because one configuration may serve several logs. Journals are not checked, because they list
     only the robots whose data arrived.
     """
     if log.live is not None:
         return
-    sections = {
+    sections: dict[str, tuple[Iterable[str], tuple[str, ...], str]] = {
         "odometry": (configuration.odometry, log.robots, "robot"),
         "devices": (configuration.devices, (*log.robots, *configuration.beacons), "robot or beacon"),
+        "corrections": (corrected_names(configuration), (*log.robots, *configuration.beacons), "robot or beacon"),
         "antennas": (configuration.antennas, (*log.robots, *configuration.beacons), "robot or beacon"),
     }
     for section, (entries, members, noun) in sections.items():

@@ -95,6 +95,8 @@ def describe_type(hint: Any) -> str:
         if Ellipsis in inner:
             return f"a list of {describe_type(inner[0])}"
         number = f"numbers within ±{MAX_COORDINATE_M:.0e}" if Metres in inner else "numbers"
+        if str in inner:
+            return f"a list of {len(inner)} names"
         return f"a list of {len(inner)} {number} like {list(range(1, len(inner) + 1))}"
     words = {float: "a number", bool: "true or false", int: "a whole number", str: "text", type(None): "null"}
     return f"a number within ±{MAX_COORDINATE_M:.0e}" if hint is Metres else words.get(hint, "a mapping")
@@ -222,4 +224,4 @@ def as_dict(value: Any) -> Any:
         return {f.name: as_dict(getattr(value, f.name)) for f in dataclasses.fields(value)}
     if isinstance(value, Mapping):
         return {key: as_dict(item) for key, item in value.items()}
-    return list(value) if isinstance(value, tuple) else value
+    return [as_dict(item) for item in value] if isinstance(value, tuple) else value

@@ -64,6 +64,12 @@ def yaml_text(value: Any) -> str:
     return text
 
 
+def yaml_line(value: Any) -> str:
+    """Return a mapping with one key as a single line of YAML."""
+    text: str = yaml.dump(value, Dumper=_PlainDumper, sort_keys=False, default_flow_style=True, width=2**20)
+    return text.strip()[1:-1]
+
+
 _REMEDIES = {"'\\t'": "; indent with spaces, not tabs", "'`'": "; remove the Markdown code fence"}
 
 

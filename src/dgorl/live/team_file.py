@@ -22,6 +22,7 @@ from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
 from dgorl.live.gossip.messages import HASH_BYTES
 from dgorl.live.transport.network import Network, read_network
 from dgorl.measurements import LONGEST_NAME, Start, start_priors, valid_name
+from dgorl.motion.corrections import corrected_names
 from dgorl.protocol.bundles.keys import UNSIGNED, KeyFileError, Roster, Signer, load_key, public_key
 from dgorl.protocol.releases import DEFAULTS_1FB5A3D, DEFAULTS_97BBDC4, Settings, overlay
 
@@ -231,6 +232,9 @@ class _Reader:
             raise self.error(where, f"{what}, like `neighbourhood: 12`, the number of robots that each one estimates")
         for name in configuration.beacons.keys() & robots.keys():
             raise self.error(f"beacons.{name}", f"`{name}` is both a robot and a beacon")
+        for name in corrected_names(configuration):
+            if name not in (*robots, *configuration.beacons):
+                raise self.error("corrections", f"`corrections` names an unknown robot `{name}`{nearest(name, robots)}")
         for section in ("antennas", "odometry"):
             for name in getattr(configuration, section):
                 if name not in (*robots, *configuration.beacons, "default"):

@@ -12,8 +12,9 @@ from math import inf
 from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion
 from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.logs.log import Log
-from dgorl.measurements import Bearing, Measurement, Movement, Odometry, Range, YawRate
+from dgorl.logs.log import Log, in_order
+from dgorl.measurements import Bearing, Measurement, Movement, Odometry, Range, YawRate, known_at
+from dgorl.motion.corrections import Corrector
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.gyro_check import Context
 from dgorl.motion.mirrored_bearings import mirrored_bearings
@@ -60,13 +61,15 @@ def _with_checked_gyros(
     faults: list[SensorFault],
 ) -> tuple[list[Measurement], dict[str, float]]:
     """Return the corrected measurements and the constant gyro scales. Add to ``skipped`` and ``faults``."""
-    team = cache(lambda: CollectedData(configuration, measurements))
+    corrector = Corrector(configuration)  # The estimator will see the corrected data, so those are checked.
+    corrected = in_order(corrector.apply_all(measurements)) if configuration.corrections else measurements
+    team = cache(lambda: CollectedData(configuration, corrected))
     fusions = {
         robot: GyroFusion(Context(motion_settings(configuration, robot), team, robot in assumed_mountings))
         for robot in sorted({m.robot for m in measurements if isinstance(m, YawRate)})
     }
     scales = {robot: [(-inf, 1.0)] for robot in fusions}
-    for m in measurements:
+    for m in corrected:
         if isinstance(m, YawRate):
             fusions[m.robot].add(m)
         elif isinstance(m, Movement) and m.robot in fusions:
@@ -83,7 +86,8 @@ def _with_checked_gyros(
     kept = list[Measurement]()
     for m in measurements:
         if isinstance(m, YawRate):
-            scale = scales[m.robot][bisect_right(scales[m.robot], (m.stamp, inf)) - 1][1]
+            stamp = known_at(corrector.apply(m) or m)
+            scale = scales[m.robot][bisect_right(scales[m.robot], (stamp, inf)) - 1][1]
             if not scale:
                 skipped[f"sample of the faulty gyro of {m.robot}"] += 1
             else:

@@ -7,10 +7,12 @@ from pathlib import Path
 
 from dgorl.configuration import Configuration, merge, supplied_settings
 from dgorl.errors import LogError
+from dgorl.io.text import as_dict
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.measurements import WORLD, Start
+from dgorl.motion.corrections import split_corrections
 from dgorl.protocol.bundles.bundle import Bundle
-from dgorl.protocol.journal.read import RecordedRun, contents
+from dgorl.protocol.journal.read import Contents, RecordedRun, contents
 from dgorl.protocol.releases import Settings, difference
 
 
@@ -24,11 +26,16 @@ class RunStart(LiveStep):
 def read_journal(path: Path) -> Log:
     """Read an agent's journal as one log, even if the agent was restarted.
 
-    The log's own settings and initial poses are those of the agent's last run.
+    The log's own settings and initial poses are those of the agent's last run, without the corrections of odometry and
+    gyros, which the agent has applied.
 
     Raises LogError if the journal cannot be read or holds no update.
     """
-    journal = contents(path)
+    return journal_as_log(path, contents(path))
+
+
+def journal_as_log(path: Path, journal: Contents) -> Log:
+    """Return the contents of the journal at ``path`` as a log, as :func:`read_journal` does."""
     runs = [story for story in journal.runs if story.ticks]
     if not runs:
         raise LogError(path, None, "an empty journal: the agent stopped before its first update")
@@ -39,11 +46,18 @@ def read_journal(path: Path) -> Log:
         robots=tuple(sorted({bundle.robot for bundle in bundles.values()} | {journal.robot})),
         measurements=in_order(m for bundle in bundles.values() for m in bundle.measurements),
         starts={s.robot: Start(s.stamp, (s.x, s.y, s.theta)) for s in last.starts if s.reference == WORLD},
-        configuration=last.settings,
+        configuration=_remaining_settings(last.settings, path),
         skipped={"entries dropped by rotation": journal.dropped} if journal.dropped else {},
         live=Live(journal.robot, tuple(step for run in runs for step in _steps(journal.robot, run))),
         faults=journal.faults,
     )
+
+
+def _remaining_settings(settings: Settings, path: Path) -> Settings:
+    if not settings.get("corrections"):
+        return settings
+    agent = merge(Configuration(), {"corrections": settings["corrections"]}, str(path))
+    return {**settings, "corrections": as_dict(split_corrections(agent)[1].corrections)}
 
 
 def run_configuration(log: Log, step: LiveStep, configuration: Configuration) -> Configuration:

@@ -22,7 +22,10 @@ from dgorl.sensing.kinds import KINDS
 FORMAT_VERSION = 1
 """The version of the log folder format. A team.yaml without the key ``version`` has version 1."""
 
-SECTIONS = ("antennas", "beacons", *dict.fromkeys(kind.section for kind in KINDS), "motion", "odometry", "devices")
+SECTIONS = (
+    *("antennas", "beacons", *dict.fromkeys(kind.section for kind in KINDS)),
+    *("motion", "odometry", "devices", "corrections"),
+)
 """The sections of the configuration that a log may contain."""
 KEYS = ("version", "robots", "epochs", "start", "start_stamp", *SECTIONS)
 

@@ -28,6 +28,7 @@ from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.segments import Trajectory
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import checkpoint_due
+from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
 from dgorl.measurements import LONGEST, Measurement, known_at
 from dgorl.replay import Replay, Tick, known_starts, localize
@@ -134,8 +135,9 @@ class Smoother:
                 f"{log.path}: smoothing needs one clock, but this journal was recorded with `clock: estimated`; "
                 "synchronize the clocks and record with `clock: shared`"
             )
-        self._log, self._configuration, self._initial, self._causal = log, configuration, initial, CausalRun()
         self._provenance = provenance
+        self._log, self._configuration = apply_corrections(log, configuration)
+        self._initial, self._causal = initial, CausalRun()
 
     def follow(self, replay: Replay, ticks: Iterable[Tick] | None = None) -> Iterator[Tick]:
         """Yield the updates of a replay without their graphs, which hold whole windows, and record its checkpoints.

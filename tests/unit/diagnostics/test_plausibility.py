@@ -103,9 +103,9 @@ def test_noise_larger_than_the_stated_sigma_is_noted() -> None:
         ),
         (
             lambda m: replace(m, dx=m.dx * 6) if isinstance(m, Displacement) else m,
-            "r1: drives at ",
-            "if that is real, set `motion: {maximum_speed: ",
-            Level.WARNING,
+            "the odometry of all robots reports ",  # The ranges show that this speed is not real.
+            "check the wheel radius",
+            Level.PROBLEM,
         ),
         (
             lambda m: Bearing(m.robot, m.peer, m.stamp, 10.0 * m.range) if isinstance(m, Range) else m,

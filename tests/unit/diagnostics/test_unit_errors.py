@@ -148,7 +148,9 @@ def test_ground_truth_in_millimeters_is_reported(team: Log) -> None:
 def test_a_fast_robot_gets_advice_on_the_speed_limit(team: Log) -> None:
     """The whole scene is five times as large, so the ranges fit and the speed is real."""
     fast = changed(
-        changed(team, Odometry, lambda m: replace(m, v=5 * m.v)), Range, lambda m: replace(m, range=5 * m.range)
+        changed(team, Odometry, lambda m: replace(m, v=5 * m.v)),
+        Range,
+        lambda m: replace(m, range=5 * m.range, sigma=5 * m.sigma),
     )
     fast = replace(fast, truth={robot: rows * [1.0, 5.0, 5.0, 1.0] for robot, rows in team.truth.items()})
     starts = {robot: replace(s, pose=(5 * s.pose[0], 5 * s.pose[1], s.pose[2])) for robot, s in team.starts.items()}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dgorl import Range
-from dgorl.motion.nlos_flags import without_stuck_flags
+from dgorl.motion.nlos_flags import FlagCheck, without_stuck_flags
 
 
 def test_only_a_radio_that_flags_everything_loses_its_flags():
@@ -13,3 +13,15 @@ def test_only_a_radio_that_flags_everything_loses_its_flags():
     assert [m.nlos_probability for m in kept[:200]] == [None] * 200
     assert kept[200:] == honest
     assert (fault.robot, fault.sensor) == ("r1", "radio")
+
+
+def test_a_live_flag_is_ignored_only_while_it_is_stuck():
+    check = FlagCheck()
+    ranges = [Range("r1", "r2", k / 2, 5.0, nlos_probability=float(k < 200)) for k in range(210)]
+    for m in ranges[:50] * 3:
+        assert check.apply(m) == m
+    assert [check.apply(m).nlos_probability for m in ranges[50:200]] == [1.0] * 50 + [None] * 100
+    assert check.apply(ranges[60]) == ranges[60]
+    assert check.faults() == without_stuck_flags(ranges[:200])[1]
+    assert [check.apply(m) for m in ranges[200:]][-1] == ranges[-1]
+    assert check.faults() == []

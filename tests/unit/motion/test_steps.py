@@ -12,7 +12,8 @@ import pytest
 import dgorl
 from dgorl import Bearing, Configuration, se2
 from dgorl.configuration import Bearings
-from dgorl.diagnostics.unit_errors import find_unit_error
+from dgorl.diagnostics.repairs.search import diagnose
+from dgorl.diagnostics.repairs.streams import Streams
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Displacement, Movement, Range
@@ -131,9 +132,8 @@ def test_twists_in_a_fixed_frame_are_not_taken_for_degrees() -> None:
         return [Displacement(robot, *row) for row in rows.tolist()]
 
     ranges = [m for m in measurements() if isinstance(m, Range)]
-    error = find_unit_error({robot: steps(robot) for robot in ROBOTS[:2]}, ranges, Configuration())
-    assert error is not None
-    assert "body frame" in error.advice
+    (mistake,) = diagnose(Streams([*steps(ROBOTS[0]), *steps(ROBOTS[1]), *ranges], Configuration())).mistakes
+    assert "body frame" in mistake.verdict.remedy
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,7 @@
 
 Examples:
   dgorl doctor logs/lab
+  dgorl doctor logs/lab --write repairs.yaml
   dgorl doctor --team team.yaml
 """
 
@@ -9,7 +10,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from math import inf
@@ -22,14 +23,20 @@ from tyro.conf import Positional, arg
 
 from dgorl.cli.parsing import File, Folder
 from dgorl.cli.reading import read
-from dgorl.cli.terminal import plain_text, terminal
-from dgorl.configuration import supplied_settings
+from dgorl.cli.terminal import plain_text, print_line, terminal
+from dgorl.configuration import Configuration, supplied_settings
 from dgorl.diagnostics.findings import Finding, Level, problem
 from dgorl.diagnostics.installation import installation
 from dgorl.diagnostics.log import check_log
+from dgorl.diagnostics.repairs.advice import AREA as FIT
 from dgorl.errors import ConfigurationError, DgorlError, LogError
-from dgorl.io.text import json_line
+from dgorl.io.output_files import check_output, output_file
+from dgorl.io.text import json_line, printable
+from dgorl.io.yaml_files import yaml_text
+from dgorl.protocol.releases import Settings, overlay
 
+OTHER_PATH = "choose another path with --write"
+UNREADABLE = "docs/reference/log-formats.md describes the formats"
 MARKS = {
     Level.OK: ("✓", "green"),
     Level.NOTE: ("·", ""),
@@ -51,7 +58,7 @@ class Options:
     team: File = None
     """The team.yaml of a live team. The doctor listens on that team's network."""
     journal: File = None
-    """A robot's journal. Its agent may be running."""
+    """A robot's journal. Its agent may be running. The doctor checks the file, and tries the repairs on its data."""
     seconds: Annotated[float, arg(metavar="SECONDS")] = 5.0
     """How long to listen to the team, in seconds."""
     name: Annotated[str, arg(metavar="NAME")] = "doctor"
@@ -62,6 +69,9 @@ class Options:
     """Further ROS bags of the same recording, such as one bag per robot."""
     config: File = None
     """YAML file of settings with which to check the log, as for `dgorl run`."""
+    write: File = None
+    """Write the settings that correct the mistakes to this YAML file, for `dgorl run --config`. It also gets the
+    settings of --config."""
 
 
 def main(options: Options) -> None:
@@ -70,6 +80,12 @@ def main(options: Options) -> None:
         raise ConfigurationError(f"command line: --seconds must be positive, got {options.seconds}")
     if options.config is not None and options.log is None:
         raise ConfigurationError("command line: --config holds settings for a log, so give a log as well")
+    if options.write is not None:
+        if (options.log is None) == (options.journal is None):
+            raise ConfigurationError(
+                "command line: --write needs either a log or a journal, whose mistakes it corrects"
+            )
+        check_output(options.write.parent, options.write.name, planned=[options.write.name], remedy=OTHER_PATH)
     findings = []
     console = terminal()
     for finding in examine(options):
@@ -77,6 +93,8 @@ def main(options: Options) -> None:
         if not options.json:
             _show(finding, console)
     counts = Counter(finding.level for finding in findings)
+    if options.write is not None and not any(finding.advice == UNREADABLE for finding in findings):
+        _write_settings(findings, options.write, options.config, terminal(stderr=True) if options.json else console)
     if options.json:
         found = [dataclasses.asdict(finding) for finding in findings]
         print(json_line({"well": not counts[Level.PROBLEM] and not counts[Level.WARNING], "findings": found}))
@@ -87,16 +105,32 @@ def main(options: Options) -> None:
         first = next(finding for finding in findings if finding.level == Level.PROBLEM)
         raise DgorlError(f"{what} found, starting with {first.area}: {first.what}; {first.advice}")
     if not options.json:
-        console.print(_verdict(counts))
+        console.print(_verdict(counts, findings))
 
 
-def _verdict(counts: Counter[Level]) -> str:
+def _write_settings(findings: Sequence[Finding], path: Path, config: Path | None, console: Console) -> None:
+    """Write the settings of ``config``, changed by those of the findings, with each mistake as a comment."""
+    settings: Settings = {} if config is None else supplied_settings(Configuration.load(config))
+    mistakes = [finding for finding in findings if finding.settings]
+    for finding in mistakes:
+        settings = overlay(settings, finding.settings)
+    comments = ["Written by `dgorl doctor`, for --config or for team.yaml.", *(finding.what for finding in mistakes)]
+    text = "".join(f"# {printable(line)}\n" for line in comments) + (yaml_text(settings) if settings else "")
+    with output_file(path, remedy=OTHER_PATH) as staged:
+        staged.write_text(text, encoding="utf-8")
+    done = (
+        f"the settings for {_count(len(mistakes), 'mistake')}" if mistakes else "no correction, because none is known"
+    )
+    print_line(console, f"Wrote {done}: {path}")
+
+
+def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:
     """Return the summary sentence that ends the output when no finding is a problem."""
     notes = f"; notes: {counts[Level.NOTE]}" if counts[Level.NOTE] else ""
     if counts[Level.WARNING]:
-        return (
-            f"No problem was found, but see the {_count(counts[Level.WARNING], 'warning')} marked with ! above{notes}."
-        )
+        is_misfit = any((finding.area, finding.level) == (FIT, Level.WARNING) for finding in findings)
+        opening = "The data do not fit:" if is_misfit else "No problem was found, but"
+        return f"{opening} see the {_count(counts[Level.WARNING], 'warning')} marked with ! above{notes}."
     return f"No problem was found{notes}."
 
 
@@ -121,7 +155,7 @@ def _log(path: Path, options: Options) -> Iterator[Finding]:
     try:
         log = read((path, *options.more_logs), options.map, options.msgs, config=options.config)
     except LogError as error:
-        yield problem("log", str(error), "docs/reference/log-formats.md describes the formats")
+        yield problem("log", str(error), UNREADABLE)
         return
     if options.config is not None:
         log = dataclasses.replace(log, configuration=supplied_settings(log.settings(options.config)))

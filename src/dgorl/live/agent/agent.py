@@ -172,6 +172,10 @@ class Agent:
 
     def take(self, measured: Measurement | Moved) -> None:
         """Accept one of the robot's own measurements. Raises MeasurementError for another robot's measurement."""
+        if (corrected := measured if isinstance(measured, Moved) else self._sensors.correct(measured)) is not None:
+            self._queue(corrected)
+
+    def _queue(self, measured: Measurement | Moved) -> None:
         if isinstance(measured, Moved):
             self._bundler.note_kidnapping(measured.stamp)
         else:
@@ -196,9 +200,9 @@ class Agent:
         return [*found, *self._bundler.waiting]
 
     def take_all(self, measured: Iterable[Measurement | Moved]) -> None:
-        """Accept the measurements that a previous agent could not send."""
+        """Accept the measurements that a previous agent could not send, which it has corrected already."""
         for one in measured:
-            self.take(one)
+            self._queue(one)
 
     @property
     def rejections(self) -> deque[Rejection]:

@@ -27,6 +27,7 @@ from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Clock, Peer, Sensors, clocks_of, peers_of, sensors_of, team_pose_of
 from dgorl.localizer import Team
 from dgorl.measurements import ClockKey, Measurement, Movement, known_at, start_priors
+from dgorl.motion.corrections import split_corrections
 from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
@@ -43,6 +44,7 @@ ReportParts = tuple[Mapping[str, Peer], Mapping[str, Clock], Sensors | None]
 
 def create_team(configuration: Configuration, home: ClockKey) -> Team | ClockedTeam:
     """Return an estimator for shared or for unsynchronized clocks. ``home`` is the robot's own name and epoch."""
+    configuration = split_corrections(configuration)[1]  # Each agent corrects its own odometry.
     if configuration.clock == "shared":
         team = Team(replace(configuration, distribution="gossip"), around=home[0])  # Rounds are not simulated.
         team.optimizes_updates = configuration.distribution != "gossip"  # The real rounds need the graph.

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import logging
+import shlex
 import time
 from collections import Counter
+from math import inf
 
+from dgorl.estimate import ReasonCode
 from dgorl.live.agent.agent import BAD_LINE, DISK, Agent
 from dgorl.live.agent.json_logs import log_faults, log_repeats
 from dgorl.live.telemetry.report import Report
@@ -16,6 +19,15 @@ STALL_S = 5.0
 
 SUMMARY_CHECK_S = 1.0
 """The interval in seconds at which summaries of repeated warnings are checked."""
+
+DOUBT_S = 60.0
+"""The log points to ``dgorl doctor`` once the doubtful updates outlast the others by this many seconds."""
+
+DOUBT_WEIGHTS = {
+    **dict.fromkeys((ReasonCode.MODEL_MISMATCH, ReasonCode.INCONSISTENT, ReasonCode.SUSPECTED), 4.0),
+    **dict.fromkeys((ReasonCode.SEVERAL_HYPOTHESES, ReasonCode.UNCONFIRMED), 1.0),
+}
+"""The reasons that make an update doubtful. Data that do not fit count more than a search that goes on."""
 
 ROUTINE_REASONS = frozenset({Reason.REPLAYED, Reason.EPOCH})
 """Rejections that occur normally on lossy networks and after restarts. They are logged at debug level."""
@@ -34,6 +46,7 @@ class EventLog:
         self._spent = time.process_time()
         self._rejected: Counter[str] = Counter()
         self._logged_faults: set[tuple[str, str, str]] = set()
+        self._doubt_s, self._reported_at, self._has_advised = 0.0, inf, False
 
     def check(self, agent: Agent) -> None:
         """Log the problems that occurred since the last call."""
@@ -44,6 +57,10 @@ class EventLog:
             log.warning("the agent stalled: it was stopped, suspended, or short of CPU time", extra={"fields": fields})
         self._checked_at = now
         log_problems(agent)
+        if self._doubt_s >= DOUBT_S and not self._has_advised:
+            self._has_advised, command = True, shlex.join(["dgorl", "doctor", "--journal", str(agent.journal.path)])
+            what = "peers are not located for long, or their data do not fit; look for an installation mistake"
+            log.warning(what, extra={"fields": {"run": command}})
         if now - self._summarized_at >= SUMMARY_CHECK_S:
             self._summarized_at, self._spent = now, time.process_time()
             log_repeats()
@@ -54,6 +71,9 @@ class EventLog:
         Reasons that have a detailed log message of their own are skipped.
         """
         log_faults(log, report.faults, self._logged_faults)
+        weight = max((DOUBT_WEIGHTS.get(peer.reason_code, -1.0) for peer in report.peers.values()), default=-1.0)
+        elapsed, self._reported_at = min(max(report.stamp - self._reported_at, 0.0), STALL_S), report.stamp
+        self._doubt_s = max(self._doubt_s + weight * elapsed, 0.0)
         for reason, count in report.rejected.items():
             if (grown := count - self._rejected[reason]) > 0 and reason.partition(": ")[0] not in DETAILED_REASONS:
                 fields = {"reason": reason, "times": grown}

@@ -11,9 +11,11 @@ from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.measurements import Bearing, Measurement
+from dgorl.motion.corrections import Corrector, split_corrections
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.gyro_check import Context
 from dgorl.motion.mirrored_bearings import mirrored_bearings
+from dgorl.motion.nlos_flags import FlagCheck
 from dgorl.motion.witness import CollectedData
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.wire import reopen
@@ -44,13 +46,20 @@ class OwnSensors:
         self._bundles: deque[tuple[float, str, bytes]] = deque(maxlen=MOST_BUNDLES)
         self._bearing_faults: list[SensorFault] = []
         self._check_bearings_at = inf
+        self._motion, self._others = map(Corrector, split_corrections(configuration))
+        self._flags = FlagCheck()
         context = Context(motion_settings(configuration, robot), lambda: CollectedData(configuration, self._recent()))
         self.gyro = GyroFusion(context, journal.sensors.gyro)
 
     @property
     def faults(self) -> tuple[SensorFault, ...]:
         """The faults that have been found."""
-        return (*self.gyro.state.faults(self._robot), *self._bearing_faults)
+        return (*self.gyro.state.faults(self._robot), *self._bearing_faults, *self._flags.faults())
+
+    def correct(self, measured: Measurement) -> Measurement | None:
+        """Return one of the robot's measurements as it is to be sent, or None if it is left out."""
+        corrected = self._motion.apply(measured)
+        return None if corrected is None else self._flags.apply(corrected)
 
     def note(self, sealed: Sealed, now: float) -> None:
         """Keep a bundle of any robot as evidence. It stays encoded, because it is rarely needed."""
@@ -77,4 +86,4 @@ class OwnSensors:
     def _recent(self, robot: str | None = None) -> Iterator[Measurement]:
         for _, author, data in self._bundles:
             if robot in (None, author):
-                yield from reopen(data).bundle.measurements
+                yield from self._others.apply_all(reopen(data).bundle.measurements)

@@ -24,6 +24,7 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, checkpoint_due
 from dgorl.live.clocks.clocks import Clocks, Piece
 from dgorl.localizer import Team
 from dgorl.measurements import ClockKey, ClockReading, Displacement, Measurement, Odometry, known_at
+from dgorl.motion.corrections import Corrector, with_corrections
 
 EXTRA_RETENTION_S = 30.0
 """The original measurements are kept this many seconds longer than the history."""
@@ -42,6 +43,7 @@ class ClockedTeam:
 
     def __init__(self, configuration: Configuration, home: ClockKey, around: str | None = None) -> None:
         self.configuration = configuration
+        self._corrector = Corrector(configuration)
         self._around = around or home[0]
         self.clocks = Clocks(home, configuration.history)
         self.frame = TeamFrame()
@@ -63,11 +65,13 @@ class ClockedTeam:
 
         Order and duplicates do not matter.
         """
+        if (corrected := self._corrector.apply(measurement)) is None:
+            return
         if clock is None:
-            self._team.add(measurement)
-        elif measurement not in self._known[clock]:
-            self._known[clock].add(measurement)
-            bisect.insort(self._waiting[clock], measurement, key=known_at)
+            self._team.add(corrected)
+        elif corrected not in self._known[clock]:
+            self._known[clock].add(corrected)
+            bisect.insort(self._waiting[clock], corrected, key=known_at)
 
     def add_reading(self, reading: ClockReading) -> None:
         """Add the send and receive time of one message between robots. Order and duplicates do not matter."""
@@ -121,7 +125,7 @@ class ClockedTeam:
 
     def _new_team(self) -> Team:
         """Return an empty estimator that continues the counts of rejected data."""
-        team = Team(self.configuration, self._around)
+        team = Team(with_corrections(self.configuration, ()), self._around)
         team.frame = self.frame
         team.history.rejected.update(self.clocks.rejected)
         self.clocks.rejected = team.history.rejected

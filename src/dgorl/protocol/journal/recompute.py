@@ -11,6 +11,7 @@ from dgorl.estimate import Estimate
 from dgorl.estimator.times import checkpoint_due
 from dgorl.localizer import Localizer
 from dgorl.measurements import RelativePose, known_at
+from dgorl.motion.corrections import split_corrections
 from dgorl.protocol.bundles.bundle import Bundle, Name, Ranges
 from dgorl.protocol.journal.read import Contents, contents
 from dgorl.protocol.journal.schema import Held, JournalError, data_column, read_data_column
@@ -42,7 +43,7 @@ def recompute(
     """
     if configuration.clock != "shared":
         raise JournalError("with `clock: estimated` replay the robot's own journal instead")
-    localizer = Localizer(robot, configuration)
+    localizer = Localizer(robot, split_corrections(configuration)[1])
     for start in starts:
         localizer.add(start)
     bundles = sorted(_choose(journals, read_data_column(data)), key=_known)
@@ -51,7 +52,7 @@ def recompute(
         for bundle in together:
             localizer.team.frame.add_bundle(bundle.frame_pose)
             for measurement in bundle.measurements:
-                localizer.add(measurement)
+                localizer.team.add(measurement)  # Its author has checked the NLOS flag.
         if due < checkpoint_due(now):  # Without an update in between, the data would be rejected as too old.
             localizer.update(_known(together[-1]))
     return localizer.update(now)

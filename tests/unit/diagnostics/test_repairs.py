@@ -1,0 +1,206 @@
+"""The doctor finds installation mistakes by trying their repairs, and its settings make the data fit."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+import pytest
+
+from dgorl import Configuration, Displacement, Range, YawRate
+from dgorl.configuration import Correction, merge
+from dgorl.diagnostics.findings import Level
+from dgorl.diagnostics.repairs import fit, search
+from dgorl.diagnostics.repairs.advice import settings_for, try_repairs
+from dgorl.diagnostics.repairs.streams import Change, Streams
+from dgorl.diagnostics.repairs.team_clock import on_one_clock
+from dgorl.diagnostics.repairs.windows import choose_samples, cut_window
+from dgorl.logs.log import Live, LiveStep, Log, Part
+from dgorl.measurements import ClockReading
+from dgorl.motion.corrections import Corrector
+from tests.support.sweeps import slow
+from tests.support.wired_team import (
+    Mistake,
+    change,
+    late_gyro,
+    late_odometry,
+    mirrored_strafe,
+    scaled_speed,
+    swapped_radios,
+    wired_team,
+    with_mistakes,
+)
+
+TEAM = wired_team()
+
+
+def noise(m: Range) -> float:
+    """Return a standard normal number that depends only on the measurement."""
+    return float(np.random.default_rng(int(1e9 * m.range)).normal())
+
+
+def rear_shadow(m: Range) -> float:
+    a, b = (TEAM.truth[name][round(10 * m.stamp)] for name in (m.robot, m.peer))
+    behind = (np.angle(complex(*(p - q)[1:3]) / np.exp(1j * p[3])) for p, q in ((a, b), (b, a)))
+    return m.range + sum(0.9 * float(np.exp(-((angle / 0.6) ** 2))) for angle in behind)
+
+
+def clockwise(robot: str) -> list[Mistake]:
+    wheels = change(Displacement, robot, dy=lambda m: -m.dy, dtheta=lambda m: -m.dtheta)
+    return [wheels, change(YawRate, robot, yaw_rate=lambda m: -m.yaw_rate)]
+
+
+def assert_names(text: str, expected: str) -> None:
+    """Compare a text with a pattern, in which ``<1.5>`` stands for a number within 15 % of that one."""
+    sizes = [float(size) for size in re.findall(r"<(.*?)>", expected)]
+    match = re.search(re.sub(r"<.*?>", r"([\\d.]+)", expected), text)
+    assert match, text
+    assert [float(size) for size in match.groups()] == pytest.approx(sizes, rel=0.15), text
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("mistakes", "expected"),
+    [
+        ([swapped_radios("r1", "r3")], "radios of r1 and r3 are swapped"),
+        ([late_odometry("r3", -1.5), late_gyro("r3", -1.5)], "odometry and gyro of r3 are <1.5> s too early"),
+        ([late_gyro("r1", 0.8)], "the gyro of r1 are <0.8> s too late"),
+        ([change(YawRate, "r2", yaw_rate=lambda m: m.yaw_rate + 0.03 * (m.stamp > 20))], "r2 jumps by <0.03> rad/s"),
+        ([change(Range, None, range=lambda m: m.range + 2.0)], "all ranges are <2.0> m too long"),
+        ([change(Range, None, stamp=lambda m: float(int(m.stamp)))], "rounded to whole seconds"),
+        ([change(Range, None, range=lambda m: abs(m.range + 0.7 * noise(m)))], "they scatter by <0.7> m"),
+        *slow(
+            (clockwise("r2"), "r2 turns in the opposite direction"),
+            ([scaled_speed("r1", 0.6)], "odometry of r1 reports <0.6> times the speed"),
+            ([late_odometry("r2", 1.0)], "the odometry of r2 are <1.0> s too late"),
+            ([change(Range, "r2", stamp=lambda m: m.stamp + 2.0)], "that r2 measures are <2.0> s too late"),
+            ([change(Range, None, stamp=lambda m: 1.06 * m.stamp)], "delay grows by <3.4> s per minute"),
+            ([change(Range, None, range=lambda m: m.range + 1.5 * (m.peer == "r3"))], "of r3 are <1.5> m too long"),
+        ),
+    ],
+)
+def test_a_mistake_is_named_and_its_settings_make_the_ranges_fit(mistakes: list[Mistake], expected: str) -> None:
+    log = with_mistakes(TEAM, *mistakes)
+    (finding,) = try_repairs(log, Configuration()).mistakes
+    assert_names(finding.what, expected)
+    again = try_repairs(log, merge(Configuration(), finding.settings, "doctor"))
+    assert [(f.level, f.what) for f in (*again.mistakes, *again.remarks)] == [(Level.OK, "the ranges fit the odometry")]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("log", "mistake", "expected"),
+    [
+        (wired_team(strafe=0.35), mirrored_strafe("r3"), "the sideways speed of r3 has the wrong sign"),
+        *slow(
+            (TEAM, change(Range, None, range=rear_shadow), "every robot has a shadow at its rear"),
+            (
+                wired_team(4),
+                lambda m: replace(m, peer="r2") if isinstance(m, Range) and m.peer == "r4" != m.robot != "r2" else m,
+                "the radios of r2 and r4 share an address",
+            ),
+        ),
+    ],
+)
+def test_other_mistakes_are_named(log: Log, mistake: Mistake, expected: str) -> None:
+    (finding,) = try_repairs(with_mistakes(log, mistake), Configuration()).mistakes
+    assert expected in finding.what
+
+
+@pytest.mark.slow
+def test_two_mistakes_in_a_team_of_five_are_both_named() -> None:
+    log = with_mistakes(wired_team(5), swapped_radios("r2", "r4"), scaled_speed("r5", 1.6))
+    swap, speed = try_repairs(log, Configuration()).mistakes
+    assert_names(f"{swap.what}; {speed.what}", "r2 and r4 are swapped; the odometry of r5 reports <1.6> times")
+
+
+@pytest.mark.long
+def test_no_robot_is_blamed_if_the_ranges_fit_either_repair() -> None:
+    (finding,) = try_repairs(with_mistakes(wired_team(2), *clockwise("r2")), Configuration()).mistakes
+    assert sorted(re.findall(r"(r\d) turns in the opposite", finding.what)) == ["r1", "r2"]
+    assert not finding.settings
+
+
+@pytest.mark.long
+def test_data_that_no_repair_explains_are_reported() -> None:
+    wandering = change(Range, None, range=lambda m: m.range + 0.8 * np.sin(1.7 * m.stamp))
+    report = try_repairs(with_mistakes(wired_team(2, 30.0), wandering), Configuration())
+    assert not report.mistakes
+    (finding,) = report.remarks
+    assert finding.level in (Level.WARNING, Level.PROBLEM)
+    assert "do not fit the odometry, and no repair explains that" in finding.what
+
+
+def test_blocked_links_are_no_mistake_and_start_no_search(monkeypatch: pytest.MonkeyPatch) -> None:
+    screened, screen = [], search._Search._screen
+    monkeypatch.setattr(
+        search._Search, "_screen", lambda self, repairs: screened.extend(repairs) or screen(self, repairs)
+    )
+    blocked = change(Range, None, range=lambda m: m.range + 1.2 * ((m.stamp + 7 * int(m.peer[1])) % 20 < 2.5))
+    report = try_repairs(with_mistakes(TEAM, blocked), Configuration())
+    assert [finding.level for finding in (*report.mistakes, *report.remarks)] == [Level.OK]
+    assert not screened
+
+
+def test_a_robot_that_always_reverses_gets_a_note() -> None:
+    report = try_repairs(with_mistakes(wired_team(seconds=20.0), scaled_speed("r2", -1.0)), Configuration())
+    assert not report.mistakes
+    assert [f.what for f in report.remarks if f.level is Level.NOTE] == ["r2 nearly always reports driving backward"]
+
+
+def test_the_sample_of_a_long_log_is_bounded() -> None:
+    samples = choose_samples(Streams(wired_team(2, 600.0).measurements, Configuration()))
+    assert [len(sample) for sample in samples] == [90] * 6
+
+
+def test_the_jacobian_matches_finite_differences() -> None:
+    streams = Streams(wired_team(seconds=20.0).measurements, Configuration(antennas={"r1": (0.3, 0.1, 0.5)}))
+    window = cut_window(streams, choose_samples(streams)[0], Change())
+    state = np.random.default_rng(0).normal(size=(1, 3, fit.SIZE))
+    state[..., fit._LAG] = 0.0  # The Jacobian neglects that a turn also rotates the short distance of the lag.
+    excess, jacobian = fit._linearize(window, state)
+    moved = fit._compare(window, state + 1e-6 * np.eye(state.size).reshape(-1, 3, fit.SIZE))[0]
+    np.testing.assert_allclose(jacobian[0], (excess - moved).T / 1e-6, atol=1e-3)
+
+
+@pytest.mark.parametrize(
+    "rule",
+    [
+        Correction(("odometry", "gyro"), "r2", 0.0, time_offset=0.4, time_drift=0.02),
+        Correction(("odometry", "gyro"), "r1", invert=("lateral", "turn")),
+        Correction(("gyro",), "r3", 8.0, yaw_rate_offset=0.05),
+        Correction(("range",), swap=("r1", "r2"), time_offset=-0.3),
+    ],
+)
+def test_a_repair_is_scored_on_the_data_that_its_settings_give(rule: Correction) -> None:
+    log, repair = wired_team(seconds=20.0, strafe=0.3), Change((rule,))
+    settings = merge(Configuration(), settings_for(repair, Configuration(), log.robots), "doctor")
+    streams, corrected = (
+        Streams(m, Configuration()) for m in (log.measurements, Corrector(settings).apply_all(log.measurements))
+    )
+    (sample,) = choose_samples(streams)
+    scored, used = cut_window(streams, sample, repair), cut_window(corrected, sample, Change())
+    np.testing.assert_array_equal(scored.ends, used.ends)
+    np.testing.assert_allclose(scored.moves, used.moves, atol=1e-6)
+
+
+def test_settings_build_on_those_that_are_given() -> None:
+    given: dict[str, Any] = {"ranging": {"offset": 0.5}, "devices": {"r1": {"linear_scale": 2.0, "range_offset": 0.1}}}
+    repair = Change(speed_scales=((None, 0.5),), range_offsets=((None, -2.0), ("r1", 1.0)))
+    assert settings_for(repair, Configuration(**given), ("r1", "r2")) == {
+        "ranging": {"offset": -1.5},
+        "devices": {"r1": {"linear_scale": 1.0, "range_offset": 1.1}, "r2": {"linear_scale": 0.5}},
+    }
+
+
+def test_a_journal_with_estimated_clocks_is_brought_onto_one() -> None:
+    """The clock of r2 is 100 s ahead, and a message takes 0.25 s. Nothing links the clock of r3."""
+    parts = (
+        Part((YawRate("r1", 5.0, 0.1),), ("r1", 7), (ClockReading("r1", 7, "r2", 8, 101.0, 1.25),)),
+        Part((YawRate("r2", 105.0, 0.2),), ("r2", 8), (ClockReading("r2", 8, "r1", 7, 2.0, 102.25),)),
+        Part((YawRate("r3", 50.0, 0.3),), ("r3", 9)),
+    )
+    log = replace(TEAM, live=Live("r1", (LiveStep(6.0, parts, ("r1", 7)),)))
+    assert on_one_clock(log) == (YawRate("r1", 5.0, 0.1), YawRate("r2", 5.0, 0.2))
