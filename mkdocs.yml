@@ -68,7 +68,6 @@ nav:
       - tutorials/ros2-robot.md
       - tutorials/raspberry-pi-team.md
   - How-to guides:
-      - how-to/prepare-sensor-data.md
       - how-to/python.md
       - how-to/connect-radios.md
       - how-to/smooth.md

@@ -38,7 +38,7 @@ def miswired(seconds: float = SECONDS) -> Log:
 
 
 def settings(*corrections: dict[str, Any], **others: Any) -> Configuration:
-    return merge(Configuration(), {"period": 2.0, "corrections": corrections, **others}, "test")
+    return merge(Configuration(), {"corrections": corrections, **others}, "test")
 
 
 def run_agents(log: Log, configuration: Configuration, folder: Path, seconds: float = SECONDS) -> Report:
@@ -54,7 +54,7 @@ def assert_located(peers: Any, stamp: float, seconds: float = SECONDS + 2) -> No
         for name, rows in wired_team(seconds=seconds).truth.items()
     }
     for name in ("r2", "r3"):
-        assert peers[name].status is Status.TRACKED
+        assert peers[name].status in (Status.TRACKED, Status.POSITION)  # A peer's last second is predicted.
         assert np.hypot(*(peers[name].pose[:2] - dgorl.se2.between(truth["r1"], truth[name])[:2])) < 0.5
 
 
@@ -84,10 +84,10 @@ def test_smoothing_corrects_a_log() -> None:
 def test_agents_and_their_journals_correct_once(tmp_path: Path, clock: str) -> None:
     configuration, journal = settings(EARLY, SWAP, clock=clock), tmp_path / "r1.journal"
     last = run_agents(miswired(), configuration, tmp_path)
-    assert_located(last.peers, last.stamp)
     log = dgorl.open(journal)
     estimates = [list(dgorl.localize(log, given))[-1].estimates["r1"] for given in (None, configuration)]
-    if clock == "shared":
+    if clock == "shared":  # Otherwise the delay of the peers' data depends on their random epochs.
+        assert_located(last.peers, last.stamp)
         estimates.append(recompute([journal], last.data, last.stamp, "r1", configuration))
         assert_located(list(dgorl.smooth(log))[-1].estimates["r1"], last.stamp)
     for estimate in estimates:
