@@ -21,7 +21,7 @@ import zenoh
 
 from dgorl.live.agent.sensor_lines import read_line
 from tests.support.live.ports import free_port
-from tests.support.radios import Dwm1001, Esp32, LinkTrack, node_frame
+from tests.support.radios import Dwm1001, Esp32, LinkTrack, SerialDevice, node_frame
 
 SENSORS = Path(__file__).parents[2] / "examples" / "sensors"
 FAKE_IW = """#!/bin/sh
@@ -70,6 +70,55 @@ def test_wifi_reports_rssi_once_per_new_packet(recipe: Any, tmp_path: Path, monk
     lines = recipe("wifi", POLL_PERIOD_S=0.0).measurements("wlan0", {"02:00:00:00:02:00": "r2"})
     assert first(3, lines) == [("r2", -41.0), ("r2", -42.0), ("r2", -44.0)]
     assert capsys.readouterr().err.count("0c:bf:74:00:00:02=ROBOT") == 1
+
+
+RANGE_REPORT = "AT+RANGE=tid:1,mask:05,seq:63,range:(120,7,30,0,0,0,0,0)"
+SLOTS = ",ancid:(2,-1,0,-1,-1,-1,-1,-1)"
+LEVELS = ",rssi:(-70.10,0.00,-77.93,0.00,0.00,0.00,0.00,0.00)"
+
+
+@pytest.mark.parametrize(
+    ("preset", "lines", "expected"),
+    [
+        ("arduino-dw1000", ["from: A82\t Range: 2.35 m\t RX power: -71.20 dBm"], [("r2", 2.35)]),
+        ("arduino-dw1000", [f"from: A82\t Range: {text} m" for text in ("-0.31", "nan", "ovf", "inf")], []),
+        (
+            "arduino-dw1000",
+            ["delete inactive device: A82", None, "from: 9\t Range: 1.00 m", "from: A82\t Range: 2"],
+            [],
+        ),
+        ("makerfabs", ["OK", RANGE_REPORT + LEVELS], [("r2", 1.2), ("r3", 0.3)]),
+        ("makerfabs", [RANGE_REPORT + SLOTS], [("r3", 1.2), ("r2", 0.3)]),
+        ("makerfabs", [RANGE_REPORT + LEVELS + SLOTS], [("r3", 1.2), ("r2", 0.3)]),
+        ("makerfabs", [RANGE_REPORT + SLOTS[:12], RANGE_REPORT + ",ancid:(2,0)"], []),
+    ],
+)
+def test_text_presets_read_the_valid_ranges(recipe: Any, preset: str, lines: list, expected: list) -> None:
+    text = recipe("text_uwb")
+    (pattern, unit), peers = text.PRESETS[preset], {text.normalize("0a82"): "r2", "0": "r2", "2": "r3"}
+    assert first(9, text.measurements(lines, text.range_pattern(pattern), unit, peers)) == expected
+
+
+def test_text_recipe_refuses_the_reports_of_an_anchor(recipe: Any) -> None:
+    text, lines = recipe("text_uwb"), [RANGE_REPORT, RANGE_REPORT.replace("tid:1", "tid:2")]
+    with pytest.raises(SystemExit, match="Connect to a tag"):
+        list(text.measurements(lines, text.range_pattern(text.PRESETS["makerfabs"][0]), "cm", {}))
+
+
+def test_text_recipe_reads_a_serial_port_by_a_pattern() -> None:
+    class Board(SerialDevice):
+        def idle(self) -> None:
+            self.write(b"to a: 2500\r\n")
+
+    command = [sys.executable, str(SENSORS / "text_uwb.py"), "--unit", "mm", "--pattern"]
+    refused = subprocess.run([*command, "(x)", "port", "a=r2"], capture_output=True, text=True, check=False)
+    assert "needs a group for the range" in refused.stderr
+    with Board() as board:
+        arguments = [r"to (?P<id>\w+): (?P<range>\d+)", board.path, "a=r2"]
+        with subprocess.Popen([*command, *arguments], stdout=subprocess.PIPE) as process:
+            line = process.stdout.readline()
+            process.kill()
+    assert first(1, [json.loads(line)]) == [("r2", 2.5)]
 
 
 @pytest.mark.parametrize("outcome", ["fails", "times out", "is late", None])

@@ -1,0 +1,123 @@
+"""Read UWB ranges from a DW1000 or DW3000 board that prints lines of text.
+
+    python text_uwb.py /dev/ttyUSB0 1782=r2 --preset arduino-dw1000 | dgorl agent --robot r1 --team team.yaml --stdin
+    python text_uwb.py /dev/ttyACM0 0=r2 1=r3 --preset makerfabs
+    python text_uwb.py /dev/ttyUSB0 a=r2 --pattern 'to (?P<id>[a-z]+): (?P<range>[0-9]+)' --unit mm
+
+Both firmwares measure only between tags and anchors, so a robot that both measures and is measured carries one of each.
+This recipe has not been run on hardware.
+
+arduino-dw1000 reads the DW1000Ranging examples of that library, which Makerfabs' ESP32 UWB boards also use:
+
+    from: 1782     Range: 2.35 m     RX power: -71.20 dBm
+
+An ID is the other board's short address. It is random at each start, unless you pass `false` as the third argument of
+startAsAnchor and startAsTag. Give each board its own first two address bytes: 82:17:... then has the ID 1782. Leave
+useRangeFilter off, because it delays the ranges.
+
+makerfabs reads the AT firmware of Makerfabs' MaUWB boards, as their example sketches forward it:
+
+    AT+RANGE=tid:1,mask:04,seq:63,range:(0,0,30,0,0,0,0,0),ancid:(-1,-1,2,-1,-1,-1,-1,-1)
+
+Connect the recipe to a tag, because an anchor reports the ranges of other boards. An ID is an anchor's number. Switch
+the reports on with AT+SETRPT=1, and the range filter off with a 0 as the last value of AT+SETCFG. The sketches for
+firmware 1.1.6 need --baud 250000.
+
+A --pattern is a regular expression with the groups `id` and `range`. Both may be lists with commas. Without `id`, the
+position in the list is the ID. The bits of an optional hexadecimal `mask` say which entries are valid.
+"""
+
+from __future__ import annotations
+
+import argparse
+import re
+import sys
+import time
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import count
+from math import inf
+
+from feeder import Line, LineReader, find_peer, make_parser, open_serial, parse_arguments, range_line, send, warn_once
+
+PRESETS = {
+    "arduino-dw1000": (r"from: (?P<id>[0-9A-F]{1,4})\s+Range: (?P<range>\S+) m\b", "m"),
+    "makerfabs": (
+        r"AT\+RANGE=tid:(?P<tag>\d+),mask:(?P<mask>\w+),seq:\d+,range:\((?P<range>[^)]*)\)"
+        r"(?:,rssi:\([^)]*\))?(?:,ancid:\((?P<id>[^)]*)\))?$",
+        "cm",
+    ),
+}
+"""The pattern of each firmware, and the unit of its ranges."""
+METERS = {"m": 1.0, "cm": 0.01, "mm": 0.001}
+SILENCE_S = 5.0
+
+
+def normalize(radio_id: str) -> str:
+    """Return an ID in uppercase and without leading zeros, which some firmwares print and others omit."""
+    return radio_id.strip().upper().lstrip("0") or "0"
+
+
+def ranges_in(match: re.Match[str]) -> list[tuple[str, float]]:
+    """Return the valid ranges of a line in its own unit, each with its ID. Raises ValueError for a damaged line."""
+    groups = match.groupdict()
+    ranges = [float(text) for text in (groups["range"] or "").split(",")]
+    ids = groups["id"].split(",") if groups.get("id") else map(str, range(len(ranges)))
+    mask = int(groups.get("mask") or "-1", 16)
+    entries = enumerate(zip(ids, ranges, strict=True))
+    return [(normalize(radio_id), value) for slot, (radio_id, value) in entries if mask >> slot & 1 and 0 < value < inf]
+
+
+def measurements(
+    lines: Iterable[str | None], pattern: re.Pattern[str], unit: str, peers: Mapping[str, str]
+) -> Iterator[Line]:
+    """Yield the ranges in the lines that match the pattern. None stands for a time without any line."""
+    tags, matched_at = set[str | None](), time.monotonic()
+    for line in lines:
+        stamp, matches = time.time(), list(pattern.finditer(line or ""))
+        if matches:
+            matched_at = time.monotonic()
+        elif time.monotonic() - matched_at >= SILENCE_S:
+            warn_once("No line matches. Check the preset or pattern, --baud, and that another board is in range.")
+        for match in matches:
+            tags.add(match.groupdict().get("tag"))
+            if len(tags) > 1:
+                sys.exit("This board reports the ranges of several tags, so it is an anchor. Connect to a tag instead.")
+            try:
+                found = ranges_in(match)
+            except ValueError:
+                warn_once("Ignoring lines whose values cannot be read.")
+                continue
+            for radio_id, value in found:
+                if peer := find_peer(peers, radio_id):
+                    yield range_line(stamp, peer, value * METERS[unit])
+
+
+def range_pattern(text: str) -> re.Pattern[str]:
+    try:
+        pattern = re.compile(text)
+    except re.error as error:
+        raise argparse.ArgumentTypeError(f"not a regular expression: {error}") from error
+    if "range" not in pattern.groupindex:
+        raise argparse.ArgumentTypeError("the pattern needs a group for the range, such as (?P<range>[0-9.]+)")
+    return pattern
+
+
+def main() -> None:
+    parser = make_parser(__doc__, "The serial port, such as /dev/ttyUSB0.")
+    format_options = parser.add_mutually_exclusive_group(required=True)
+    format_options.add_argument("--preset", choices=PRESETS, help="The board's firmware.")
+    format_options.add_argument("--pattern", type=range_pattern, help="A regular expression for another firmware.")
+    parser.add_argument("--unit", choices=METERS, help="The unit of the ranges (default: that of the preset, or m).")
+    parser.add_argument("--baud", type=int, default=115200, help="The speed of the serial port.")
+    options, peers = parse_arguments(parser, normalize)
+    if options.baud <= 0:
+        parser.error("--baud must be positive, such as 115200.")
+    pattern, unit = PRESETS.get(options.preset, (options.pattern, "m"))
+    with open_serial(options.source, options.baud) as port:
+        reader = LineReader(port)
+        lines = (reader.read(time.monotonic() + SILENCE_S) for _ in count())
+        send(measurements(lines, re.compile(pattern), options.unit or unit, peers))
+
+
+if __name__ == "__main__":
+    main()
