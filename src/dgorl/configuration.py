@@ -32,7 +32,7 @@ from dgorl.io.yaml_files import PlainYamlError, plain_yaml
 Kernel = Literal["none", "huber", "cauchy", "huber_negative", "cauchy_negative"]
 Solver = Literal["native", "g2o", "gtsam"]
 Clock = Literal["shared", "estimated"]
-OdometryType = Literal["differential", "skid_steer", "omnidirectional", "gyro_aided", "visual_inertial"]
+OdometryType = Literal["differential", "skid_steer", "omnidirectional", "gyro_aided", "visual_inertial", "ackermann"]
 Place = tuple[float, float, float]
 SensorName = Literal["odometry", "gyro", "range", "rssi", "bearing"]
 
@@ -250,6 +250,8 @@ class Maneuvers:
     """Largest distance by which weaving takes a robot away from its position in the formation, in meters."""
     leader: str | None = None
     """The team's robot that a formation follows, and that never weaves. Null selects the first name alphabetically."""
+    turning_radius: float | None = None
+    """Least turning radius of a maneuver, in meters. Null is 1 for `ackermann` robots and 0 for others."""
 
 
 @dataclass(frozen=True)
@@ -348,6 +350,7 @@ class Configuration:
             "maneuvers.turn_rate must be positive": self.maneuvers.turn_rate > 0,
             "maneuvers.clearance must be at least 0": self.maneuvers.clearance >= 0,
             "maneuvers.warning must be in (0, 1]": 0 < self.maneuvers.warning <= 1,
+            "maneuvers.turning_radius must be at least 0": (self.maneuvers.turning_radius or 0) >= 0,
             "maneuvers.weave must be positive": self.maneuvers.weave > 0,
             "motion scales must be positive": min(self.motion.linear_scale, self.motion.angular_scale) > 0,
         }

@@ -240,6 +240,38 @@ def test_a_tracked_formation_is_warned_with_a_weave_that_returns_to_the_slot(lea
     assert offsets[-1] < 0.05
 
 
+@pytest.mark.parametrize(
+    ("settings", "radii"),
+    [
+        ({"odometry": {"r2": "ackermann"}}, {"r1": 0.0, "r2": 1.0}),
+        ({"maneuvers": Maneuvers(turning_radius=2.0)}, {"r1": 2.0, "r2": 2.0}),
+    ],
+)
+@pytest.mark.parametrize("starts", [APART, FACING, {"r1": (0.0, 0.0, 0.0), "r2": (0.5, 0.0, 0.0)}])
+def test_maneuvers_respect_the_turning_radius(starts: dict, settings: dict, radii: dict) -> None:
+    maneuvers = localizer_of(rigid_team(starts, 8.0), **settings).update(7.0).maneuvers
+    assert maneuvers.keys() == radii.keys()
+    assert all(abs(m.v) >= radii[name] * abs(m.omega) - 1e-9 for name, m in maneuvers.items())
+    assert radii["r1"] or abs(maneuvers["r1"].omega) > abs(maneuvers["r1"].v)
+
+
+def test_a_weave_respects_the_turning_radius() -> None:
+    starts = {"r1": (0.0, 0.0, 0.0), "r2": (-4.0, 0.5, 0.0), "r3": (-8.0, -0.5, 0.0)}
+    localizer = localizer_of(rigid_team(starts, 26.0, 0.5, is_known=True), maneuvers=Maneuvers(turning_radius=1.5))
+    maneuvers = [m for second in range(11, 26) for m in localizer.update(float(second)).maneuvers.values()]
+    assert any(m.omega for m in maneuvers)
+    assert all(abs(m.v) >= 1.5 * abs(m.omega) - 1e-9 for m in maneuvers)
+
+
+def test_cars_that_follow_their_maneuvers_locate_each_other() -> None:
+    loop = ClosedLoop(TRIANGLE, Configuration(odometry={"default": "ackermann"}), odometry_type="ackermann")
+    result = start(loop, follow_maneuvers, 40.0)
+    assert result.seconds < 40.0
+    assert result.closest > Maneuvers().clearance
+    with pytest.raises(ConfigurationError, match="turning_radius must be at least 0"):
+        Configuration(maneuvers=Maneuvers(turning_radius=-1.0))
+
+
 def test_a_team_with_relative_motion_gets_no_weave() -> None:
     log = simulate(Scenario(robots=3, area=10.0, steps=24, sensors=("range",)))
     last = list(localize(log, {"maneuvers": {"warning": 0.01}}, initial="known", egos=["r1"]))[-1].estimates["r1"]

@@ -14,8 +14,9 @@ from dgorl import se2
 from dgorl.configuration import Configuration, OdometryType, roles_of
 from dgorl.errors import ConfigurationError, expect_members
 from dgorl.estimate import Estimate, same
+from dgorl.estimator.sensors.odometry import largest_turn_rate
 from dgorl.localizer import Localizer, Team
-from dgorl.measurements import Range
+from dgorl.measurements import Movement, Range
 from dgorl.se2 import Array
 from dgorl.simulation.odometry import OdometrySensor
 
@@ -55,7 +56,7 @@ class ClosedLoop:
     starts: Mapping[str, Sequence[float]]
     """The true initial pose (x, y, theta) of each robot, by name."""
     configuration: Configuration = field(default_factory=Configuration)
-    """The estimator's settings. Its `period` is the time between updates, and its top speeds limit the commands."""
+    """The estimator's settings. Its `period` separates updates, and its speeds and turning radius limit commands."""
     seed: int = 0
     """Random seed."""
     rate: float = 10.0
@@ -95,34 +96,65 @@ class ClosedLoop:
 
         ``controller`` is called for every robot at every step. Raises ValueError if it returns no finite (v, omega).
         """
-        names, step_s, motion = sorted(self.starts), 1.0 / self.rate, self.configuration.motion
-        team, random = Team(self.configuration), np.random.default_rng(self.seed)
-        localizers = [Localizer(name, team=team, robots=names) for name in names]
-        sensors = [OdometrySensor(name, self.odometry_type, step_s, random) for name in names]
-        poses = np.array([self.starts[name] for name in names], dtype=float)
-        gains = 1.0 + self.execution_noise * random.normal(size=(len(names), 2))
-        limits = np.array([motion.maximum_speed, motion.maximum_turn_rate])
-        commands, velocities = np.zeros((2, len(names), 2))
-        response = 1.0 - exp(-step_s / self.response_time) if self.response_time else 1.0
+        robots, team = SimulatedRobots(self), Team(self.configuration)
+        localizers = [Localizer(name, team=team, robots=robots.names) for name in robots.names]
+        answers: dict[str, tuple[float, float]] = {}
         steps_per_update = max(round(self.configuration.period * self.rate), 1)
         for k in count(1):
             before, now = (k - 1) / self.rate, k / self.rate
             if now > seconds:
                 return
-            velocities += response * (commands.clip(-limits, limits) - velocities)
-            executed = velocities * (gains + self.execution_noise * random.normal(size=gains.shape))
-            twists = np.insert(executed, 1, 0.0, axis=1)
-            poses = se2.compose(poses, se2.exp(twists * step_s))
-            for sensor, twist in zip(sensors, twists, strict=True):
-                team.add(next(sensor.measure(twist[None], np.array([before, now]))))
-            for (a, T_w_a), (b, T_w_b) in combinations(zip(names, poses, strict=True), 2):
-                measured = hypot(*(T_w_a - T_w_b)[:2]) + random.normal(0.0, self.range_sigma)
-                team.add(Range(a, b, now, max(measured, 0.0), self.range_sigma))
+            for measurement in robots.step(answers, before, now):
+                team.add(measurement)
             is_update = k % steps_per_update == 0
             estimates = {each.robot: each.update(now) if is_update else each.predict(now) for each in localizers}
             answers = {name: _command(controller, estimate) for name, estimate in estimates.items()}
-            commands = np.array(list(answers.values()))
-            yield LoopStep(now, dict(zip(names, poses.copy(), strict=True)), estimates, answers, is_update)
+            yield LoopStep(now, robots.truth, estimates, answers, is_update)
+
+
+class SimulatedRobots:
+    """The motion and the sensors of the robots of a closed loop, without any estimator. ``names`` is sorted."""
+
+    def __init__(self, loop: ClosedLoop) -> None:
+        self.names = names = sorted(loop.starts)
+        self._loop, self._random = loop, np.random.default_rng(loop.seed)
+        self._sensors = [OdometrySensor(name, loop.odometry_type, 1.0 / loop.rate, self._random) for name in names]
+        self._poses = np.array([loop.starts[name] for name in names], dtype=float)
+        self._gains = 1.0 + loop.execution_noise * self._random.normal(size=(len(names), 2))
+        self._velocities = np.zeros((len(names), 2))
+
+    @property
+    def truth(self) -> dict[str, Array]:
+        """The true pose (3,) of each robot in the world frame."""
+        return dict(zip(self.names, self._poses.copy(), strict=True))
+
+    def step(self, commands: Mapping[str, Sequence[float]], before: float, now: float) -> list[Movement | Range]:
+        """Drive for one step between two times in seconds, and return what the robots measure.
+
+        ``commands`` holds speeds and turn rates by robot name. A robot without a command stops.
+        """
+        loop, random, step_s = self._loop, self._random, 1.0 / self._loop.rate
+        wanted = np.array([self._feasible(name, *commands.get(name, (0.0, 0.0))) for name in self.names])
+        response = 1.0 - exp(-step_s / loop.response_time) if loop.response_time else 1.0
+        self._velocities += response * (wanted - self._velocities)
+        executed = self._velocities * (self._gains + loop.execution_noise * random.normal(size=self._gains.shape))
+        twists = np.insert(executed, 1, 0.0, axis=1)
+        self._poses = se2.compose(self._poses, se2.exp(twists * step_s))
+        measured: list[Movement | Range] = [
+            next(sensor.measure(twist[None], np.array([before, now])))
+            for sensor, twist in zip(self._sensors, twists, strict=True)
+        ]
+        for (a, T_w_a), (b, T_w_b) in combinations(zip(self.names, self._poses, strict=True), 2):
+            distance = hypot(*(T_w_a - T_w_b)[:2]) + random.normal(0.0, loop.range_sigma)
+            measured.append(Range(a, b, now, max(distance, 0.0), loop.range_sigma))
+        return measured
+
+    def _feasible(self, robot: str, v: float, omega: float) -> tuple[float, float]:
+        """Limit a command to the top speeds and the robot's turning radius."""
+        configuration = self._loop.configuration
+        v = min(max(v, -configuration.motion.maximum_speed), configuration.motion.maximum_speed)
+        limit = largest_turn_rate(configuration, robot, v)
+        return v, min(max(omega, -limit), limit)
 
 
 def _command(controller: Controller, estimate: Estimate) -> tuple[float, float]:

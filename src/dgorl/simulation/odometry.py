@@ -1,4 +1,4 @@
-"""Simulates odometry, with the noise model of the DGORL paper or the errors of five common odometry types."""
+"""Simulates odometry, with the noise model of the DGORL paper or the errors of common odometry types."""
 
 from __future__ import annotations
 
@@ -47,6 +47,7 @@ ERRORS: Mapping[OdometryType, OdometryErrors] = {
     "omnidirectional": OdometryErrors(0.03, 0.04, 0.005, 0.0, 0.03, 0.035, 0.015, 0.03),
     "gyro_aided": OdometryErrors(0.015, 0.01, 0.0, 2e-4, 0.015, 0.0, 0.0005, 0.002),
     "visual_inertial": OdometryErrors(0.012, 0.003, 0.0, 1.5e-4, 0.01, 0.01, 0.002, 0.003),
+    "ackermann": OdometryErrors(0.015, 0.06, 0.015, 0.0, 0.015, 0.0, 0.012, 0.025),
 }
 """The errors of each odometry type. They are plausible for small robots, but were not fitted to recordings."""
 

@@ -39,7 +39,7 @@ MODELS = (
     *(
         NoiseModel(name, name, 0.05 if name in ("gyro_aided", "visual_inertial") else 0.2)
         for name in ODOMETRY_MODELS
-        if name is not None
+        if name not in (None, "ackermann")  # A car has the noise of a differential drive.
     ),
     NoiseModel("generic", None, 0.25),
     NoiseModel("poor", None, 0.04, 2.5),
@@ -137,7 +137,8 @@ def has_converged(configuration: Configuration, fits: Mapping[str, OdometryFit],
 
 def _choose(declared: OdometryType | None, together: Array, alone: Array, options: Array) -> OdometryFit:
     """Return a robot's fit. Each factor is an upper quantile, because too little noise does more harm."""
-    is_declared = np.array([model.type == declared and model.widened == 1.0 for model in MODELS])
+    noise = ODOMETRY_MODELS[declared].motion
+    is_declared = np.array([ODOMETRY_MODELS[model.type].motion == noise and model.widened == 1.0 for model in MODELS])
     trust = CALIBRATION.declared_type_probability if declared else 0.0
     prior = trust * is_declared + (1 - trust) * _PRIOR
     of_group = _normalized(prior, together)
@@ -147,7 +148,9 @@ def _choose(declared: OdometryType | None, together: Array, alone: Array, option
     raised, lowered = (ordered[(below >= q).argmax(axis=0), range(3)] for q in CALIBRATION.odometry_noise_quantiles)
     x, y, heading = np.maximum(raised, np.minimum(lowered, 1.0)).tolist()
     spread = np.sqrt(posterior @ np.log(options / (x, y, heading)) ** 2 / 4 + MODEL_SPACING**2)
-    return OdometryFit(together, alone, MODELS[int(posterior.argmax())], (x, y, heading), tuple(spread.tolist()))
+    best = int(posterior.argmax())
+    model = MODELS[best]._replace(name=declared, type=declared) if declared and is_declared[best] else MODELS[best]
+    return OdometryFit(together, alone, model, (x, y, heading), tuple(spread.tolist()))
 
 
 def _normalized(prior: Array, log_likelihood: Array) -> Array:

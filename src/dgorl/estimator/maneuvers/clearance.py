@@ -33,7 +33,7 @@ def keep_clear(situation: Situation, planned: Maneuvers) -> Maneuvers:
     """Shorten or slow down the planned motions until the robots keep the configured minimum distance.
 
     Robots without a planned motion are assumed to keep their velocity. Turn rates stay as planned, so a robot that has
-    to stop turns until its way is clear.
+    to stop turns until its way is clear. A car cannot do that, and turns only as its turning radius allows.
     """
     shortest, maneuvers = shortest_duration(situation), dict(planned)
     gaps = _gaps(situation, planned)
@@ -46,7 +46,9 @@ def keep_clear(situation: Situation, planned: Maneuvers) -> Maneuvers:
         others = _closing_speed(situation, maneuvers, pair) - own
         share = min(max(gaps[pair] / shortest - others, 0.0) / own, 1.0) if own else 0.0
         for key in movers:
-            maneuvers[key] = maneuvers[key]._replace(v=share * maneuvers[key].v)
+            v, omega, duration = maneuvers[key]
+            limit = situation.maximum_turn_rate(key, share * v)
+            maneuvers[key] = Maneuver(share * v, min(max(omega, -limit), limit), duration)
     for pair, gap in gaps.items():
         closing = _closing_speed(situation, maneuvers, pair)
         safe = max(gap / closing, shortest) if closing else inf

@@ -51,8 +51,7 @@ def initial_circles(situation: Situation, movers: Sequence[SegmentKey]) -> dict[
 
     The robots drive circles of different sizes, which makes their relative poses observable.
     """
-    speed, turn_rate = _limits(situation)
-    return {key: (speed, share * turn_rate) for key, share in zip(movers, cycle(TUNING.opening_turns))}
+    return {key: _command(situation, key, share) for key, share in zip(movers, cycle(TUNING.opening_turns))}
 
 
 def plan_exploration(
@@ -62,13 +61,13 @@ def plan_exploration(
 
     The commands start one second after the time of ``situation``.
     """
-    speed, turn_rate = _limits(situation)
+    speed = _speed(situation)
     scored = _select_links(situation, [pair for pair in unresolved if situation.hypotheses(*pair)], movers)
     informed = {key for pair in scored for key in pair}
     # Standing still is no candidate: it would always be the safest choice, and nothing would ever change.
-    candidates = [(speed, share * turn_rate) for share in TUNING.candidate_turns]
     commands = {
-        key: candidates if key in informed else [first] for key, first in initial_circles(situation, movers).items()
+        key: [_command(situation, key, share) for share in TUNING.candidate_turns] if key in informed else [first]
+        for key, first in initial_circles(situation, movers).items()
     }
     reach = situation.configuration.maneuvers.clearance + 2 * speed * (DELAY + CHECKPOINT_INTERVAL)
     near = [pair for pair in situation.estimated_distances(reach) if not commands.keys().isdisjoint(pair)]
@@ -78,9 +77,14 @@ def plan_exploration(
     return {key: options[choice.get(key, 0)] for key, options in commands.items()}
 
 
-def _limits(situation: Situation) -> Command:
-    settings, motion = situation.configuration.maneuvers, situation.configuration.motion
-    return min(settings.speed, situation.maximum_speed), min(settings.turn_rate, motion.maximum_turn_rate)
+def _speed(situation: Situation) -> float:
+    return min(situation.configuration.maneuvers.speed, situation.maximum_speed)
+
+
+def _command(situation: Situation, key: SegmentKey, share: float) -> Command:
+    """Return the exploration speed with a share of the largest turn rate that the robot may have at that speed."""
+    speed = _speed(situation)
+    return speed, share * min(situation.configuration.maneuvers.turn_rate, situation.maximum_turn_rate(key, speed))
 
 
 def _select_links(situation: Situation, links: Sequence[Pair], movers: Sequence[SegmentKey]) -> set[Pair]:

@@ -19,7 +19,7 @@ from dgorl.estimator.optimization.residuals import distances, slopes
 from dgorl.estimator.output.prediction import calibrated_twist
 from dgorl.estimator.output.status import measure_uncertainty
 from dgorl.estimator.output.team_now import TeamNow
-from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.estimator.sensors.odometry import largest_turn_rate, motion_settings
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tables import Rows
@@ -174,6 +174,10 @@ class Situation:
     def maximum_speed(self) -> float:
         """The speed in m/s that no maneuver may exceed."""
         return min(self.configuration.motion.maximum_speed, self.configuration.limits.speed or inf)
+
+    def maximum_turn_rate(self, key: SegmentKey, speed: float) -> float:
+        """Return the turn rate in rad/s that no maneuver of a robot may exceed at a speed in m/s."""
+        return largest_turn_rate(self.configuration, key.robot, speed)
 
     def hypotheses(self, a: SegmentKey, b: SegmentKey) -> list[tuple[float, Relative]]:
         """Return the possible poses T_a_b with their probabilities, most probable first. The list may be empty."""

@@ -108,7 +108,7 @@ def _weaves(situation: Situation, leader: SegmentKey, command: Command, robot: S
 
     ``command`` is the speed and turn rate of the formation's ``leader``.
     """
-    settings, motion = situation.configuration.maneuvers, situation.configuration.motion
+    settings, fastest = situation.configuration.maneuvers, situation.maximum_speed
     (x, y, _), covariance, _ = situation.hypotheses(leader, robot)[0][1]
     across = np.array([-y, x]) / max(x * x + y * y, 1e-6)
     rotation_variance = float(across @ covariance[:2, :2] @ across)
@@ -119,9 +119,10 @@ def _weaves(situation: Situation, leader: SegmentKey, command: Command, robot: S
         if (pair := pair_of(robot, other)) in situation.links and (seen := situation.hypotheses(robot, other)):
             sight = np.exp(-1j * np.angle(positions(seen[0][1].pose)))
             links.append((sight, situation.whitening(pair, abs(v), TIMES[1:])))
-    limits = np.array([situation.maximum_speed, motion.maximum_turn_rate])
     for amplitude in (share * settings.weave for share in TUNING.weave_shares):
         for unlimited in _shapes(v, omega, amplitude):
+            speeds = unlimited[:, 0].clip(-fastest, fastest).tolist()
+            limits = np.array([(fastest, situation.maximum_turn_rate(robot, speed)) for speed in speeds])
             commands = unlimited.clip(-limits, limits)
             path = positions(_core.chain(np.zeros(3), se2.exp(np.insert(commands, 1, 0.0, axis=1))))
             offset = path - course

@@ -17,6 +17,9 @@ _TURN = ParameterModel(
 TURN_SCALE_CORRELATION = 0.8
 """The prior correlation of the parts of the two turn scales that all robots share."""
 
+CAR_TURNING_RADIUS_M = 1.0
+"""The default turning radius of a car. Model cars up to a scale of 1:10 turn more tightly than this."""
+
 PARAMETERS = {
     "speed_scale": ParameterModel(0.05, own=0.05, settings=("motion.linear_scale",), tail=4.0),
     "turn_scale": _TURN._replace(common=0.15, own=0.05),
@@ -62,9 +65,11 @@ _ENCODERS = {"turn_asymmetry": 0.3, "curvature": 0.25, "yaw_rate_bias": 0.02, "c
 # The turns that a gyro or a camera measures do not depend on the wheels.
 _INERTIAL = {"turn_asymmetry": 0.03, "curvature": 0.005, "yaw_rate_bias": 0.05, "creep": 0.1}
 
+_TWO_WHEELS = _noise(heading=(0.001, 0.03, 0.012), forward=0.02, lateral=0.01)
+
 ODOMETRY_MODELS: Mapping[OdometryType | None, OdometryModel] = {
     None: OdometryModel(),
-    "differential": OdometryModel(_noise(heading=(0.001, 0.03, 0.012), forward=0.02, lateral=0.01), _ENCODERS),
+    "differential": OdometryModel(_TWO_WHEELS, _ENCODERS),
     # A skid-steer robot turns 0.45 to 0.70 of what its wheels report, depending on the ground.
     "skid_steer": OdometryModel(
         {**_noise(heading=(0.001, 0.1, 0.02), forward=0.035, lateral=0.025), "angular_scale": 0.6},
@@ -73,12 +78,21 @@ ODOMETRY_MODELS: Mapping[OdometryType | None, OdometryModel] = {
     "omnidirectional": OdometryModel(_noise(heading=(0.001, 0.04, 0.016), forward=0.035, lateral=0.05), _ENCODERS),
     "gyro_aided": OdometryModel(_noise(heading=(0.0005, 0.005, 0.0), forward=0.03, lateral=0.025), _INERTIAL),
     "visual_inertial": OdometryModel(_noise(heading=(0.0005, 0.006, 0.003), forward=0.018, lateral=0.018), _INERTIAL),
+    # A car's turn follows from its steering angle, whose trim and linkage make it veer and turn unequally.
+    "ackermann": OdometryModel(_TWO_WHEELS, {**_ENCODERS, "curvature": 1.0, "turn_asymmetry": 1.0}),
 }
 
 
 def declared_type(configuration: Configuration, robot: str) -> OdometryType | None:
     """Return the odometry type that the configuration declares for a robot, if any."""
     return configuration.odometry.get(robot, configuration.odometry.get("default"))
+
+
+def largest_turn_rate(configuration: Configuration, robot: str, speed: float) -> float:
+    """Return the turn rate in rad/s that a robot's top turn rate and least turning radius allow at a speed in m/s."""
+    if (radius := configuration.maneuvers.turning_radius) is None:
+        radius = CAR_TURNING_RADIUS_M if declared_type(configuration, robot) == "ackermann" else 0.0
+    return min(configuration.motion.maximum_turn_rate, abs(speed) / radius if radius else inf)
 
 
 def odometry_model(configuration: Configuration, robot: str) -> OdometryModel:
