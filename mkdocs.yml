@@ -70,6 +70,7 @@ nav:
   - How-to guides:
       - how-to/python.md
       - how-to/connect-radios.md
+      - how-to/team-frame.md
       - how-to/smooth.md
       - how-to/calibrate.md
       - how-to/convert.md

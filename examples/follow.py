@@ -2,6 +2,7 @@
 
     python examples/follow.py /dgorl/r1/r2/pose --command /r1/cmd_vel
 
+With --maneuver /dgorl/r1/maneuver, the robot also drives the maneuvers that it needs to locate its peers.
 Add --stamped if the robot takes geometry_msgs/TwistStamped, as a TurtleBot 4 does on Jazzy. The program uses rclpy if
 ROS 2 is sourced, and otherwise the DDS fallback from `pip install ".[ros2]"`. It stops the robot when it exits.
 It does not avoid obstacles. As docs/reference/trust.md advises, it stops when the pose is too old or too uncertain,
@@ -22,7 +23,10 @@ OLDEST_POSE_S = 1.0
 """The robot stops when its newest pose is this old. The topic is silent while the peer is not located."""
 SIMULATED_TIME_S = 86400.0
 """Timestamps that are this far from the system clock are simulated time, so a pose's age counts from its arrival."""
-LARGEST_SIGMA_M = 0.5
+LARGEST_SIGMA_M, LARGEST_SIGMA_PER_M = 0.5, 0.15
+"""The larger of these limits applies. A robot that stopped for a distant peer would only fall farther behind."""
+MANEUVER_S = 0.8
+"""A maneuver lasts this long after its timestamp. It is safe for a second, and updates renew it every 0.5 s."""
 RECONNECT_AFTER_S = 10.0
 COMMAND_PERIOD_S = 0.1
 """The seconds between commands. Most robots stop by themselves unless they receive several per second."""
@@ -38,7 +42,8 @@ def velocity_toward(pose: Any, distance: float, fastest: float) -> tuple[float, 
     """Return the speed in m/s and the turn rate in rad/s that bring the robot to ``distance`` meters from the peer."""
     covariance, position = pose.pose.covariance, pose.pose.pose.position
     xx, xy, yy = covariance[0], covariance[1], covariance[7]
-    if not (min(xx, yy) >= 0 and (xx + yy) / 2 + hypot((xx - yy) / 2, xy) <= LARGEST_SIGMA_M**2):  # the long axis
+    limit = max(LARGEST_SIGMA_M, LARGEST_SIGMA_PER_M * hypot(position.x, position.y))
+    if not (min(xx, yy) >= 0 and (xx + yy) / 2 + hypot((xx - yy) / 2, xy) <= limit**2):  # the long axis
         return 0.0, 0.0
     gap, bearing = hypot(position.x, position.y) - distance, atan2(position.y, position.x)
     speed = min(max(0.5 * gap, 0.0), fastest) if abs(bearing) < 1 else 0.0  # Turn toward the peer first.
@@ -58,11 +63,17 @@ class RclpyRobot:
         self._node, self._options, self._poses = rclpy.create_node("follow"), options, []
         self._node.create_subscription(PoseWithCovarianceStamped, options.pose, self._poses.append, 1)
         self._commands = self._node.create_publisher(TwistStamped if options.stamped else Twist, options.command, 10)
+        self._maneuvers = []
+        if options.maneuver:
+            self._node.create_subscription(TwistStamped, options.maneuver, self._maneuvers.append, 1)
         self._spin_once = rclpy.spin_once
 
     def read(self, timeout_s: float) -> Any:
         self._spin_once(self._node, timeout_sec=timeout_s)
         return self._poses.pop() if self._poses else None
+
+    def read_maneuver(self) -> Any:
+        return self._maneuvers.pop() if self._maneuvers else None
 
     def drive(self, speed: float, turn_rate: float) -> None:
         twist = message = self._commands.msg_type()
@@ -86,6 +97,8 @@ class DdsRobot:
         options, self._working_at = self._options, time.monotonic()
         self._node = rosless.Node(options.domain)
         self._poses = self._node.subscribe(options.pose, "geometry_msgs/msg/PoseWithCovarianceStamped", depth=1)
+        if options.maneuver:
+            self._maneuvers = self._node.subscribe(options.maneuver, "geometry_msgs/msg/TwistStamped", depth=1)
         self._commands = self._node.advertise(options.command, "geometry_msgs/msg/Twist" + "Stamped" * options.stamped)
 
     def read(self, timeout_s: float) -> Any:
@@ -95,6 +108,9 @@ class DdsRobot:
         elif time.monotonic() - self._working_at > RECONNECT_AFTER_S:  # rosless sometimes misses another node.
             self._connect()
         return pose
+
+    def read_maneuver(self) -> Any:
+        return self._maneuvers.read(0.0) if self._options.maneuver else None
 
     def drive(self, speed: float, turn_rate: float) -> None:
         twist = {"linear": {"x": speed}, "angular": {"z": turn_rate}}
@@ -114,6 +130,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("pose", help="The topic with the peer's pose.")
     parser.add_argument("--command", default="/cmd_vel", help="The topic for velocity commands.")
+    parser.add_argument("--maneuver", help="The topic with this robot's maneuvers, which take precedence.")
     parser.add_argument("--stamped", action="store_true", help="Send TwistStamped instead of Twist.")
     parser.add_argument("--frame", default="base_link", help="The frame of stamped commands.")
     parser.add_argument("--distance", type=positive, default=1.5, help="The distance to keep, in meters.")
@@ -131,14 +148,22 @@ def main() -> None:
         except ImportError:
             sys.exit('Source ROS 2, or install the DDS fallback with: pip install ".[ros2]"')
     command, valid_until, shown = (0.0, 0.0), -inf, ""
+    maneuver, maneuver_until = (0.0, 0.0), -inf
     try:
         while not stop_signals:
             if (pose := robot.read(COMMAND_PERIOD_S)) is not None:
                 command = velocity_toward(pose, options.distance, options.fastest)
                 valid_until = time.monotonic() + OLDEST_POSE_S - age_of(pose, time.time())
-            is_located = time.monotonic() < valid_until
-            robot.drive(*(command if is_located else (0.0, 0.0)))
-            text = f"{command[0]:.2f} m/s, {command[1]:+.2f} rad/s" if is_located else "The peer is not located."
+            if (move := robot.read_maneuver()) is not None:
+                maneuver = move.twist.linear.x, move.twist.angular.z
+                maneuver_until = time.monotonic() + MANEUVER_S - age_of(move, time.time())
+            if time.monotonic() < maneuver_until:
+                velocity, text = maneuver, "Driving a maneuver."
+            elif time.monotonic() < valid_until:
+                velocity, text = command, f"{command[0]:.2f} m/s, {command[1]:+.2f} rad/s"
+            else:
+                velocity, text = (0.0, 0.0), "The peer is not located."
+            robot.drive(*velocity)
             if text != shown:
                 print(shown := text, flush=True)
     finally:

@@ -22,7 +22,7 @@ SHORTENING_FLAGS = {
     "paper": ["--trials", "1", "--steps", "6", "--workers", "1"],
 }
 """Flags appended to the commands that would otherwise take minutes."""
-ENDLESS_COMMANDS = ("agent", "monitor", "ros2")
+ENDLESS_COMMANDS = ("agent", "monitor", "ros2", "ros2sim")
 
 
 @pytest.fixture(scope="module")

@@ -8,22 +8,19 @@ import runpy
 import signal
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
-from functools import reduce
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
 import pytest
-import rclpy
 import yaml
 from rcl_interfaces.srv import GetParameters
-from rclpy.executors import SingleThreadedExecutor
 from rclpy.serialization import serialize_message
+from std_srvs.srv import Trigger
 
 from dgorl.errors import DgorlError
 from dgorl.live.ros2 import messages
@@ -33,9 +30,10 @@ from dgorl.live.ros2.live_map import IMU, read_live_map
 from dgorl.live.ros2.middleware import NodeSettings, open_node
 from dgorl.live.ros2.rclpy_node import _fill, _message_class
 from dgorl.live.ros2.settings import BridgeSettings
+from tests.ros2.partner import Partner
 from tests.support.live.ports import free_port
 from tests.support.ros2.inbox import Inbox
-from tests.support.ros2.team import RANGE, Publish, Team
+from tests.support.ros2.team import RANGE, Team
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")  # ROS imports deprecated modules.
 
@@ -43,49 +41,6 @@ ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "ros2" / "dgorl_ros"
 RELAY_PYTHON = os.environ.get("DGORL_TEST_ROS_PYTHON", sys.executable)
 """Set this variable to try the relay with another interpreter that has rclpy, such as Python 3.10."""
-
-
-class Partner:
-    """An ordinary rclpy node that plays the robot's drivers and controller."""
-
-    def __init__(self) -> None:
-        self._context = rclpy.Context()
-        self._context.init(args=[])
-        self.node = rclpy.create_node("partner", context=self._context)
-        self._executor, self._is_closed = SingleThreadedExecutor(context=self._context), False
-        self._executor.add_node(self.node)
-        self._thread = threading.Thread(target=self._spin)
-        self._thread.start()
-
-    def advertise(self, topic: str, kind: str) -> Publish:
-        publisher = self.node.create_publisher(_message_class(kind), topic, 10)
-
-        def publish(values: dict[str, Any]) -> None:
-            message = publisher.msg_type()
-            for path, value in values.items():
-                *parents, name = path.split(".")
-                is_time = name in ("stamp", "clock")
-                converted = rclpy.time.Time(nanoseconds=value).to_msg() if is_time else value
-                setattr(reduce(getattr, parents, message), name, converted)
-            publisher.publish(message)
-
-        return publish
-
-    def subscribe(self, topic: str, kind: str) -> Inbox:
-        inbox = Inbox()
-        self.node.create_subscription(_message_class(kind), topic, inbox.messages.append, 100)
-        return inbox
-
-    def close(self) -> None:
-        self._is_closed = True
-        self._thread.join()
-        self._executor.shutdown()
-        self.node.destroy_node()
-        self._context.shutdown()
-
-    def _spin(self) -> None:
-        while not self._is_closed:
-            self._executor.spin_once(0.1)
 
 
 @pytest.fixture
@@ -207,6 +162,23 @@ def test_sensors_are_received_behind_a_discovery_server(
     ) == pytest.approx(0.5, rel=0.01)
     assert lines["yaw_rate"]["yaw_rate"] == pytest.approx(-0.25)
     assert lines["range"].items() >= {"peer": "r2", "range": 2.5, "sigma": 0.5}.items()
+
+
+@pytest.mark.parametrize("middleware", ["rclpy", "relay"])
+def test_the_service_reports_a_moved_robot(middleware: Any, domain: int, partner: Partner, tmp_path: Path) -> None:
+    (tmp_path / "map.yaml").write_text("robots: {r1: {odometry: /odom}}")
+    settings = BridgeSettings("r1", [], read_live_map(tmp_path / "map.yaml", "r1", ["r1"], "/"), now=lambda: 12.5)
+    client, lines, answers = partner.node.create_client(Trigger, "/dgorl/r1/moved"), Inbox(), Inbox()
+
+    def ask() -> None:
+        client.call_async(Trigger.Request()).add_done_callback(lambda done: answers.messages.append(done.result()))
+
+    with (
+        closing(open_node(NodeSettings("dgorl_r1", "/", domain, middleware, RELAY_PYTHON))[1]) as node,
+        closing(Bridge(settings, node, lines.messages.append, subscribe_early=True)),
+    ):
+        assert answers.until(bool, ask)[0].success
+        assert json.loads(lines.until(bool)[0]) == {"type": "moved", "stamp": 12.5}
 
 
 def test_installed_definitions_decode_nested_types(domain: int) -> None:

@@ -6,6 +6,9 @@
     odom_frame: "{robot}/odom" # TurtleBot 4: odom
     tf_topic: /tf # TurtleBot 4: tf, which is relative to the namespace
     tf: false
+    team_tf: false
+    team_frame: team
+    peer_radius: 0.3 # meters
     use_sim_time: false
     predict_rate: 0.0 # predicted poses per second
     sync: full

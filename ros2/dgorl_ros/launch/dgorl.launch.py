@@ -20,10 +20,12 @@ OPTIONAL = {
     "key": "This robot's signing key.",
     "base_frame": "The body frame (default: ROBOT/base_link).",
     "odom_frame": "The odometry frame (default: ROBOT/odom).",
+    "team_frame": "The team frame (default: team).",
     "tf_topic": "The TF topic (default: /tf).",
 }
 SWITCHES = {
     "tf": "Publish transforms to the peers' odom frames (true or false).",
+    "team_tf": "Publish the transform from the team frame to odom (true or false).",
     "use_sim_time": "Take the time from /clock (true or false).",
 }
 

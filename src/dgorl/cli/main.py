@@ -24,6 +24,7 @@ COMMANDS = {
     "bench": "Time the solver and the updates, and compare with g2o and GTSAM.",
     "agent": "Run the estimator on one robot of a live team.",
     "ros2": "Run an agent on ROS 2 topics. ROS does not have to be installed.",
+    "ros2sim": "Simulate a team of robots on ROS 2 topics.",
     "fleet": "Run a live team on this machine, with simulated network faults.",
     "monitor": "Show the status of a live team.",
     "doctor": "Check the installation, a log, a journal or a team's network.",

@@ -13,14 +13,15 @@ from typing import Any
 import numpy as np
 import pytest
 
-from dgorl.live.ros2 import dds_node, messages
+from dgorl import se2
+from dgorl.live.ros2 import dds_node, messages, obstacles
 from dgorl.live.ros2.live_map import TRANSFORMS
 from tests.support.bags.recorder import message
 from tests.support.live.ports import free_port
 from tests.support.ros2.counterpart import STORE, Cyclone
 from tests.support.ros2.domains import free_domain
 from tests.support.ros2.inbox import Inbox
-from tests.support.ros2.team import ODOMETRY, Publish, Team
+from tests.support.ros2.team import ODOMETRY, Publish, Team, seconds
 
 pytestmark = pytest.mark.long
 
@@ -72,6 +73,29 @@ def test_poses_status_markers_and_transforms_are_published(partner: Partner, tea
         robot.send_signal(signal.SIGINT)
     assert [robot.wait(60) for robot in robots] == [0, 0]
     assert "Traceback" not in team.log("ros2-r1")
+
+
+def test_the_team_frame_and_the_obstacles_are_published(partner: Partner, team: Team) -> None:
+    transforms = partner.subscribe("/tf", TRANSFORMS)
+    odometry = partner.subscribe("/dgorl/r1/team_odometry", messages.ODOMETRY)
+    clouds, rings = (partner.subscribe(f"/dgorl/r1/{name}", obstacles.CLOUD) for name in ("obstacles", "clearing"))
+    options = ("--map", "map.yaml", "--domain", partner.domain, "--middleware", "dds", "--use-sim-time")
+    with team.sensors(partner.advertise):
+        team.start("ros2", "r1", *options, "--team-tf", "--team-frame", "map")
+        team.start("ros2", "r-2", *options)
+        team.resume_when_ready("ros2-r1", "ros2-r-2")
+        own = odometry.until(lambda received: len(received) >= 6)[-1]
+        (transform,) = transforms.until(bool)[-1].transforms
+        cloud = clouds.until(lambda received: received and received[-1].width)[-1]
+        assert rings.until(bool)[-1].width == len(obstacles.clearing_points())
+    position = own.pose.pose.position
+    assert (position.x, position.y) == pytest.approx(team.pose("r1", seconds(own.header))[:2], abs=0.3)
+    # The odometry is exact and uses the world frame, so the transform is the identity.
+    assert (transform.header.frame_id, transform.child_frame_id) == ("map", "r1/odom")
+    assert (transform.transform.translation.x, transform.transform.translation.y) == pytest.approx((0, 0), abs=0.3)
+    peer = se2.between(*(team.pose(robot, seconds(cloud.header)) for robot in ("r1", "r-2")))
+    points = np.frombuffer(bytes(cloud.data), "<f4").reshape(-1, 3)
+    assert np.hypot(*(points[:, :2] - peer[:2]).T).min() < 0.1
 
 
 def test_the_agent_can_run_in_another_process(partner: Partner, team: Team) -> None:

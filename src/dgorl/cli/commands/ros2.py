@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import logging
 import os
+import re
 import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
@@ -34,6 +35,9 @@ if TYPE_CHECKING:
 
 STOP_POLL_PERIOD_S = 0.05
 CLOCK_WARNING_PERIOD_S = 5.0
+LARGEST_PEER_RADIUS_M = 2.0
+FRAME_NAME = re.compile(r"[^/\s{}][^\s{}]*")
+"""TF refuses a leading slash, and a placeholder would give each robot another name."""
 NODE_OPTIONS = ("namespace", "domain", "middleware", "ros_python")
 """These options are needed to create the node, so they cannot be ROS parameters."""
 
@@ -60,6 +64,12 @@ class Options(RobotOptions):
     """The name of a robot's body frame."""
     odom_frame: Annotated[str, arg(metavar="FRAME")] = "{robot}/odom"
     """The name of a robot's odometry frame."""
+    team_tf: bool = False
+    """Publish the transform from the team frame to this robot's odom frame."""
+    team_frame: Annotated[str, arg(metavar="FRAME")] = "team"
+    """The name of the team frame."""
+    peer_radius: Annotated[float, arg(metavar="METERS")] = 0.3
+    """The radius of a peer as an obstacle."""
     use_sim_time: bool = False
     """Take the time from /clock."""
     local: Endpoint = None
@@ -95,7 +105,7 @@ def _start(options: Options, ros_arguments: Sequence[str]) -> None:
     if not ros_arguments:
         _bridge_settings(options)  # Mistakes in the files are reported before the node joins a network.
     name = f"dgorl_{ros_name(options.robot)}" if options.robot else "dgorl"
-    domain = _domain(options.domain)
+    domain = ros_domain(options.domain)
     middleware, node = open_node(
         NodeSettings(name, options.namespace, domain, options.middleware, options.ros_python, ros_arguments)
     )
@@ -128,6 +138,7 @@ def _apply_parameters(options: Options, node: Node) -> Options:
 
 
 def _bridge_settings(options: Options) -> BridgeSettings:
+    from dgorl.live.agent.announcer import reference_of
     from dgorl.live.ros2.live_map import ABSOLUTE_NAME, read_live_map, resolve
     from dgorl.live.ros2.settings import BridgeSettings, Frames, check_ros_names
     from dgorl.sensing.radio import antennas_of
@@ -138,6 +149,16 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         raise ConfigurationError("with --local, give --predict-rate to `dgorl agent`, which makes the predictions")
     if not ABSOLUTE_NAME.fullmatch(resolve(options.tf_topic, options.namespace)):
         raise ConfigurationError(f"--tf-topic must be a topic name such as /tf, got {options.tf_topic!r}")
+    if not 0 <= (radius := options.peer_radius) <= LARGEST_PEER_RADIUS_M:
+        raise ConfigurationError(f"--peer-radius must be from 0 to {LARGEST_PEER_RADIUS_M:g} meters, got {radius:g}")
+    frames = Frames(options.base_frame, options.odom_frame, options.team_frame)
+    if not FRAME_NAME.fullmatch(frames.team) or frames.team in (
+        frames.base_of(options.robot),
+        frames.odom_of(options.robot),
+    ):
+        raise ConfigurationError(
+            f"--team-frame must name a new frame that all robots share, such as team or map, got {frames.team!r}"
+        )
 
     def read_map() -> BagMap:
         team = team_of(options.team, options.robot)
@@ -155,9 +176,13 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         msgs=options.msgs,
         tf=options.tf,
         tf_topic=options.tf_topic,
-        frames=Frames(options.base_frame, options.odom_frame),
+        frames=frames,
         reload_map=read_map,
         antennas=tuple(antennas_of(team.configuration, options.robot).values()),
+        team_tf=options.team_tf,
+        period=team.configuration.period,
+        is_reference=reference_of(team) == options.robot,
+        peer_radius=radius,
     )
 
 
@@ -216,7 +241,7 @@ def _wait_for_clock(node: Node) -> SimClock:
     return clock
 
 
-def _domain(option: int | None) -> int:
+def ros_domain(option: int | None) -> int:
     """Return the ROS domain from the option or from ROS_DOMAIN_ID. Raises ConfigurationError."""
     text = os.environ.get("ROS_DOMAIN_ID") or "0"
     if option is None and not text.isdecimal():

@@ -371,6 +371,7 @@ class Agent:
             maneuvers={} if self.latest is None else maneuvers_of(self.latest.estimate),
             faults=(*self._sensors.faults, *late_odometry(self.robot, self._odometry_end, now)),
             team_pose=None if self.latest is None else team_pose_of(self.latest.estimate),
+            twist=(0.0, 0.0, 0.0) if self.latest is None else self.latest.estimate.twist,
         )
 
     def close(self) -> None:

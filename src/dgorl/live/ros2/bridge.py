@@ -13,6 +13,7 @@ from collections import deque
 from collections.abc import Callable
 
 from dgorl.errors import DgorlError
+from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.ros2 import sim_clock
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.middleware import Node
@@ -20,6 +21,7 @@ from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.live.telemetry.report import Prediction, Report, read_prediction, read_report
 from dgorl.measurements import WORLD
+from dgorl.protocol.bundles.bundle import Moved
 
 DISCOVERY_PERIOD_S = 0.3
 QUEUE_LENGTH = 4
@@ -44,6 +46,10 @@ class Bridge:
             self._outputs = Outputs(settings, node, self._inputs)
         except RuntimeError as error:
             raise DgorlError(f"cannot create the output topics: {error}") from error
+        try:
+            node.serve(self._outputs.prefix + "moved", lambda _: send_line(line_of(Moved(settings.now()))))
+        except RuntimeError as error:
+            log.warning("the service `moved` is not offered; install std_srvs", extra={"fields": {"why": str(error)}})
         self._known_peers = {WORLD, *settings.peers}
         self._has_new_peer, self._closed = threading.Event(), threading.Event()
         self._reports: deque[Report] = deque(maxlen=QUEUE_LENGTH)

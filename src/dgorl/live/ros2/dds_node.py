@@ -96,6 +96,9 @@ class DdsNode:
         if (publisher := self._publishers.get(topic)) is not None:
             publisher.send(message)
 
+    def serve(self, service: str, callback: Callable[[bytes], None]) -> None:
+        """Do nothing, because rosless has no services."""
+
     def repair_discovery(self, is_needed: Callable[[str], bool]) -> None:
         """Join the domain again if a temporary second participant finds needed endpoints that this one has missed.
 

@@ -6,12 +6,14 @@ import logging
 import time
 from collections import Counter
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
-from math import dist
+from math import dist, inf
 from statistics import median
 
-from dgorl.errors import DgorlError, LogError
+from dgorl.errors import DgorlError, LogError, MeasurementError
 from dgorl.live.agent.json_logs import log_faults
+from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
 from dgorl.live.ros2.live_map import TRANSFORMS, expected_topics, is_own_topic, likely_odometry_type
 from dgorl.live.ros2.middleware import Node
@@ -21,6 +23,7 @@ from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.logs.bags.antennas import antenna_in
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.transforms import TransformTree
+from dgorl.measurements import FramePose
 from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array
 
@@ -30,6 +33,8 @@ LARGEST_ODOMETRY_DELAY_S, LARGEST_DELAY_S = 0.05, 1.0
 """A longer delay between a timestamp and the message's arrival suggests that the driver uses another clock."""
 ANTENNA_TOLERANCE_M = 0.05
 """An antenna may be this far from its position in the team file, which is well within the noise of a range."""
+POSE_INTERVAL_S = 0.05
+"""The reference robot passes its odometry pose to the agent at most this often."""
 MOST_REASONS = 50
 """The largest number of distinct reasons for skipped input that are counted per topic.
 
@@ -75,6 +80,7 @@ class Inputs:
         self._sensors: dict[str, TopicSensor] = {}
         self._logged_faults: set[tuple[str, str, str]] = set()
         self._histories: dict[str, OdometryHistory] = {}
+        self._pose_sent_at = -inf
         self._reported: Counter[str] = Counter()
         self._report_missing_at: float | None = time.monotonic() + MISSING_AFTER_S
         self._map, self._expected = settings.bag_map, self._expected_topics(settings.bag_map)
@@ -170,12 +176,24 @@ class Inputs:
             sensor = TopicSensor(robot, self._map, topic, message_type, layouts, skipped, self._static_transforms)
             self._sensors[topic] = sensor
             handlers.append(lambda raw, arrival_ns: self._forward(topic, sensor, raw, arrival_ns))
+        settings = self._settings
         for name, entry in self._map.robots.items():
-            if self._settings.tf and entry.odometry and entry.odometry.topic == topic and entry.odometry.v is None:
+            is_needed = settings.tf or (name == robot and (settings.team_tf or settings.is_reference))
+            if is_needed and entry.odometry and entry.odometry.topic == topic and entry.odometry.v is None:
                 tree = self._static_transforms if name == robot else TransformTree(name)
                 self._histories[name] = OdometryHistory(self._map, name, topic, message_type, layouts, tree)
                 handlers.append(self._histories[name].add)
+                if name == robot and settings.is_reference:
+                    handlers.append(lambda *_: self._send_odometry_pose())
         return handlers
+
+    def _send_odometry_pose(self) -> None:
+        """Pass the robot's newest pose in ``odom`` to the agent, so that the team frame is that frame itself."""
+        newest = self._histories[self._settings.robot].newest
+        if newest is not None and newest[0] >= self._pose_sent_at + POSE_INTERVAL_S:
+            self._pose_sent_at = newest[0]
+            with suppress(MeasurementError):  # The odometry itself counts impossible values.
+                self._send_line(line_of(FramePose(self._settings.robot, *newest)))
 
     def _receive(self, topic: str, subscription: _Subscription, raw: bytes) -> None:
         """Handle one message. Its content must never end the thread that delivers messages."""
@@ -186,6 +204,7 @@ class Inputs:
             except UndecodableMessage as error:
                 skipped[f"undecodable message on {topic}"] += 1
                 log.debug("cannot decode a message", extra={"fields": {"topic": topic, "why": str(error)}})
+                break
             except LogError as error:
                 subscription.handlers = [other for other in subscription.handlers if other is not handler]
                 fields = {"topic": topic, "why": str(error)}

@@ -5,17 +5,18 @@ Axes and units follow REP 103.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from math import atan2, cos, hypot, log, sin, sqrt
 from typing import Any, NamedTuple
 
 from dgorl.estimate import Status
 from dgorl.io.text import printable
-from dgorl.live.telemetry.report import Move, Peer, Pose, Report, Upper
+from dgorl.live.telemetry.report import Move, OwnPose, Peer, Report, Upper
 from dgorl.motion.faults import SensorFault
 
 POSE = "geometry_msgs/msg/PoseWithCovarianceStamped"
 VELOCITY = "geometry_msgs/msg/TwistStamped"
+ODOMETRY = "nav_msgs/msg/Odometry"
 STATUS = "diagnostic_msgs/msg/DiagnosticArray"
 MARKERS = "visualization_msgs/msg/MarkerArray"
 
@@ -54,19 +55,35 @@ def peer_pose(stamped: Message, peer: Peer) -> Message | None:
     """Return a peer's pose with the header ``stamped``, or None if the peer is not located."""
     if peer.status not in LOCATED or peer.pose is None or peer.covariance is None:
         return None
+    return {"header": stamped, "pose": _with_covariance(peer.pose, peer.covariance)}
+
+
+def odometry(
+    stamped: Message, child_frame: str, pose: Sequence[float], twist: Sequence[float], covariance: Upper | None = None
+) -> Message:
+    """Return a nav_msgs/Odometry with the pose of ``child_frame``, and its twist (vx, vy, omega) in that frame."""
+    located = _with_covariance(pose, covariance or (0.0,) * 6)
+    return {"header": stamped, "child_frame_id": child_frame, "pose": located, "twist": {"twist": _twist(twist)}}
+
+
+def _with_covariance(pose: Sequence[float], upper: Sequence[float]) -> Message:
     covariance = [0.0] * 36
     for indices in COVARIANCE_INDICES:
-        for index, value in zip(indices, peer.covariance, strict=True):
+        for index, value in zip(indices, upper, strict=True):
             covariance[index] = value
-    return {"header": stamped, "pose": {"pose": _pose(peer.pose), "covariance": covariance}}
+    return {"pose": planar_pose(pose), "covariance": covariance}
+
+
+def _twist(twist: Sequence[float]) -> Message:
+    vx, vy, omega = twist
+    return {"linear": {"x": vx, "y": vy}, "angular": {"z": omega}}
 
 
 def peer_velocity(stamped: Message, peer: Peer) -> Message | None:
     """Return the time derivative of a peer's relative pose, or None if the peer is not located."""
     if peer.status not in LOCATED or peer.velocity is None:
         return None
-    vx, vy, omega = peer.velocity
-    return {"header": stamped, "twist": {"linear": {"x": vx, "y": vy}, "angular": {"z": omega}}}
+    return {"header": stamped, "twist": _twist(peer.velocity)}
 
 
 def maneuver(stamped: Message, move: Move) -> Message:
@@ -107,7 +124,9 @@ def status(report: Report, skipped: Mapping[str, int], faults: Iterable[SensorFa
         "name": f"dgorl/{report.robot}",
         "message": f"{located} of {len(report.peers)} peers located",
         "hardware_id": report.robot,
-        "values": _key_values(tick_ms=f"{report.tick_s * 1e3:.1f}", **own_maneuver, **counts),
+        "values": _key_values(
+            tick_ms=f"{report.tick_s * 1e3:.1f}", **own_maneuver, **counts, **_frame_values(report.team_pose)
+        ),
     }
     sensors = [
         {
@@ -122,6 +141,10 @@ def status(report: Report, skipped: Mapping[str, int], faults: Iterable[SensorFa
     return {"header": {"stamp": _time(report.stamp)}, "status": [agent, *peers, *sensors]}
 
 
+def _frame_values(own: OwnPose | None) -> dict[str, object]:
+    return {} if own is None else {"team_frame": own.frame, "team_frame_jumps": own.jumps}
+
+
 def _maneuver_values(move: Move | None) -> dict[str, str]:
     if move is None:
         return {}
@@ -130,7 +153,7 @@ def _maneuver_values(move: Move | None) -> dict[str, str]:
 
 def markers(stamped: Message, report: Report) -> Message:
     """Return a 95 % ellipse and an arrow for each hypothesis of each peer. Less probable hypotheses are fainter."""
-    result: list[Message] = [{"action": DELETE_ALL, "pose": _pose((0.0, 0.0, 0.0))}]
+    result: list[Message] = [{"action": DELETE_ALL, "pose": planar_pose((0.0, 0.0, 0.0))}]
 
     def add(namespace: str, number: int, color: tuple[float, ...], **shape: Any) -> None:
         common = {"header": stamped, "ns": namespace, "id": number, "lifetime": _time(MARKER_LIFETIME_S)}
@@ -144,18 +167,32 @@ def markers(stamped: Message, report: Report) -> Message:
         for rank, (probability, pose, covariance) in enumerate(hypotheses):
             alpha, (a, b, angle), thin = 0.15 + 0.45 * probability, ellipse(covariance), ELLIPSE_THICKNESS_M
             scale = {"x": max(2 * a, thin), "y": max(2 * b, thin), "z": thin}
-            add(f"{name}/ellipse", rank, (*color, alpha), type=CYLINDER, pose=_pose((*pose[:2], angle)), scale=scale)
+            add(
+                f"{name}/ellipse",
+                rank,
+                (*color, alpha),
+                type=CYLINDER,
+                pose=planar_pose((*pose[:2], angle)),
+                scale=scale,
+            )
             if peer.status != Status.POSITION:  # With this status, the heading is unknown.
                 scale = {"x": ARROW_LENGTH_M, "y": ARROW_LENGTH_M / 5, "z": ARROW_LENGTH_M / 5}
-                add(f"{name}/heading", rank, (*color, min(2 * alpha, 1.0)), type=ARROW, pose=_pose(pose), scale=scale)
+                add(
+                    f"{name}/heading",
+                    rank,
+                    (*color, min(2 * alpha, 1.0)),
+                    type=ARROW,
+                    pose=planar_pose(pose),
+                    scale=scale,
+                )
         if hypotheses:
             label = printable(name if peer.status in LOCATED else f"{name}: {peer.status}")
-            above = _pose(hypotheses[0][1], z=2 * TEXT_HEIGHT_M)
+            above = planar_pose(hypotheses[0][1], z=2 * TEXT_HEIGHT_M)
             add(f"{name}/name", 0, (1.0,) * 4, type=TEXT, pose=above, scale={"z": TEXT_HEIGHT_M}, text=label)
     return {"markers": result}
 
 
-def transform(stamped: Message, child_frame: str, pose: Pose) -> Message:
+def transform(stamped: Message, child_frame: str, pose: Sequence[float]) -> Message:
     """Return a geometry_msgs/TransformStamped that places ``child_frame`` at a pose."""
     x, y, yaw = pose
     return {
@@ -186,7 +223,8 @@ def _time(seconds: float) -> Message:
     return {"sec": whole, "nanosec": nanoseconds}
 
 
-def _pose(pose: Pose, z: float = 0.0) -> Message:
+def planar_pose(pose: Sequence[float], z: float = 0.0) -> Message:
+    """Return a geometry_msgs/Pose for (x, y, yaw)."""
     x, y, yaw = pose
     return {"position": {"x": x, "y": y, "z": z}, "orientation": _quaternion(yaw)}
 

@@ -51,6 +51,9 @@ class Node(Protocol):
     def publish(self, topic: str, message: Mapping[str, Any]) -> None:
         """Publish nested field values on an advertised topic. Omitted fields keep their defaults."""
 
+    def serve(self, service: str, callback: Callable[[bytes], None]) -> None:
+        """Offer a std_srvs/Trigger service. Each request calls ``callback`` with empty bytes in another thread."""
+
     def repair_discovery(self, is_needed: Callable[[str], bool]) -> None:
         """Recover if discovery has missed an endpoint on a needed topic. Call this regularly."""
 
@@ -70,13 +73,18 @@ class NodeSettings:
     ros_arguments: Sequence[str] = ()
 
 
+def check_domain(domain: int) -> None:
+    """Raise ConfigurationError unless the number is a valid ROS domain."""
+    if domain not in DOMAINS:
+        raise ConfigurationError(f"the ROS domain must be between 0 and {DOMAINS[-1]}, got {domain}")
+
+
 def open_node(settings: NodeSettings) -> tuple[str, Node]:
     """Create a node with the best available middleware, and return the middleware's name and the node.
 
     Raises DgorlError if the node cannot be created.
     """
-    if settings.domain not in DOMAINS:
-        raise ConfigurationError(f"the ROS domain must be between 0 and {DOMAINS[-1]}, got {settings.domain}")
+    check_domain(settings.domain)
     try:
         return _open(settings)
     except RuntimeError as error:

@@ -20,7 +20,9 @@ from dgorl.se2 import Array
 if TYPE_CHECKING:
     from rosbags.typesys.store import Typestore
 
-HISTORY_LENGTH = 200
+HISTORY_LENGTH = 600
+TWIST_SPAN_S = 0.1
+"""A pose after the newest message continues the mean twist of this many seconds."""
 LARGEST_GAP_S = 0.5
 """The pose at a given time is unknown if no odometry message lies within this many seconds of that time."""
 
@@ -35,6 +37,11 @@ class OdometryHistory:
         assert self._reader.odometry is not None
         self._trajectory = LiveTrajectory(bag_map, robot, self._reader.odometry, tree)
         self._poses: deque[tuple[float, float, float, float]] = deque(maxlen=HISTORY_LENGTH)
+
+    @property
+    def newest(self) -> tuple[float, float, float, float] | None:
+        """The newest timestamp in seconds with its x, y and yaw, or None. Read it in the thread that adds messages."""
+        return self._poses[-1] if self._poses else None
 
     def add(self, raw: bytes, arrival_ns: int) -> None:
         """Add a message. Raises the same errors as :meth:`TopicReader.read`."""
@@ -53,8 +60,9 @@ class OdometryHistory:
         rows = np.array(self._poses.copy())
         if not len(rows) or np.abs(rows[:, 0] - stamp).min() > LARGEST_GAP_S:
             return None
-        x, y, yaw = (np.interp(stamp, rows[:, 0], column) for column in (rows[:, 1], rows[:, 2], np.unwrap(rows[:, 3])))
-        return np.array([x, y, se2.wrap(yaw)])
+        end, rows[:, 3] = rows[-1, 0], np.unwrap(rows[:, 3])
+        pose, earlier = np.transpose([np.interp([stamp, end - TWIST_SPAN_S], rows[:, 0], each) for each in rows.T[1:]])
+        return se2.compose(pose, se2.exp(se2.log(se2.between(earlier, pose)) * max(stamp - end, 0.0) / TWIST_SPAN_S))
 
 
 def peer_odom_frame(T_odom_ego: Array, T_ego_peer: Pose, T_peerodom_peer: Array) -> Pose:

@@ -4,18 +4,28 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from dgorl import se2
 from dgorl.estimate import Status
-from dgorl.live.ros2 import messages
+from dgorl.live.ros2 import messages, obstacles
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import TRANSFORMS, resolve
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import peer_odom_frame
 from dgorl.live.ros2.settings import BridgeSettings, check_ros_names, ros_name
-from dgorl.live.telemetry.report import Prediction, Report
+from dgorl.live.telemetry.report import Prediction, Report, estimates_of
 from dgorl.measurements import WORLD
 
-ROBOT_TOPICS = {"status": messages.STATUS, "markers": messages.MARKERS, "maneuver": messages.VELOCITY}
+ROBOT_TOPICS = {
+    "status": messages.STATUS,
+    "markers": messages.MARKERS,
+    "maneuver": messages.VELOCITY,
+    "team_odometry": messages.ODOMETRY,
+    "obstacles": obstacles.CLOUD,
+    "clearing": obstacles.CLOUD,
+}
 PEER_TOPICS = {"pose": messages.POSE, "predicted_pose": messages.POSE, "velocity": messages.VELOCITY}
+TF_VALID_PERIODS = 2
+"""The transform from the team frame is dated this many updates ahead, as by AMCL, so that TF covers the present."""
 
 
 class Outputs:
@@ -31,7 +41,7 @@ class Outputs:
             node.advertise(self.prefix + name, message_type)
         for peer in settings.peers:
             self._add_peer(peer)
-        if settings.tf:
+        if settings.tf or settings.team_tf:
             node.advertise(self._tf_topic, TRANSFORMS)
 
     def publish_estimate(self, report: Report) -> None:
@@ -44,6 +54,8 @@ class Outputs:
             self._publish_for_peer(name, "velocity", messages.peer_velocity(header, peer))
         if self._settings.tf and (transforms := self._transforms(report)):
             self._node.publish(self._tf_topic, {"transforms": transforms})
+        self._publish_team_pose(report)
+        self._publish_obstacles(header, report)
         self._node.publish(self.prefix + "markers", messages.markers(header, report))
         self._node.publish(
             self.prefix + "status", messages.status(report, self._inputs.skipped(), self._inputs.faults())
@@ -66,6 +78,27 @@ class Outputs:
             self._node.publish(
                 self.prefix + "maneuver", messages.maneuver(messages.header(line.stamp, self._frame), move)
             )
+
+    def _publish_team_pose(self, report: Report) -> None:
+        """Publish the robot's pose in the team frame, and the transform to ``odom`` that puts its body there."""
+        settings, own = self._settings, report.team_pose
+        if own is None:
+            return
+        header = messages.header(report.stamp, settings.frames.team)
+        odometry = messages.odometry(header, self._frame, own.pose, report.twist, own.covariance)
+        self._node.publish(self.prefix + "team_odometry", odometry)
+        if settings.team_tf and (T_odom_ego := self._inputs.odometry_pose(report.robot, report.stamp)) is not None:
+            header = messages.header(report.stamp + TF_VALID_PERIODS * settings.period, settings.frames.team)
+            T_team_odom = se2.compose(own.pose, se2.inverse(T_odom_ego)).tolist()
+            transform = messages.transform(header, settings.frames.odom_of(report.robot), T_team_odom)
+            self._node.publish(self._tf_topic, {"transforms": [transform]})
+
+    def _publish_obstacles(self, header: messages.Message, report: Report) -> None:
+        """Publish both clouds, even without any peer, because Nav2 keeps the last one. Beacons are no obstacles."""
+        robots = {name: peer for name, peer in report.peers.items() if name not in self._settings.bag_map.beacons}
+        points = obstacles.obstacle_points(estimates_of(robots).values(), self._settings.peer_radius)
+        self._node.publish(self.prefix + "obstacles", obstacles.cloud(header, points))
+        self._node.publish(self.prefix + "clearing", obstacles.cloud(header, obstacles.clearing_points()))
 
     def _add_peer(self, peer: str) -> None:
         check_ros_names([self._settings.robot, *self._peers, peer])

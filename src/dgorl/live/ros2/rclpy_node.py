@@ -10,6 +10,7 @@ import queue
 import re
 import sys
 import threading
+from array import array
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
@@ -128,6 +129,17 @@ class RclpyNode:
             publisher = self._publishers[topic]
             publisher.publish(_fill(publisher.msg_type(), message))
 
+    def serve(self, service: str, callback: Callable[[bytes], None]) -> None:
+        """Offer a std_srvs/Trigger service. Each request calls ``callback`` in the executor's thread."""
+
+        def answer(request: Any, response: Any) -> Any:
+            callback(b"")
+            response.success = True
+            return response
+
+        with _as_runtime_error():
+            self._node.create_service(_message_class("std_srvs/srv/Trigger"), service, answer)
+
     def repair_discovery(self, is_needed: Callable[[str], bool]) -> None:
         """Do nothing, because ROS's own middleware needs no help with discovery."""
 
@@ -184,6 +196,8 @@ def _fill(message: Any, values: Mapping[str, Any]) -> Any:
         elif notation.startswith("sequence<") and "/" in notation:
             item_class = _message_class(re.split("[<,>]", notation)[1].replace("/", "/msg/"))
             setattr(message, name, [_fill(item_class(), item) for item in value])
+        elif isinstance(value, bytes):  # rclpy would check each item of anything but an array.
+            setattr(message, name, array("B", value))
         elif notation == "octet":
             setattr(message, name, bytes([value]))
         else:
@@ -195,7 +209,7 @@ def serve(connection: Connection) -> None:
     """Execute the calls of a ``relay.RelayNode`` until it disconnects.
 
     A request is a method name and its arguments. Everything sent back is a kind (result, error or the name of a
-    subscribed topic) and a value.
+    subscribed topic or a service) and a value.
     """
     lock, node = threading.Lock(), None
 
@@ -213,6 +227,8 @@ def serve(connection: Connection) -> None:
                 elif method == "subscribe":
                     topic, message_type, latched = arguments
                     node.subscribe(topic, message_type, partial(send, topic), latched)
+                elif method == "serve":
+                    node.serve(arguments[0], partial(send, arguments[0]))
                 else:
                     result = getattr(node, method)(*arguments)
                 send("result", result)

@@ -91,6 +91,11 @@ class RelayNode:
         """Publish nested field values, which must all be of built-in types."""
         self._call("publish", topic, message)
 
+    def serve(self, service: str, callback: Callable[[bytes], None]) -> None:
+        """Offer a std_srvs/Trigger service. Each request calls ``callback`` in the receiving thread."""
+        self._callbacks[service] = callback
+        self._call("serve", service)
+
     def repair_discovery(self, is_needed: Callable[[str], bool]) -> None:
         """Do nothing, because ROS's own middleware needs no help with discovery."""
 

@@ -22,6 +22,7 @@ class Frames:
 
     base: str = "{robot}/base_link"
     odom: str = "{robot}/odom"
+    team: str = "team"
 
     def base_of(self, robot: str) -> str:
         """Return the name of the ego robot's body frame."""
@@ -59,6 +60,14 @@ class BridgeSettings:
     """Reads the team file and the topic map again. It is called when a robot has joined the team."""
     antennas: Collection[Place] = ((0.0, 0.0, 0.0),)
     """The positions of the robot's antennas according to the team file."""
+    team_tf: bool = False
+    """Whether to publish the transform from the team frame to the robot's ``odom`` frame."""
+    period: float = 0.5
+    """The time between two updates, in seconds."""
+    is_reference: bool = False
+    """Whether the robot's ``odom`` frame is the team frame."""
+    peer_radius: float = 0.3
+    """The radius of a peer as an obstacle, in meters."""
 
     @property
     def static_tf_topic(self) -> str:

@@ -8,7 +8,7 @@ import threading
 
 from dgorl.live.ros2.middleware import Node
 
-TOPIC = "/clock"
+TOPIC, TYPE = "/clock", "rosgraph_msgs/msg/Clock"
 RESTART_THRESHOLD_S = 1.0
 """If the clock goes back by more than this, the simulation has been restarted."""
 
@@ -24,7 +24,7 @@ class SimClock:
         self._now = 0.0
         self._has_time = threading.Event()
         self._has_warned = False
-        node.subscribe(TOPIC, "rosgraph_msgs/msg/Clock", self._receive, False)
+        node.subscribe(TOPIC, TYPE, self._receive, False)
 
     def wait(self, seconds: float) -> bool:
         """Wait up to ``seconds`` for the first clock message, and return whether one has arrived."""

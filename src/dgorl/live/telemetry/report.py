@@ -163,6 +163,7 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     maneuvers: dict[str, Move] = {}
     faults: tuple[SensorFault, ...] = ()
     team_pose: OwnPose | None = None
+    twist: tuple[float, float, float] = (0.0, 0.0, 0.0)
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""

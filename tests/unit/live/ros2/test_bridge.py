@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import ast
 import json
+import subprocess
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping
 from contextlib import closing
-from math import sqrt
+from itertools import islice
+from math import pi, sqrt
 from pathlib import Path
 from typing import Any
 
@@ -15,15 +17,19 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
+from dgorl import ClosedLoop
+from dgorl.cli.main import main
 from dgorl.errors import DgorlError
 from dgorl.estimate import ReasonCode, Status
-from dgorl.live.ros2 import bridge, rclpy_node
+from dgorl.live.ros2 import bridge, messages, rclpy_node
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import IMU, TRANSFORMS, read_live_map
 from dgorl.live.ros2.middleware import NodeSettings, open_node
 from dgorl.live.ros2.settings import BridgeSettings
-from dgorl.live.telemetry.report import Move, Peer, Prediction, Report, TrafficTotals
+from dgorl.live.ros2.simulated_team import TWIST, SimulatedTeam, starts_of
+from dgorl.live.telemetry.report import Move, OwnPose, Peer, Prediction, Report, TrafficTotals
 from tests.support.bags.recorder import message, store
+from tests.support.commandline import command
 from tests.support.ros2.inbox import Inbox
 
 RANGE = "sensor_msgs/msg/Range"
@@ -60,6 +66,9 @@ class FakeNode:
     def publish(self, topic: str, message: Mapping[str, Any]) -> None:
         assert topic in self.advertised
         self.published[topic].append(ast.literal_eval(repr(message)))  # The relay can pass only built-in types.
+
+    def serve(self, service: str, callback: Callable[[bytes], None]) -> None:
+        self.callbacks[service] = callback
 
     def repair_discovery(self, is_needed: Callable[[str], bool]) -> None:
         pass
@@ -117,6 +126,64 @@ def test_only_the_own_maneuver_is_published_as_a_command(tmp_path: Path) -> None
     entries = node.published["/dgorl/r1/status"][1]["status"]
     values = [{pair["key"]: pair["value"] for pair in entry["values"]} for entry in entries]
     assert [each["maneuver_duration"] for each in values] == ["4.000", "2.000"]
+
+
+def test_the_team_pose_is_published_with_the_transform_to_odom(tmp_path: Path) -> None:
+    """The odometry ends 0.1 s before the estimate, by when the robot is at x = 6 in odom."""
+    node, lines = FakeNode({"/odom": messages.ODOMETRY}), list[bytes]()
+    robots = {"r1": {"odometry": "/odom"}}
+    settings = BridgeSettings("r1", [], live_map(tmp_path, robots), now=lambda: 11.9, team_tf=True, is_reference=True)
+    own = OwnPose("r1/odom", (1.0, 2.0, pi / 2), TRACKED.covariance, TRACKED.covariance, 3)
+    with closing(bridge.Bridge(settings, node, lines.append, subscribe_early=False)) as running:
+        Inbox().until(lambda _: "/odom" in node.callbacks)
+        for k in range(110, 120):
+            values = {"header.stamp": k * 10**8, "pose.pose.position.x": k / 20, "pose.pose.orientation.w": 1.0}
+            node.deliver("/odom", message(TYPES, messages.ODOMETRY, values | {"twist.twist.linear.x": 0.5}))
+        node.callbacks["/dgorl/r1/moved"](b"")
+        running.estimate(report({}).line())
+        running.estimate(replace(report({}), team_pose=own, twist=(0.5, 0.0, 0.0)).line())
+    (odometry,), (tf,) = node.published["/dgorl/r1/team_odometry"], node.published["/tf"]
+    assert (odometry["header"]["frame_id"], odometry["child_frame_id"]) == ("team", "r1/base_link")
+    assert (odometry["pose"]["covariance"][35], odometry["twist"]["twist"]["linear"]["x"]) == (0.01, 0.5)
+    (transform,) = tf["transforms"]
+    assert transform["header"] == {"stamp": {"sec": 13, "nanosec": 0}, "frame_id": "team"}
+    assert transform["child_frame_id"] == "r1/odom"
+    assert transform["transform"]["translation"] == pytest.approx({"x": 1.0, "y": -4.0})
+    assert {"key": "team_frame_jumps", "value": "3"} in node.published["/dgorl/r1/status"][1]["status"][0]["values"]
+    assert len(node.published["/dgorl/r1/obstacles"]) == len(node.published["/dgorl/r1/clearing"]) == 2
+    newest = {line["type"]: line for line in map(json.loads, lines)}
+    assert (newest["odometry_pose"]["x"], newest["moved"]["stamp"]) == pytest.approx((5.95, 11.9))
+
+
+def test_simulated_robots_obey_a_command_until_it_is_old() -> None:
+    node = FakeNode({})
+    steps = SimulatedTeam(ClosedLoop(starts_of(2)), {"r1": node, "r2": node}, 0.2).run()
+    node.deliver("/r2/cmd_vel", message(TYPES, TWIST, {"linear.x": 0.5}))
+    node.deliver("/r2/cmd_vel", message(TYPES, TWIST, {"linear.x": float("nan")}))
+    *_, (seconds, _) = islice(steps, 20)
+    leader, follower = (
+        [m["twist"]["twist"]["linear"]["x"] for m in node.published[f"/{r}/odom"]] for r in ("r1", "r2")
+    )
+    assert (leader[-1], max(follower), follower[-1]) == pytest.approx((0.2, 0.5, 0.0), abs=0.1)
+    assert node.published["/clock"][-1] == {"clock": {"sec": seconds, "nanosec": 0}}
+    assert len(node.published["/r1/uwb/r2"]) == len(node.published["/r2/uwb/r1"]) == 10
+
+
+@pytest.mark.parametrize(
+    "arguments", ["--robots 1", "--domains 1 2", "--domains 1 2 999", "--leader-speed nan", "--port 80", "--seed -1"]
+)
+def test_bad_options_of_the_simulation_are_reported(arguments: str, tmp_path: Path, capsys: Any) -> None:
+    assert main(["ros2sim", "--out", str(tmp_path), *arguments.split()]) == 1
+    assert arguments.split()[0].strip("-s") in capsys.readouterr().err
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("option", ["--team-frame=/map", "--team-frame=r1/odom", "--team-frame=", "--peer-radius=30"])
+def test_bad_options_of_the_node_are_reported(option: str) -> None:
+    arguments = command("ros2", "--robot", "r1", "--team", "team.yaml", "--map", "map.yaml", option)
+    done = subprocess.run(arguments, capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    assert f"{option.partition('=')[0]} must" in done.stderr
 
 
 def test_static_transforms_give_the_mounting_of_the_imu(tmp_path: Path) -> None:

@@ -1,0 +1,126 @@
+"""Simulated robots as ROS 2 drivers: they publish the time, odometry and ranges, and obey velocity commands."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from itertools import count
+from math import cos, isfinite, tau
+from typing import Any
+
+import numpy as np
+
+from dgorl import se2
+from dgorl.live.ros2 import messages, sim_clock
+from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
+from dgorl.live.ros2.live_map import TRANSFORMS
+from dgorl.live.ros2.middleware import Node
+from dgorl.live.ros2.settings import Frames
+from dgorl.measurements import WORLD, Displacement, Movement, Range
+from dgorl.se2 import Array
+from dgorl.simulation.closed_loop import ClosedLoop, SimulatedRobots
+
+RANGE, TWIST, TRUTH = "sensor_msgs/msg/Range", "geometry_msgs/msg/Twist", "geometry_msgs/msg/PoseStamped"
+LEADER = "r1"
+COMMAND_TIMEOUT_S = 0.5
+"""A robot stops when its last command is this old, as real drivers do."""
+SLALOM_LENGTH_M, SLALOM_CURVATURE, COURSE_RADIUS_M = 5.0, 1.0, 10.0
+"""The leader drives a slalom along a wide circle, so that it never turns back into its followers."""
+FARTHEST_RANGE_M = 1000.0
+
+
+def starts_of(robots: int) -> dict[str, tuple[float, float, float]]:
+    """Return the initial poses of a leader at the origin and of its followers behind it, with various headings."""
+    return {f"r{k + 1}": (-1.5 * k, 2.0 * (-1) ** k if k else 0.0, 2.0 * k) for k in range(robots)}
+
+
+def team_file(loop: ClosedLoop, port: int) -> dict[str, Any]:
+    """Return the contents of a team file for agents on this computer, which listen on the ports from ``port`` on."""
+    addresses = {name: f"tcp/127.0.0.1:{port + k}" for k, name in enumerate(loop.starts)}
+    team = {"team": "simulation", "robots": list(loop.starts), "insecure": True, "reference": LEADER}
+    return team | {"odometry": loop.odometry_type, "transport": {"addresses": addresses}}
+
+
+def topic_map(loop: ClosedLoop) -> dict[str, Any]:
+    """Return the contents of the map of the topics that the simulated robots publish."""
+    robots = {name: {"odometry": f"/{name}/odom", "truth": f"/{name}/truth"} for name in loop.starts}
+    return {"robots": robots, "ranges": {"/{from}/uwb/{to}": {"value": "range", "sigma": loop.range_sigma}}}
+
+
+class SimulatedTeam:
+    """The drivers of the robots of ``loop``, each on its node in ``nodes``. Methods raise RuntimeError if a node does.
+
+    The leader drives a slalom at ``leader_speed`` m/s until it receives its first command.
+    """
+
+    def __init__(self, loop: ClosedLoop, nodes: Mapping[str, Node], leader_speed: float) -> None:
+        self._loop, self._robots, self._nodes = loop, SimulatedRobots(loop), nodes
+        self._leader_speed, self._now = leader_speed, 0.0
+        self._odometry = {name: np.zeros(3) for name in nodes}
+        self._commands: dict[str, tuple[float, tuple[float, float]]] = {}
+        self._layout = MessageTypes().layouts(TWIST)[0]
+        for node in set(nodes.values()):
+            node.advertise(sim_clock.TOPIC, sim_clock.TYPE)
+        self._has_tf = False
+        with suppress(RuntimeError):  # Some builds of ROS 2 lack tf2_msgs, and the agents do not need TF.
+            for node in set(nodes.values()):
+                node.advertise("/tf", TRANSFORMS)
+            self._has_tf = True
+        for name, node in nodes.items():
+            node.advertise(f"/{name}/odom", messages.ODOMETRY)
+            node.advertise(f"/{name}/truth", TRUTH)
+            for peer in sorted(nodes.keys() - {name}):
+                node.advertise(f"/{name}/uwb/{peer}", RANGE)
+            node.subscribe(f"/{name}/cmd_vel", TWIST, partial(self._take_command, name), False)
+
+    def run(self) -> Iterator[tuple[float, Mapping[str, Array]]]:
+        """Simulate as fast as the caller iterates. After each step, yield its time in seconds and the true poses."""
+        for k in count(1):
+            before, now = self._now, k / self._loop.rate
+            self._now = now
+            for measured in self._robots.step(self._current_commands(), before, now):
+                if isinstance(measured, Range):
+                    # The two ends of a link take turns, as radios do that share one channel.
+                    self._publish_range(measured, (measured.robot, measured.peer)[:: 1 if k % 2 else -1])
+                else:
+                    self._publish_odometry(measured)
+            for name, pose in (truth := self._robots.truth).items():
+                message = {"header": messages.header(now, WORLD), "pose": messages.planar_pose(pose.tolist())}
+                self._nodes[name].publish(f"/{name}/truth", message)
+            for node in set(self._nodes.values()):
+                node.publish(sim_clock.TOPIC, {"clock": messages.header(now, WORLD)["stamp"]})
+            yield now, truth
+
+    def _take_command(self, robot: str, raw: bytes) -> None:
+        with suppress(UndecodableMessage):
+            twist = decode(self._layout, TWIST, raw)
+            if isfinite(twist.linear.x) and isfinite(twist.angular.z):
+                self._commands[robot] = self._now, (twist.linear.x, twist.angular.z)
+
+    def _current_commands(self) -> dict[str, tuple[float, float]]:
+        received, since = self._commands.copy(), self._now - COMMAND_TIMEOUT_S
+        commands = {name: command for name, (stamp, command) in received.items() if stamp > since}
+        if LEADER not in received:
+            speed = self._leader_speed
+            curvature = SLALOM_CURVATURE * cos(tau * speed * self._now / SLALOM_LENGTH_M) + 1 / COURSE_RADIUS_M
+            commands[LEADER] = speed, speed * curvature
+        return commands
+
+    def _publish_range(self, measured: Range, ends: Sequence[str]) -> None:
+        (robot, peer), frame = ends, Frames().base_of(ends[0])
+        message = {"header": messages.header(measured.stamp, frame), "range": measured.range}
+        self._nodes[robot].publish(f"/{robot}/uwb/{peer}", message | {"max_range": FARTHEST_RANGE_M})
+
+    def _publish_odometry(self, step: Movement) -> None:
+        name, duration, frames = step.robot, step.end - step.start, Frames()
+        if isinstance(step, Displacement):
+            twist = se2.log([step.dx, step.dy, step.dtheta]) / duration
+        else:
+            twist = np.array([step.v, 0.0, step.omega])
+        self._odometry[name] = se2.compose(self._odometry[name], se2.exp(twist * duration))
+        stamped, pose = messages.header(step.end, frames.odom_of(name)), self._odometry[name].tolist()
+        node, base = self._nodes[name], frames.base_of(name)
+        node.publish(f"/{name}/odom", messages.odometry(stamped, base, pose, twist.tolist()))
+        if self._has_tf:
+            node.publish("/tf", {"transforms": [messages.transform(stamped, base, pose)]})
