@@ -49,7 +49,7 @@ class Misfit(NamedTuple):
 class Diagnosis:
     """The mistakes in a log, and how well the ranges of each name fit after their repair.
 
-    ``misfits`` is empty if the log has too little motion or too few ranges to be tested.
+    ``misfits`` is empty if the log has too little motion or too few usable ranges to be tested.
     """
 
     mistakes: tuple[Mistake, ...]
@@ -111,7 +111,8 @@ def diagnose(streams: Streams) -> Diagnosis:
     search, mistakes = _Search(streams, samples), list[Mistake]()
     while len(mistakes) < TUNING.most_repairs and (mistake := search.accept_best_repair()):
         mistakes.append(mistake)
-    misfits = search.measure_misfits()
+    # The settings leave out the ranges of a shared address, so their fit says nothing.
+    misfits = {} if search.has_twins else search.measure_misfits()
     if any(misfit.cost > TUNING.misfit_cost for misfit in misfits.values()):
         for count, mistake in enumerate(mistakes):
             if not mistake.stands_alone:  # Some repair improves nearly any wrong data a little.
@@ -127,6 +128,10 @@ class _Search:
         self._random, self._all = np.random.default_rng(0), range(len(samples))
         self._repairs = list(list_repairs(streams, float(streams.ranges.stamp[samples[-1][-1]])))
         self.current = self._improve(self._improve(_Trial(())))
+
+    @property
+    def has_twins(self) -> bool:
+        return bool(self._accepted.twins)
 
     def measure_misfits(self) -> dict[str, Misfit]:
         """Return the misfit of each name that has enough sampled ranges to be judged."""
@@ -158,7 +163,10 @@ class _Search:
     def _accept_simplest(self, decisive: Sequence[_Trial]) -> Mistake:
         """Accept the simplest of the repairs that fit about as well as the best."""
         top = max(map(self._score, decisive))
-        close = [trial for trial in decisive if self._score(trial) >= top - max(TUNING.parameter_cost / 2, 0.03 * top)]
+        # A single link cannot show which of its ends has the shared address, so such scores differ by chance.
+        is_twin = all(trial.repair and trial.repair.kind == "twin" for trial in decisive)
+        margin = max(TUNING.parameter_cost / 2, (0.2 if is_twin else 0.03) * top)
+        close = [trial for trial in decisive if self._score(trial) >= top - margin]
         listed = [trial for repair in self._repairs for trial in close if trial.repair is repair]
         best, *others = sorted(listed, key=lambda trial: len(trial.values))
         repair, verdict = best.repair, _verdict_of(best)
@@ -172,7 +180,7 @@ class _Search:
         mistake = Mistake(verdict, tuple(filter(None, rival_verdicts)), self.measure_misfits(), stands_alone)
         self._accepted += repair.change(*best.values)
         # The ranges of a shared address are left out, so no further repair can be judged by them.
-        self._repairs = [] if self._accepted.twins else [r for r in self._repairs if _is_independent(r, repair)]
+        self._repairs = [] if self.has_twins else [r for r in self._repairs if _is_independent(r, repair)]
         self.current = _Trial(best.fits)
         return mistake
 
@@ -283,13 +291,17 @@ class _Search:
         assert repair is not None
         gains = np.array([np.nansum(_with_priors(old) - _with_priors(new)) for old, new in pairs])
         is_complete = self._explained_share(trial, trial.excess_costs, repair.robots) >= TUNING.fully_explained
-        is_complete &= repair.describe(*(value / 2 for value in trial.values)) is not None  # The size is not marginal.
-        least = TUNING.least_backed_gain if is_complete or trial.has_clue else TUNING.least_gain
+        # The further a size is from being no mistake at all, the less evidence it needs.
+        is_large, is_clear = (repair.describe(*(f * v for v in trial.values)) is not None for f in (0.5, 0.7))
+        least = 2 * TUNING.least_backed_gain if is_complete and is_clear else TUNING.least_gain
+        if trial.has_clue or (is_complete and is_large):
+            least = TUNING.least_backed_gain
         if least == TUNING.least_gain and len(gains) > 1 and gains.max() > 0.9 * gains.sum():
             least *= 3  # The poses of a single window may just not have been found.
+        is_plain = trial.has_clue and not repair.robots  # All ranges show it, whatever one window's poses do.
         return bool(
             gains.sum() >= least
-            and -gains[gains < 0].sum() <= TUNING.most_lost * gains.sum()
+            and (is_plain or -gains[gains < 0].sum() <= TUNING.most_lost * gains.sum())
             and self._explained_share(trial, trial.unexplained_costs, repair.robots) >= TUNING.least_explained
         )
 
@@ -309,7 +321,10 @@ def _verdict_of(trial: _Trial) -> Verdict | None:
 
 
 def _is_independent(repair: Repair, accepted: Repair) -> bool:
-    return repair.kind != accepted.kind or repair.robots not in ((), accepted.robots)
+    if repair.kind != accepted.kind:
+        return True
+    is_covered = repair.kind == "noise" and not accepted.robots  # The settings have one σ for the whole team.
+    return repair.robots not in ((), accepted.robots) and not is_covered
 
 
 def _state_for(window: Window, fit: Fit) -> Array:
