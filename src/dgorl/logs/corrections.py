@@ -38,17 +38,16 @@ def with_agent_corrections(log: Log, configuration: Configuration) -> Configurat
 
 def _correct_steps(log: Log, configuration: Configuration) -> Iterator[LiveStep]:
     assert log.live is not None
-    corrector = Corrector(configuration)
+    corrector, runs = Corrector(configuration), _runs(log)
     for step in log.live.steps:
-        parts = step.admitted
+        changes: dict[str, Any] = {}
         if isinstance(step, RunStart):
-            wanted = run_configuration(log, step, configuration)
+            is_current = step.settings == runs[-1].settings
+            wanted = configuration if is_current else run_configuration(log, step, configuration)
             corrector = Corrector(without_applied(wanted, _agent_settings(log, step)))
-        admitted = tuple(replace(part, measurements=tuple(corrector.apply_all(part.measurements))) for part in parts)
-        if isinstance(step, RunStart):
-            yield replace(step, admitted=admitted, settings=_stripped(step.settings))
-        else:
-            yield replace(step, admitted=admitted)
+            changes["settings"] = _stripped(step.settings)
+        parts = (replace(part, measurements=tuple(corrector.apply_all(part.measurements))) for part in step.admitted)
+        yield replace(step, admitted=tuple(parts), **changes)
 
 
 def _runs(log: Log) -> list[RunStart]:

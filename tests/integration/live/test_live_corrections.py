@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import logging
 from collections.abc import Iterator
 from pathlib import Path
@@ -15,6 +16,7 @@ import dgorl
 from dgorl import Configuration, Localizer, Range, Status
 from dgorl.configuration import merge
 from dgorl.diagnostics.journal import check_journal
+from dgorl.diagnostics.log import check_log
 from dgorl.estimate import ReasonCode
 from dgorl.live.agent.event_log import EventLog
 from dgorl.live.team_file import TeamFile
@@ -101,6 +103,8 @@ def test_the_doctor_adds_to_the_corrections_of_a_journal(tmp_path: Path) -> None
     assert mistake.settings == {"corrections": [EARLY, SWAP]}
     *_, tick = dgorl.localize(dgorl.open(tmp_path / "r1.journal"), mistake.settings)
     assert_located(tick.estimates["r1"], tick.stamp)
+    checked = dataclasses.replace(dgorl.open(tmp_path / "r1.journal"), configuration=mistake.settings)
+    assert not any(found.settings for found in check_log(checked))
 
 
 def test_a_delay_in_a_journal_includes_the_gyro_that_was_fused(tmp_path: Path) -> None:
