@@ -133,6 +133,12 @@ def test_data_that_no_repair_explains_are_reported() -> None:
     assert "do not fit the odometry, and no repair explains that" in finding.what
 
 
+def test_frozen_ranges_are_not_corrected_by_a_scale() -> None:
+    log = with_mistakes(wired_team(seconds=20.0), change(Range, None, range=lambda _: 5.0))
+    (finding,) = try_repairs(log, Configuration()).mistakes
+    assert (finding.what, finding.settings) == ("the ranges do not follow the motion that the odometry reports", {})
+
+
 def test_blocked_links_are_no_mistake_and_start_no_search(monkeypatch: pytest.MonkeyPatch) -> None:
     screened, screen = [], search._Search._screen
     monkeypatch.setattr(

@@ -24,6 +24,8 @@ _UNIT_TOLERANCE = 0.07
 """A scale is taken for a unit if it is within this fraction of it."""
 _LEAST_DELAY_S, _LEAST_OFFSET_M, _LEAST_SPEED_FACTOR, _USUAL_TURN_FACTORS = 0.4, 0.7, 1.22, (0.45, 1.4)
 """Smaller errors are no mistakes, because online calibration corrects them."""
+_LEAST_SPEED_SHARE, _CRAWLING_SPEED = 0.2, 0.05
+"""A smaller scale that leaves less than this speed in m/s only removes the motion, so it is no correction."""
 _LEAST_SHADOW_M = 0.3
 _LARGEST_DRIFT = 0.2
 """A timestamp drifts by at most this many seconds per second. More would distort any path into another."""
@@ -290,6 +292,9 @@ def _speed_scale(streams: Streams, robot: str | None) -> Repair:
         if robot is None and _unit_of(factor, [1 / _FOOT_M]):  # Only the ratio of the two scales can be seen.
             what = "the odometry fits ranges in feet, not in meters"
             return Verdict(what, "record ranges in meters", Change(range_scales=(_FOOT_M,)))
+        if factor < _LEAST_SPEED_SHARE and factor * clues.top_speed(streams, robot) < _CRAWLING_SPEED:
+            what = f"the ranges{whose} do not follow the motion that the odometry reports"
+            return Verdict(what, "check for a radio that repeats one value, and for wheels off the ground", Change())
         what = f"the odometry of {robot or 'all robots'} reports {1 / factor:.2f} times the speed that fits the ranges"
         remedy = "check the wheel radius and the encoder resolution" + ("" if robot else ", and the unit of the ranges")
         return Verdict(what, remedy) if abs(logarithm) >= log(_LEAST_SPEED_FACTOR) else None

@@ -39,10 +39,15 @@ def turns_too_fast(streams: Streams, robot: str) -> bool:
     return bool(np.percentile(np.abs(wheels.turn) / (wheels.end - wheels.start), 99) > _FASTEST_TURN_RATE)
 
 
+def top_speed(streams: Streams, robot: str | None) -> float:
+    """Return the speed in m/s that a robot, or the team's median robot, reports when it drives fast."""
+    chosen = [wheels for name, wheels in streams.wheels.items() if robot in (None, name)]
+    return float(np.median([np.percentile(np.abs(w.move) / (w.end - w.start), 90) for w in chosen]))
+
+
 def speed_factors(streams: Streams, robot: str | None) -> list[float]:
     """Return the powers of ten that bring a robot's or the team's speed near 1 m/s, if it is far from that."""
-    chosen = [wheels for name, wheels in streams.wheels.items() if robot in (None, name)]
-    speed = np.median([np.percentile(np.abs(w.move) / (w.end - w.start), 90) for w in chosen])
+    speed = top_speed(streams, robot)
     return [factor for factor in (0.001, 0.01, 0.1, 10.0) if 0.15 < factor * speed < 2.5]
 
 
