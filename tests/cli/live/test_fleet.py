@@ -23,6 +23,7 @@ from dgorl.measurements import known_at
 from dgorl.protocol.journal.read import contents
 from dgorl.protocol.journal.recompute import names_by_epoch
 from dgorl.protocol.journal.schema import read_data_column
+from dgorl.sensing.screening import StreamScreen
 from tests.support.commandline import INTERRUPTED, Dgorl, command, error_line, killed_afterward, wait_for
 from tests.support.recordings import ROOT, recording
 
@@ -175,7 +176,10 @@ def test_mrclam_at_twenty_times_real_time_matches_a_replay(dgorl: Dgorl, tmp_pat
     complete = formats.read(recording("mrclam6"), ("range", "bearing"))
     end = min(map(known_at, complete.measurements)) + 80.0
     path = tmp_path / "log"
-    write_folder(replace(complete, measurements=tuple(m for m in complete.measurements if known_at(m) <= end)), path)
+    # An agent cannot see how long a run of equal ranges will last, so it rejects some that a recording keeps.
+    is_accepted = StreamScreen().accept
+    kept = tuple(m for m in complete.measurements if known_at(m) <= end and is_accepted(m))
+    write_folder(replace(complete, measurements=kept), path)
     argv = (path, "--initial", "known", "--config", ROOT / "configs" / "mrclam.yaml", "--out")
     summary, _ = run(dgorl, *argv, tmp_path / "fleet", "--rate", 20, "--substep", 0)
     assert summary["checks"]["equal_estimates"]
