@@ -90,7 +90,7 @@ def test_belief_propagation_matches_the_centralized_estimate(
     distributed_rmse, centralized_rmse = (
         summary(folder)["team"]["position_rmse_m"] for folder in (distributed, centralized)
     )
-    assert distributed_rmse == pytest.approx(centralized_rmse, rel=0.05)  # The centralized run filters.
+    assert distributed_rmse == pytest.approx(centralized_rmse, abs=0.01)
     assert distributed_rmse != centralized_rmse
     assert "Distributed optimization (gbp) took" in done.stdout
     assert "Assumptions" not in done.stdout

@@ -40,7 +40,7 @@ def rmse(records):
 
 def test_a_convoy_stays_located_through_nlos_bursts():
     records = pairs(replace(CONVOY, declare_odometry=True, nlos=0.1, nlos_burst=2.5, nlos_excess=0.9))
-    assert np.mean([record.located for record in records]) >= 0.9
+    assert np.mean([record.located for record in records]) > 0.9
     assert rmse(records) < 1.0
 
 

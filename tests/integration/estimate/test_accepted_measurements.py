@@ -26,7 +26,7 @@ def test_sliding_window_estimate_is_close_to_the_batch_estimate():
     for peer in log.robots[1:]:
         batch, windowed = (estimate[peer] for estimate in estimates)
         sigma = np.sqrt(np.diag(batch.covariance))
-        assert (np.abs(batch.pose - windowed.pose) < 0.25 * sigma).all()
+        assert (np.abs(batch.pose - windowed.pose) < 0.2 * sigma).all()
         np.testing.assert_allclose(np.sqrt(np.diag(windowed.covariance)), sigma, rtol=0.05)
 
 

@@ -63,7 +63,7 @@ def test_without_heights_a_drone_is_treated_as_a_ground_robot() -> None:
     drone = crossing(heights=False).update(CROSSING)["drone"]
     assert (drone.z, drone.z_sigma) == (None, None)
     assert drone.pose is not None
-    assert np.hypot(*drone.pose[:2]) > 0.5
+    assert np.hypot(*drone.pose[:2]) > 0.5  # This is its error, which only has to be clearly visible.
 
 
 def test_z_is_the_height_of_the_peer_above_the_ego() -> None:

@@ -17,27 +17,27 @@ pytestmark = pytest.mark.long
 TEAM = Scenario(robots=5, area=25.0, steps=240, sensors=("range",))
 
 
-def assert_harmless(result, share_located=0.95, ratio=1.5):
+def assert_harmless(result):
     assert result.false_alarms == ()
-    assert result.ratio <= ratio
-    assert result.located >= share_located * result.located_without
+    assert result.ratio <= 1.5
+    assert result.located >= 0.99 * result.located_without
 
 
 def test_faulty_robot_is_identified_and_does_not_degrade_the_others():
     result = faulty_robot.trial(1, TEAM, 60.0, "faulty", "known")
-    assert_harmless(result, 0.99)
+    assert_harmless(result)
     assert result.detection_delay <= 2.0
 
 
 def test_ranges_that_become_too_long_in_one_direction_are_harmless():
     """The other direction still locates the robot, so it need not be excluded."""
-    assert_harmless(faulty_robot.trial(1, TEAM, 60.0, "both", "known"), 0.99)
+    assert_harmless(faulty_robot.trial(1, TEAM, 60.0, "both", "known"))
 
 
 def test_ranges_that_were_always_too_long_in_one_direction_do_limited_harm():
     """They look like unequal crystals, so half of the error remains in both directions."""
     result = faulty_robot.trial(1, replace(TEAM, steps=120), 0.0, "both", "unknown")
-    assert_harmless(result, 0.5, ratio=2.0)
+    assert_harmless(result)
     assert result.detection_delay <= 30.0
 
 

@@ -110,6 +110,7 @@ def test_predictions_of_random_motion_are_consistent(length: float, memory: floa
             error = se2.between(pose, reached)[:2]
             inside += bool(error @ np.linalg.solve(covariance[:2, :2], error) <= CHI2_95_2DOF)
             total += 1
+    # There is no upper bound, because the covariance covers any motion within the limits, not only this typical one.
     assert inside / total >= 0.95
 
 

@@ -59,8 +59,8 @@ def test_link_statistics_match_the_simulated_errors() -> None:
     configuration = merge(Configuration(), log.configuration, "the log")
     rows = links(collect(replay(log, configuration, initial="known", egos=["r1"]), log.truth).readings)
     assert len(rows) == 3
-    # The link model leaves out most of them, and the outliers that remain are too long.
-    assert np.mean([row["unfit_error"] for row in rows if row["unfit"]]) > 0.3
+    # The link model leaves out most of them, so fewer and smaller outliers remain than were simulated.
+    assert np.mean([row["unfit_error"] for row in rows if row["unfit"]]) > 0.5
     for row in rows:
         assert row["unfit"] < 0.4
         assert row["readings"] > 40

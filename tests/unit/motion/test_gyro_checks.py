@@ -64,7 +64,9 @@ def test_a_faulty_gyro_is_named_and_does_no_harm(gyro: Change, words: str, since
     (fault,) = log.faults
     assert words in fault.what
     assert (fault.robot, fault.sensor, fault.since) == ("r1", "gyro", pytest.approx(since, abs=1.0))
-    assert heading_error(TeamGyroFusion().fuse(log.measurements)) < 0.4  # The robot turns by 20 rad in all.
+    # A stuck gyro cannot be corrected. The wheels replace it, and their errors enter the 20 rad that the robot turns.
+    allowed = 0.4 if words.startswith(("saturates", "freezes")) else 0.25
+    assert heading_error(TeamGyroFusion().fuse(log.measurements)) < allowed
 
 
 @pytest.mark.parametrize(

@@ -113,7 +113,7 @@ def test_a_prediction_applies_the_estimated_calibration():
     assert max(scales) < 0.9
     predicted, updated = localizer.predict(64.5), localizer.update(64.5)
     for name in updated:
-        np.testing.assert_allclose(predicted[name].pose, updated[name].pose, atol=0.04)
+        np.testing.assert_allclose(predicted[name].pose, updated[name].pose, atol=0.02)
 
 
 def test_predictions_do_not_change_later_updates():
