@@ -6,8 +6,9 @@
 
 namespace dgorl {
 
-constexpr double kTypicalExcess = 0.8;  // by how much a blocked range is too long [m]
-constexpr double kExcessWalk = 0.1;     // its random walk [m/sqrt(s)]
+constexpr double kTypicalExcess = 0.8;   // by how much a blocked range is too long [m]
+constexpr double kBlockedScatter = 0.1;  // Blocked ranges have this much additional noise [m].
+constexpr double kExcessWalk = 0.1;      // its random walk [m/sqrt(s)]
 // A smaller excess, in standard deviations of the range, does no harm and does not count as NLOS.
 constexpr double kLeastExcessSigmas = 2.0;
 

@@ -15,8 +15,7 @@ constexpr double kJumpTime = 10.0;      // A blocked link meets another obstacle
 constexpr double kLastingError = 0.03;  // Multipath does not average out within a block [m].
 // A smaller excess [m] is not NLOS. Larger ones spread around the typical one by this much [m].
 constexpr double kLeastExcess = 0.3, kExcessSpread = 0.7;
-constexpr double kBlockedScatter = 0.1;  // Blocked ranges have this much additional noise [m].
-constexpr double kExcessTime = 5.0;      // The excess is drawn toward the typical one within this time [s].
+constexpr double kExcessTime = 5.0;  // The excess is drawn toward the typical one within this time [s].
 // The Hessian cannot link blocks, so a blocked link gives it this information instead [1/(m^2 s)].
 constexpr double kBlockedInformation = 0.6;
 

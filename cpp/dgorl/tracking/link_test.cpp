@@ -74,7 +74,7 @@ void LinkTest::follow_level(const Innovation& v) {
   variance += change + square(kExcessWalk * v.per_metre) * dt;
   drift *= kept, drift_variance = square(kept) * drift_variance + change;
   onset *= std::exp(-dt / kOnsetMemory);
-  const double noise = is_blocked() ? 2.0 : 1.0;  // Blocked ranges scatter more.
+  const double noise = 1.0 + (is_blocked() ? square(kBlockedScatter * v.per_metre) : 0.0);
   if (square(step) > square(kJumpSigmas) * (variance + noise)) {
     // A jump soon after another one either ends an outlier, or is part of a fast drift.
     const bool is_settled = samples >= kLeastSamples;
