@@ -8,6 +8,7 @@ from dgorl import Scenario, se2, simulate
 from dgorl.estimator.expansion.challenge import challenge
 from dgorl.estimator.graph.component import PoseSequence, Step
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.evaluation.records import collect
 from dgorl.replay import replay
 
 NOW = 35.0
@@ -36,3 +37,12 @@ def test_a_right_solution_stands_and_a_misplaced_robot_is_found():
     best, other = found.hypothesis_set.hypotheses[0].component, right.segments[0]
     new, true = (se2.between(c.sequences[other].poses[-1], c.sequences[key].poses[-1]) for c in (best, right))
     assert np.hypot(*(new - true)[:2]) < 1.0
+
+
+def test_a_team_recovers_from_initial_poses_that_are_all_wrong():
+    log = simulate(Scenario(robots=4, area=15.0, steps=200, sensors=("range",), odometry_noise=0.3, seed=1))
+    starts = dict(zip(log.robots, (log.starts[robot] for robot in ("r2", "r3", "r4", "r1")), strict=True))
+    ticks = replay(replace(log, starts=starts), log.settings({"period": 2.0}), initial="known", egos=["r1"])
+    for record in collect(ticks, log.truth).between_robots():
+        assert record.located[-5:].all()
+        assert np.hypot(*(record.pose - record.truth)[-5:, :2].T).max() < 1.0

@@ -7,10 +7,10 @@ from dataclasses import replace
 import numpy as np
 import pytest
 from benchmarks import population
-from benchmarks.population import draw_team
+from benchmarks.population import Team, draw_team
 
-from dgorl import Odometry, ReasonCode, Status
-from dgorl.evaluation.records import PairRecord
+from dgorl import Odometry, ReasonCode, Scenario, Status, localize
+from dgorl.evaluation.records import PairRecord, collect
 
 TEAMS = range(7, 15)
 """These teams include every route, a late start, and teams of two to seven robots."""
@@ -65,3 +65,12 @@ def test_random_healthy_teams_are_located_and_rarely_misled() -> None:
         assert summary.located >= least_located, summary
         assert summary.coverage >= 0.9, summary
         assert summary.median_rmse_m <= 0.5, summary
+
+
+def test_the_heading_of_a_parked_robot_stays_unknown_between_checkpoints():
+    """No range observes it, whatever the tracking filter does to the poses of the others."""
+    scenario = Scenario(robots=4, route="warehouse", area=15.0, period=0.25, steps=320, sensors=("range",), seed=2)
+    log = Team(scenario, late_start_s=90.0, states_sigma=True).simulate()
+    parked = collect(localize(log, egos=["r1"]), log.truth).between_robots()[-1]
+    assert parked.located.any()
+    assert np.sqrt(parked.covariance[parked.located, 2, 2]).min() > 1.0

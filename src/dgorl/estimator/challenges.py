@@ -10,7 +10,7 @@ from dgorl.errors import Undetermined
 from dgorl.estimator.checkpoint import Challenged, Checkpoint
 from dgorl.estimator.expansion.challenge import Contradiction, challenge, without_prejudice
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Component, Group, Step, nearest_segments, single_component
+from dgorl.estimator.graph.component import Component, Group, Step, find_links, nearest_segments, single_component
 from dgorl.estimator.graph.marginalization import excerpt
 from dgorl.estimator.health.state import Health, HealthState
 from dgorl.estimator.store.segments import SegmentKey
@@ -22,7 +22,11 @@ def run_challenges(previous: Checkpoint, tracked: Tracked) -> tuple[Tracked, Map
     """Challenge the components that are due at the checkpoint after ``previous``, and return the new schedule too."""
     now, schedule = previous.stamp + CHECKPOINT_INTERVAL, {}
     step = Step(tracked.store, {each.key: each for each in tracked.store.segments}, now)
-    for component in [each for each in tracked.components if len(each.segments) > 1 and each.covariance is not None]:
+    given = {link.robot for link in find_links(step.store, step.segments, step.low, now) if link.pose.prior}
+    for component in tracked.components:
+        # While the window holds the known poses of all robots, these would restore the same solution.
+        if len(component.segments) < 2 or component.covariance is None or given.issuperset(component.segments):
+            continue
         # Known poses need no early challenge, because no search has chosen them.
         wait = SEARCH.challenge_window_s if component.has_world else CHECKPOINT_INTERVAL
         record = previous.challenges.get(component.segments) or Challenged(previous.stamp, wait, previous.stamp)

@@ -81,14 +81,17 @@ def challenge(
     newest = np.array([component.sequences[key].poses[-1] for key in keys])
     agrees = _find_agreement(newest, optima.relative[0], store.configuration.status)
     gain = held.cost[0] - optima.cost[0]
-    if not is_given_up and (agrees.all() or gain < SEARCH.contradiction_nats):
+    displaced = _find_displaced(agrees)
+    # Any solution fits better if its poses are free. One that stems from known poses has never had that advantage.
+    price = SEARCH.contradiction_nats * (min(len(displaced), len(keys) - 1) if component.has_world else 1)
+    if not is_given_up and (not displaced or gain < price):
         return None
     hypothesis_set = build_hypothesis_set(step, graph, optima, union, base, None, collect_evidence=False)
     if hypothesis_set.misfits.blamed and not is_given_up:  # No solution explains the data, so a robot is faulty.
         return None
     same = {(keys[a], keys[b]) for a, b in np.argwhere(agrees).tolist()}
     agreed = dict.fromkeys(same & hypothesis_set.agreed.keys(), SEARCH.confirmations)
-    return Contradiction(replace(hypothesis_set, agreed=agreed), frozenset(keys[k] for k in _find_displaced(agrees)))
+    return Contradiction(replace(hypothesis_set, agreed=agreed), frozenset(keys[k] for k in displaced))
 
 
 def without_prejudice(sensors: Sensors) -> Sensors:
