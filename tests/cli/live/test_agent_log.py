@@ -72,7 +72,7 @@ def test_repeated_warnings_are_logged_once_and_then_counted(tmp_path: Path) -> N
 @pytest.mark.parametrize(
     ("arguments", "code", "message"),
     [
-        ((), 2, "the following arguments are required"),
+        ((), 2, "Missing from dgorl agent: --robot"),
         (("--robot", "r1", "--team", "none.yaml"), 1, "none.yaml: cannot be read"),
         (("--robot", "r1", "--team", "none.yaml", "--rat"), 2, "--rat"),
     ],
