@@ -205,7 +205,8 @@ def _is_interleaved(positions: Array) -> bool:
     if len(steps) > 4 * _MOST_PUBLISHERS and (usual := np.median(lengths)) > _ZIGZAG_M:
         count = len(positions) - _MOST_PUBLISHERS
         later = [positions[k : k + count] - positions[:count] for k in range(2, _MOST_PUBLISHERS + 1)]
-        if np.median(np.linalg.norm(later, axis=2).min(axis=0)) < 0.15 * usual:  # The pose soon returns.
+        has_left = lengths[:count] > _ZIGZAG_M  # A stationary robot keeps its pose, and does not return to it.
+        if np.median(np.linalg.norm(later, axis=2).min(axis=0)[has_left]) < 0.15 * usual:  # The pose soon returns.
             return True
     is_long = lengths > max(_ZIGZAG_M, 2 * float(np.quantile(lengths, 0.25))) if len(steps) else lengths > 0
     for selected in (is_long, lengths > _ZIGZAG_M):  # The publishers may have different or equal rates.

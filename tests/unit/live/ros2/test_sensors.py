@@ -52,6 +52,14 @@ def test_odometry_poses_become_displacements(tmp_path: Path) -> None:
     assert (steps[3]["dx"], steps[3]["dy"], steps[3]["dtheta"]) == pytest.approx((0.01, 0.0, 0.0))
 
 
+@pytest.mark.parametrize("rest", [*range(27, 35), 62])
+def test_a_start_from_rest_is_not_taken_for_two_publishers(tmp_path: Path, rest: int) -> None:
+    """The poses are checked after 64 and 128 messages, of which the robot rests for about half."""
+    sensor = sensor_for(tmp_path, "/r1/odom", ODOMETRY)
+    sent = (odometry(TYPES, STAMP + k * 10**8, 0.05 * max(k - rest, 0), 0, 0) for k in range(130))
+    assert sum(step["dx"] for each in sent for step in lines(sensor, each)) == pytest.approx(0.05 * (129 - rest))
+
+
 @pytest.mark.parametrize(("kind", "path"), [("TwistStamped", "twist"), ("TwistWithCovarianceStamped", "twist.twist")])
 def test_odometry_can_be_a_twist(tmp_path: Path, kind: str, path: str) -> None:
     sensor = sensor_for(tmp_path, "/r1/odom", kind := f"geometry_msgs/msg/{kind}")
