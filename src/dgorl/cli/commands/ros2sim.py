@@ -69,8 +69,8 @@ def main(options: Options) -> None:
     domain_of = {name: domains[k % len(domains)] for k, name in enumerate(loop.starts)}
     with ExitStack() as stack:
         nodes = {}
-        for domain in dict.fromkeys(domains):
-            settings = NodeSettings("dgorl_simulation", "/", domain, options.middleware, options.ros_python)
+        for domain in dict.fromkeys(domains):  # ROS warns of equal names in one process, even in different domains.
+            settings = NodeSettings(f"dgorl_simulation_{domain}", "/", domain, options.middleware, options.ros_python)
             nodes[domain] = stack.enter_context(closing(open_node(settings)[1]))
         with output_folder(options.out, "ros2sim") as folder:
             for name, contents in (("map.yaml", topic_map(loop)), ("team.yaml", team_file(loop, options.port))):

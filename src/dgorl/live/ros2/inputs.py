@@ -229,7 +229,8 @@ class Inputs:
 
     def _check_delay(self, topic: str, delay_s: float) -> None:
         source = self._map.robots[self._settings.robot].odometry
-        if abs(delay_s) > (LARGEST_ODOMETRY_DELAY_S if source and source.topic == topic else LARGEST_DELAY_S):
+        largest = LARGEST_ODOMETRY_DELAY_S if source and source.topic == topic else LARGEST_DELAY_S
+        if abs(delay_s) > largest + self._settings.resolution():
             log.warning(
                 "timestamps differ from arrival times, and are shifted only if steadily by more than 2 s; "
                 "if the driver uses another clock, set `stamps: log` in the map",

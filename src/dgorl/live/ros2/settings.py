@@ -56,6 +56,8 @@ class BridgeSettings:
     frames: Frames = Frames()
     now: Callable[[], float] = time.time
     """The clock, in seconds, for messages that have no timestamp."""
+    resolution: Callable[[], float] = lambda: 0.0
+    """The step of that clock, in seconds."""
     reload_map: Callable[[], BagMap] | None = None
     """Reads the team file and the topic map again. It is called when a robot has joined the team."""
     antennas: Collection[Place] = ((0.0, 0.0, 0.0),)

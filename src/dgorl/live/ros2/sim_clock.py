@@ -21,7 +21,7 @@ class SimClock:
     rate = 1.0
 
     def __init__(self, node: Node) -> None:
-        self._now = 0.0
+        self._now = self._step = 0.0
         self._has_time = threading.Event()
         self._has_warned = False
         node.subscribe(TOPIC, TYPE, self._receive, False)
@@ -33,6 +33,10 @@ class SimClock:
     def now(self) -> float:
         """Return the simulated time in seconds."""
         return self._now
+
+    def resolution(self) -> float:
+        """Return the clock's latest step in seconds. The simulator's messages may be that far ahead of the clock."""
+        return self._step
 
     def recording(self) -> float:
         """Return the simulated time in seconds. A simulated robot's clock has no offset."""
@@ -46,5 +50,6 @@ class SimClock:
         if now < self._now - RESTART_THRESHOLD_S and not self._has_warned:
             self._has_warned = True
             log.error("the simulation's clock went backward; restart dgorl ros2 to follow the new simulation")
-        self._now = max(now, self._now)
+        if now > self._now:
+            self._now, self._step = now, now - self._now if self._has_time.is_set() else 0.0
         self._has_time.set()

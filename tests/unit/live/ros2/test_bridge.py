@@ -21,14 +21,14 @@ from dgorl import ClosedLoop
 from dgorl.cli.main import main
 from dgorl.errors import DgorlError
 from dgorl.estimate import ReasonCode, Status
-from dgorl.live.ros2 import bridge, messages, rclpy_node
+from dgorl.live.ros2 import bridge, messages, rclpy_node, sim_clock
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import IMU, TRANSFORMS, read_live_map
 from dgorl.live.ros2.middleware import NodeSettings, open_node
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.live.ros2.simulated_team import TWIST, SimulatedTeam, starts_of
 from dgorl.live.telemetry.report import Move, OwnPose, Peer, Prediction, Report, TrafficTotals
-from tests.support.bags.recorder import message, store
+from tests.support.bags.recorder import message, odometry, store
 from tests.support.commandline import command
 from tests.support.ros2.inbox import Inbox
 
@@ -142,9 +142,9 @@ def test_the_team_pose_is_published_with_the_transform_to_odom(tmp_path: Path) -
         node.callbacks["/dgorl/r1/moved"](b"")
         running.estimate(report({}).line())
         running.estimate(replace(report({}), team_pose=own, twist=(0.5, 0.0, 0.0)).line())
-    (odometry,), (tf,) = node.published["/dgorl/r1/team_odometry"], node.published["/tf"]
-    assert (odometry["header"]["frame_id"], odometry["child_frame_id"]) == ("team", "r1/base_link")
-    assert (odometry["pose"]["covariance"][35], odometry["twist"]["twist"]["linear"]["x"]) == (0.01, 0.5)
+    (located,), (tf,) = node.published["/dgorl/r1/team_odometry"], node.published["/tf"]
+    assert (located["header"]["frame_id"], located["child_frame_id"]) == ("team", "r1/base_link")
+    assert (located["pose"]["covariance"][35], located["twist"]["twist"]["linear"]["x"]) == (0.01, 0.5)
     (transform,) = tf["transforms"]
     assert transform["header"] == {"stamp": {"sec": 13, "nanosec": 0}, "frame_id": "team"}
     assert transform["child_frame_id"] == "r1/odom"
@@ -153,6 +153,20 @@ def test_the_team_pose_is_published_with_the_transform_to_odom(tmp_path: Path) -
     assert len(node.published["/dgorl/r1/obstacles"]) == len(node.published["/dgorl/r1/clearing"]) == 2
     newest = {line["type"]: line for line in map(json.loads, lines)}
     assert (newest["odometry_pose"]["x"], newest["moved"]["stamp"]) == pytest.approx((5.95, 11.9))
+
+
+@pytest.mark.parametrize(("ahead_ns", "warnings"), [(10**8, 0), (3 * 10**8, 1)])
+def test_timestamps_may_be_one_step_ahead_of_a_simulated_clock(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, ahead_ns: int, warnings: int
+) -> None:
+    node = FakeNode({"/odom": messages.ODOMETRY})
+    clock, bag_map = sim_clock.SimClock(node), live_map(tmp_path, {"r1": {"odometry": "/odom"}})
+    settings = BridgeSettings("r1", [], bag_map, now=clock.now, resolution=clock.resolution)
+    Inputs(settings, node, lambda _: None, subscribe_early=False).poll()
+    for now_ns in range(10**9, 8 * 10**9, 10**8):
+        node.deliver("/clock", message(TYPES, sim_clock.TYPE, {"clock": now_ns}))
+        node.deliver("/odom", odometry(TYPES, now_ns + ahead_ns, 0.0, 0.0, 0.0))
+    assert caplog.text.count("timestamps differ") == warnings
 
 
 def test_simulated_robots_obey_a_command_until_it_is_old() -> None:
