@@ -168,10 +168,14 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     team = team_of(options.team, options.robot)
     robots = team.robots
     check_ros_names(robots)
+    bag_map = read_map()
+    if options.team_tf and (source := bag_map.robots[options.robot].odometry) is not None and source.v is not None:
+        problem = "--team-tf needs the odometry's poses, but `v` reads only its twist. Remove `v` and `omega`"
+        raise bag_map.error(f"robots.{options.robot}.odometry", f"{problem}, or leave out --team-tf")
     return BridgeSettings(
         robot=options.robot,
         peers=[robot for robot in robots if robot != options.robot],
-        bag_map=read_map(),
+        bag_map=bag_map,
         namespace=options.namespace,
         msgs=options.msgs,
         tf=options.tf,

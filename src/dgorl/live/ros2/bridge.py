@@ -46,8 +46,13 @@ class Bridge:
             self._outputs = Outputs(settings, node, self._inputs)
         except RuntimeError as error:
             raise DgorlError(f"cannot create the output topics: {error}") from error
+
+        def report_moved(_: bytes) -> None:
+            log.info("the service `moved` was called, so the robot is relocalized")
+            send_line(line_of(Moved(settings.now())))
+
         try:
-            node.serve(self._outputs.prefix + "moved", lambda _: send_line(line_of(Moved(settings.now()))))
+            node.serve(self._outputs.prefix + "moved", report_moved)
         except RuntimeError as error:
             log.warning("the service `moved` is not offered; install std_srvs", extra={"fields": {"why": str(error)}})
         self._known_peers = {WORLD, *settings.peers}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from math import dist, inf
@@ -127,7 +127,7 @@ class Inputs:
     def faults(self) -> list[SensorFault]:
         """Return the faults of the robot's odometry, its late topics, and the antennas that TF places elsewhere."""
         robot, sensors = self._settings.robot, list(self._sensors.values())
-        faults = [fault for sensor in sensors for fault in sensor.faults]
+        faults = [*(fault for sensor in sensors for fault in sensor.faults), *self._team_transform_faults()]
         frames = {frame: since for sensor in sensors for frame, since in list(sensor.antenna_frames.items())}
         for frame, since in sorted(frames.items()):
             place = antenna_in(self._static_transforms, frame)
@@ -141,6 +141,19 @@ class Inputs:
         """Return a robot's pose in its ``odom`` frame at a time in seconds. It is known only if TF is published."""
         history = self._histories.get(robot)
         return None if history is None else history.pose_at(stamp)
+
+    def _team_transform_faults(self) -> Iterator[SensorFault]:
+        """Yield what in the robot's odometry keeps the transform from the team frame out of its TF tree."""
+        robot, history = self._settings.robot, self._histories.get(self._settings.robot)
+        if not self._settings.team_tf or history is None or history.since is None:
+            return
+        if history.frame is None:
+            advice = "use an odometry topic with poses, or leave out --team-tf"
+            yield SensorFault(robot, "odometry frame", history.since, "is unknown", "no transform is published", advice)
+        elif history.frame not in ("", odom := self._settings.frames.odom_of(robot)):
+            symptom, action = f"is named {history.frame}", f"the transform from the team frame leads to {odom}"
+            advice = f"if TF has that name too, pass --odom-frame {history.frame}, and check --base-frame"
+            yield SensorFault(robot, "odometry frame", history.since, symptom, action, advice)
 
     def _expected_topics(self, bag_map: BagMap) -> dict[str, str]:
         settings, topics = self._settings, expected_topics(bag_map, self._settings.robot)

@@ -28,7 +28,11 @@ LARGEST_GAP_S = 0.5
 
 
 class OdometryHistory:
-    """One robot's recent poses in its ``odom`` frame. One thread may add messages while another queries poses."""
+    """One robot's recent poses in its ``odom`` frame. One thread may add messages while another queries poses.
+
+    ``since`` is the time of the first message in seconds, and ``frame`` is the name that the messages give to the frame
+    of their poses. Each is None until it is known.
+    """
 
     def __init__(
         self, bag_map: BagMap, robot: str, topic: str, message_type: str, layouts: list[Typestore], tree: TransformTree
@@ -37,6 +41,8 @@ class OdometryHistory:
         assert self._reader.odometry is not None
         self._trajectory = LiveTrajectory(bag_map, robot, self._reader.odometry, tree)
         self._poses: deque[tuple[float, float, float, float]] = deque(maxlen=HISTORY_LENGTH)
+        self.since: float | None = None
+        self.frame: str | None = None
 
     @property
     def newest(self) -> tuple[float, float, float, float] | None:
@@ -46,6 +52,8 @@ class OdometryHistory:
     def add(self, raw: bytes, arrival_ns: int) -> None:
         """Add a message. Raises the same errors as :meth:`TopicReader.read`."""
         for sample, stamp_ns in self._reader.read(raw, arrival_ns)[2]:
+            self.frame = self.frame if sample.pose is None else sample.frame.lstrip("/")
+            self.since = stamp_ns * 1e-9 if self.since is None else self.since
             ready, geometry = self._trajectory.add(sample, stamp_ns), self._trajectory.geometry
             if ready is None or geometry is None:
                 continue

@@ -128,8 +128,9 @@ def test_only_the_own_maneuver_is_published_as_a_command(tmp_path: Path) -> None
     assert [each["maneuver_duration"] for each in values] == ["4.000", "2.000"]
 
 
-def test_the_team_pose_is_published_with_the_transform_to_odom(tmp_path: Path) -> None:
+def test_the_team_pose_is_published_with_the_transform_to_odom(tmp_path: Path, caplog: Any) -> None:
     """The odometry ends 0.1 s before the estimate, by when the robot is at x = 6 in odom."""
+    caplog.set_level("INFO", "dgorl.ros2")
     node, lines = FakeNode({"/odom": messages.ODOMETRY}), list[bytes]()
     robots = {"r1": {"odometry": "/odom"}}
     settings = BridgeSettings("r1", [], live_map(tmp_path, robots), now=lambda: 11.9, team_tf=True, is_reference=True)
@@ -153,6 +154,38 @@ def test_the_team_pose_is_published_with_the_transform_to_odom(tmp_path: Path) -
     assert len(node.published["/dgorl/r1/obstacles"]) == len(node.published["/dgorl/r1/clearing"]) == 2
     newest = {line["type"]: line for line in map(json.loads, lines)}
     assert (newest["odometry_pose"]["x"], newest["moved"]["stamp"]) == pytest.approx((5.95, 11.9))
+    assert "`moved` was called" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("kind", "frame", "advice"),
+    [
+        (messages.ODOMETRY, "/r1/odom", None),
+        (messages.ODOMETRY, "odom", "--odom-frame odom"),
+        (messages.VELOCITY, "r1/base_link", "topic with poses"),
+    ],
+)
+def test_odometry_that_the_team_transform_cannot_reach_is_a_fault(
+    tmp_path: Path, kind: str, frame: str, advice: str | None
+) -> None:
+    values = {"header.frame_id": frame} | ({"pose.pose.orientation.w": 1.0} if kind == messages.ODOMETRY else {})
+    for team_tf in (False, True):
+        node, bag_map = FakeNode({"/odom": kind}), live_map(tmp_path, {"r1": {"odometry": "/odom"}})
+        settings = BridgeSettings("r1", [], bag_map, team_tf=team_tf, is_reference=True)
+        inputs = Inputs(settings, node, lambda _: None, subscribe_early=False)
+        inputs.poll()
+        assert not inputs.faults()
+        node.deliver("/odom", message(TYPES, kind, values))
+        assert [str(advice) in fault.advice for fault in inputs.faults()] == ([True] if team_tf and advice else [])
+
+
+def test_the_team_transform_is_refused_for_odometry_without_poses(tmp_path: Path) -> None:
+    live_map(tmp_path, {"r1": {"odometry": {"topic": "/odom", "v": "linear.x", "omega": "angular.z"}}})
+    (tmp_path / "team.yaml").write_text("{team: lab, robots: [r1, r2], insecure: true}")
+    options = "--robot r1 --team team.yaml --map map.yaml --team-tf --domain 999"  # No node can join this domain.
+    done = subprocess.run(command("ros2", *options.split()), cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    assert "--team-tf needs the odometry's poses" in done.stderr
 
 
 @pytest.mark.parametrize(("ahead_ns", "warnings"), [(10**8, 0), (3 * 10**8, 1)])
