@@ -14,6 +14,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -74,6 +75,8 @@ def open_serial(path: str, baud: int = 115200) -> Serial:
         import serial
     except ImportError:
         sys.exit("This recipe needs pyserial. Install it with: pip install pyserial")
+    if path == "-" or Path(path).is_file():
+        sys.exit(f"{path} is not a serial port. A recipe reads a live device, such as /dev/ttyUSB0.")
     try:
         return serial.Serial(path, baud, timeout=READ_TIMEOUT_S, exclusive=True)
     except serial.SerialException as error:
@@ -81,17 +84,21 @@ def open_serial(path: str, baud: int = 115200) -> Serial:
 
 
 class LineReader:
-    """Reads complete text lines from a serial port, even if a line arrives in several pieces."""
+    """Reads complete text lines from a serial port, even if a line arrives in several pieces.
 
-    def __init__(self, port: Serial) -> None:
-        self._port, self._buffer = port, b""
+    With ``ends_at_return``, a carriage return also ends a line, so that CR LF gives an additional empty line.
+    """
+
+    def __init__(self, port: Serial, *, ends_at_return: bool = False) -> None:
+        self._port, self._buffer, self._ends_at_return = port, b"", ends_at_return
 
     def read(self, deadline: float) -> str | None:
         """Return the next line, or None if it is not complete by ``deadline`` (on the monotonic clock)."""
         while b"\n" not in self._buffer:
             if time.monotonic() >= deadline:
                 return None
-            self._buffer += self._port.read(max(1, self._port.in_waiting))
+            received = self._port.read(max(1, self._port.in_waiting))
+            self._buffer += received.replace(b"\r", b"\n") if self._ends_at_return else received
         line, _, self._buffer = self._buffer.partition(b"\n")
         return line.decode("utf-8", "replace").strip()
 

@@ -53,8 +53,8 @@ SILENCE_S = 5.0
 
 
 def normalize(radio_id: str) -> str:
-    """Return an ID in uppercase and without leading zeros, which some firmwares print and others omit."""
-    return radio_id.strip().upper().lstrip("0") or "0"
+    """Return an ID in uppercase and without 0x or leading zeros, which some firmwares print and others omit."""
+    return radio_id.strip().upper().removeprefix("0X").lstrip("0") or "0"
 
 
 def ranges_in(match: re.Match[str]) -> list[tuple[str, float]]:
@@ -114,7 +114,7 @@ def main() -> None:
         parser.error("--baud must be positive, such as 115200.")
     pattern, unit = PRESETS.get(options.preset, (options.pattern, "m"))
     with open_serial(options.source, options.baud) as port:
-        reader = LineReader(port)
+        reader = LineReader(port, ends_at_return=True)
         lines = (reader.read(time.monotonic() + SILENCE_S) for _ in count())
         send(measurements(lines, re.compile(pattern), options.unit or unit, peers))
 

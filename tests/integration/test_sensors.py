@@ -105,10 +105,21 @@ def test_text_recipe_refuses_the_reports_of_an_anchor(recipe: Any) -> None:
         list(text.measurements(lines, text.range_pattern(text.PRESETS["makerfabs"][0]), "cm", {}))
 
 
-def test_text_recipe_reads_a_serial_port_by_a_pattern() -> None:
+def test_text_recipe_accepts_an_id_in_any_notation(recipe: Any) -> None:
+    assert set(map(recipe("text_uwb").normalize, ["A82", "0a82", "0x0A82", " 0Xa82"])) == {"A82"}
+
+
+def test_a_file_is_not_taken_for_a_port_with_a_loose_cable(recipe: Any) -> None:
+    pytest.importorskip("serial")
+    with pytest.raises(SystemExit, match="is not a serial port"):
+        recipe("text_uwb").open_serial(__file__)
+
+
+@pytest.mark.parametrize("end", [b"\r\n", b"\n", b"\r"])
+def test_text_recipe_reads_a_serial_port_by_a_pattern(end: bytes) -> None:
     class Board(SerialDevice):
         def idle(self) -> None:
-            self.write(b"to a: 2500\r\n")
+            self.write(b"to a: 2500" + end)
 
     command = [sys.executable, str(SENSORS / "text_uwb.py"), "--unit", "mm", "--pattern"]
     refused = subprocess.run([*command, "(x)", "port", "a=r2"], capture_output=True, text=True, check=False)
