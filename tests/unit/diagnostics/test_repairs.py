@@ -9,11 +9,12 @@ from typing import Any
 import numpy as np
 import pytest
 
-from dgorl import Configuration, Displacement, Range, YawRate
+from dgorl import Configuration, Displacement, Range, Scenario, YawRate, simulate
 from dgorl.configuration import Correction, merge
 from dgorl.diagnostics.findings import Level
 from dgorl.diagnostics.repairs import fit, search
 from dgorl.diagnostics.repairs.advice import settings_for, try_repairs
+from dgorl.diagnostics.repairs.candidates import list_repairs
 from dgorl.diagnostics.repairs.streams import Change, Streams
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
 from dgorl.diagnostics.repairs.windows import choose_samples, cut_window
@@ -159,6 +160,27 @@ def test_a_robot_that_always_reverses_gets_a_note() -> None:
 def test_the_sample_of_a_long_log_is_bounded() -> None:
     samples = choose_samples(Streams(wired_team(2, 600.0).measurements, Configuration()))
     assert [len(sample) for sample in samples] == [90] * 6
+
+
+def test_a_small_shift_of_the_timestamps_changes_a_window_little() -> None:
+    """The ranges lie on the ends of long odometry steps, so that any shift changes which steps a window needs."""
+    log = simulate(Scenario(robots=3, area=15, sensors=("range",), steps=120, odometry_type="differential"))
+    streams = Streams(log.measurements, Configuration())
+    sample = choose_samples(streams)[-1]
+    before, after = (
+        cut_window(streams, sample, Change((Correction(("range",), time_offset=t),))) for t in (-1e-4, 1e-4)
+    )
+    np.testing.assert_allclose(before.moves, after.moves, atol=1e-2)
+
+
+def test_a_delay_that_hardly_drifts_is_reported_as_constant() -> None:
+    repairs = list_repairs(Streams(TEAM.measurements, Configuration()), 60.0)
+    drift = next(repair for repair in repairs if repair.kind.startswith("drift") and not repair.robots)
+    verdict = drift.describe(-1.25, -0.5)
+    assert verdict is not None
+    assert verdict.what == "the timestamps of the ranges are 1.50 s too late"
+    assert verdict.change == Change((Correction(("range",), time_offset=-1.5),))
+    assert drift.describe(-0.1, -0.2) is None
 
 
 def test_the_jacobian_matches_finite_differences() -> None:

@@ -229,7 +229,8 @@ def _delays(robot: str | None, sensors: tuple[SensorName, ...], span: tuple[floa
     is_common = robot is None or "range" not in sensors
     sizes = (1.0, 2.5, 4.5, 7.0) if is_common else (1.0, 3.0)
     when = When.SLOPE if is_common else When.MISFIT
-    yield _constant_delay(robot, sensors, [sign * size for size in sizes for sign in (-1, 1)], when)
+    constant = _constant_delay(robot, sensors, [sign * size for size in sizes for sign in (-1, 1)], when)
+    yield constant
     since, duration = float(np.floor(span[0])), span[1] - span[0]
 
     def change(first: float, growth: float) -> Change:
@@ -237,12 +238,15 @@ def _delays(robot: str | None, sensors: tuple[SensorName, ...], span: tuple[floa
         return Change((Correction(sensors, robot, since, time_offset=first, time_drift=drift),))
 
     def describe(first: float, growth: float) -> Verdict | None:
+        if abs(growth) < 2 * _LEAST_DELAY_S:  # So small a drift is no mistake, but the mean delay may be one.
+            verdict = constant.describe(mean := first + growth / 2)
+            return verdict and verdict._replace(change=constant.change(mean))
         what = (
             f"{_whose(robot, sensors)} drift: their delay {'grows' if growth < 0 else 'falls'} by "
             f"{60 * abs(growth) / duration:.2f} s per minute, to {-first - growth:.1f} s at t = {span[1]:.0f} s"
         )
         remedy = "read the sensor as fast as it sends, and synchronize the clocks; settings fit only this recording"
-        return Verdict(what, remedy) if abs(growth) >= 2 * _LEAST_DELAY_S else None
+        return Verdict(what, remedy)
 
     growths = (-1.5, -3.5, -6.0, -10.0, 1.5, 3.5) if is_common else (-2.0, -5.0, 2.0)
     starts = [(0.0, growth) for growth in growths]

@@ -213,6 +213,8 @@ def _dead_reckon(streams: Streams, name: str, change: Change, times: Array, stam
     if name in change.in_fixed_frame:
         turn = np.zeros_like(turn)
     heading, length = _running_sum(turn), np.abs(wheels.move)
+    # The frame must not depend on the first step, or it would jump when a repair shifts the timestamps a little.
+    heading -= np.interp(times[KNOTS // 2], clock, heading)
     path = np.append(0.0, np.cumsum(wheels.move * np.exp(1j * (heading[1:] - turn / 2))))
 
     def position(at: Array) -> Complex:
