@@ -35,9 +35,12 @@ def check_setting_names(log: Log, configuration: Configuration) -> Iterator[Find
         for name in entries:
             if name not in known:
                 similar = similar_name(name, known)
+                what = f"{quoted(f'{section}.{name}')} has no effect, because"
+                if section == "corrections":  # A swap with an unknown name takes the ranges away from a real robot.
+                    what = f"`corrections` names {quoted(name)}, but"
                 yield warning(
                     AREA,
-                    f"{quoted(f'{section}.{name}')} has no effect, because the log has no {noun} of that name",
+                    f"{what} the log has no {noun} of that name",
                     f"did you mean `{similar}`?" if similar else f"the names are {brief(', '.join(members))}",
                 )
     yield from _misspelled_beacons(log, configuration)

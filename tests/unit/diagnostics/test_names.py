@@ -52,6 +52,12 @@ def test_settings_for_unknown_names(folder: Path, settings: dict[str, Any], advi
     assert [finding.advice for finding in check_setting_names(log, log.settings(settings))] == advice
 
 
+def test_a_swap_with_an_unknown_name_is_not_called_harmless(folder: Path) -> None:
+    log = formats.read(folder)
+    (finding,) = check_setting_names(log, log.settings({"corrections": [{"sensors": ["range"], "swap": ["r1", "R3"]}]}))
+    assert finding.what == "`corrections` names `R3`, but the log has no robot or beacon of that name"
+
+
 def test_a_misspelled_beacon(folder: Path) -> None:
     (folder / "ranges.csv").write_text("t,from,to,range\n1,r1,door,4.0\n")
     log = formats.read(folder)
