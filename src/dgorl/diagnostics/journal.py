@@ -27,15 +27,16 @@ MIN_FREE_BYTES = 2 * LIMIT
 """Less free disk space than this many bytes is reported as a problem."""
 
 
-def check_journal(path: Path) -> tuple[Finding, ...]:
+def check_journal(path: Path, config: Path | None = None) -> tuple[Finding, ...]:
     """Check a robot's journal for damage, content, installation mistakes and free disk space.
 
-    The companion file, whose name ends in ``-mark``, is checked too.
+    The companion file, whose name ends in ``-mark``, is checked too. The settings in the YAML file ``config``
+    override those of the journal.
     """
-    return tuple(_all(path))
+    return tuple(_all(path, config))
 
 
-def _all(path: Path) -> Iterator[Finding]:
+def _all(path: Path, config: Path | None) -> Iterator[Finding]:
     if not path.is_file():
         yield problem(AREA, f"{path}: no such file", "the agent's first log line gives the path of its journal")
         return
@@ -66,7 +67,7 @@ def _all(path: Path) -> Iterator[Finding]:
         # Earlier settings may have had a mistake that the user has corrected since.
         latest = list(takewhile(lambda story: story.run.settings == runs[-1].run.settings, reversed(runs)))
         log = journal_as_log(path, replace(found, runs=tuple(reversed(latest))))
-        report = try_repairs(log, log.settings())
+        report = try_repairs(log, log.settings(config))
         yield from (*report.mistakes, *report.remarks)
     if not path.with_name(path.name + "-mark").is_file():
         what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"

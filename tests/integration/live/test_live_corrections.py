@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 import dgorl
 from dgorl import Configuration, Localizer, Range, Status
+from dgorl.cli.main import main
 from dgorl.configuration import merge
 from dgorl.diagnostics.journal import check_journal
 from dgorl.diagnostics.log import check_log
@@ -105,6 +106,17 @@ def test_the_doctor_adds_to_the_corrections_of_a_journal(tmp_path: Path) -> None
     assert_located(tick.estimates["r1"], tick.stamp)
     checked = dataclasses.replace(dgorl.open(tmp_path / "r1.journal"), configuration=mistake.settings)
     assert not any(found.settings for found in check_log(checked))
+
+
+def test_the_doctor_checks_a_journal_with_the_settings_that_it_wrote(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    run_agents(miswired(), settings(EARLY), tmp_path)
+    doctor = ["doctor", "--journal", str(tmp_path / "r1.journal"), "--write", repairs := str(tmp_path / "repairs.yaml")]
+    assert main(doctor) == 1
+    assert main([*doctor, "--config", repairs]) == 0
+    assert "Wrote only the settings of --config" in capsys.readouterr().out
+    assert Configuration.load(repairs).corrections == settings(EARLY, SWAP).corrections
 
 
 def test_a_delay_in_a_journal_includes_the_gyro_that_was_fused(tmp_path: Path) -> None:

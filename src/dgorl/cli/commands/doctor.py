@@ -68,7 +68,7 @@ class Options:
     more_logs: Positional[Annotated[tuple[Path, ...], arg(metavar="[LOG ...]", help_behavior_hint="")]] = ()
     """Further ROS bags of the same recording, such as one bag per robot."""
     config: File = None
-    """YAML file of settings with which to check the log, as for `dgorl run`."""
+    """YAML file of settings with which to check the log or journal, as for `dgorl run`."""
     write: File = None
     """Write the settings that correct the mistakes to this YAML file, for `dgorl run --config`. It also gets the
     settings of --config."""
@@ -78,8 +78,8 @@ def main(options: Options) -> None:
     """Print the findings. Raises DgorlError, which gives exit code 1, if any of them is a problem."""
     if not 0.0 < options.seconds < inf:
         raise ConfigurationError(f"command line: --seconds must be positive, got {options.seconds}")
-    if options.config is not None and options.log is None:
-        raise ConfigurationError("command line: --config holds settings for a log, so give a log as well")
+    if options.config is not None and options.log is None and options.journal is None:
+        raise ConfigurationError("command line: --config holds settings for a log, so give a log or --journal as well")
     if options.write is not None:
         if (options.log is None) == (options.journal is None):
             raise ConfigurationError(
@@ -118,9 +118,8 @@ def _write_settings(findings: Sequence[Finding], path: Path, config: Path | None
     text = "".join(f"# {printable(line)}\n" for line in comments) + (yaml_text(settings) if settings else "")
     with output_file(path, remedy=OTHER_PATH) as staged:
         staged.write_text(text, encoding="utf-8")
-    done = (
-        f"the settings for {_count(len(mistakes), 'mistake')}" if mistakes else "no correction, because none is known"
-    )
+    unchanged = "only the settings of --config" if settings else "no correction, because none is known"
+    done = f"the settings for {_count(len(mistakes), 'mistake')}" if mistakes else unchanged
     print_line(console, f"Wrote {done}: {path}")
 
 
@@ -146,7 +145,7 @@ def examine(options: Options) -> Iterator[Finding]:
     if options.journal is not None:
         from dgorl.diagnostics.journal import check_journal
 
-        yield from check_journal(options.journal)
+        yield from check_journal(options.journal, options.config)
     if options.team is not None:
         yield from _network(options.team, options)
 
