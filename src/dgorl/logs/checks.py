@@ -36,8 +36,10 @@ def with_checked_sensors(
     kept: Sequence[Measurement] = log.measurements
     skipped, faults = Counter(log.skipped), list(log.faults)
     constant_scales: dict[str, float] = {}
+    rejected = list[YawRate]()
     if YawRate in present:
-        kept, constant_scales = _with_checked_gyros(kept, configuration, assumed_mountings, skipped, faults)
+        kept, constant_scales = _with_checked_gyros(kept, configuration, assumed_mountings, rejected, faults)
+        skipped.update(f"sample of the faulty gyro of {m.robot}" for m in rejected)
     if any(isinstance(m, Range) and m.nlos_probability for m in others):
         kept, stuck_flags = without_stuck_flags(kept)
         faults += stuck_flags
@@ -50,17 +52,17 @@ def with_checked_sensors(
     checked = replace(
         log, measurements=tuple(kept), skipped=dict(skipped), configuration=settings, faults=tuple(faults)
     )
-    return checked, constant_scales
+    return replace(checked, rejected_gyro=(*log.rejected_gyro, *rejected)), constant_scales
 
 
 def _with_checked_gyros(
     measurements: Sequence[Measurement],
     configuration: Configuration,
     assumed_mountings: Collection[str],
-    skipped: Counter[str],
+    rejected: list[YawRate],
     faults: list[SensorFault],
 ) -> tuple[list[Measurement], dict[str, float]]:
-    """Return the corrected measurements and the constant gyro scales. Add to ``skipped`` and ``faults``."""
+    """Return the corrected measurements and the constant gyro scales. Add to ``rejected`` and ``faults``."""
     corrector = Corrector(configuration)  # The estimator will see the corrected data, so those are checked.
     corrected = in_order(corrector.apply_all(measurements)) if configuration.corrections else measurements
     team = cache(lambda: CollectedData(configuration, corrected))
@@ -89,7 +91,7 @@ def _with_checked_gyros(
             stamp = known_at(corrector.apply(m) or m)
             scale = scales[m.robot][bisect_right(scales[m.robot], (stamp, inf)) - 1][1]
             if not scale:
-                skipped[f"sample of the faulty gyro of {m.robot}"] += 1
+                rejected.append(m)
             else:
                 kept.append(m if scale == 1.0 else replace(m, yaw_rate=scale * m.yaw_rate))
         else:

@@ -94,6 +94,7 @@ class Log:
         notes: Sentences on what the reader assumed or detected.
         unread: The reason for each file or topic that was not read.
         faults: The sensor faults that were found while reading, with what was done about each.
+        rejected_gyro: The samples that were left out because of such a fault. ``dgorl doctor`` tests their timestamps.
     """
 
     path: Path
@@ -110,6 +111,7 @@ class Log:
     notes: tuple[str, ...] = field(default=(), compare=False)
     unread: Mapping[str, str] = field(default_factory=lambda: MappingProxyType({}), compare=False)
     faults: tuple[SensorFault, ...] = field(default=(), compare=False)
+    rejected_gyro: tuple[YawRate, ...] = field(default=(), compare=False, repr=False)
     __eq__ = same
 
     def settings(self, over: str | Path | Mapping[str, Any] | None = None) -> Configuration:

@@ -18,6 +18,7 @@ from dgorl.diagnostics.repairs.candidates import list_repairs
 from dgorl.diagnostics.repairs.streams import Change, Streams
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
 from dgorl.diagnostics.repairs.windows import choose_samples, cut_window
+from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Live, LiveStep, Log, Part
 from dgorl.measurements import ClockReading
 from dgorl.motion.corrections import Corrector
@@ -67,6 +68,8 @@ def assert_names(text: str, expected: str) -> None:
     [
         ([swapped_radios("r1", "r3")], "radios of r1 and r3 are swapped"),
         ([late_odometry("r3", -1.5), late_gyro("r3", -1.5)], "odometry and gyro of r3 are <1.5> s too early"),
+        ([late_odometry("r2", 13.0), late_gyro("r2", 13.0)], "odometry and gyro of r2 are <13.0> s too late"),
+        ([late_gyro("r1", -3.5)], "the gyro of r1 are <3.5> s too early"),
         ([late_gyro("r1", 0.8)], "the gyro of r1 are <0.8> s too late"),
         ([change(YawRate, "r2", yaw_rate=lambda m: m.yaw_rate + 0.03 * (m.stamp > 20))], "r2 jumps by <0.03> rad/s"),
         ([change(Range, None, range=lambda m: m.range + 2.0)], "all ranges are <2.0> m too long"),
@@ -132,6 +135,32 @@ def test_data_that_no_repair_explains_are_reported() -> None:
     (finding,) = report.remarks
     assert finding.level in (Level.WARNING, Level.PROBLEM)
     assert "do not fit the odometry, and no repair explains that" in finding.what
+
+
+@pytest.mark.long
+def test_the_peers_of_a_robot_that_does_not_fit_are_not_blamed() -> None:
+    wandering = change(Range, None, range=lambda m: m.range + (m.peer == "r4") * (1.5 * np.sin(1.7 * m.stamp)))
+    (finding,) = try_repairs(with_mistakes(wired_team(4, 30.0), wandering), Configuration()).remarks
+    assert finding.what.startswith("the ranges of r4 do not fit")
+
+
+@pytest.mark.long
+def test_a_gyro_that_is_rejected_for_its_delay_is_repaired() -> None:
+    late = with_mistakes(TEAM, late_gyro("r1", 7.0))
+    log, _ = with_checked_sensors(late, Configuration())
+    assert log.faults
+    (finding,) = try_repairs(log, Configuration()).mistakes
+    assert_names(finding.what, "the gyro of r1 are <7.0> s too late")
+    assert not with_checked_sensors(late, merge(Configuration(), finding.settings, "doctor"))[0].faults
+
+
+def test_a_gyro_that_is_rejected_as_noise_stays_out_of_the_fit() -> None:
+    random = np.random.default_rng(0)
+    broken = with_mistakes(TEAM, change(YawRate, "r1", yaw_rate=lambda _: float(random.normal(0.0, 0.05))))
+    log, _ = with_checked_sensors(broken, Configuration())
+    assert log.rejected_gyro
+    report = try_repairs(log, Configuration())
+    assert [finding.level for finding in (*report.mistakes, *report.remarks)] == [Level.OK]
 
 
 def test_frozen_ranges_are_not_corrected_by_a_scale() -> None:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from dgorl.configuration import Configuration, Correction, merge
@@ -19,6 +19,7 @@ from dgorl.io.text import as_dict
 from dgorl.io.yaml_files import yaml_line
 from dgorl.logs.corrections import apply_corrections, with_agent_corrections
 from dgorl.logs.log import Log
+from dgorl.measurements import YawRate
 
 AREA = "fit"
 
@@ -34,10 +35,7 @@ class FitReport:
 
 def try_repairs(log: Log, configuration: Configuration) -> FitReport:
     """Fit the ranges of a log to its odometry, and try the repairs if they disagree. Ground truth is not used."""
-    corrected = apply_corrections(log, configuration)[0]
-    streams = Streams(
-        corrected.measurements if configuration.clock == "shared" else on_one_clock(corrected), configuration
-    )
+    streams = _streams_of(log, configuration)
     configuration = with_agent_corrections(log, configuration)  # The advice replaces that line of the team file.
     diagnosis = diagnose(streams)
     mistakes, change = [], Change()
@@ -50,6 +48,19 @@ def try_repairs(log: Log, configuration: Configuration) -> FitReport:
     if not any(rule.invert == ("forward",) for rule in change.corrections):
         remarks += _note_reversing(streams)
     return FitReport(tuple(mistakes), tuple(remarks), change)
+
+
+def _streams_of(log: Log, configuration: Configuration) -> Streams:
+    """Return the corrected streams, including each gyro that the reader rejected only because of its timestamps."""
+
+    def restore(samples: Iterable[YawRate]) -> Streams:
+        corrected = apply_corrections(replace(log, measurements=(*log.measurements, *samples)), configuration)[0]
+        is_shared = configuration.clock == "shared"
+        return Streams(corrected.measurements if is_shared else on_one_clock(corrected), configuration)
+
+    streams, rejected = restore(log.rejected_gyro), {m.robot for m in log.rejected_gyro}
+    delayed = {robot for robot in rejected & streams.gyros.keys() if clues.gyro_delay(streams, robot, must_match=True)}
+    return streams if delayed == rejected else restore(m for m in log.rejected_gyro if m.robot in delayed)
 
 
 def _describe_mistake(
@@ -120,13 +131,15 @@ def _describe_fit(misfits: Mapping[str, Misfit], *, is_repaired: bool) -> Iterat
     if not bad:
         yield from [ok(AREA, f"the ranges fit the odometry{after}")] if misfits else ()
         return
-    worst = max(bad.values())
+    culprit = max(bad, key=bad.__getitem__)
+    worst, others = bad[culprit], [misfit.cost for name, misfit in bad.items() if name != culprit]
+    names = culprit if others and worst.cost > TUNING.culprit_factor * max(others) else ", ".join(bad)
     what = (
-        f"the ranges of {', '.join(bad)} do not fit the odometry{after}, and no repair explains that: "
+        f"the ranges of {names} do not fit the odometry{after}, and no repair explains that: "
         f"up to {worst.too_long:.0%} are too long and {worst.too_short:.0%} too short"
     )
     advice = (
-        "look for obstacles between the robots, slipping wheels and wrong antenna positions, "
+        "check the clocks and the radios' names, look for obstacles, slipping wheels and wrong antenna positions, "
         "and let `dgorl calibrate` measure the noise"
     )
     yield Finding(AREA, Level.PROBLEM if worst.cost > 2 * TUNING.misfit_cost else Level.WARNING, what, advice)

@@ -98,9 +98,10 @@ def list_repairs(streams: Streams, last_stamp: float) -> Iterator[Repair]:
         yield _shadow(name)
     for robot in robots:
         motion = _motion_sensors(streams, robot)
-        yield from _delays(robot, motion, span)
+        delay = clues.recording_delay(streams, robot)
+        yield from _delays(robot, motion, span, delay)
         if robot in authors:
-            yield from _delays(robot, (*motion, "range"), span)
+            yield from _delays(robot, (*motion, "range"), span, delay)
         yield from _clock_steps(streams, robot, motion)
         yield from _gyro_repairs(streams, robot)
     for name in linked:
@@ -225,11 +226,14 @@ def _constant_delay(robot: str | None, sensors: tuple[SensorName, ...], starts: 
     return Repair(f"delay {sensors}", _only(robot), change, describe, [(t,) for t in starts], (0.5,), when)
 
 
-def _delays(robot: str | None, sensors: tuple[SensorName, ...], span: tuple[float, float]) -> Iterator[Repair]:
+def _delays(
+    robot: str | None, sensors: tuple[SensorName, ...], span: tuple[float, float], likely: float | None = None
+) -> Iterator[Repair]:
     is_common = robot is None or "range" not in sensors
     sizes = (1.0, 2.5, 4.5, 7.0) if is_common else (1.0, 3.0)
     when = When.SLOPE if is_common else When.MISFIT
-    constant = _constant_delay(robot, sensors, [sign * size for size in sizes for sign in (-1, 1)], when)
+    offsets = [sign * size for size in sizes for sign in (-1, 1)] + ([] if likely is None else [-likely])
+    constant = _constant_delay(robot, sensors, offsets, when)
     yield constant
     since, duration = float(np.floor(span[0])), span[1] - span[0]
 

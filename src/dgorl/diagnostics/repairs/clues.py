@@ -17,6 +17,10 @@ _LEAST_BIAS, _LEAST_BIAS_SIGMAS = 0.01, 6.0
 """A jump of a gyro's bias is tried from this size in rad/s, and from this many standard errors."""
 _COMPARED_S = 120.0
 """A gyro's delay is measured over this many seconds."""
+_SAME_DELAY_S = 3.0
+"""The search for a delay converges from about this many seconds away."""
+_LEAST_MATCH = 0.7
+"""The least covariance of a sound gyro and its wheels, relative to their mean variance. Skid steering gives 0.85."""
 
 
 def moves_sideways(streams: Streams, robot: str) -> bool:
@@ -57,6 +61,14 @@ def longest_gaps(streams: Streams, robot: str) -> list[tuple[float, float]]:
     lengths = wheels.start[1:] - wheels.end[:-1]
     longest = [k for k in np.argsort(-lengths, kind="stable")[:2] if lengths[k] > MAX_ODOMETRY_GAP_S]
     return [(float(wheels.end[k]), float(wheels.start[k + 1])) for k in longest]
+
+
+def recording_delay(streams: Streams, robot: str) -> float | None:
+    """Return by how many seconds a robot's odometry both begins and ends later than the others', if the two agree."""
+    spans = {name: np.array([wheels.start[0], wheels.end[-1]]) for name, wheels in streams.wheels.items()}
+    own = spans.pop(robot)
+    first, last = own - np.median(list(spans.values()) or [own], axis=0)
+    return float(first + last) / 2 if abs(first - last) < _SAME_DELAY_S < abs(first) else None
 
 
 def excess_noise(streams: Streams, name: str | None) -> tuple[float, float] | None:
@@ -112,8 +124,11 @@ def _common_span(streams: Streams, robot: str) -> tuple[float, float]:
     return float(max(wheels.end[0], gyro.stamp[0])), float(min(wheels.end[-1], gyro.stamp[-1]))
 
 
-def gyro_delay(streams: Streams, robot: str) -> float | None:
-    """Return by how many seconds a robot's gyro is later than its wheels, if that is over a quarter of a second."""
+def gyro_delay(streams: Streams, robot: str, *, must_match: bool = False) -> float | None:
+    """Return by how many seconds a robot's gyro is later than its wheels, if that is over a quarter of a second.
+
+    With ``must_match``, the result is also None unless the delay explains most of the difference between the two.
+    """
     (first, last), tick, reach = _common_span(streams, robot), 0.05, 200
     wheels = streams.wheels[robot]
     first = max(first, wheels.end[np.argmax(np.abs(wheels.turn).cumsum() > 0.5)] - 10.0)
@@ -122,6 +137,8 @@ def gyro_delay(streams: Streams, robot: str) -> float | None:
     turn, measured, _ = _turns(streams, robot, np.arange(first, min(last, first + _COMPARED_S), tick))
     match = np.correlate(np.pad(measured - measured.mean(), reach), turn - turn.mean())
     delay = tick * (int(match.argmax()) - reach)
+    if must_match and match.max() <= _LEAST_MATCH * len(turn) * (turn.var() + measured.var()) / 2:
+        return None
     return delay if abs(delay) > 0.25 else None
 
 

@@ -81,12 +81,23 @@ class Wheels(NamedTuple):
 
 
 class Gyro(NamedTuple):
-    """One robot's gyro samples, and the time and the mean rate of each standstill."""
+    """One robot's gyro samples, and the start and the end (K, 2) of each standstill that its odometry reports."""
 
     stamp: Array
     rate: Array
-    rest_stamp: Array
-    rest_rate: Array
+    rests: Array
+
+    def measure_biases(self, first: float, last: float, delay: float) -> tuple[Array, Array]:
+        """Return the time and the median rate of each standstill that matters between two times.
+
+        ``delay`` is the number of seconds by which the gyro's timestamps are later than those of the odometry.
+        """
+        rows = np.searchsorted(self.stamp, self.rests + delay)
+        rows = rows[rows[:, 1] - rows[:, 0] > 1]
+        stamps = self.stamp[rows.sum(axis=1) // 2]
+        before, after = np.searchsorted(stamps, [first, last])
+        near = slice(max(before - 1, 0), after + 1)
+        return stamps[near], np.array([np.median(self.rate[a:b]) for a, b in rows[near]])
 
 
 class Ranges(NamedTuple):
@@ -180,9 +191,7 @@ def _gyro(samples: Sequence[tuple[float, float]], wheels: Wheels) -> Gyro:
     is_still = np.maximum(np.abs(wheels.move), np.abs(wheels.turn)) < _STATIONARY_SPEED * (wheels.end - wheels.start)
     edges = np.flatnonzero(np.diff(is_still, prepend=False, append=False))
     spans = np.column_stack([wheels.start[edges[::2]], wheels.end[edges[1::2] - 1]])
-    rows = np.searchsorted(stamp, spans[spans[:, 1] - spans[:, 0] >= _LEAST_REST_S])
-    rests = np.array([(stamp[(a + b) // 2], np.median(rate[a:b])) for a, b in rows if b - a > 1]).reshape(-1, 2)
-    return Gyro(stamp, rate, rests[:, 0], rests[:, 1])
+    return Gyro(stamp, rate, spans[spans[:, 1] - spans[:, 0] >= _LEAST_REST_S])
 
 
 def _ranges(ranges: Sequence[Range], names: Sequence[str], labels: Sequence[str], settings: Configuration) -> Ranges:

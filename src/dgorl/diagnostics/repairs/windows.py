@@ -289,7 +289,10 @@ def _gyro_turns(streams: Streams, robot: str, change: Change, clock: Array) -> t
     """Return the gyro's turn between the times of ``clock``, or NaN where it is silent, and the σ of its bias."""
     gyro, rules = streams.gyros[robot], _rules_for(change, "gyro", robot)
     part = _near(gyro.stamp, rules, clock[[0, -1]])
-    (stamp, rate), (rest_stamp, rest_rate) = (gyro.stamp[part], gyro.rate[part]), gyro[2:]
+    stamp, rate = gyro.stamp[part], gyro.rate[part]
+    # A delay between the two sensors changes which samples lie in a standstill.
+    delay = sum(r.time_offset for r in _rules_for(change, "odometry", robot)) - sum(r.time_offset for r in rules)
+    rest_stamp, rest_rate = gyro.measure_biases(stamp[0], stamp[-1], delay)
     for rule in rules:
         stamp, rate = _correct_rates(rule, stamp, rate)
         rest_stamp, rest_rate = _correct_rates(rule, rest_stamp, rest_rate)
