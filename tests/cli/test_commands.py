@@ -109,7 +109,7 @@ def test_the_demo_finds_five_robots_from_unknown_poses(dgorl: Dgorl, tmp_path: P
     tables = {path.stem for path in (out / "log").glob("*.csv")}
     assert tables == {"odometry", "imu", "ranges", "rssi", "groundtruth"}
     summary = json.loads((out / "summary.json").read_text("utf-8"))
-    assert (len(summary["robots"]), summary["initial"], summary["measurements"]) == (5, "unknown", ["range"])
+    assert (len(summary["robots"]), summary["initial"], summary["measurements"]) == (5, "unknown", ["rssi", "range"])
     assert summary["team"]["tracked_fraction"] > 0.5
     assert summary["team"]["position_rmse_m"] < 0.5
     assert all(shows_color(out / "figures/trajectories.png", color) for color in ROBOTS[:5])

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 
-from dgorl import Configuration, ReasonCode, Team
+from dgorl import Configuration, ReasonCode, Team, localize, simulate
+from dgorl.cli.commands.demo import WAREHOUSE
 from dgorl.estimator.calibration.shadowing import rssi_noise
 from dgorl.evaluation.metrics import CHI2_95_2DOF, position_error
 from dgorl.evaluation.records import collect
+from dgorl.logs.log import select
 from dgorl.replay import known_starts, replay
 from tests.support.teams import simulated
 
@@ -53,3 +57,14 @@ def test_the_variance_of_correlated_shadowing_is_estimated(
         team.add(measurement)
     team.update(86.0)
     assert minimum <= rssi_noise(team.configuration, team._cache.checkpoint(85.0).shadowing).shadowing < maximum
+
+
+def test_rssi_does_not_harm_ranges_among_racks() -> None:
+    """The log declares the RSSI noise of a clear link. Trusting it behind racks multiplies the error."""
+    log = simulate(replace(WAREHOUSE, seed=3, steps=320))
+
+    def rmse(kinds) -> float:
+        records = collect(localize(select(log, kinds), {"period": 2.0}), log.truth).between_robots()
+        return np.sqrt(np.mean(np.concatenate([position_error(each)[each.located] for each in records]) ** 2))
+
+    assert rmse(["range", "rssi"]) < 1.25 * rmse(["range"])

@@ -82,7 +82,7 @@ class Checkpoint:
         """Return the calibration and noise levels that apply to measurements after the time of this estimate."""
         if not self._sensors:
             noise, share = {source: level.variance for source, level in self.noise.items()}, 0.0
-            if configuration.radio.reciprocity is None:
+            if configuration.radio.reciprocity is None or self.shadowing is not None:
                 fading, shadowing = rssi_noise(configuration, self.shadowing)
                 noise = {source: variance for source, variance in noise.items() if source[0] != "rssi"}
                 noise["rssi",] = (fading + shadowing) / configuration.radio.sigma_db**2

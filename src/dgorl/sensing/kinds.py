@@ -160,11 +160,6 @@ def _rssi(m: Rssi, configuration: Configuration) -> tuple[float, float]:
     return m.dbm, radio.sigma_db * sqrt(1.0 + (radio.reciprocity or 0.0))
 
 
-def _rssi_links(configuration: Configuration) -> LinkModel:
-    """Select the error model of RSSI. Setting ``radio.reciprocity`` declares successive values to be independent."""
-    return LinkModel.SHADOWING if configuration.radio.reciprocity is None else LinkModel.INDEPENDENT
-
-
 def _range_links(configuration: Configuration) -> LinkModel:
     return LinkModel.BURSTS if configuration.ranging.link_model else LinkModel.INDEPENDENT
 
@@ -190,7 +185,7 @@ def _bearing(m: Bearing, configuration: Configuration) -> tuple[float, float]:
 
 
 KINDS = (
-    Kind("rssi", Rssi, "rssi", "radio", _rssi, author=1, peer="transmitter", link_model=_rssi_links),
+    Kind("rssi", Rssi, "rssi", "radio", _rssi, author=1, peer="transmitter", link_model=lambda _: LinkModel.SHADOWING),
     Kind("range", Range, "ranges", "ranging", _range, directed=False, link_model=_range_links),
     Kind("bearing", Bearing, "bearings", "bearings", _bearing),
 )

@@ -161,6 +161,7 @@ def _clipped_share(limit: float) -> float:
 def _residuals(configuration: Configuration, fit: Fit, is_trusted: Mask) -> Iterator[_Residuals]:
     window: Window = fit.window
     problem, (names, robot) = window.problem, window.robots
+    has_shadowing = configuration.radio.reciprocity is None or any(s.kind == "range" for s in problem.scalars)
     i, j, step, information = problem.robot_odometry
     if configuration.motion.learned_noise and len(i):
         value, jacobian = native.odometry_residuals(problem, fit.poses)
@@ -175,7 +176,7 @@ def _residuals(configuration: Configuration, fit: Fit, is_trusted: Mask) -> Iter
                 sources, robot[i], robot[i], stamp, ends, value[:, axis], jacobian[:, axis], weight[:, axis]
             )
     for k, (s, stamp, is_used) in enumerate(zip(problem.scalars, window.stamps, fit.is_used, strict=True)):
-        if s.kind == "rssi" and configuration.radio.reciprocity is None:
+        if s.kind == "rssi" and has_shadowing:
             continue  # The replay has estimated fading and shadowing, which a single level cannot describe.
         a, b = robot[s.i], robot[s.j]
         if not BY_NAME[s.kind].directed:

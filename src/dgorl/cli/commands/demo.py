@@ -16,7 +16,6 @@ from dgorl.cli.reading import read
 from dgorl.cli.result_paths import DEFAULT_PARENT, check_outside_logs, default_folder
 from dgorl.cli.session import Session, run_session
 from dgorl.errors import ConfigurationError
-from dgorl.logs.log import select
 from dgorl.simulation.racks import place_racks
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.saving import check_replaceable
@@ -35,7 +34,7 @@ WAREHOUSE = Scenario(
     gyro=True,
     declare_odometry=True,
 )
-"""The default team. Its log also holds RSSI, so that users can compare the two radios with ``dgorl run``."""
+"""The default team, which measures both ranges and RSSI."""
 
 
 @dataclass(frozen=True)
@@ -85,7 +84,7 @@ def main(options: Options) -> None:
         racks = tuple(
             (*rack.low.tolist(), *rack.high.tolist()) for rack in place_racks(replace(WAREHOUSE, seed=options.seed))
         )
-        session = replace(session, log=select(log, ["range"]), initial="unknown", title=title, obstacles=racks)
+        session = replace(session, initial="unknown", title=title, obstacles=racks)
     run_session(session, as_json=options.json)
     if options.log is None:
         write_simulated(log, log.path)
