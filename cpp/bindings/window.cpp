@@ -113,9 +113,7 @@ nb::tuple reported(const Window& window, std::size_t source) {
 nb::object motion_derivatives_of(const Window& window) {
   std::vector<double> out;
   for (std::size_t k = 0; k < window.from.size(); ++k) {
-    const std::int64_t pose = window.from[k];
-    MotionDerivatives by = -motion_derivatives(window.component->members[window.member_of(pose)],
-                                               window.base + window.slots[pose], Vector3::Zero());
+    MotionDerivatives by = -denoised_motion_derivatives(window, window.from[k], Vector3::Zero());
     by.topRows<2>() = Pose(window.delta[k].data()).rotation() * by.topRows<2>();
     out.insert(out.end(), by.data(), by.data() + by.size());
   }

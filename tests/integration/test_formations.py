@@ -22,7 +22,7 @@ pytestmark = pytest.mark.long
 ABREAST, COLUMN, WEDGE = ((0, 0), (0, 2), (0, 4)), ((0, 0), (3, 0), (6, 0)), ((0, 0), (8, 5), (0, 10), (-5, 4))
 STEP, SPEED = 0.1, 0.5
 OVERCONFIDENT = pytest.mark.xfail(
-    strict=True, reason="known fault: with unknown scales and offsets, a long straight run can end more than 5σ off"
+    strict=True, reason="known fault: with noisy odometry, a long run in a column can end more than 5σ off"
 )
 
 
@@ -60,7 +60,7 @@ def formation(
     ("positions", "noise", "sway"),
     [
         pytest.param(COLUMN, 1.0, 0.0, marks=OVERCONFIDENT),
-        pytest.param(ABREAST, 0.35, 0.0, marks=[OVERCONFIDENT, pytest.mark.slow]),
+        (ABREAST, 0.35, 0.0),
         *slow((WEDGE, 1.0, 0.2)),
     ],
 )
@@ -79,3 +79,12 @@ def test_a_long_straight_run_does_not_turn_the_formation_to_fit_noise() -> None:
     for record in collect(replay(log, Configuration(period=5.0), egos=("r1",)), log.truth).between_robots():
         assert (position_nees(record)[record.t > 0] < 6.0).all()
         assert not record.located[record.t > 250.0].any()
+
+
+@pytest.mark.parametrize(("positions", "noise"), [(ABREAST, 0.35), (COLUMN, 1.0)])
+def test_a_straight_run_does_not_shrink_the_odometry_scales(positions, noise) -> None:
+    """The robots differ only by their noise, which smaller scales would explain away."""
+    *_, last = replay(formation(1, positions, noise, seconds=70.0), Configuration(period=5.0), egos=("r1",))
+    scales = [each.value for each in last.estimates["r1"].calibration.parameters if each.name.endswith("_scale")]
+    assert scales == pytest.approx([1.0] * len(scales), abs=0.1)
+    assert len(scales) >= 2 * len(positions)

@@ -3,6 +3,9 @@
 namespace dgorl {
 namespace {
 
+constexpr int kDenoisedSteps = 10;     // on each side of a step
+constexpr double kSignalSigmas = 3.0;  // A larger motion is not noise.
+
 // Returns the derivatives of a residual by the lag and the lever arm of the robot at one of its ends.
 //
 // A lag moves the body back along its twist, and a lever arm moves the sensor along the body's axes.
@@ -45,6 +48,37 @@ MotionDerivatives motion_derivatives(const Member& member, std::int64_t keyframe
     const Vector2 moved = other.unrotate(actual - other.position()) - error.head<2>();
     out.col(parameter) = Vector3(moved.x(), moved.y(), expected.z() - other.theta) / kStep;
   }
+  return out;
+}
+
+MotionDerivatives denoised_motion_derivatives(const Window& window, std::int64_t pose, const Vector3& error) {
+  const int member = window.member_of(pose);
+  const Window::Span& span = window.spans[member];
+  const auto step = [&](std::int64_t from) { return window.delta[from - member]; };
+  const auto variance = [&](std::int64_t from, int axis) {
+    return 1.0 / window.information[from - member](axis, axis);
+  };
+  // Sum the steps in a growing span around this one. A turn counts if any of the sums is significant.
+  Vector3 sum = Vector3::Zero();
+  double turn_variance = 0.0, count = 0.0;
+  bool has_turned = false;
+  const auto add = [&](std::int64_t from) {
+    if (from < span.offset || from >= span.newest()) return;
+    sum += step(from), turn_variance += variance(from, 2), count += 1.0;
+  };
+  for (int reach = 0; reach <= kDenoisedSteps; ++reach) {
+    add(pose - reach);
+    if (reach > 0) add(pose + reach);
+    has_turned |= square(sum.z()) > square(kSignalSigmas) * turn_variance;
+  }
+  MotionDerivatives out =
+      motion_derivatives(window.component->members[member], window.base + window.slots[pose], error);
+  if (!has_turned)
+    for (const int scale : OdometryCalibration::kTurnScales) out.col(scale).setZero();
+  // A speed that differs from the mean only by noise is replaced by the mean.
+  const double forward = step(pose).x(), mean = sum.x() / count,
+               noise = square(kSignalSigmas) * variance(pose, 0);
+  if (square(forward - mean) < noise && square(forward) > noise) out.col(0) *= mean / forward;
   return out;
 }
 

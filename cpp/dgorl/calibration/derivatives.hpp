@@ -48,6 +48,11 @@ using MotionDerivatives = Eigen::Matrix<double, 3, OdometryCalibration::kLag>;
 // Returns the derivatives of `error`, the error pose of a member's odometry step from a keyframe to the next.
 MotionDerivatives motion_derivatives(const Member& member, std::int64_t keyframe, const Vector3& error);
 
+// Returns the same for the step that follows a pose of a window, but a scale applies only to the motion that
+// stands out from the noise. A smaller scale would otherwise explain the noise away, so a straight drive
+// would shrink the turn scale (regression dilution).
+MotionDerivatives denoised_motion_derivatives(const Window& window, std::int64_t pose, const Vector3& error);
+
 // A factor's whitened residual, with its derivatives by both poses, by an offset of the measured value in the
 // factor's unit, and by the gain of its source.
 struct ScalarResidual {

@@ -52,9 +52,8 @@ struct Accumulator {
                     error = step.unrotate(shift);
       Matrix3 root = factor.root;
       root.leftCols<2>() *= step.rotation();
-      const MotionDerivatives by_motion = root.lazyProduct(
-          motion_derivatives(window.component->members[member], window.base + window.slots[edge.i],
-                             {error.x(), error.y(), 0.0}));
+      const MotionDerivatives by_motion =
+          root.lazyProduct(denoised_motion_derivatives(window, edge.i, {error.x(), error.y(), 0.0}));
       for (int axis = 0; axis < 3; ++axis) {
         ParameterRow row;
         for (int each = 0; each < by_motion.cols(); ++each)

@@ -13,6 +13,7 @@ enum class TurnSource { kOdometry, kGyro, kGyroBeforeRest };
 // The systematic errors of one robot's odometry. All values are zero for perfect odometry.
 struct OdometryCalibration {
   static constexpr int kSize = 13, kLag = 10;
+  static constexpr int kTurnScales[] = {1, 2, 3, 7};  // the indices of the values that scale a turn
   // A turn with a smaller radius [m] counts as turning in place, where wheels slip differently.
   static constexpr double kInPlaceRadius = 0.1;
 
