@@ -14,6 +14,7 @@ from dgorl.estimator.calibration.joint import Marginal, WindowParameters, elimin
 from dgorl.estimator.formation.relative_motion import formation_labels
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence, Prior
 from dgorl.estimator.graph.constrained import Linearization, constrain
+from dgorl.estimator.graph.rotation import without_false_headings
 from dgorl.estimator.graph.stretches import nlos_share
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
@@ -73,10 +74,14 @@ def optimize_and_marginalize(
     if found.covariance is None or cost is None:
         raise Undetermined("the graph leaves a pose undetermined: fix a pose of its component or add factors")
     stays = np.repeat([pin is None or first + count > pin for _, first, count in window.layout.values()], 3)
+    priors = replace_priors(linear.window, component.priors, found.poses, pin, found.marginal)
+    covariance = found.covariance
+    if labels is None:  # The constrained Jacobians of a formation contain no noise.
+        priors, covariance = without_false_headings(window, poses, pin, priors, covariance)
     result = Component(
         split_poses(window, poses, pin),
-        replace_priors(linear.window, component.priors, found.poses, pin, found.marginal),
-        covariance=found.covariance[stays][:, stays],
+        priors,
+        covariance=covariance[stays][:, stays],
         nlos_share=nlos_share(window, component.nlos_share),
     )
     return OptimizedComponent(with_evidence(result, linear.window, found), window, optimum, cost)

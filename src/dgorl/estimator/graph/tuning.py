@@ -24,6 +24,10 @@ class GraphTuning:
     """The estimate of a formation has converged when its step is below this size, in meters and radians."""
     max_constrained_iterations: int = 8
     """The iteration limit for the estimate of a formation, which usually converges in two or three steps."""
+    negligible_false_information: float = 0.05
+    """Heading information that odometry noise fakes is ignored if it is below this share of the true one."""
+    max_false_information_share: float = 0.5
+    """At most this share of the information on any heading is removed as false, so that the rest stays positive."""
     unknown_heading_sigma_rad: float = 0.4
     """The heading of a stationary robot counts as unknown if its σ exceeds this angle in radians."""
 
