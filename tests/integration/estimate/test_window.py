@@ -15,6 +15,7 @@ from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import marginalize, split_poses
 from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.optimization import native
+from dgorl.estimator.output.updates import Updates
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import WORLD, RelativePose
 from dgorl.replay import replay
@@ -66,7 +67,7 @@ def test_gauss_newton_step_of_the_window_equals_that_of_the_full_problem(world, 
 
 
 def test_updates_are_close_to_optimizing_the_whole_checkpoint_window(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Updates optimize only the last 10 s and replace the rest by a prior, which costs almost no accuracy."""
+    """An update that optimizes replaces all but the last 10 s by a prior, which costs almost no accuracy."""
     log = simulate(Scenario(robots=4, steps=140, sensors=("range",), seed=4))
     configuration = merge(Configuration(), log.configuration, "the log")
 
@@ -75,6 +76,7 @@ def test_updates_are_close_to_optimizing_the_whole_checkpoint_window(monkeypatch
         return np.array([[tick.estimates["r1"][peer].pose for peer in ("r2", "r3", "r4")] for tick in ticks][80:])
 
     monkeypatch.setattr(tracking, "_is_settled", lambda *_: False)
+    monkeypatch.setattr(Updates, "_filters_suffice", lambda *_: False)
     short = poses()
     monkeypatch.setattr(marginal, "GRAPH", replace(marginal.GRAPH, short_window_s=1e6))
     differences = np.hypot(*np.moveaxis((short - poses())[..., :2], -1, 0))

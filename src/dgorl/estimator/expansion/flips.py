@@ -203,7 +203,7 @@ def _other_headings(poses: Array, rows: slice) -> Iterator[Array]:
         yield start
 
 
-def has_close_pass(state: TeamState, since: float) -> bool:
+def _has_close_pass(state: TeamState, since: float) -> bool:
     """Return whether two robots without a known world pose have come close to each other since ``since`` seconds."""
     oldest, poses = floor(since * KEYFRAMES_PER_SECOND), state.solution.poses
     return WORLD_KEY not in state.members and bool(
@@ -222,6 +222,6 @@ def may_have_flips(state: TeamState, since: float) -> bool:
         _find_ambiguous_headings(state.window, since)
     ):
         return True
-    if not has_close_pass(state, since):
+    if not _has_close_pass(state, since):
         return False
     return bool(find_open_passes(state.window, native.graph(state.window.problem), poses, since))

@@ -1,7 +1,8 @@
 """The updates, which extend the latest checkpoint to the current time.
 
-An ordinary update of a component is its tracking filter, which takes one call into the core. Where one linearization is
-not enough, the last seconds of the graph are optimized instead, without the measurements that the filter has rejected.
+An ordinary update of a component is its tracking filter, which takes one call into the core. Where the poses may have
+flipped, a heading is unknown or the innovations do not fit, the last seconds of the graph are optimized instead,
+without the measurements that the filter has rejected.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from functools import cache, partial
 from dgorl.configuration import Limits
 from dgorl.errors import Undetermined
 from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.expansion.flips import has_close_pass, may_have_flips, resolve_flips
+from dgorl.estimator.expansion.flips import may_have_flips, resolve_flips
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.idle import has_no_motion
 from dgorl.estimator.graph.component import Component, Link, Step, find_links
@@ -102,8 +103,7 @@ class Updates:
         if c.beacons and not (len(groups) == 1 and groups[0] >= self._segments.keys()):
             return False
         return all(
-            each.is_linear and (_is_large(each.state) or (each.is_calm and not has_close_pass(each.state, since)))
-            for each in filtered
+            _is_large(each.state) or (each.is_calm and not may_have_flips(each.state, since)) for each in filtered
         )
 
     def _hypothesis_set_at(
