@@ -111,20 +111,28 @@ def test_it_can_be_used_before_all_figures_are_drawn(browser: Browser, results: 
         assert page.evaluate("() => window.frames_before") >= 4
 
 
+POSITION_OF_R2 = """() => {
+    const { figure, robots } = window.report.map;
+    const { x, y, name } = robots.source.data;
+    const k = name.lastIndexOf("r2");
+    const view = Bokeh.index.find_one_by_id(figure.id);
+    const { left, top } = document.getElementById("map").getBoundingClientRect();
+    const frame = view.frame;
+    return [left + frame.x_scale.compute(x[k]), top + frame.y_scale.compute(y[k])];
+}"""
+
+
 def test_clicking_a_robot_selects_its_viewpoint(page: Page) -> None:
-    """The screen position of r2 is computed from the map's scales."""
+    """Bokeh lays out and paints the map some frames after a change, so an early click may miss the robot."""
+    page.evaluate("() => scrollTo(0, 0)")
+    go_to(page, "#ego=r1&t=0", "0.0 s")
     go_to(page, "#ego=r1&t=5.5", "5.5 s")
-    x, y = page.evaluate("""() => {
-        const { figure, robots } = window.report.map;
-        const { x, y, name } = robots.source.data;
-        const k = name.lastIndexOf("r2");
-        const view = Bokeh.index.find_one_by_id(figure.id);
-        const { left, top } = document.getElementById("map").getBoundingClientRect();
-        const frame = view.frame;
-        return [left + frame.x_scale.compute(x[k]), top + frame.y_scale.compute(y[k])];
-    }""")
-    page.mouse.click(x, y)
-    page.wait_for_function("() => document.querySelector('.ego').textContent === 'r2'")
+    for _ in range(30):
+        page.mouse.click(*page.evaluate(POSITION_OF_R2))
+        page.wait_for_timeout(1000)
+        if text(page, ".ego") != "r1":
+            break
+    assert text(page, ".ego") == "r2"
 
 
 def test_bounds_stay_inside_the_charts_while_a_peer_is_not_located(page: Page) -> None:
