@@ -24,8 +24,10 @@ from dgorl.estimator.graph.marginalization import excerpt, optimize_and_marginal
 from dgorl.estimator.graph.propagation import TeamState
 from dgorl.estimator.graph.stretches import RANGES, judge_again, leave_out_blocked_since_start
 from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.health.state import Health, HealthState
 from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration, Source
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
@@ -132,7 +134,8 @@ def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
     # A search needs the long window, and a robot that enters a neighborhood brings older measurements for it.
     is_quiet = low > -inf and previous.members is None and not (previous.hypothesis_sets or health.conditions)
     settled = {each.state.members: each.state for each in filtered if is_quiet and _is_settled(each, previous, store)}
-    tracker = _Tracker(previous, Step(store, segments, now, health.valid_from), settled, health)
+    obstructed = frozenset(key for each in filtered if _is_obstructed(each) for key in each.state.members)
+    tracker = _Tracker(previous, Step(store, segments, now, health.valid_from), settled, health, obstructed)
     for component in grow(store, [c for c in kept if len(c.sequences) > 1], low, now, health.valid_from):
         tracker.add(component)
     # Hypotheses that rest on data from before a fault are dropped.
@@ -148,7 +151,7 @@ def track(previous: Checkpoint, store: MeasurementStore) -> Tracked:
         memory,
         tracker.step.store,
         frozenset(key for each in filtered if each.widening > OUTPUT.reported_widening for key in each.state.members),
-        frozenset(key for each in filtered if _is_obstructed(each) for key in each.state.members),
+        obstructed,
     )
 
 
@@ -181,8 +184,15 @@ class _Tracker:
     ``settled`` holds the filtered state of the settled components. They keep a short window, unless they flip.
     """
 
-    def __init__(self, previous: Checkpoint, step: Step, settled: Mapping[Group, TeamState], health: Health) -> None:
-        self._unhealthy = frozenset(health.conditions)
+    def __init__(
+        self,
+        previous: Checkpoint,
+        step: Step,
+        settled: Mapping[Group, TeamState],
+        health: Health,
+        obstructed: frozenset[SegmentKey],
+    ) -> None:
+        self._unhealthy, self._obstructed = frozenset(health.conditions), obstructed
         self.step, self._previous, self._settled = step, previous, settled
         self.components: list[Component] = []
         self.reopened: list[HypothesisSet] = []
@@ -239,7 +249,10 @@ class _Tracker:
         boundary = max(step.boundary, short_boundary(component, step.g)) if is_settled else step.boundary
         done = optimize_and_marginalize(store, component, step.low, step.g, boundary)
         if store.configuration.calibration is True:
-            self.noise |= estimate_noise(store.configuration, done.window, done.poses, step.g, self._previous.noise)
+            complete, before = None, self._previous.noise
+            if self._unhealthy.isdisjoint(component.segments) and not self._obstructed.isdisjoint(component.segments):
+                complete = assemble(store.leaving_out(LeftOut()), component, step.low, step.g, None)
+            self.noise |= estimate_noise(store.configuration, done.window, done.poses, step.g, before, complete)
             self.odometry |= fit_odometry_types(
                 store, done.window, done.poses, step.g, self._previous.odometry, is_settled=is_settled
             )

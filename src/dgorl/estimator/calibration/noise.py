@@ -73,12 +73,19 @@ class Blocks(NamedTuple):
 
 
 def estimate_noise(
-    configuration: Configuration, window: Window, poses: Array, g: float, before: Mapping[Source, NoiseLevel]
+    configuration: Configuration,
+    window: Window,
+    poses: Array,
+    g: float,
+    before: Mapping[Source, NoiseLevel],
+    complete: Window | None = None,
 ) -> Mapping[Source, NoiseLevel]:
     """Return updated estimates of the sensors' noise, from the residuals of a sliding window that ends at ``g`` s.
 
     ``poses`` (N, 3) is the window's optimum, and ``before`` holds the previous estimates. The result covers only the
-    robots of this window. Raises Undetermined if a pose is undetermined.
+    robots of this window. ``complete`` is the same window with the measurements that were left out, if those are many:
+    the ones that pass a test always scatter as little as the test assumed.
+    Raises Undetermined if a pose is undetermined.
     """
     robots = {key.robot for key in window.layout}
     before = {source: level for source, level in before.items() if robots.issuperset(source[1:])}
@@ -99,7 +106,8 @@ def estimate_noise(
         )  # in units of the assumed noise
         own[1] += freedom
         own[2] = max(own[2], number)
-    least = {s.kind: _scatter(window, poses, k, before) for k, s in enumerate(window.problem.scalars)}
+    complete = complete or window
+    least = {s.kind: _scatter(complete, poses, k, before) for k, s in enumerate(complete.problem.scalars)}
     for (kind, *_), known in before.items():
         least[kind] = max(least.get(kind, 0.0), fade * known.least)
     found = {s: level._replace(least=least.get(s[0], 0.0)) for s, level in _levels(configuration, sums).items()}
