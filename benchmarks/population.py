@@ -117,7 +117,12 @@ def draw_team(team_number: int) -> Team:
     )
     can_start_late = route in ("warehouse", "none")  # On the other routes, the team would leave the robot behind.
     late_start_s = choose((0.0, 0.0, random.uniform(20.0, 70.0))) if can_start_late else 0.0
-    return Team(scenario, late_start_s, states_sigma=choose((False, True)))
+    states_sigma, nlos = choose((False, True)), choose(("none", "none", "bursts", "racks"))
+    if nlos == "racks" and route == "warehouse":
+        scenario = replace(scenario, racks=random.uniform(0.1, 0.4))
+    elif nlos != "none":
+        scenario = replace(scenario, nlos=random.uniform(0.03, 0.15), nlos_burst=2.5, nlos_excess=0.9)
+    return Team(scenario, late_start_s, states_sigma)
 
 
 def judge(pairs: Sequence[PairRecord]) -> Outcome:

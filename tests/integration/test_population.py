@@ -35,11 +35,13 @@ def test_a_team_is_misled_while_any_of_its_pairs_is_wrong() -> None:
     assert (summary.mean_misled_s, summary.longest_misled_s) == (1.75, 2.0)
 
 
-def test_a_team_depends_only_on_its_number_and_has_healthy_links() -> None:
+def test_a_team_depends_only_on_its_number_and_has_healthy_sensors() -> None:
     teams = [draw_team(number) for number in range(300)]
     assert teams[::-1] == [draw_team(number) for number in reversed(range(300))]
     assert {team.scenario.robots for team in teams} == set(range(2, 9))
-    assert not any(team.scenario.nlos or team.scenario.racks or team.scenario.teleport for team in teams)
+    assert not any(team.scenario.teleport for team in teams)
+    kinds = {(bool(team.scenario.nlos), bool(team.scenario.racks)) for team in teams}
+    assert kinds == {(False, False), (True, False), (False, True)}
     assert {teams[number].scenario.route for number in TEAMS} == set(population.ROUTES)
 
 
