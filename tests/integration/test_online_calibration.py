@@ -87,14 +87,12 @@ def estimated_value(records: Records, name: str, checkpoints: int = 1) -> float:
 )
 def test_a_calibration_parameter_is_estimated_online(name: str, value: float) -> None:
     records = assert_located_consistently(team(**{name: value}))
-    # At a nearly constant speed, a curvature explains a yaw rate bias too, and their estimates fluctuate together.
     result = estimated_value(records, name)
-    if name == "yaw_rate_bias":
-        result = estimated_value(records, name, 12) + 0.5 * estimated_value(records, "curvature", 12)
+    if name == "yaw_rate_bias":  # A curvature at 0.5 m/s, or unequal turn scales at 0.39 rad/s, add the same turn.
+        result += 0.5 * estimated_value(records, "curvature") - 0.39 * estimated_value(records, "turn_asymmetry")
     if name == "lag":  # Ranges alone cannot tell it from their own delay.
         result += estimated_value(records, "range_delay")
-    # Both turn scales have wide priors, and absorb part of a yaw rate bias too.
-    assert result == pytest.approx(value, rel=0.4 if name == "yaw_rate_bias" else 0.35)
+    assert result == pytest.approx(value, rel=0.35)
 
 
 def test_an_antenna_behind_the_axle_is_not_mistaken_for_a_lag() -> None:

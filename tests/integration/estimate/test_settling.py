@@ -60,10 +60,11 @@ def test_robots_that_could_flip_keep_the_long_window():
     assert last.stamp - last.components[0].start == 30.0
 
 
-def test_a_fault_restores_the_long_window(log, healthy):
+def test_the_window_grows_again_during_a_fault(log, healthy):
+    """It keeps every pose until the faulty robot is removed at 80 s, after which the others may settle again."""
     assert window_lengths(healthy)[60.0] == 10.0
     lengths = window_lengths(checkpoints(with_range_bias(log, 61.0, "faulty")))
-    assert lengths[90.0] == 30.0
+    assert [lengths[stamp] for stamp in (70.0, 75.0)] == [15.0, 20.0]
 
 
 def test_the_short_window_changes_the_poses_by_a_small_part_of_their_error(log, monkeypatch):
