@@ -76,3 +76,11 @@ def test_the_heading_of_a_parked_robot_stays_unknown_between_checkpoints():
     parked = collect(localize(log, egos=["r1"]), log.truth).between_robots()[-1]
     assert parked.located.any()
     assert np.sqrt(parked.covariance[parked.located, 2, 2]).min() > 1.0
+
+
+def test_a_formation_that_turns_without_relative_motion_is_never_located():
+    """All robots of this mowing team have equal displacements, so any bearing between them fits."""
+    team = draw_team(7)
+    assert team.scenario.route == "mowing"
+    log = team.simulate()
+    assert not any(pair.located.any() for pair in collect(localize(log, {"period": 2.0}), log.truth).between_robots())

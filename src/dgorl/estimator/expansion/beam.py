@@ -46,7 +46,7 @@ from dgorl.estimator.expansion.own_calibration import with_own_calibration
 from dgorl.estimator.expansion.propagation import propagate_hypotheses
 from dgorl.estimator.expansion.straight import explain_ambiguity, find_curved_paths, needs_path_loss
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.formation.relative_motion import find_connectivity
+from dgorl.estimator.formation.relative_motion import Connectivity, find_connectivity
 from dgorl.estimator.graph.component import Component, Group, Step, with_links
 from dgorl.estimator.graph.marginalization import replace_priors, split_poses
 from dgorl.estimator.graph.propagation import ConsiderCovariance
@@ -219,7 +219,7 @@ def build_hypothesis_set(
     # A contradicting link does not show which robot is misplaced. A whole part of the team may be flipped.
     best = Residuals.of(window, optima.poses[0])
     can_merge = not needs_path_loss(step, graph) and not find_contradicted(best, graph.bodies)
-    pairs = _find_agreed_pairs(step, graph, optima) if can_merge else []
+    pairs = _find_agreed_pairs(step, graph, optima, groups) if can_merge else []
     agreed = {pair: 1 + _count_confirmations(before, hypotheses[0].component, pair) for pair in pairs}
     if motion not in (ReasonCode.NO_MOTION, ReasonCode.NOISY_ODOMETRY) and (groups.observed != groups.connected).any():
         motion = ReasonCode.NO_RELATIVE_MOTION
@@ -243,8 +243,10 @@ def _count_confirmations(before: HypothesisSet | None, best: Component, pair: tu
     return before.agreed[pair] if is_same else 0
 
 
-def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> list[tuple[SegmentKey, SegmentKey]]:
-    """Return the pairs of robots whose new relative pose is accurate and equal in all likely optima."""
+def _find_agreed_pairs(
+    step: Step, graph: HypothesisGraph, optima: Optima, groups: Connectivity
+) -> list[tuple[SegmentKey, SegmentKey]]:
+    """Return the pairs of robots whose new relative pose is observable, accurate and equal in all likely optima."""
     probability, keys, body = probabilities(optima.mass), graph.keys, graph.body[graph.newest]
     may_be_flipped = _make_beacon_flip_test(step, graph, optima, probability)
     # Compare each pair in the frame of a robot that moves, because its heading is known.
@@ -253,6 +255,7 @@ def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> li
         (a, b)
         for a, b in combinations(range(len(keys)), 2)
         if body[a] != body[b]
+        and not _is_rigid_pair(graph, groups, keys[a], keys[b])
         and not may_be_flipped(int(body[a]), int(body[b]))
         and (
             len(probability) == 1
@@ -263,6 +266,16 @@ def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> li
     ]
     world = None if graph.window.world is None else int(graph.body[graph.window.world])
     return [(keys[a], keys[b]) for a, b in select_rigid_pairs(optima, body, world, agreed)]
+
+
+def _is_rigid_pair(graph: HypothesisGraph, groups: Connectivity, *pair: SegmentKey) -> bool:
+    """Return whether two single robots are linked only through robots that drive in a rigid formation.
+
+    Their bearing is then unobservable, and an optimum that is fitted to odometry noise would pass as accurate.
+    """
+    a, b = map(list(graph.window.layout).index, pair)
+    is_rigid = groups.connected[a] == groups.connected[b] and groups.observable[a] != groups.observable[b]
+    return bool(is_rigid) and all((key,) in graph.bodies for key in pair)
 
 
 def _make_beacon_flip_test(

@@ -26,16 +26,16 @@ BLOCK = int(CHECKPOINT_INTERVAL * KEYFRAMES_PER_SECOND)
 
 
 class Connectivity(NamedTuple):
-    """Two labelings (n,) of a window's trajectory segments, in which connected segments share a label.
+    """Three labelings (n,) of a window's trajectory segments, in which connected segments share a label.
 
     In ``connected``, any measurement connects two segments, directly or through other segments. ``observed`` ignores
-    the distances between robots that drive in formation, because these do not observe the bearing. ``paths`` (n, K)
-    holds the positions in meters as complex numbers, with NaN where a segment has no pose.
+    the distances between robots that drive roughly in formation, because these hardly observe the bearing.
+    ``observable`` ignores only those between robots whose relative motion never exceeds the noise of their odometry.
     """
 
     observed: Indices
     connected: Indices
-    paths: NDArray[np.complex128]
+    observable: Indices
 
 
 def find_connectivity(window: Window, poses: Array) -> Connectivity:
@@ -61,10 +61,11 @@ def find_connectivity(window: Window, poses: Array) -> Connectivity:
         & (_scatter(a - b) < OBSERVABILITY.max_offset_ratio * extent)
         & (_scatter(np.abs(a - b)) < OBSERVABILITY.max_distance_ratio * extent)
     )
-    observed = [*pairs[~in_formation].tolist(), *np.argwhere(directions).tolist()]
-    return Connectivity(
-        component_labels(n, observed), component_labels(n, [*observed, *pairs[in_formation].tolist()]), paths
-    )
+    _, is_alike, is_rigid = _compare_motion(window, poses)
+    is_always_rigid = np.asarray(is_alike.all(axis=0) & is_rigid.any(axis=0))[*pairs.T]
+    seen_directions = np.argwhere(directions).tolist()
+    kept = pairs[~in_formation], pairs, pairs[~is_always_rigid]
+    return Connectivity(*(component_labels(n, [*each.tolist(), *seen_directions]) for each in kept))
 
 
 def formation_labels(window: Window, poses: Array) -> Indices | None:
@@ -73,24 +74,10 @@ def formation_labels(window: Window, poses: Array) -> Indices | None:
     Poses at different keyframes never share a label. Returns None if the window contains no formation.
     """
     slots, owner, count = window.problem.slots, window.owner, len(window.layout)
-    i, j, delta, information = window.problem.robot_odometry
-    block, step = np.divmod(slots[i] + window.base % BLOCK, BLOCK)
-    block = np.unique(block, return_inverse=True)[1]  # A window may span a long pause.
-    if count < 2 or block.max(initial=0) + 1 < OBSERVABILITY.formation_blocks:
+    if count < 2:
         return None
-    moves = np.zeros((block.max() + 1, count, BLOCK), complex)
-    moves[block, owner[i], step] = (poses[j, :2] - poses[i, :2]) @ np.array([1.0, 1.0j])
-    noise, variance = _core.invert_3x3(information), np.zeros(moves.shape[:2])
-    lever = np.hypot(delta[:, 0], delta[:, 1]) * (BLOCK - step)  # A heading error displaces the rest of the block.
-    np.add.at(variance, (block, owner[i]), (noise[:, 0, 0] + noise[:, 1, 1] + noise[:, 2, 2] * lever**2) / 2)
-    paths = moves.cumsum(axis=2)
-    extent = np.abs(paths).max(axis=2)
-    is_moving = extent > motion_threshold(variance)
-    apart = np.abs(paths[:, :, None] - paths[:, None]).max(axis=3)
-    rigid = apart <= motion_threshold(variance[:, :, None] + variance[:, None])
-    # Slow robots hardly move apart in one block even if they drive in different directions.
-    rigid &= apart < OBSERVABILITY.max_offset_ratio * np.minimum(extent[:, :, None], extent[:, None])
-    rigid &= is_moving[:, :, None] & is_moving[:, None] & np.tri(count, k=-1, dtype=bool)
+    block, _, rigid = _compare_motion(window, poses)
+    rigid &= np.tri(count, k=-1, dtype=bool)
     lasting = np.zeros_like(rigid)
     for first in range(len(rigid) - OBSERVABILITY.formation_blocks + 1):
         lasting[first : first + OBSERVABILITY.formation_blocks] |= rigid[
@@ -99,9 +86,34 @@ def formation_labels(window: Window, poses: Array) -> Indices | None:
     if not lasting.any():
         return None
     groups = np.array([component_labels(count, np.argwhere(pairs).tolist()) for pairs in lasting])
-    labels = -1 - np.arange(len(poses))
+    labels, i = -1 - np.arange(len(poses)), window.problem.robot_odometry[0]
     labels[i] = slots[i] * count + groups[block, owner[i]]
     return labels
+
+
+def _compare_motion(window: Window, poses: Array) -> tuple[Indices, NDArray[np.bool_], NDArray[np.bool_]]:
+    """Compare the displacements of a window's n robots at the poses (N, 3), in each of its B blocks.
+
+    Returns the block of each odometry step, and two arrays (B, n, n). They tell whether two robots move alike within
+    the noise of their odometry, and whether they also both move, as a rigid formation does.
+    """
+    slots, owner, count = window.problem.slots, window.owner, len(window.layout)
+    i, j, delta, information = window.problem.robot_odometry
+    block, step = np.divmod(slots[i] + window.base % BLOCK, BLOCK)
+    block = np.unique(block, return_inverse=True)[1]  # A window may span a long pause.
+    moves = np.zeros((block.max(initial=0) + 1, count, BLOCK), complex)
+    moves[block, owner[i], step] = (poses[j, :2] - poses[i, :2]) @ np.array([1.0, 1.0j])
+    noise, variance = _core.invert_3x3(information), np.zeros(moves.shape[:2])
+    lever = np.hypot(delta[:, 0], delta[:, 1]) * (BLOCK - step)  # A heading error displaces the rest of the block.
+    np.add.at(variance, (block, owner[i]), (noise[:, 0, 0] + noise[:, 1, 1] + noise[:, 2, 2] * lever**2) / 2)
+    paths = moves.cumsum(axis=2)
+    extent = np.abs(paths).max(axis=2)
+    is_moving = extent > motion_threshold(variance)
+    apart = np.abs(paths[:, :, None] - paths[:, None]).max(axis=3)
+    is_alike = apart <= motion_threshold(variance[:, :, None] + variance[:, None])
+    # Slow robots hardly move apart in one block even if they drive in different directions.
+    is_rigid = is_alike & (apart < OBSERVABILITY.max_offset_ratio * np.minimum(extent[:, :, None], extent[:, None]))
+    return block, is_alike, is_rigid & is_moving[:, :, None] & is_moving[:, None]
 
 
 def _scatter(values: NDArray[np.inexact]) -> Array:

@@ -51,7 +51,7 @@ def _loosen(prior: Prior, false: Mapping[SegmentKey, float]) -> Prior:
     """Return a marginalization prior without the ``false`` information on the headings of its robots."""
     size, poses = 3 * len(prior.members), prior.relative
     own = prior.information + 1e-9 * np.eye(len(prior.gradient))
-    covariance, keys = np.linalg.inv(own)[:size, :size], prior.members
+    covariance, keys = np.asarray(np.linalg.inv(own), float)[:size, :size], prior.members
     if prior.reference in false:
         covariance, poses, keys = np.pad(covariance, (0, 3)), np.pad(poses, ((0, 1), (0, 0))), (*keys, prior.reference)
     rows = _find_excess(poses, [false.get(key, 0.0) for key in keys], covariance)[:, :size]
