@@ -1,7 +1,8 @@
 """Simulate robots that publish /clock, odometry and ranges in ROS 2, and that obey /ROBOT/cmd_vel.
 
 The command writes team.yaml and map.yaml for `dgorl ros2 --use-sim-time`.
-The leader r1 drives a slalom until it receives a command. /ROBOT/truth has the true pose.
+The leader r1 drives a slalom and its maneuvers until it receives a command.
+/ROBOT/truth has the true pose.
 
 Examples:
   dgorl ros2sim --out sim

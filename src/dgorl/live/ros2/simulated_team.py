@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import count
-from math import cos, isfinite, tau
+from math import cos, inf, isfinite, remainder, sin, tau
 from typing import Any
 
 import numpy as np
@@ -25,8 +25,12 @@ RANGE, TWIST, TRUTH = "sensor_msgs/msg/Range", "geometry_msgs/msg/Twist", "geome
 LEADER = "r1"
 COMMAND_TIMEOUT_S = 0.5
 """A robot stops when its last command is this old, as real drivers do."""
+MANEUVER_TIMEOUT_S = 0.8
+"""The leader drives a maneuver for this long, unless the next update renews it."""
 SLALOM_LENGTH_M, SLALOM_CURVATURE, COURSE_RADIUS_M = 5.0, 1.0, 10.0
 """The leader drives a slalom along a wide circle, so that it never turns back into its followers."""
+STEERING_GAIN_PER_S, OFF_COURSE_RAD = 1.0, 1.0
+"""After a maneuver, the leader steers back to its course. It turns on the spot while it is farther off than this."""
 FARTHEST_RANGE_M = 1000.0
 
 
@@ -51,7 +55,8 @@ def topic_map(loop: ClosedLoop) -> dict[str, Any]:
 class SimulatedTeam:
     """The drivers of the robots of ``loop``, each on its node in ``nodes``. Methods raise RuntimeError if a node does.
 
-    The leader drives a slalom at ``leader_speed`` m/s until it receives its first command.
+    The leader drives a slalom at ``leader_speed`` m/s until it receives its first command. It interrupts the slalom for
+    the maneuvers of its node, because peers that are already located wait for a new robot to drive its own.
     """
 
     def __init__(self, loop: ClosedLoop, nodes: Mapping[str, Node], leader_speed: float) -> None:
@@ -59,7 +64,8 @@ class SimulatedTeam:
         self._leader_speed, self._now = leader_speed, 0.0
         self._odometry = {name: np.zeros(3) for name in nodes}
         self._commands: dict[str, tuple[float, tuple[float, float]]] = {}
-        self._layout = MessageTypes().layouts(TWIST)[0]
+        self._maneuver = -inf, (0.0, 0.0)
+        self._layouts = {kind: MessageTypes().layouts(kind)[0] for kind in (TWIST, messages.VELOCITY)}
         for node in set(nodes.values()):
             node.advertise(sim_clock.TOPIC, sim_clock.TYPE)
         self._has_tf = False
@@ -73,6 +79,7 @@ class SimulatedTeam:
             for peer in sorted(nodes.keys() - {name}):
                 node.advertise(f"/{name}/uwb/{peer}", RANGE)
             node.subscribe(f"/{name}/cmd_vel", TWIST, partial(self._take_command, name), False)
+        nodes[LEADER].subscribe(f"/dgorl/{LEADER}/maneuver", messages.VELOCITY, self._take_maneuver, False)
 
     def run(self) -> Iterator[tuple[float, Mapping[str, Array]]]:
         """Simulate as fast as the caller iterates. After each step, yield its time in seconds and the true poses."""
@@ -93,19 +100,39 @@ class SimulatedTeam:
             yield now, truth
 
     def _take_command(self, robot: str, raw: bytes) -> None:
-        with suppress(UndecodableMessage):
-            twist = decode(self._layout, TWIST, raw)
-            if isfinite(twist.linear.x) and isfinite(twist.angular.z):
-                self._commands[robot] = self._now, (twist.linear.x, twist.angular.z)
+        if (velocity := self._velocity_in(TWIST, raw)) is not None:
+            self._commands[robot] = self._now, velocity
+
+    def _take_maneuver(self, raw: bytes) -> None:
+        if (velocity := self._velocity_in(messages.VELOCITY, raw)) is not None:
+            self._maneuver = self._now, velocity
+
+    def _velocity_in(self, kind: str, raw: bytes) -> tuple[float, float] | None:
+        """Return the speed and the turn rate in a Twist or a TwistStamped, or None if it is invalid."""
+        try:
+            message = decode(self._layouts[kind], kind, raw)
+        except UndecodableMessage:
+            return None
+        twist = message if kind == TWIST else message.twist
+        return (twist.linear.x, twist.angular.z) if isfinite(twist.linear.x) and isfinite(twist.angular.z) else None
 
     def _current_commands(self) -> dict[str, tuple[float, float]]:
         received, since = self._commands.copy(), self._now - COMMAND_TIMEOUT_S
         commands = {name: command for name, (stamp, command) in received.items() if stamp > since}
         if LEADER not in received:
-            speed = self._leader_speed
-            curvature = SLALOM_CURVATURE * cos(tau * speed * self._now / SLALOM_LENGTH_M) + 1 / COURSE_RADIUS_M
-            commands[LEADER] = speed, speed * curvature
+            stamp, maneuver = self._maneuver
+            commands[LEADER] = maneuver if stamp > self._now - MANEUVER_TIMEOUT_S else self._slalom()
         return commands
+
+    def _slalom(self) -> tuple[float, float]:
+        """Return the speed and the turn rate that keep the leader's heading on its course."""
+        speed, wave_number = self._leader_speed, tau / SLALOM_LENGTH_M
+        distance = speed * self._now
+        curvature = SLALOM_CURVATURE * cos(wave_number * distance) + 1 / COURSE_RADIUS_M
+        heading = SLALOM_CURVATURE * sin(wave_number * distance) / wave_number + distance / COURSE_RADIUS_M
+        error = remainder(heading - self._robots.truth[LEADER][2], tau)
+        steering = STEERING_GAIN_PER_S * min(max(error, -OFF_COURSE_RAD), OFF_COURSE_RAD)
+        return speed if abs(error) < OFF_COURSE_RAD else 0.0, speed * curvature + steering
 
     def _publish_range(self, measured: Range, ends: Sequence[str]) -> None:
         (robot, peer), frame = ends, Frames().base_of(ends[0])

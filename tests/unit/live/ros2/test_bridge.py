@@ -216,6 +216,21 @@ def test_simulated_robots_obey_a_command_until_it_is_old() -> None:
     assert len(node.published["/r1/uwb/r2"]) == len(node.published["/r2/uwb/r1"]) == 10
 
 
+def test_the_simulated_leader_drives_its_maneuver_and_returns_to_its_course() -> None:
+    def headings(maneuver_steps: int) -> list[float]:
+        node, found = FakeNode({}), []
+        turn = message(TYPES, messages.VELOCITY, {"twist.linear.x": 0.5, "twist.angular.z": 1.0})
+        for _, truth in islice(SimulatedTeam(ClosedLoop(starts_of(2)), {"r1": node, "r2": node}, 0.2).run(), 150):
+            found.append(truth["r1"][2])
+            if len(found) < maneuver_steps and len(found) % 5 == 1:
+                node.deliver("/dgorl/r1/maneuver", turn)
+        return found
+
+    slalom, interrupted = headings(0), headings(25)
+    assert interrupted[25] - slalom[25] > 1.5
+    assert interrupted[-1] == pytest.approx(slalom[-1], abs=0.05)
+
+
 @pytest.mark.parametrize(
     "arguments", ["--robots 1", "--domains 1 2", "--domains 1 2 999", "--leader-speed nan", "--port 80", "--seed -1"]
 )
