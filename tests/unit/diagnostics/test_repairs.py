@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
 import pytest
@@ -178,6 +178,24 @@ def test_blocked_links_are_no_mistake_and_start_no_search(monkeypatch: pytest.Mo
     report = try_repairs(with_mistakes(TEAM, blocked), Configuration())
     assert [finding.level for finding in (*report.mistakes, *report.remarks)] == [Level.OK]
     assert not screened
+
+
+def worn_formation(route: Literal["convoy", "formation"], seed: int) -> Log:
+    team = Scenario(robots=3, route=route, sensors=("range",), steps=300, seed=seed)
+    return simulate(replace(team, odometry_type="omnidirectional", odometry_noise=2.0))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("route", "seed"), [("formation", 0), ("convoy", 3), *slow(("formation", 3), ("convoy", 2))])
+def test_noisy_odometry_in_a_formation_is_no_mistake(route: Literal["convoy", "formation"], seed: int) -> None:
+    assert not try_repairs(worn_formation(route, seed), Configuration()).mistakes
+
+
+@pytest.mark.long
+def test_a_wrong_speed_in_a_formation_is_named() -> None:
+    wrong = merge(Configuration(), {"devices": {"r2": {"linear_scale": 1.6}}}, "test")
+    (finding,) = try_repairs(worn_formation("convoy", 0), wrong).mistakes
+    assert_names(finding.what, "the odometry of r2 reports <1.6> times the speed")
 
 
 def test_a_robot_that_always_reverses_gets_a_note() -> None:

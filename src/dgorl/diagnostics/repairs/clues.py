@@ -17,6 +17,8 @@ _LEAST_BIAS, _LEAST_BIAS_SIGMAS = 0.01, 6.0
 """A jump of a gyro's bias is tried from this size in rad/s, and from this many standard errors."""
 _COMPARED_S = 120.0
 """A gyro's delay is measured over this many seconds."""
+_TREND_S = 8.0
+"""Over this many seconds, motion changes a range far more than noise does."""
 _SAME_DELAY_S = 3.0
 """The search for a delay converges from about this many seconds away."""
 _LEAST_MATCH = 0.7
@@ -92,6 +94,16 @@ def has_two_sources(streams: Streams, name: str) -> bool:
     """Return whether a robot's ranges often jump further than robots can drive."""
     seconds, meters = _successive(streams, name)
     return bool(len(meters)) and bool(np.mean(np.abs(meters) > 0.8 + 2.0 * seconds) > 0.1)
+
+
+def relative_motion_share(streams: Streams) -> float:
+    """Return how fast the ranges change in the team's livelier moments, as a share of the speed that it reports."""
+    stamp, meters, rates = streams.ranges.stamp, streams.smoothed, [np.zeros(1)]
+    for link in np.unique(streams.link):
+        rows = np.flatnonzero(streams.link == link)
+        later = rows[np.minimum(np.searchsorted(stamp[rows], stamp[rows] + _TREND_S), len(rows) - 1)]
+        rates.append(np.abs(meters[later] - meters[rows]) / np.maximum(stamp[later] - stamp[rows], _TREND_S))
+    return float(np.percentile(np.concatenate(rates), 75)) / max(top_speed(streams, None), 1e-9)
 
 
 def coarse_stamps(streams: Streams) -> tuple[float, float] | None:

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl.diagnostics.repairs.candidates import Repair, Verdict, When, list_repairs
+from dgorl.diagnostics.repairs.clues import relative_motion_share
 from dgorl.diagnostics.repairs.fit import SIZE, Fit, ParameterStep, guess_states, refine
 from dgorl.diagnostics.repairs.streams import Change, Indices, Streams
 from dgorl.diagnostics.repairs.tuning import TUNING
@@ -127,6 +128,7 @@ class _Search:
         self._streams, self._samples, self._accepted = streams, samples, Change()
         self._random, self._all = np.random.default_rng(0), range(len(samples))
         self._repairs = list(list_repairs(streams, float(streams.ranges.stamp[samples[-1][-1]])))
+        self._is_formation = relative_motion_share(streams) < TUNING.formation_share
         self.current = self._improve(self._improve(_Trial(())))
 
     @property
@@ -201,7 +203,8 @@ class _Search:
                 suspects and (not repair.robots or suspects & set(repair.robots))
             ):
                 return True
-            if repair.when is not When.SLOPE:
+            # The ranges of a formation hardly see what all robots share, so such a repair would only fit their noise.
+            if repair.when is not When.SLOPE or (self._is_formation and not repair.robots):
                 return False
             steps = np.array(repair.steps)
             values, _, gain = slope.solve(lambda at: self._cut(repair, at, self._all), 0 * steps, steps)
@@ -291,6 +294,7 @@ class _Search:
         assert repair is not None
         gains = np.array([np.nansum(_with_priors(old) - _with_priors(new)) for old, new in pairs])
         is_complete = self._explained_share(trial, trial.excess_costs, repair.robots) >= TUNING.fully_explained
+        is_complete &= not self._is_formation  # There, even a large change of the data can fit by chance.
         # The further a size is from being no mistake at all, the less evidence it needs.
         is_large, is_clear = (repair.describe(*(f * v for v in trial.values)) is not None for f in (0.5, 0.7))
         least = 2 * TUNING.least_backed_gain if is_complete and is_clear else TUNING.least_gain

@@ -56,6 +56,8 @@ class Tuning:
     """The data do not fit if a robot's ranges have this mean unexplained cost, or this share of outliers."""
     culprit_factor: float = 1.6
     """A robot that fits this many times worse than all others is named alone. They share at most half its ranges."""
+    formation_share: float = 0.2
+    """The ranges of a formation change at less than this share of its speed. Those of other teams reach 0.5 or more."""
     least_gain: float = 55.0
     """A repair must lower the cost, which is a negative log likelihood, by this much. Blocked links give up to 45."""
     least_backed_gain: float = 8.0
