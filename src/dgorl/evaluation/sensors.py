@@ -142,4 +142,4 @@ def describe_odometry(types: Mapping[str, str]) -> list[str]:
     if len(robots) == 1 and len(types) > 2:
         robots = {name: [f"all {len(types)} robots"] for name in robots}
     listed = "; ".join(f"{name} for {', '.join(members)}" for name, members in robots.items())
-    return [f"The odometry noise that fits best is {listed}. It is used without any setting."] if robots else []
+    return [f"The odometry noise that fits best is {listed}. The estimator uses it."] if robots else []
