@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import islice
 
 import numpy as np
 import pytest
@@ -68,3 +69,16 @@ def test_rssi_does_not_harm_ranges_among_racks() -> None:
         return np.sqrt(np.mean(np.concatenate([position_error(each)[each.located] for each in records]) ** 2))
 
     assert rmse(["range", "rssi"]) < 1.25 * rmse(["range"])
+
+
+def test_shadowed_rssi_does_not_confirm_blocked_ranges_in_the_search() -> None:
+    """With the path loss that fits this warehouse, both sensors agree on distances that are too long."""
+    log = simulate(replace(WAREHOUSE, seed=2))
+    settings = {
+        "period": 1.0,
+        "radio": {"rssi_at_1m_dbm": -39.51, "path_loss_exponent": 3.14, "sigma_db": 2.98, "thinning": 0.5},
+    }
+    records = collect(islice(localize(log, settings), 35), log.truth).between_robots()
+    errors = np.concatenate([position_error(each)[each.located] for each in records])
+    assert len(errors)
+    assert np.abs(errors).max() < 2.0

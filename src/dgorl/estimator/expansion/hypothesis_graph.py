@@ -19,7 +19,7 @@ from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, Drif
 from dgorl.estimator.expansion.own_calibration import OwnCalibration, can_calibrate, find_own_calibration
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
-from dgorl.estimator.graph.stretches import with_stretches
+from dgorl.estimator.graph.stretches import with_stretches, without_redundant_rssi
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
@@ -172,7 +172,9 @@ def hypothesis_graph_of(
     """
     window = assemble(store, component, component.start, limit, None)
     if not is_merged:
-        window = with_stretches(store, window, is_calibrated=can_calibrate(store, len(window.layout)))
+        window = with_stretches(
+            store, without_redundant_rssi(window), is_calibrated=can_calibrate(store, len(window.layout))
+        )
     body = np.zeros(len(window.problem.initial), np.int64)
     newest: list[int] = []
     soft: dict[int, tuple[int, int]] = {}

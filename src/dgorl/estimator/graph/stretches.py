@@ -46,6 +46,22 @@ def with_stretches(store: MeasurementStore, window: Window, *, is_calibrated: bo
     return window
 
 
+def without_redundant_rssi(window: Window) -> Window:
+    """Return the window without influence of the RSSI of pairs that measure ranges too.
+
+    An obstacle that lengthens a range also weakens the RSSI, which would then confirm the wrong distance.
+    """
+    scalars, owner = window.problem.scalars, window.owner
+    if not {"range", "rssi"} <= {s.kind for s in scalars}:
+        return window
+    is_ranged = np.zeros((len(window.layout),) * 2, bool)
+    for s in scalars:
+        if s.kind == "range":
+            is_ranged[owner[s.i], owner[s.j]] = is_ranged[owner[s.j], owner[s.i]] = True
+    kept = (ignoring(s, is_ranged[owner[s.i], owner[s.j]]) if s.kind == "rssi" else s for s in scalars)
+    return replace(window, problem=replace(window.problem, scalars=tuple(kept)))
+
+
 def find_blocked(problem: Problem, poses: Array) -> tuple[int, NDArray[np.bool_]] | None:
     """Return the index of the ranges in ``problem.scalars`` and which of them (M,) are blocked, if they may be."""
     for k, s in enumerate(problem.scalars):
