@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from itertools import islice
 
 import numpy as np
 import pytest
@@ -71,14 +70,12 @@ def test_rssi_does_not_harm_ranges_among_racks() -> None:
     assert rmse(["range", "rssi"]) < 1.25 * rmse(["range"])
 
 
-def test_shadowed_rssi_does_not_confirm_blocked_ranges_in_the_search() -> None:
-    """With the path loss that fits this warehouse, both sensors agree on distances that are too long."""
-    log = simulate(replace(WAREHOUSE, seed=2))
-    settings = {
-        "period": 1.0,
-        "radio": {"rssi_at_1m_dbm": -39.51, "path_loss_exponent": 3.14, "sigma_db": 2.98, "thinning": 0.5},
-    }
-    records = collect(islice(localize(log, settings), 35), log.truth).between_robots()
-    errors = np.concatenate([position_error(each)[each.located] for each in records])
-    assert len(errors)
-    assert np.abs(errors).max() < 2.0
+def test_the_search_ignores_the_rssi_of_pairs_with_ranges() -> None:
+    """Behind a rack, both sensors report too long a distance, so RSSI would confirm a wrong hypothesis."""
+    log = simulate(replace(WAREHOUSE, seed=2, steps=64))
+
+    def best_poses(kinds):
+        *_, last = localize(select(log, kinds), {"period": 4.0, "calibration": False}, egos=["r1"])
+        return np.array([peer.hypotheses[0].pose for peer in last.estimates["r1"].values()])
+
+    np.testing.assert_allclose(best_poses(["range", "rssi"]), best_poses(["range"]), atol=0.05)
