@@ -112,7 +112,9 @@ def test_a_robot_that_joins_late_and_one_with_an_odometry_gap_are_located_whenev
         return in_gap or ("r4" in robots_of(m) and known_at(m) <= 20)
 
     log = without(simulate(replace(TEAM, robots=4, steps=120)), is_missing)
-    records = collect(dgorl.smooth(log, WITHOUT_LAG), log.truth)
+    ticks = dgorl.smooth(log, WITHOUT_LAG)
+    assert {tick.estimates["r1"]["r2"].jumps for tick in ticks if "r2" in tick.estimates["r1"]} == {0}
+    records = collect(ticks, log.truth)
     late, gap = records.pairs["r1", "r4"], records.pairs["r1", "r2"]
     assert late.located.tolist() == (late.t >= 20).tolist()
     assert gap.located[(gap.t <= 35) | (gap.t >= 39)].all()

@@ -13,9 +13,9 @@ from dgorl.sensing.kinds import BY_NAME
 NORMAL_NOISE_FACTORS = 0.5, 1.5
 """A sensor's noise is not reported if its ratio to the configured noise lies within this range."""
 LOW_NOISE_ADVICE = "the estimator adapts to this, so no action is needed"
-HIGH_NOISE_ADVICE = (
-    "the estimator adapts to this; if you expected better, check the sensor and look for obstacles between the robots, "
-    "and otherwise let `dgorl calibrate` write matching settings"
+HIGH_NOISE_ADVICE = "the estimator adapts to this; if you expected better, check the sensor or run `dgorl calibrate`"
+HIGH_RADIO_NOISE_ADVICE = (
+    "the estimator adapts to this; look for obstacles between the robots, and run `dgorl calibrate` if there are none"
 )
 PLURALS = {"position": "odometry positions", "heading": "odometry headings", "rssi": "RSSI measurements"}
 MAX_UNREPORTED_DELAY_S = 0.25
@@ -90,11 +90,15 @@ def describe_unexpected_noise(rows: Iterable[Mapping[str, Any]]) -> list[tuple[s
         (
             f"the noise of {plural_name(kind)} is {'lower' if factor < 1 else 'higher'} than assumed "
             f"({factor:.1f} times)",
-            LOW_NOISE_ADVICE if factor < 1 else HIGH_NOISE_ADVICE,
+            LOW_NOISE_ADVICE if factor < 1 else _advise_on_high_noise(kind),
         )
         for kind, factor in found.items()
         if kind in significant and not low <= factor <= high
     ]
+
+
+def _advise_on_high_noise(kind: str) -> str:
+    return HIGH_RADIO_NOISE_ADVICE if kind in ("range", "rssi") else HIGH_NOISE_ADVICE
 
 
 def describe_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Mapping[str, Any]) -> list[str]:

@@ -10,7 +10,7 @@ from dgorl.estimate import ReasonCode, Status
 from dgorl.evaluation.records import PairRecord
 
 FAULT_CODES = (ReasonCode.SUSPECTED, ReasonCode.INCONSISTENT)
-ADVICE = "check whether it was stuck, slipped or was carried, and whether obstacles blocked all of its links"
+ADVICE = "check whether it was stuck, slipped or was moved, and whether obstacles blocked all of its links"
 
 
 def find_suspicions(records: Iterable[PairRecord], *, with_cleared: bool = True) -> dict[str, float]:

@@ -92,7 +92,7 @@ class Smoothed:
 
     def _without_faults(self, live: Estimate, name: str) -> PeerEstimate:
         """Return a peer's live estimate, as inconsistent if it was located during a fault that was found only later."""
-        peer = live.peers[name]
+        peer = replace(live.peers[name], jumps=0)  # Smoothed peers count no jumps.
         for robot in (name, live.robot) if peer.status in (Status.TRACKED, Status.POSITION) else ():
             if any(fault.start <= live.stamp <= fault.end for fault in self._faults.get(robot, ())):
                 reason = because(ReasonCode.INCONSISTENT, robot=robot)

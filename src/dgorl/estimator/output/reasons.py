@@ -70,7 +70,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ),
     ReasonCode.SUSPECTED: (
         "inconsistent: {robot} is set aside, because its latest measurements contradict its odometry",
-        "wait: {robot} is used again if they fit within seconds, and is relocalized otherwise",
+        "wait: {robot} is used again if its measurements fit within seconds, and is relocalized otherwise",
     ),
     ReasonCode.MODEL_MISMATCH: (
         "the measurements contradict the sensor models, so σ is widened {factor:.1f} times",
