@@ -17,13 +17,13 @@ from typing import Any
 
 import pytest
 
+from dgorl import Range
 from dgorl.logs import formats
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import known_at
 from dgorl.protocol.journal.read import contents
 from dgorl.protocol.journal.recompute import names_by_epoch
 from dgorl.protocol.journal.schema import read_data_column
-from dgorl.sensing.screening import StreamScreen
 from tests.support.commandline import INTERRUPTED, Dgorl, command, error_line, killed_afterward, wait_for
 from tests.support.recordings import ROOT, recording
 
@@ -177,8 +177,13 @@ def test_mrclam_at_twenty_times_real_time_matches_a_replay(dgorl: Dgorl, tmp_pat
     end = min(map(known_at, complete.measurements)) + 80.0
     path = tmp_path / "log"
     # An agent cannot see how long a run of equal ranges will last, so it rejects some that a recording keeps.
-    is_accepted = StreamScreen().accept
-    kept = tuple(m for m in complete.measurements if known_at(m) <= end and is_accepted(m))
+    seen = set()
+
+    def is_new(m) -> bool:
+        key = (m.robot, m.peer, m.range) if isinstance(m, Range) else m
+        return key not in seen and not seen.add(key)
+
+    kept = tuple(m for m in complete.measurements if known_at(m) <= end and is_new(m))
     write_folder(replace(complete, measurements=kept), path)
     argv = (path, "--initial", "known", "--config", ROOT / "configs" / "mrclam.yaml", "--out")
     summary, _ = run(dgorl, *argv, tmp_path / "fleet", "--rate", 20, "--substep", 0)
