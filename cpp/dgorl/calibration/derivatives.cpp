@@ -1,10 +1,15 @@
 #include "dgorl/calibration/derivatives.hpp"
 
+#include <algorithm>
+#include <array>
+
 namespace dgorl {
 namespace {
 
 constexpr int kDenoisedSteps = 10;     // on each side of a step
 constexpr double kSignalSigmas = 3.0;  // A larger motion is not noise.
+// The median change between noisy steps is 0.95 σ. Twice that bounds σ, although it comes from few steps.
+constexpr double kSigmasPerMedianChange = 2.0;
 
 // Returns the derivatives of a residual by the lag and the lever arm of the robot at one of its ends.
 //
@@ -55,8 +60,19 @@ MotionDerivatives denoised_motion_derivatives(const Window& window, std::int64_t
   const int member = window.member_of(pose);
   const Window::Span& span = window.spans[member];
   const auto step = [&](std::int64_t from) { return window.delta[from - member]; };
+  // Only noise in the reported steps shrinks a scale. Commanded velocities have large errors, but no scatter.
+  const auto scatter = [&](int axis) {
+    std::array<double, 2 * kDenoisedSteps> changes{};
+    int n = 0;
+    const std::int64_t last = std::min<std::int64_t>(pose + kDenoisedSteps, span.newest() - 1);
+    for (std::int64_t from = std::max<std::int64_t>(pose - kDenoisedSteps, span.offset); from < last; ++from)
+      changes[n++] = std::abs(step(from + 1)[axis] - step(from)[axis]);
+    std::nth_element(changes.begin(), changes.begin() + n / 2, changes.begin() + n);
+    return square(kSigmasPerMedianChange * changes[n / 2]);
+  };
+  const Vector3 most(scatter(0), 0.0, scatter(2));
   const auto variance = [&](std::int64_t from, int axis) {
-    return 1.0 / window.information[from - member](axis, axis);
+    return std::min(1.0 / window.information[from - member](axis, axis), most[axis]);
   };
   // Sum the steps in a growing span around this one. A turn counts if any of the sums is significant.
   Vector3 sum = Vector3::Zero();
