@@ -22,7 +22,7 @@ from dgorl.estimator.graph.component import Component, Group, Link, Step, find_l
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import excerpt, optimize_and_marginalize, short_boundary
 from dgorl.estimator.graph.propagation import TeamState
-from dgorl.estimator.graph.stretches import RANGES, leave_out_blocked_since_start
+from dgorl.estimator.graph.stretches import RANGES, judge_again, leave_out_blocked_since_start
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.health.state import Health, HealthState
@@ -206,6 +206,9 @@ class _Tracker:
                 step = self.step
                 judged = leave_out_blocked_since_start(step.store, with_links(step, component), step.low, step.g)
                 self.step = replace(step, store=judged)
+            elif self._unhealthy.isdisjoint(component.segments) and len(self.step.store.sensors.left_out.rows):
+                step = self.step
+                self.step = replace(step, store=judge_again(step.store, with_links(step, component), step.low, step.g))
             state = self._settled.get(component.segments + (WORLD_KEY,) * component.has_world)
             is_short = component.start >= self._previous.stamp - GRAPH.short_window_s
             # The filter's window is cheaper to examine, and earlier checkpoints have examined the rest.

@@ -11,7 +11,8 @@ from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
-from dgorl.estimator.optimization.problem import OUTLIERS, Problem, Scalars
+from dgorl.estimator.optimization.problem import OUTLIERS, Loss, Problem, Scalars
+from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.selection import UNREPORTED
 from dgorl.estimator.store.store import MeasurementStore
@@ -100,6 +101,19 @@ def leave_out_blocked(
     assert found is not None
     assert window.core is not None
     return store.leaving_out(store.sensors.left_out.adding(window.core.reported(RANGES)[0][found[1]]))
+
+
+def judge_again(store: MeasurementStore, component: Component, low: float, limit: float) -> MeasurementStore:
+    """Like :func:`leave_out_blocked`, in place of the tracking filter's labels, if that has left out any range.
+
+    The filter decides on each range at once, whereas the window also shows how each stretch has gone on.
+    """
+    rows, numbers = store.sensors.left_out.rows, [store.core_of(key).number for key in component.segments]
+    is_own = np.isin(rows[:, 2], numbers) & (rows[:, 5] == RANGES) & (rows[:, 0] >= component.start)
+    ranging = store.configuration.ranging
+    if not is_own.any() or Loss(ranging.kernel, ranging.width) != OUTLIERS:
+        return store
+    return leave_out_blocked(store.leaving_out(LeftOut(rows[~is_own])), component, low, limit, is_calibrated=True)
 
 
 def leave_out_blocked_since_start(
