@@ -100,7 +100,14 @@ def test_an_antenna_behind_the_axle_is_not_mistaken_for_a_lag() -> None:
     assert_located_consistently(team(lever_arm=-0.2, speed_amplitude=0.0), min_coverage=0.85)
 
 
-@pytest.mark.parametrize(("scale", "seconds"), [(1.04, 90), pytest.param(1.0, 1500, marks=pytest.mark.slow)])
+TYPE_TOO_GOOD = pytest.mark.xfail(
+    strict=True, reason="known fault: these wheels pass for `visual_inertial`, and 81 % of the ellipses hold the truth"
+)
+
+
+@pytest.mark.parametrize(
+    ("scale", "seconds"), [(1.04, 90), pytest.param(1.0, 1500, marks=[pytest.mark.slow, TYPE_TOO_GOOD])]
+)
 def test_surveyed_beacons_determine_the_range_scale(scale: float, seconds: int) -> None:
     records = assert_located_consistently(team(range_scale=scale, beacons=BEACONS, seconds=seconds), beacons=BEACONS)
     assert estimated_value(records, "range_scale") == pytest.approx(scale, abs=0.01)

@@ -119,12 +119,7 @@ def test_a_gap_has_no_lasting_effect_once_late_odometry_fills_it() -> None:
     )
 
 
-FITS_BY_CHANCE = pytest.mark.xfail(
-    strict=True, reason="known fault: an excluded robot whose data fit by chance is located wrongly for 5 s"
-)
-
-
-@pytest.mark.parametrize(("step", "seed"), [(4.0, 8), pytest.param(3.0, 10, marks=[pytest.mark.slow, FITS_BY_CHANCE])])
+@pytest.mark.parametrize(("step", "seed"), [(4.0, 8), *slow((3.0, 10))])
 def test_a_clock_step_in_a_log_does_not_lead_to_wrong_poses(step: float, seed: int) -> None:
     """Odometry that is shifted in time against the ranges fits for a while, but only by distorting the trajectory."""
     log = random_walk_log(CENTERS[:3], 70, seed=seed)
