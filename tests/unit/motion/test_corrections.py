@@ -113,4 +113,5 @@ def test_a_bad_entry_in_a_log_is_reported_with_its_line(tmp_path: Path) -> None:
 
 def test_a_name_that_the_log_lacks_is_reported() -> None:
     (finding,) = check_setting_names(wired_team(seconds=6.0), Configuration(corrections=(LATE | {"robot": "R2"},)))
-    assert (finding.what.split()[0], finding.advice) == ("`corrections.R2`", "did you mean `r2`?")
+    assert finding.what.startswith("`corrections` names `R2`, but")
+    assert finding.advice == "did you mean `r2`?"
