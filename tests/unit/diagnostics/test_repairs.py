@@ -226,6 +226,7 @@ def test_a_delay_that_hardly_drifts_is_reported_as_constant() -> None:
     verdict = drift.describe(-1.25, -0.5)
     assert verdict is not None
     assert verdict.what == "the timestamps of the ranges are 1.50 s too late"
+    assert "turn its filter off" in verdict.remedy
     assert verdict.change == Change((Correction(("range",), time_offset=-1.5),))
     assert drift.describe(-0.1, -0.2) is None
 

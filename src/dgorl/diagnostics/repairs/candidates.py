@@ -218,6 +218,8 @@ def _constant_delay(robot: str | None, sensors: tuple[SensorName, ...], starts: 
     def describe(offset: float) -> Verdict | None:
         what = f"{_whose(robot, sensors)} are {abs(offset):.2f} s too {'late' if offset < 0 else 'early'}"
         remedy = "synchronize the clocks, and stamp each measurement when it is taken"
+        if sensors == ("range",) and offset < 0:
+            remedy += "; if the radio's library smooths the ranges, turn its filter off"
         return Verdict(what, remedy) if abs(offset) >= _LEAST_DELAY_S else None
 
     def change(offset: float) -> Change:
