@@ -320,7 +320,7 @@ void Pass::take_relative_pose(std::size_t k) {
                            kPoseKernel,
                            {link.stamp_b, -residual, 0.0, 0.0, 0.0, 0.0, false}});
     } else {
-      // Nothing tests a pose in the world frame, and one that is far from the estimate needs the graph.
+      // Nothing tests a pose in the world frame, and one that is far from the estimate is not linear.
       const double variance = state_.filter.predict(link.a, link.b, rows[axis], direct_).of_poses;
       state_.is_linear &= square(residual) < square(kGateSigmas) * (variance + 1.0);
       state_.filter.correct(residual, 1.0);
