@@ -28,6 +28,7 @@ from dgorl.io.text import (
     of_type,
 )
 from dgorl.io.yaml_files import PlainYamlError, plain_yaml
+from dgorl.runtime.pickles import restorable
 
 Kernel = Literal["none", "huber", "cauchy", "huber_negative", "cauchy_negative"]
 Solver = Literal["native", "g2o", "gtsam"]
@@ -217,6 +218,10 @@ class StatusLimits:
     """A peer is isolated after this many seconds without odometry."""
 
 
+Status = StatusLimits
+"""The name under which release 97bbdc4 pickled the limits."""
+
+
 @dataclass(frozen=True)
 class Limits:
     """Hard bounds on the estimated poses. They must be true of the real robots. Null means no bound."""
@@ -254,6 +259,7 @@ class Maneuvers:
     """Least turning radius of a maneuver, in meters. Null is 1 for `ackermann` robots and 0 for others."""
 
 
+@restorable
 @dataclass(frozen=True)
 class Configuration:
     """All settings of the estimator."""
