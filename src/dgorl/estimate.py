@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from dgorl.runtime.deferred import Deferring, changed, deferrable
+from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
 
 
@@ -162,6 +163,7 @@ class Edge:
     error: float = 0.0
 
 
+@restorable
 @dataclass(frozen=True)
 class OptimizedGraph:
     """The optimized measurement graph (G_o in the paper), with each robot's pose in the estimating robot's frame.
@@ -232,6 +234,7 @@ class LearnedParameter:
     released: bool
 
 
+@restorable
 @dataclass(frozen=True)
 class TeamCalibration:
     """The online estimate, at the time ``stamp``, of the sensor errors that remain after the configured corrections.
@@ -299,6 +302,7 @@ class TeamPose:
     __eq__ = same
 
 
+@restorable
 @deferrable("calibration", "maneuvers", "team_pose")
 @dataclass(frozen=True, eq=False)
 class Estimate(Deferring, Mapping[str, PeerEstimate]):
@@ -328,10 +332,6 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     team_pose: TeamPose | None = None
     """This robot's own pose in the team frame, or None while it is not tracked in that frame."""
     __eq__ = same
-
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        """Restore a pickled estimate. Those of earlier releases have no maneuvers."""
-        vars(self).update({"maneuvers": {}, **state})
 
     def __post_init__(self) -> None:
         if not isinstance(self._graph, _GraphGetter):

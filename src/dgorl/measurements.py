@@ -15,6 +15,7 @@ from numbers import Integral, Real
 
 from dgorl.errors import MeasurementError
 from dgorl.io.text import MAX_COORDINATE_M, NAME, brief, time_unit_hint, timestamp_unit_hint
+from dgorl.runtime.pickles import restorable
 
 WORLD = "world"
 
@@ -103,6 +104,7 @@ def check_covariance(values: Covariance) -> None:
         raise MeasurementError(f"variances must be at least {SMALLEST_SIGMA**2}, got {min(xx, yy, tt)}")
 
 
+@restorable
 @dataclass(frozen=True, slots=True)
 class Odometry:
     """The forward speed ``v`` in m/s and turn rate ``omega`` in rad/s of ``robot`` from ``start`` to ``end``.
@@ -130,6 +132,7 @@ class Odometry:
         _check_interval(self.robot, self.start, self.end, self.epoch)
 
 
+@restorable
 @dataclass(frozen=True, slots=True)
 class Displacement:
     """The motion of ``robot`` from ``start`` to ``end``, in meters and radians in its frame at ``start``.
@@ -186,6 +189,7 @@ class Rssi:
         _check_finite(stamp=self.stamp, dbm=self.dbm)
 
 
+@restorable
 @dataclass(frozen=True, slots=True)
 class Range:
     """The distance in meters between the antennas of ``robot``, which measured it, and ``peer``.

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import base64
 import json
+import pickle
 import shutil
 import sqlite3
 import warnings
+import zlib
 from contextlib import closing
 from dataclasses import replace
 from importlib import import_module
@@ -26,9 +28,11 @@ from dgorl.protocol.bundles.keys import Key
 from dgorl.protocol.journal.file import default_journal, state_journal
 from dgorl.protocol.journal.schema import VERSION
 from tests.released.record import STOP_S, as_rows, private_key
+from tests.released.record_pickles import UNPICKLABLE, instances, plain
 from tests.support.live.bench import Bench
 
 RELEASES = ("97bbdc4", "1fb5a3d", "30107c1", "bbb09ba")
+PICKLES = sorted(Path(__file__).parent.glob("*/pickles.json"))
 
 DOCUMENTED = {
     "": "Priors Motion Radio Ranging Bearings StatusLimits Limits chain draw localize open simulate Scenario "
@@ -98,6 +102,34 @@ def test_a_moved_import_names_its_replacement() -> None:
 @pytest.mark.parametrize("name", ["r1.journal", "log"])
 def test_stored_data_opens_whole(release: Path, name: str) -> None:
     assert not missing_rows(release, name)
+
+
+def contains(new: object, old: object) -> bool:
+    """Return whether plain data has all the values of ``old``. It may have further keys."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        return all(key in new and contains(new[key], value) for key, value in old.items())
+    if isinstance(old, list) and isinstance(new, list):
+        return len(old) == len(new) and all(map(contains, new, old))
+    return new == old
+
+
+@pytest.mark.parametrize("path", PICKLES, ids=lambda path: path.parent.name)
+def test_pickles_load_with_all_their_values_and_all_present_fields(path: Path) -> None:
+    loaded = {}
+    for name, stored in json.loads(path.read_text()).items():
+        loaded[name] = pickle.loads(zlib.decompress(base64.b64decode(stored["pickle"])))
+        assert type(loaded[name]) is getattr(dgorl, name)
+        assert contains(plain(loaded[name]), stored["values"]), name
+    assert supplied_settings(loaded["Configuration"])["window"] == 20.0
+    if "Estimate" in loaded:
+        assert loaded["Estimate"].graph == loaded["OptimizedGraph"]
+        assert loaded["Estimate"].to_dict()["peers"]["r2"]["pose"] == [1.0, 2.0, 0.5]
+        assert len(list(dgorl.localize(loaded["Log"], loaded["Configuration"])))
+
+
+def test_every_public_class_can_be_pickled_for_the_next_release() -> None:
+    public = {name for name in dgorl.__all__ if isinstance(getattr(dgorl, name), type)}
+    assert {type(pickle.loads(pickle.dumps(each))).__name__ for each in instances()} == public - UNPICKLABLE
 
 
 def test_the_defaults_in_an_old_journal_do_not_count_as_supplied(release: Path) -> None:

@@ -32,6 +32,7 @@ from dgorl.measurements import (
     YawRate,
 )
 from dgorl.motion.faults import SensorFault
+from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import BY_NAME, KINDS, kind_of, robots_of, values_of
 from dgorl.sensing.measurement_arrays import known_times
@@ -74,6 +75,7 @@ class Live:
     steps: tuple[LiveStep, ...]
 
 
+@restorable
 @dataclass(frozen=True)
 class Log:
     """A team's recording, with the ground truth kept apart from the measurements.

@@ -1,0 +1,107 @@
+"""Pickle an instance of each public class of one release. Run this once, with that release on the import path.
+
+    python tests/released/record_pickles.py tests/released/NAME
+
+``pickles.json`` holds, for each class, the compressed pickle and the values that the instance had.
+"""
+
+from __future__ import annotations
+
+import base64
+import dataclasses
+import json
+import pickle
+import sys
+import zlib
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from enum import Enum
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+import dgorl
+
+# ruff: noqa: C408  Keyword arguments keep the table of values short.
+
+UNPICKLABLE = {"ClosedLoop", "Localizer", "Map", "Recording", "Replay", "Smoothed", "Team"}
+"""These classes hold a running estimator, a file or a figure."""
+
+POSE, COVARIANCE, UPPER = np.array([1.0, 2.0, 0.5]), np.diag([0.1, 0.2, 0.3]), (0.1, 0.0, 0.0, 0.2, 0.0, 0.3)
+
+
+def plain(value: Any) -> Any:
+    """Return the public content of an instance as data that JSON can hold."""
+    if dataclasses.is_dataclass(value):
+        names = [field.name for field in dataclasses.fields(value) if not field.name.startswith("_")]
+        return {name: plain(getattr(value, name)) for name in names}
+    if isinstance(value, Mapping):
+        return {str(key): plain(item) for key, item in value.items()}
+    if isinstance(value, np.ndarray | tuple | list):
+        return [plain(item) for item in value]
+    if isinstance(value, np.generic):
+        return value.item()
+    return str(value) if isinstance(value, Enum | Exception | Path) else value
+
+
+def instances() -> Iterator[Any]:
+    """Yield an instance of each public class that the release has. Each gets those of the values that it can take."""
+    values: dict[str, Any] = {
+        **dict(robot="r1", peer="r2", reference="r2", receiver="r1", transmitter="r2", a="r1", b="r2", kind="range"),
+        **dict(observer="r1", target="r2", commands={"r1": (0.5, 0.1)}, is_update=True),
+        **dict(stamp=1.5, start=1.0, end=1.5, v=0.5, omega=0.1, dx=0.2, dy=0.0, dtheta=0.1, x=1.0, y=2.0, z=0.3),
+        **dict(theta=0.5, range=4.0, dbm=-50.0, bearing=0.3, yaw_rate=0.1, sigma=0.1, duration=2.0, epoch=3),
+        **dict(residual=0.5, weight=1.0, kept=True, offset=0.2, drift=0.0, name="speed_scale", value=1.1, jumps=1),
+        **dict(released=True, components=1, rank=4, needed_rank=4, probability=0.5, age=0.25, frame="world"),
+        **dict(pose=POSE, tangent_covariance=COVARIANCE, poses={"r1": POSE}, adjacency=np.zeros((1, 1))),
+        **dict(status=dgorl.Status.TRACKED, rejected={"too late": 1}, cpu_s={"r1": 0.01}, truth={"r1": POSE}),
+    }
+
+    def make(name: str, **own: Any) -> Any:
+        if name not in dgorl.__all__:
+            return None
+        kind, given = getattr(dgorl, name), values | own
+        names = [field.name for field in dataclasses.fields(kind)] if dataclasses.is_dataclass(kind) else kind._fields
+        return kind(**{name: given[name] for name in names if name in given})
+
+    kinds = [getattr(dgorl, name) for name in dgorl.__all__ if isinstance(getattr(dgorl, name), type)]
+    yield from (next(iter(kind)) for kind in kinds if issubclass(kind, Enum))
+    for kind in (kind for kind in kinds if issubclass(kind, Exception)):
+        yield kind(Path("log"), 3, "wrong") if kind.__name__ == "LogError" else kind("wrong")
+    for name in ("Bearings", "Limits", "Maneuvers", "Motion", "Priors", "Radio", "Ranging", "StatusLimits"):
+        yield getattr(dgorl, name)() if name in dgorl.__all__ else None
+    yield dgorl.Configuration(window=20.0, antennas={"r1": (0.1, 0.0, 0.2)})
+    yield from map(make, ("Odometry", "Range", "Rssi", "Bearing", "Height", "YawRate", "ClockState"))
+    yield from (make(name, covariance=UPPER) for name in ("Displacement", "RelativePose"))
+    values |= {"covariance": COVARIANCE, "robots": ("r1", "r2")}
+    yield from (parts := [make(name) for name in ("Edge", "FormationEdge", "LearnedParameter", "PeerHypothesis")])
+    edge, formation_edge, parameter, hypothesis = parts
+    yield (graph := make("OptimizedGraph", edges=(edge,)))
+    yield (formation := make("TeamFormation", edges=(formation_edge,)))
+    yield (calibration := make("TeamCalibration", parameters=(parameter,), noise=(), covariance=np.eye(1)))
+    yield (peer := make("PeerEstimate", hypotheses=(hypothesis,) if hypothesis else ()))
+    yield (maneuver := make("Maneuver"))
+    yield (own := make("TeamPose"))
+    results = dict(formation=formation, calibration=calibration, maneuvers={"r1": maneuver}, team_pose=own)
+    yield (estimate := make("Estimate", peers={"r2": peer}, _graph=lambda: graph, **results))
+    yield from (make(name, estimates={"r1": estimate}) for name in ("Tick", "LoopStep"))
+    if "simulate" in dgorl.__all__:
+        yield (scenario := dgorl.Scenario(robots=2, area=8.0, steps=2, sensors=("range",)))
+        yield dgorl.simulate(scenario)
+
+
+def main(folder: Path) -> None:
+    found = {}
+    for instance in instances():
+        with suppress(TypeError, AttributeError, pickle.PicklingError):  # The first release pickled no mappings.
+            data = base64.b64encode(zlib.compress(pickle.dumps(instance), 9)).decode()
+            found[type(instance).__name__] = {"pickle": data, "values": plain(instance)}
+    found.pop("NoneType", None)
+    (folder / "pickles.json").write_text(json.dumps(found) + "\n")
+    public = {name for name in dgorl.__all__ if isinstance(getattr(dgorl, name), type)}
+    print("not pickled:", *sorted(public - UNPICKLABLE - found.keys()))
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))
