@@ -28,6 +28,7 @@ from dgorl.estimator.checkpoint_cache import CheckpointCache
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.output.dead_reckoning import DeadReckoning
 from dgorl.estimator.output.prediction import Predictor
+from dgorl.estimator.output.slow_odometry import find_estimate_time
 from dgorl.estimator.output.team_frame import TeamFrame
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.updates import Updates
@@ -167,6 +168,15 @@ class Team:
         """
         return self.history.takes_late(checkpoint_due(now) > self._last_checkpoint)
 
+    def estimate_time(self, robot: str, now: float) -> float:
+        """Accept the measurements up to ``now`` seconds, and return the time that a robot's estimate should describe.
+
+        That is ``now``, or the end of its newest odometry if the next step of slow odometry is not due yet.
+        """
+        _check_time(now)
+        self.receive(now)
+        return find_estimate_time(self.history, robot, now)
+
     def update(self, now: float) -> TeamNow:
         """Return the state of the team at the time ``now`` in seconds. Raises ValueError if that is not a time."""
         _check_time(now)
@@ -264,6 +274,8 @@ class Team:
         for team in self._sharing:
             team._cache.invalidate(changed)
             team._near = None
+            if changed < np.inf:
+                team._latest = None
             if due:
                 team._last_checkpoint = g
                 team._cache.forget(checkpoints_from(now, history))
@@ -328,9 +340,13 @@ class Localizer:
             self.team.anticipate(now, defer_late=defer_late)
 
     def update(self, now: float) -> Estimate:
-        """Return the estimate of every peer at the time ``now``, in seconds."""
+        """Return the estimate of every peer at the time ``now``, in seconds.
+
+        If this robot's odometry has less than 5 Hz, the estimate's ``stamp`` is the end of the newest step instead.
+        """
         with self.team.lock:
-            estimate = self.view(self.team.update(now), now)
+            stamp = self.team.estimate_time(self.robot, now)
+            estimate = self.view(self.team.update(stamp), stamp)
             self._predictor = self.team.predictor(estimate)
             return estimate
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import chain
 from math import ceil, floor
 from pathlib import Path
-from typing import Any, Literal, NoReturn, cast
+from typing import Any, Literal, NoReturn
 
 import numpy as np
 
@@ -17,6 +17,7 @@ from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_membe
 from dgorl.estimate import Estimate
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.optimization.problem import Exchange
+from dgorl.estimator.output.slow_odometry import SlowSteps
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.evaluation.baselines import estimators
 from dgorl.evaluation.baselines.estimator import TeamEstimator
@@ -77,6 +78,7 @@ class Replay:
         """The robots that every estimate lists as peers, even before any of their data has arrived."""
         self.pauses: tuple[tuple[float, float], ...] = ()
         """The skipped pauses, each as the times of the last measurement before it and the first one after it."""
+        self._slow_steps = SlowSteps(log.measurements if log.live is None and estimator == "dgorl" else ())
         if log.live is not None:
             self._count, self._steps = len(log.live.steps), iter(log.live.steps)
         else:
@@ -88,7 +90,8 @@ class Replay:
             self.pauses = tuple(pauses)
             priors = known_starts(log) if initial == "known" else []
             times = (index * period for index in chain(*spans))
-            self._steps = _steps_at([*priors, *log.measurements], np.append(known_times(priors), stamps), times)
+            measurements, known = [*priors, *log.measurements], np.append(known_times(priors), stamps)
+            self._steps = _steps_at(measurements, known, times, self._slow_steps)
         # Robots that estimate only their neighborhood need one estimator each. Otherwise one estimator serves all.
         limit = configuration.neighbourhood
         is_local = estimator == "dgorl" and limit != "all" and len(log.robots) > limit
@@ -128,8 +131,11 @@ class Replay:
                     if self._log.live is not None and isinstance(team, Team | ClockedTeam):
                         team.frame.add_bundle(part.frame_pose)
                 now = self._team_time(team, step.now)
+                if self._log.live is not None and isinstance(team, Team | ClockedTeam):
+                    now = team.estimate_time(self._log.live.robot, now)
+                elif k == 0 and isinstance(team, Team):
+                    team.receive(self._slow_steps.completed_at(now))
                 if k == 0 and shares_store:  # Every real robot would do this work, so it counts for each of them.
-                    cast(Team, team).receive(now)
                     receive_s = time.process_time() - began
                 state = team.update(now)
                 if isinstance(state, TeamNow):
@@ -228,15 +234,17 @@ def _schedule(
     return [span for span in (*spans, range(first, last + 1)) if span], pauses
 
 
-def _steps_at(measurements: Sequence[Measurement], known: Array, times: Iterable[float]) -> Iterator[LiveStep]:
+def _steps_at(
+    measurements: Sequence[Measurement], known: Array, times: Iterable[float], slow_steps: SlowSteps
+) -> Iterator[LiveStep]:
     """Yield, for each update time, the measurements that have become available since the previous update.
 
-    ``known`` holds the time at which each measurement becomes available.
+    ``known`` holds the time at which each measurement becomes available. An update waits for the ``slow_steps``.
     """
     order = np.argsort(known, kind="stable")
     known, end = known[order], 0
     for now in times:
-        begin, end = end, int(known.searchsorted(now, "right"))
+        begin, end = end, max(end, int(known.searchsorted(slow_steps.completed_at(now), "right")))
         yield LiveStep(now, (Part(tuple(map(measurements.__getitem__, order[begin:end].tolist()))),))
 
 
@@ -251,6 +259,7 @@ def replay(
     """Return the updates of a replay, which estimates each ego robot's peers from past measurements only.
 
     Updates occur at multiples of the period, except during pauses. A journal is replayed at its recorded update times.
+    Where odometry has less than 5 Hz, an update also uses the step that is under way at its time.
 
     Args:
         log: The recording.

@@ -19,7 +19,7 @@ from dgorl.simulation.scenario import Scenario
 def test_the_covariance_is_honest_when_odometry_arrives_just_after_each_update(late_robots: str) -> None:
     """Odometry intervals of 0.5 s arrive 50 ms late, so the newest one is missing at every update.
 
-    Late peers stay located. An ego that may have turned for half a second cannot locate its distant peers.
+    Late peers stay located. The ego's estimate describes the end of its own odometry.
     """
     log = simulate(Scenario(robots=5, area=20.0, steps=80, seed=3, sensors=("range",)))
     configuration = merge(Configuration(), log.configuration, "the simulated log")
@@ -43,18 +43,18 @@ def test_the_covariance_is_honest_when_odometry_arrives_just_after_each_update(l
         on_time, estimate = punctual.update(now), late.update(now)
         if k < 20:
             continue
-        ego_pose = truth_at(log.truth, "r1", np.array([now]))[0]
+        assert estimate.stamp == (now if late_robots == "peers" else before)
+        stamps = np.array([estimate.stamp])
+        ego_pose = truth_at(log.truth, "r1", stamps)[0]
         for name in log.robots[1:]:
             peer = estimate[name]
-            located.append(
-                peer.status in LOCATED or (late_robots != "peers" and peer.reason_code == "own_odometry_late")
-            )
-            error = peer.pose[:2] - se2.between(ego_pose, truth_at(log.truth, name, np.array([now]))[0])[:2]
+            located.append(peer.status in LOCATED)
+            error = peer.pose[:2] - se2.between(ego_pose, truth_at(log.truth, name, stamps)[0])[:2]
             inside.append(error @ np.linalg.solve(peer.covariance[:2, :2], error) <= CHI2_95_2DOF)
             wider.append(np.trace(peer.covariance) > np.trace(on_time[name].covariance))
     assert np.mean(located) > 0.9
     assert 0.88 <= np.mean(inside) <= 1.0
-    assert all(wider)
+    assert all(wider) or late_robots != "peers"
 
 
 def test_missing_ego_odometry_soon_makes_peers_unobservable() -> None:

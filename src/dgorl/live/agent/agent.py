@@ -346,10 +346,10 @@ class Agent:
             self._sensors.save()
         except JournalError as error:
             self._note_journal_error(error)
-        traffic = self.transport.traffic
+        traffic, stamp = self.transport.traffic, now if self.latest is None else self.latest.stamp
         return Report(
             robot=self.robot,
-            stamp=now,
+            stamp=stamp,
             peers=dict(peers),
             data=self._estimator.data,
             present=tuple(sorted(self.transport.present())),
@@ -369,9 +369,10 @@ class Agent:
             calibration=sensors,
             losses=self._gossip.losses(now),
             maneuvers={} if self.latest is None else maneuvers_of(self.latest.estimate),
-            faults=(*self._sensors.faults, *late_odometry(self.robot, self._odometry_end, now)),
+            faults=(*self._sensors.faults, *late_odometry(self.robot, self._odometry_end, stamp)),
             team_pose=None if self.latest is None else team_pose_of(self.latest.estimate),
             twist=(0.0, 0.0, 0.0) if self.latest is None else self.latest.estimate.twist,
+            delay=now - stamp,
         )
 
     def close(self) -> None:

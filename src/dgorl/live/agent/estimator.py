@@ -177,11 +177,14 @@ class Estimator:
         if not self._guard.is_paused(now):
             with self._guarded(now):
                 self._team_stamp = self._team_time(now)
-                team = self._team.update(self._team_stamp)
-                estimate = self._team.view(self._clock[0], override(team) if override else team, self._team_stamp)
-                parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, now)
+                # The rounds of a distributed optimization have already chosen their time.
+                stamp = now if override else self._team.estimate_time(self._clock[0], self._team_stamp)
+                team = self._team.update(stamp)
+                estimate = self._team.view(self._clock[0], override(team) if override else team, stamp)
+                own_stamp = now - (self._team_stamp - stamp)
+                parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, own_stamp)
                 team_pose_of(estimate)  # It is computed when it is first read, which must happen under the guard.
-                self.latest = LatestEstimate(self._team.predictor(estimate, self._recent), now)
+                self.latest = LatestEstimate(self._team.predictor(estimate, self._recent), own_stamp)
         offsets = {robot: clock.offset for robot, clock in self.latest.estimate.clocks.items()} if self.latest else {}
         self._recent.keep(self._team_stamp - LATE, self._team_stamp + self._file.configuration.history, offsets)
         self.cpu_s += time.process_time() - began

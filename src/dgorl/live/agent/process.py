@@ -266,7 +266,7 @@ class _Process:
                 if report is not None:
                     self._predictions.latest = agent.latest
                     self._publish_report(report)
-                    idle_at = report.stamp + IDLE_FRACTION * agent.team.configuration.period
+                    idle_at = report.updated + IDLE_FRACTION * agent.team.configuration.period
                 ended = now >= end and agent.due > end
             else:
                 agent.poll(now)

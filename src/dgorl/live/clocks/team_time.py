@@ -110,6 +110,11 @@ class ClockedTeam:
         """Return whether ``update(now)`` would accept data that is more than 10 s late."""
         return self._team.takes_late(now)
 
+    def estimate_time(self, robot: str, now: float) -> float:
+        """Return the team time that a robot's estimate should describe at team time ``now``, as ``Team`` does."""
+        converted = self._bring_up_to(now)
+        return now - (converted - self._team.estimate_time(robot, converted))
+
     def update(self, now: float) -> TeamNow:
         """Return the team's state at team time ``now`` in seconds. Raises ValueError if ``now`` is not a valid time."""
         now = self._updated = self._bring_up_to(now)

@@ -165,9 +165,9 @@ def _counted(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> dict[str,
     counted = {}
     for robot, own_reports in reports.items():
         stamps = [fleet.pace(robot).to_recording(report.stamp) for report in own_reports]
-        inside = [
-            r for r, t in zip(own_reports, stamps, strict=True) if fleet.first <= t <= fleet.last + 1e-9 and not r.final
-        ]
+        # With slow odometry, two updates can describe the same time. The later one counts.
+        by_stamp = {t: r for r, t in zip(own_reports, stamps, strict=True) if not r.final}
+        inside = [r for t, r in by_stamp.items() if fleet.first <= t <= fleet.last + 1e-9]
         if fleet.configuration.distribution != "gossip":  # These reports lag by seconds, so the final one is needed.
             inside += [report for report in own_reports[-1:] if report.final]
         if inside:

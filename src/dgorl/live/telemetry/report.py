@@ -164,6 +164,13 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     faults: tuple[SensorFault, ...] = ()
     team_pose: OwnPose | None = None
     twist: tuple[float, float, float] = (0.0, 0.0, 0.0)
+    delay: float = 0.0
+    """The seconds by which ``stamp`` precedes the update, because the robot's odometry is slow."""
+
+    @property
+    def updated(self) -> float:
+        """The time of the update in seconds."""
+        return self.stamp + self.delay
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""

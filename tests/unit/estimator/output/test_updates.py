@@ -35,7 +35,7 @@ def estimates(team: str, known: bool) -> Iterator[Estimate]:
     for now in (0.7 * k for k in range(1, 57)):
         while waiting and arrival(waiting[-1]) <= now:
             localizer.add(waiting.pop())
-        yield localizer.update(now)
+        yield localizer.view(localizer.team.update(now), now)  # `update` would go back to the newest odometry.
 
 
 @pytest.mark.parametrize("known", [True, False])

@@ -1,0 +1,52 @@
+"""Slow odometry, whose next step is not late but only not due yet.
+
+Between two steps a robot may have turned, which would move all its peers in its frame. Its estimate therefore
+describes a time that its odometry covers. A live robot goes back to its newest step, and a replay waits for the next.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Iterable
+from statistics import median
+
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.measurements import Measurement, Movement
+
+SLOW_STEP_S = 0.22
+"""Odometry is slow if its steps are longer than this many seconds, which is a rate below 5 Hz."""
+PREDICTED_S = 0.1
+"""A motion of up to this many seconds is predicted, as it is between the steps of fast odometry."""
+JITTER_S = 0.3
+"""A step is late if it has not arrived this many seconds after it was due."""
+LONGEST_DELAY_S = 1.5
+"""No estimate describes a time that is more than this many seconds ago."""
+
+
+def find_estimate_time(store: MeasurementStore, robot: str, now: float) -> float:
+    """Return the end of a robot's odometry if that is slow and on schedule at ``now`` seconds, and else ``now``."""
+    trajectory = store.trajectories.get(robot)
+    if trajectory is None or (segment := trajectory.at(now)) is None:
+        return now
+    end: float = segment.core.covered_until(now)
+    if not PREDICTED_S < now - end <= LONGEST_DELAY_S:
+        return now
+    step = median(last - first for first, last in trajectory.core.spans[-3:].tolist())
+    return end if step > SLOW_STEP_S and now - end <= step + JITTER_S else now
+
+
+class SlowSteps:
+    """The steps of those robots of a recording whose odometry is slow."""
+
+    def __init__(self, measurements: Iterable[Measurement]) -> None:
+        spans: defaultdict[str, list[tuple[float, float]]] = defaultdict(list)
+        for m in measurements:
+            if isinstance(m, Movement):
+                spans[m.robot].append((m.start, m.end))
+        self._spans = [sorted(own) for own in spans.values() if median(b - a for a, b in own) > SLOW_STEP_S]
+
+    def completed_at(self, stamp: float) -> float:
+        """Return the time at which the steps that are under way at ``stamp`` seconds have ended."""
+        ends = (own[k - 1][1] for own in self._spans if (k := bisect_right(own, (stamp - PREDICTED_S,))))
+        return max([stamp, *(end for end in ends if end <= stamp + LONGEST_DELAY_S)])
