@@ -43,6 +43,8 @@ class GyroModel:
     coasting_s: float = 2.0
     largest_bias: float = 0.35
     """A rate up to this many rad/s that lasts longer than ``coasting_s`` at standstill is a bias after all."""
+    kidnapping_s: float = 10.0
+    """A new epoch within this much driving after such a rotation shows that the robot was turned by hand."""
     restart_bias: float = 0.005
     """Standard deviation of the change of the bias over a restart of the robot's software, in rad/s."""
     least_doubt: float = 0.2
@@ -61,6 +63,16 @@ PARAMETERS = {
     "gyro_bias": ParameterModel(own=0.002),  # the part that remains after the estimate at standstill
     "gyro_start_bias": ParameterModel(own=GYRO.turn_on_bias, odds=1e3),  # the rest, until the first standstill
 }
+
+
+class Undisturbed(NamedTuple):
+    """The values of a ``GyroState`` before a rotation at a reported standstill, and the seconds driven since then."""
+
+    bias: float
+    variance: float
+    measured: float
+    reported: float
+    driven_s: float = 0.0
 
 
 class GyroState(NamedTuple):
@@ -92,6 +104,16 @@ class GyroState(NamedTuple):
     """When the gyro was first stuck at one value, and the latest such run."""
     window: Window | None = None
     check: GyroCheck = GyroCheck()
+    epoch: int | None = None
+    undisturbed: Undisturbed | None = None
+
+    def after_kidnapping(self) -> GyroState:
+        """Return the state without what was learned while the robot may have been carried."""
+        if self.undisturbed is None:
+            return self
+        bias, variance, measured, reported, _ = self.undisturbed
+        state = self._replace(bias=bias, variance=variance, measured=measured, reported=reported, coasted_s=0.0)
+        return state._replace(undisturbed=None, window=None, check=self.check._replace(windows=()))
 
     def faults(self, robot: str) -> list[SensorFault]:
         """Return what the checks have found."""
@@ -148,6 +170,10 @@ class GyroFusion:
         del self._samples[: max(bisect_right(self._samples, (odometry.end,)) - 1, 0)]
         return fused
 
+    def note_kidnapping(self) -> None:
+        """Discard what was learned while the robot was carried. A new epoch in the odometry has the same effect."""
+        self.state = self.state.after_kidnapping()
+
 
 def fuse_odometry(
     odometry: Movement, samples: list[tuple[float, float]], state: GyroState, context: Context
@@ -157,6 +183,8 @@ def fuse_odometry(
     ``samples`` are sorted (timestamp, yaw rate) pairs. Only samples before the end of the measurement are used.
     """
     start, end = odometry.start, odometry.end
+    if odometry.epoch != state.epoch:
+        state = state.after_kidnapping()._replace(epoch=odometry.epoch)
     if state.breaks:
         odometry = replace(odometry, epoch=after_breaks(odometry.epoch, state.breaks))
     raw = None if odometry.gyro_aided else _mean_rate(samples, start, end)
@@ -201,14 +229,19 @@ def _watch_for_repeats(
 
 def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[GyroState, float]:
     """Update the bias if the robot is stationary. Also return the turn rate to use, in rad/s."""
+    duration, before = odometry.end - odometry.start, state.undisturbed
     if not _reports_standstill(odometry):
+        if before is not None:
+            before = before._replace(driven_s=before.driven_s + duration)
+            state = state._replace(undisturbed=before if before.driven_s < GYRO.kidnapping_s else None)
         return state._replace(coasted_s=0.0) if state.coasted_s else state, rate
-    duration = odometry.end - odometry.start
     variance = state.variance + GYRO.noise_density**2 / duration
     if rate**2 <= GYRO.stationary_sigmas**2 * variance:
         gain = state.variance / variance
         bias, rested_at = state.bias + gain * rate, min(state.rested_at, odometry.end)
         return state._replace(bias=bias, variance=state.variance * (1 - gain), rested_at=rested_at, coasted_s=0.0), 0.0
+    before = before or Undisturbed(state.bias, state.variance, state.measured, state.reported)
+    state = state._replace(undisturbed=before._replace(driven_s=0.0))
     # Odometry that has never reported a turn may not measure turns at all.
     may_be_bias = abs(rate) < GYRO.largest_bias and (state.rested_at == inf or state.reported != 0)
     if may_be_bias and state.coasted_s >= GYRO.coasting_s:
@@ -237,7 +270,7 @@ def _compare(
         return fused, state
     scale = new.scale or state.scale
     bias, variance = state.bias * scale / state.scale, GYRO.turn_on_bias**2
-    state = state._replace(scale=scale, bias=bias, variance=variance, measured=0.0, reported=0.0)
+    state = state._replace(scale=scale, bias=bias, variance=variance, measured=0.0, reported=0.0, undisturbed=None)
     before = (*check.windows, window)[-len(new.windows) :]
     errors = list(map(abs, accumulate(a.used - b.used for a, b in zip(new.windows, before, strict=True))))
     if CHECK.window_s * sum(error > GYRO.least_doubt for error in errors) > GYRO.longest_doubt_s:

@@ -115,6 +115,7 @@ class Bundler:
             self.dropped["too many at once"] += 1
         else:
             insort(self._moved, stamp)
+            insort(self._gyro.kidnappings, stamp)
 
     def add_clock_samples(self, samples: Iterable[ClockReading]) -> None:
         """Queue the send and receive times of peers' messages. For each peer, only the least delayed one is kept."""

@@ -33,6 +33,8 @@ class GyroQueue:
         self._fusion = fusion
         self.breaks: list[float] = []
         """The times from which a correction of the gyro has made the earlier path useless. The caller clears it."""
+        self.kidnappings: list[float] = []
+        """The sorted times at which the robot was kidnapped, until the odometry after them is fused."""
         self._newest = self._second_newest = -inf
 
     def add(self, sample: YawRate) -> None:
@@ -54,6 +56,7 @@ class GyroQueue:
     def fuse(self, rows: Iterable[Movement]) -> list[Movement]:
         """Return the odometry with the gyro's turn wherever samples cover it, and unchanged elsewhere."""
         if self._newest == -inf:
+            self.kidnappings.clear()
             return list(rows)
         return [self._fuse(row) for row in sorted(rows, key=attrgetter("start", "end"))]
 
@@ -62,6 +65,9 @@ class GyroQueue:
         for sample in self.samples[:used]:
             self._fusion.add(sample)
         del self.samples[:used]
+        if passed := bisect_left(self.kidnappings, row.end):
+            del self.kidnappings[:passed]
+            self._fusion.note_kidnapping()
         breaks = self._fusion.state.breaks
         try:
             fused = self._fusion.fuse(row)

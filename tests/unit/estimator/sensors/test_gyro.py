@@ -93,3 +93,16 @@ def test_late_and_shuffled_samples_and_ranges_give_bit_identical_results(skid_te
     expected = in_order.update(38.0)
     assert late.update(38.0) == expected
     assert np.isfinite(expected["r2"].pose).all()
+
+
+@pytest.mark.parametrize("driven_s", [0, 3])
+def test_a_new_epoch_discards_the_bias_that_a_turn_by_hand_has_left(driven_s):
+    fusion = GyroFusion()
+    drive(fusion, 0, 3, 0.0, 0.0, 0.0)
+    drive(fusion, 3, 3, 0.5, 0.5, 0.5)
+    drive(fusion, 6, 5, 0.0, 0.0, 0.2)
+    drive(fusion, 11, driven_s, 0.5, 0.0, 0.0)
+    assert fusion.state.bias == pytest.approx(BIAS + 0.2, abs=1e-3)
+    fusion.add(YawRate("r1", 11 + driven_s, 0.3 + BIAS))
+    fused = fusion.fuse(Odometry("r1", 11 + driven_s, 11.1 + driven_s, 0.5, 0.3, epoch=1))
+    assert fused.omega == pytest.approx(0.3, abs=1e-3)

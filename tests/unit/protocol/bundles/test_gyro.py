@@ -70,3 +70,14 @@ def test_rows_whose_sum_is_invalid_are_sent_uncomposed() -> None:
     for k in range(3):
         bundler.add(Displacement("r1", k / 4, (k + 1) / 4, 0.9 * LARGEST, 0.0, 0.0))
     assert len(odometry_of(bundler, 1.0)) == 3
+
+
+def test_a_kidnapping_discards_the_bias_that_a_turn_by_hand_has_left() -> None:
+    """The robot rests, drives a curve, is turned at 0.2 rad/s from 6 to 11 s, and drives straight on."""
+    bundler = Bundler("lab", "r1", 1)
+    for k in range(120):
+        v, omega = (0.5, 0.5) if 30 <= k < 60 else (0.5 * (k >= 110), 0.0)
+        bundler.add(YawRate("r1", k / 10, omega + 0.2 * (60 <= k < 110) + 0.01))
+        bundler.add(Odometry("r1", k / 10, (k + 1) / 10, v, omega))
+    bundler.note_kidnapping(11.0)
+    assert odometry_of(bundler, 12.0, final=True)[-1].omega == pytest.approx(0.0, abs=1e-3)
