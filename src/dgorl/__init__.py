@@ -36,6 +36,7 @@ if TYPE_CHECKING:
         Status,
         TeamCalibration,
         TeamFormation,
+        TeamFrameStatus,
         TeamPose,
     )
     from dgorl.estimator.output.chain import chain
@@ -111,6 +112,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Team",
     "TeamCalibration",
     "TeamFormation",
+    "TeamFrameStatus",
     "TeamPose",
     "Tick",
     "YawRate",
@@ -134,7 +136,7 @@ _MODULES = {
     "estimate": (
         *("ClockState", "Edge", "Estimate", "FormationEdge", "LearnedParameter", "Maneuver", "OptimizedGraph"),
         *("PeerEstimate", "PeerHypothesis", "LinkState", "ReasonCode", "Status", "TeamCalibration", "TeamFormation"),
-        "TeamPose",
+        *("TeamFrameStatus", "TeamPose"),
     ),
     "sensing.kinds": ("relative_position",),
     "localizer": ("Localizer", "Team"),

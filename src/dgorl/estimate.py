@@ -67,6 +67,19 @@ class ReasonCode(StrEnum):
     PREDICTION_CONTRADICTED = "prediction_contradicted"
 
 
+class TeamFrameStatus(StrEnum):
+    """Whether a robot has a pose in the team frame, or why not. It has one with ``VALID`` and ``PROPAGATED``."""
+
+    VALID = "valid"
+    PROPAGATED = "propagated"
+    NO_REFERENCE = "no_reference"
+    NOT_LOCATED = "not_located"
+    UNCERTAIN = "uncertain"
+    INCONSISTENT = "inconsistent"
+    OWN_ODOMETRY_LATE = "own_odometry_late"
+    INTERNAL_ERROR = "internal_error"
+
+
 class LinkState(StrEnum):
     """Whether the ranges between two robots are line-of-sight, obstructed (NLOS) or stale repeats of an old value.
 
@@ -299,11 +312,13 @@ class TeamPose:
     covariance: Array
     tangent_covariance: Array
     jumps: int
+    propagated_by: str | None = None
+    """The robot whose odometry continues the frame while the reference is lost, or None."""
     __eq__ = same
 
 
 @restorable
-@deferrable("calibration", "maneuvers", "team_pose")
+@deferrable("calibration", "maneuvers", "team_pose", "_frame_loss")
 @dataclass(frozen=True, eq=False)
 class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """The estimate that ``robot`` has of its peers at the time ``stamp``, as a mapping by name.
@@ -331,6 +346,7 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """
     team_pose: TeamPose | None = None
     """This robot's own pose in the team frame, or None while it is not tracked in that frame."""
+    _frame_loss: TeamFrameStatus = field(default=TeamFrameStatus.NO_REFERENCE, repr=False)
     __eq__ = same
 
     def __post_init__(self) -> None:
@@ -362,6 +378,13 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
         """The optimized poses and the measurement residuals from which this estimate was computed."""
         return self._graph()
 
+    @property
+    def team_frame_status(self) -> TeamFrameStatus:
+        """Whether there is a ``team_pose``, or why not."""
+        if self.team_pose is None:
+            return self._frame_loss
+        return TeamFrameStatus.PROPAGATED if self.team_pose.propagated_by else TeamFrameStatus.VALID
+
     def of_team(self, robots: Iterable[str]) -> Estimate:
         """Return an estimate that lists all of ``robots`` as peers. Robots without data get the status ``isolated``."""
         unheard = {name: NO_DATA_ESTIMATE for name in sorted(robots) if name != self.robot and name not in self.peers}
@@ -373,7 +396,7 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
         Covariances are lists of xx, xy, xt, yy, yt and tt. An infinite age becomes None.
         """
         told = ("robot", "stamp", "peers", "clocks", "rejected", "formation", "calibration", "maneuvers")
-        return {name: _plain(getattr(self, name)) for name in (*told, "team_pose")}
+        return {name: _plain(getattr(self, name)) for name in (*told, "team_pose", "team_frame_status")}
 
 
 def remaining_maneuvers(maneuvers: Mapping[str, Maneuver], elapsed: float) -> dict[str, Maneuver]:

@@ -11,7 +11,7 @@ The estimate is a pure function of the accepted measurements, the configuration 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from functools import partial
+from functools import cache, partial
 from numbers import Real
 from threading import RLock
 from typing import NoReturn
@@ -21,18 +21,20 @@ import numpy as np
 
 from dgorl.configuration import Configuration, roles_of
 from dgorl.errors import expect, expect_distinct_names, expect_members
-from dgorl.estimate import Estimate
+from dgorl.estimate import Estimate, TeamFrameStatus, TeamPose
 from dgorl.estimator.arrivals import Arrivals, RecentOdometry
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.checkpoint_cache import CheckpointCache
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.output.dead_reckoning import DeadReckoning
+from dgorl.estimator.output.handover import Handovers
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.slow_odometry import find_estimate_time
 from dgorl.estimator.output.team_frame import TeamFrame
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.updates import Updates
 from dgorl.estimator.output.view import View
+from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.subset import restrict_store
 from dgorl.estimator.times import DELAY, LATE, checkpoint_due, checkpoint_settled, checkpoints_from, measurements_from
@@ -41,7 +43,7 @@ from dgorl.motion.corrections import Corrector
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.nlos_flags import FlagCheck
 from dgorl.runtime.blas import one_blas_thread
-from dgorl.runtime.deferred import defer
+from dgorl.runtime.deferred import changed, defer
 from dgorl.runtime.resources import FORMATION, OPTIMISATION, stage
 
 
@@ -93,6 +95,7 @@ class Team:
         It is cleared when more are accepted.
         """
         self._cache = CheckpointCache(self.history, self._around)
+        self._handovers = Handovers(self.history, self._past_update)
         self._last_checkpoint = -np.inf
         self._latest: tuple[float, TeamNow] | None = None
         """The time and result of the last update, which the robots that share this team request in turn."""
@@ -208,7 +211,24 @@ class Team:
     def view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         """Return the estimate in the frame of one robot."""
         estimate = View(self._among(state.members), state, robot, now).estimate()
-        return defer(estimate, team_pose=self.frame.locate(self.history, state, estimate))
+        found = self.frame.locate(self.history, state, estimate)
+        if found in (TeamFrameStatus.NO_REFERENCE, TeamFrameStatus.NOT_LOCATED):
+            found = self._handovers.locate(self.frame, state, estimate) or found
+        if isinstance(found, TeamFrameStatus):
+            return changed(estimate, _frame_loss=found)
+        get = cache(found)
+        return defer(
+            estimate,
+            team_pose=lambda: pose if isinstance(pose := get(), TeamPose) else None,
+            _frame_loss=lambda: loss if isinstance(loss := get(), TeamFrameStatus) else TeamFrameStatus.VALID,
+        )
+
+    @one_blas_thread
+    def _past_update(self, stamp: float) -> tuple[MeasurementStore, TeamNow, Sensors]:
+        """Repeat the update at ``stamp`` seconds with all accepted data, without disturbing the present ones."""
+        checkpoint = self._cache.checkpoint(checkpoint_due(stamp))
+        store = self._among(checkpoint.members)
+        return store, Updates(checkpoint, store).at(store, stamp), checkpoint.sensors(self.configuration)
 
     @property
     def checkpoint(self) -> Checkpoint | None:
@@ -251,6 +271,7 @@ class Team:
         for team in self._sharing:
             team._latest = team._near = None
             team._cache.invalidate(since)
+            team._handovers.invalidate(since)
             team._last_checkpoint = -np.inf
 
     def _settled(self, now: float) -> float:
@@ -270,20 +291,22 @@ class Team:
         due, history = g > self._last_checkpoint, self.configuration.history
         for team in self._sharing if due else ():
             team._cache.checkpoint(self._settled(now))  # after a pause, this needs data that is dropped below
-        changed = self.history.accept(now, checkpoint_due=due)
+        since = self.history.accept(now, checkpoint_due=due)
+        looked_back = np.inf if (window := self.configuration.window) == "all" else max(history, float(window))
+        before = measurements_from(now, history, looked_back)
         for team in self._sharing:
-            team._cache.invalidate(changed)
+            team._cache.invalidate(since)
             team._near = None
-            if changed < np.inf:
+            if since < np.inf:
+                team._handovers.invalidate(since)
                 team._latest = None
             if due:
                 team._last_checkpoint = g
+                team._handovers.settle(team.frame, self._settled(now), before)
                 team._cache.forget(checkpoints_from(now, history))
         if due:
             self._recent.keep(now - LATE)
-        if due and self.configuration.window != "all":
-            looked_back = max(history, float(self.configuration.window))
-            before = measurements_from(now, history, looked_back)
+        if due and window != "all":
             self.frame.forget(self.history, before)
             self.history.forget(before)
 

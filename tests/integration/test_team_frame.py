@@ -117,12 +117,62 @@ def test_the_frame_is_the_world_if_there_is_one() -> None:
     assert all(errors(log, poses, robot, None)[0] < 0.3 for robot in log.robots)
 
 
-def test_no_pose_is_reported_without_the_reference_and_its_return_is_a_jump() -> None:
+def test_the_others_propagate_the_frame_without_the_reference_and_its_return_is_a_jump() -> None:
     poses = replayed(without(team_log(70), "r1", 25.0, 40.0), {})
     for robot in ("r2", "r3"):
-        assert not [t for t in poses[robot] if 26.0 < t < 40.0]
+        own = poses[robot]
+        assert {(own[k / 2].propagated_by, own[k / 2].jumps) for k in range(53, 83)} == {("r2", 0)}
+        assert np.trace(own[40.0].covariance) > 2 * np.trace(own[27.0].covariance)
+        assert own[70.0].propagated_by is None
     for own in poses.values():
-        assert own[24.0].jumps == 0 < min(each.jumps for t, each in own.items() if t > 40.0)
+        assert own[24.0].jumps == 0 < min(each.jumps for t, each in own.items() if t > 40.0 and not each.propagated_by)
+
+
+def test_a_propagated_frame_stays_in_place_and_outlasts_the_data_of_its_reference() -> None:
+    log = without(team_log(90), "r1", 20.0, inf)
+    poses = replayed(log, SHORT)
+    last = max(t for t, each in poses["r2"].items() if not each.propagated_by and t < 20.0)
+    T_frame_world = se2.compose(poses["r1"][last].pose, se2.inverse(truth_at(log.truth, "r1", np.array([last]))[0]))
+    truth = {
+        robot: np.column_stack([rows[:, 0], se2.compose(T_frame_world, rows[:, 1:])])
+        for robot, rows in log.truth.items()
+    }
+    later = {robot: {t: each for t, each in own.items() if t > 21.0} for robot, own in poses.items()}
+    assert len(later["r2"]) == len(later["r3"]) == 138
+    assert errors(replace(log, truth=truth), later, "r3", None)[1] < 6.0
+    assert errors(log, later, "r3", "r2")[0] < 0.2
+    seldom = Localizer("r3", log.settings(SHORT))
+    for m in log.measurements:
+        seldom.add(m)
+    assert [seldom.update(t).team_pose for t in range(9, 91, 9)][-1] == poses["r3"][90.0]
+
+
+def test_the_status_says_why_there_is_no_pose() -> None:
+    localizer = Localizer("r2", robots=["r1", "r2", "r3"])
+    for m in without(without(team_log(40), "r1", 0.0, 3.0), "r1", 30.0, inf).measurements:
+        localizer.add(m)
+    statuses = [localizer.update(t).team_frame_status for t in (2.0, 4.0, 29.0, 35.0)]
+    assert statuses == ["no_reference", "not_located", "valid", "propagated"]
+    assert localizer.predict(35.1).team_frame_status == "propagated"
+    assert localizer.predict(60.0).team_frame_status == localizer.update(60.0).team_frame_status == "own_odometry_late"
+
+
+@pytest.mark.parametrize(("outage_s", "jumps"), [(2.0, 0), (40.0, 1)])
+def test_an_agent_counts_a_jump_if_the_backlog_of_the_reference_moves_the_frame(
+    tmp_path: Path, outage_s: float, jumps: int
+) -> None:
+    log = team_log(round(35 + outage_s))
+    with live(log, tmp_path) as team:
+        reports, reference = list(team.run(20.0)), team.agents["r1"]
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(reference.transport, "send", lambda *_: None)
+            reports += team.run(20.0 + outage_s)
+        reports += team.run(35.0 + outage_s)
+    own = [report for report in reports if report.robot == "r3" and report.stamp >= 20.0]
+    assert {report.team_frame_status for report in own} == {"valid", "propagated"}
+    assert (own[0].team_pose.jumps, own[-1].team_pose.jumps, own[-1].team_frame_status) == (0, jumps, "valid")
+    driven = se2.between(*truth_at(log.truth, "r3", np.array([20.0, 30.0])))
+    assert se2.between(own[0].dead_reckoning, own[20].dead_reckoning) == pytest.approx(driven, abs=0.4)
 
 
 def test_a_change_of_the_default_reference_is_a_jump() -> None:
@@ -184,7 +234,9 @@ def test_a_restarted_reference_continues_its_frame_and_counts_a_jump(tmp_path: P
         poses = reported(with_downtime(team, tmp_path, "r1", 19.9, 22.0, 50.0))
     assert poses["r1"][23.0].pose[:2] == pytest.approx(poses["r1"][19.5].pose[:2], abs=0.5)
     assert all(own[19.5].jumps == 0 < own[50.0].jumps for own in poses.values())
-    assert errors(log, poses, "r2")[0] < 0.25
+    assert poses["r2"][23.0].propagated_by == "r2"
+    through_reference = {t: each for t, each in poses["r2"].items() if not each.propagated_by}
+    assert errors(log, {**poses, "r2": through_reference}, "r2")[0] < 0.25
 
 
 def test_the_driver_states_the_odometry_frame(tmp_path: Path) -> None:

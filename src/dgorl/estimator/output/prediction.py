@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from itertools import islice
 from math import cos, sin
 from typing import NamedTuple
@@ -11,7 +12,16 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.configuration import Configuration
-from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status, TeamPose, remaining_maneuvers
+from dgorl.estimate import (
+    Estimate,
+    PeerEstimate,
+    PeerHypothesis,
+    ReasonCode,
+    Status,
+    TeamFrameStatus,
+    TeamPose,
+    remaining_maneuvers,
+)
 from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, move_covariance
 from dgorl.estimator.output.dead_reckoning import Twist as Twist
@@ -81,6 +91,7 @@ class Predictor(NamedTuple):
             predicted,
             maneuvers=lambda: remaining_maneuvers(estimate.maneuvers, elapsed),
             team_pose=lambda: _moved_team_pose(estimate.team_pose, own, configuration),
+            _frame_loss=lambda: TeamFrameStatus.OWN_ODOMETRY_LATE if estimate.team_pose else estimate.team_frame_status,
         )
 
     def _lower_status(self, peer: PeerEstimate, seen: Relative, own: Step, elapsed: float) -> PeerEstimate:
@@ -127,7 +138,7 @@ def _moved_team_pose(known: TeamPose | None, own: Step | None, configuration: Co
         move_covariance(known.tangent_covariance, own.motion) + own.noise,
     )
     second_order = known.covariance - first_order(known.pose, known.tangent_covariance)
-    return TeamPose(known.frame, pose, first_order(pose, tangent) + second_order, tangent, known.jumps)
+    return replace(known, pose=pose, covariance=first_order(pose, tangent) + second_order, tangent_covariance=tangent)
 
 
 def _twist_of(pose: Array, velocity: Array, own: Twist) -> Twist:

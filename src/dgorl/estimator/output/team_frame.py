@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from bisect import insort
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from math import floor, inf
 from operator import attrgetter
@@ -22,7 +22,7 @@ import numpy as np
 
 from dgorl import _core, se2
 from dgorl.configuration import Configuration, StatusLimits
-from dgorl.estimate import Estimate, PeerEstimate, Status, TeamPose
+from dgorl.estimate import Estimate, PeerEstimate, Status, TeamFrameStatus, TeamPose
 from dgorl.estimator.graph.propagation import rotate_covariance
 from dgorl.estimator.output.chain import Step, compose_steps
 from dgorl.estimator.output.dead_reckoning import is_missing, move_covariance
@@ -86,7 +86,7 @@ class TeamFrame:
 
     def forget(self, store: MeasurementStore, before: float) -> None:
         """Keep what the frame needs of the odometry before this time in seconds, which the store is about to drop."""
-        reference, origins = self._reference(store), {}
+        reference, origins = self.reference(store), {}
         for robot, trajectory in store.trajectories.items():
             for segment in trajectory.segments:
                 if segment.key.begin < before:
@@ -97,33 +97,46 @@ class TeamFrame:
                     origins[segment.key] = last, _drive(segment, first, last, pose)
         self._origins = origins
 
-    def locate(self, store: MeasurementStore, team: TeamNow, estimate: Estimate) -> Callable[[], TeamPose | None]:
-        """Return a function that gives the ego's pose in the team frame, or None. It does not read ``store`` later."""
+    def locate(
+        self, store: MeasurementStore, team: TeamNow, estimate: Estimate
+    ) -> Callable[[], TeamPose | TeamFrameStatus] | TeamFrameStatus:
+        """Return a function that gives the ego's pose in the team frame, or else the reason why it has none.
+
+        The function does not read ``store``.
+        """
         ego, now, limits = estimate.robot, estimate.stamp, store.configuration.status
-        own, reference = _current(store, ego, now), self._reference(store)
-        is_world = self.world_since <= now or has_surveyed_world(store.configuration)
-        if own is None or (not is_world and reference is None):
-            return _no_pose
+        own, reference, is_world = current_segment(store, ego, now), self.reference(store), self.is_world(store, now)
+        if own is None:
+            return TeamFrameStatus.OWN_ODOMETRY_LATE
+        if not is_world and reference is None:
+            return TeamFrameStatus.NO_REFERENCE
         frame = WORLD if is_world else f"{reference}/odom"
-        finish = partial(_team_pose, frame, self._count_jumps(store, team, estimate, reference, is_world), limits)
+        finish = partial(compose_team_pose, frame, self.count_jumps(store, team, estimate), limits)
         if not is_world and reference == ego:
-            carrier = self._carrier(store, team, own, now)
-            if carrier is None:
-                return _no_pose
+            if (carrier := self.carrier(store, team, own, now)) is None:
+                return TeamFrameStatus.NO_REFERENCE
             return partial(finish, carrier.pose, [Step(_ORIGIN, own.core.prediction_covariance(now, store.motion))])
         if own.key in team.suspects or own.key in team.excluded:
-            return _no_pose
+            return TeamFrameStatus.INCONSISTENT
         if is_world and WORLD in estimate:
             return partial(_through, finish, _Carrier(_ORIGIN, _CERTAIN, _CERTAIN), estimate[WORLD])
+        status = TeamFrameStatus.NO_REFERENCE
         for name in sorted(self._announced) if is_world else [str(reference)]:
-            if name in estimate and estimate[name].status in (Status.TRACKED, Status.POSITION):
-                segment = _current(store, name, now)
-                # Ranges correct the prediction of missing odometry, so that prediction would not cancel.
-                if segment and not is_missing(segment, now) and (carrier := self._carrier(store, team, segment, now)):
-                    return partial(_through, finish, carrier, estimate[name])
-        return _no_pose
+            segment = current_segment(store, name, now)
+            # Ranges correct the prediction of missing odometry, so that prediction would not cancel.
+            if segment is None or is_missing(segment, now):
+                continue
+            if name not in estimate or estimate[name].status not in (Status.TRACKED, Status.POSITION):
+                status = TeamFrameStatus.NOT_LOCATED
+            elif carrier := self.carrier(store, team, segment, now):
+                return partial(_through, finish, carrier, estimate[name])
+        return status
 
-    def _reference(self, store: MeasurementStore) -> str | None:
+    def is_world(self, store: MeasurementStore, now: float) -> bool:
+        """Return whether the team frame is the world frame at ``now`` seconds."""
+        return self.world_since <= now or has_surveyed_world(store.configuration)
+
+    def reference(self, store: MeasurementStore) -> str | None:
         """Return the configured reference robot, or else the first by name. In a live team, only it announces poses."""
         names = self._announced if self._is_live else self.robots | store.driven.keys()
         return store.configuration.reference or min(names, default=None)
@@ -131,19 +144,16 @@ class TeamFrame:
     def _origin(self, segment: Segment) -> tuple[int, Array]:
         return self._origins.get(segment.key) or (segment.core.first, _ORIGIN)
 
-    def _carrier(self, store: MeasurementStore, team: TeamNow, segment: Segment, now: float) -> _Carrier | None:
+    def carrier(self, store: MeasurementStore, team: TeamNow, segment: Segment, now: float) -> _Carrier | None:
         """Return a robot's pose in the team frame at ``now`` seconds by its odometry, or None if it has no origin."""
-        core, robot = segment.core, segment.key.robot
+        core = segment.core
         known = list(self._announced_on(store, team, segment, now))[-2:]
         if self._is_live and not known:
             return None
         first, start = (known[-1].keyframe, known[-1].pose) if known else self._origin(segment)
         newest = max(core.newest(now), first)
         pose = _core.propagate([core], now, store.motion, _drive(segment, first, newest, start)[None], _CERTAIN)[0][0]
-        turn = "gyro_scale" if core.uses_gyro(now) else "turn_scale"
-        error = max(OUTPUT.least_odometry_error, *(abs(team.parameters.value(p, robot)) for p in ("speed_scale", turn)))
-        predicted = core.prediction_covariance(now - max(team.parameters.value("lag", robot), 0.0), store.motion)
-        tangent = _CERTAIN
+        error, tangent = _odometry_error(team, segment, now), _CERTAIN
         if known and known[-1].covariance is not None:  # The robot has driven on since it knew its world pose.
             motion = se2.between(known[-1].announced, pose)
             noise = np.linalg.inv(odometry([segment], [first], [newest])[1]).sum(axis=0)
@@ -154,7 +164,7 @@ class TeamFrame:
             expected = se2.compose(_drive(segment, old.keyframe, new.keyframe, old.pose), new.offset)
             drift = se2.between(expected, new.announced) * (now - new.stamp) / (new.stamp - old.stamp)
             tangent = np.diag(drift**2)
-        return _Carrier(pose, tangent, (1.0 - min(error, 1.0) ** 2) * predicted)
+        return _Carrier(pose, tangent, cancelling_noise(store, team, segment, now))
 
     def _announced_on(self, store: MeasurementStore, team: TeamNow, segment: Segment, now: float) -> Iterator[_Known]:
         """Yield the newest two announced poses within the odometry that a segment has at ``now``, the older first."""
@@ -170,18 +180,14 @@ class TeamFrame:
         for stamp, each in usable[-2:]:
             yield _Known(stamp, np.array([each.x, each.y, each.theta]), each.covariance, *core.locate(stamp))
 
-    def _count_jumps(
-        self, store: MeasurementStore, team: TeamNow, estimate: Estimate, reference: str | None, is_world: bool
-    ) -> int:
+    def count_jumps(self, store: MeasurementStore, team: TeamNow, estimate: Estimate) -> int:
         """Count the restarts of the frame, its changes to another one, and the ego's relocalizations in it."""
         ego, now, driven = estimate.robot, estimate.stamp, store.driven
-
-        def relocalizations(other: str) -> int:
-            return team.jumps.get((min(ego, other), max(ego, other)), 0)
+        reference, relocalizations = self.reference(store), partial(count_relocalizations, team.jumps, ego)
 
         def runs(robot: str) -> int:
             segments = store.trajectories[robot].segments if robot in store.trajectories else ()
-            return len({each.key for each in segments if each.key.begin <= now} | self._old_segments[robot])
+            return sum(key.begin <= now for key in {each.key for each in segments} | self._old_segments[robot])
 
         frames = []
         if (
@@ -194,7 +200,7 @@ class TeamFrame:
                 earlier = (name for name in driven if driven[name][0] < driven[reference][0])
                 frames += [name for name in earlier if name in self._announced or not self._is_live]
         count = sum(runs(name) + relocalizations(name) for name in frames)
-        if is_world:
+        if self.is_world(store, now):
             count += 1 + relocalizations(WORLD) + (0 if WORLD in estimate else sum(map(relocalizations, estimate)))
         return max(count - 1, 0)
 
@@ -214,11 +220,7 @@ class _Known(NamedTuple):
         return se2.compose(self.announced, se2.inverse(self.offset))
 
 
-def _no_pose() -> None:
-    return None
-
-
-def _current(store: MeasurementStore, robot: str, now: float) -> Segment | None:
+def current_segment(store: MeasurementStore, robot: str, now: float) -> Segment | None:
     """Return a robot's trajectory segment at ``now`` seconds, unless its odometry has timed out."""
     segment = store.trajectories[robot].at(now) if robot in store.trajectories else None
     is_current = segment is not None and segment.core.covered_until(now) >= now - store.configuration.status.age
@@ -234,22 +236,53 @@ def _matrix(upper: Covariance) -> Array:
     return np.array(upper)[[[0, 1, 2], [1, 3, 4], [2, 4, 5]]]
 
 
-def _through(
-    finish: Callable[[Array, list[Step]], TeamPose | None], carrier: _Carrier, seen: PeerEstimate
-) -> TeamPose | None:
-    """Return the ego's pose in the team frame from its estimate ``seen`` of a robot, or the world, that has one."""
-    if seen.status not in (Status.TRACKED, Status.POSITION) or seen.pose is None or seen.tangent_covariance is None:
-        return None
-    tangent = seen.tangent_covariance - carrier.predicted
+def count_relocalizations(jumps: Mapping[tuple[str, str], int], a: str, b: str) -> int:
+    """Return the counter of a pair of robots, whose names may be in either order."""
+    return jumps.get((min(a, b), max(a, b)), 0)
+
+
+def _odometry_error(team: TeamNow, segment: Segment, now: float) -> float:
+    """Return the share by which a robot's reported motion may differ from its estimated motion."""
+    turn = "gyro_scale" if segment.core.uses_gyro(now) else "turn_scale"
+    scales = (abs(team.parameters.value(name, segment.key.robot)) for name in ("speed_scale", turn))
+    return max(OUTPUT.least_odometry_error, *scales)
+
+
+def cancelling_noise(store: MeasurementStore, team: TeamNow, segment: Segment, now: float) -> Array:
+    """Return the noise (3, 3) of a robot's predicted motion that is in both its relative pose and its odometry pose."""
+    lag = max(team.parameters.value("lag", segment.key.robot), 0.0)
+    share = 1.0 - min(_odometry_error(team, segment, now), 1.0) ** 2
+    return share * segment.core.prediction_covariance(now - lag, store.motion)
+
+
+def step_from(seen: PeerEstimate, cancelling: Array) -> Step:
+    """Return the step from a located peer to the ego, without the part ``cancelling`` (3, 3) of its covariance."""
+    assert seen.pose is not None
+    assert seen.tangent_covariance is not None
+    tangent = seen.tangent_covariance - cancelling
     if not np.linalg.eigvalsh(tangent)[0] > 0.0:  # A capped covariance does not contain all of that noise.
         tangent = seen.tangent_covariance
+    return Step(seen.pose, tangent).inverted()
+
+
+def _through(
+    finish: Callable[[Array, list[Step]], TeamPose | TeamFrameStatus], carrier: _Carrier, seen: PeerEstimate
+) -> TeamPose | TeamFrameStatus:
+    """Return the ego's pose in the team frame from its estimate ``seen`` of a robot, or the world, that has one."""
+    if seen.status not in (Status.TRACKED, Status.POSITION):
+        return TeamFrameStatus.NOT_LOCATED
     uncertain_start = [Step(_ORIGIN, carrier.tangent)] if np.abs(carrier.tangent).max() > 1e-12 else []
-    return finish(carrier.pose, [*uncertain_start, Step(seen.pose, tangent).inverted()])
+    return finish(carrier.pose, [*uncertain_start, step_from(seen, carrier.predicted)])
 
 
-def _team_pose(frame: str, jumps: int, limits: StatusLimits, start: Array, steps: list[Step]) -> TeamPose | None:
-    """Compose uncertain steps from an exact pose (3,) in the team frame. Return None if the result is not tracked."""
+def compose_team_pose(
+    frame: str, jumps: int, limits: StatusLimits | None, start: Array, steps: list[Step], robot: str | None = None
+) -> TeamPose | TeamFrameStatus:
+    """Compose uncertain steps from an exact pose (3,) in the team frame, unless the result exceeds ``limits``.
+
+    ``robot`` is the one that propagates the frame, if any.
+    """
     pose, covariance, tangent = compose_steps(steps)
-    if not is_tracked(pose, covariance, limits):
-        return None
-    return TeamPose(frame, se2.compose(start, pose), rotate_covariance(start[2], covariance), tangent, jumps)
+    if limits is not None and not is_tracked(pose, covariance, limits):
+        return TeamFrameStatus.UNCERTAIN
+    return TeamPose(frame, se2.compose(start, pose), rotate_covariance(start[2], covariance), tangent, jumps, robot)

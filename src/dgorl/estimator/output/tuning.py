@@ -46,6 +46,11 @@ class OutputTuning:
     """The lever arm in meters that converts heading σ to position σ when chains of relative poses are compared."""
     kept_frame_poses: int = 32
     """This many announced poses of a robot are kept, which is enough for updates that are 15 s behind."""
+    reference_return_s: float = 60.0
+    """Other robots propagate the team frame for at most this long after its reference has returned.
+
+    Locating the reference again takes about half that time.
+    """
     least_odometry_error: float = 0.05
     """The share of a robot's reported motion that is uncertain even if its estimated scales are 1."""
     min_chain_weight: float = 0.05

@@ -12,8 +12,9 @@ from dataclasses import replace
 from math import ceil, floor, inf
 
 from dgorl.errors import MeasurementError
-from dgorl.estimate import LinkState
+from dgorl.estimate import LinkState, TeamFrameStatus
 from dgorl.live.agent.announcer import Announcer
+from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.estimator import Estimator, Failure, Override
 from dgorl.live.agent.own_sensors import OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
@@ -75,7 +76,7 @@ class Agent:
         self._signer, self._wire_bytes = signer, wire_bytes
         self._rejected: Counter[str] = Counter()
         self._screen = StreamScreen(self._rejected)
-        self._upgrades = UpgradeCheck()
+        self._upgrades, self._continuity = UpgradeCheck(), Continuity()
         self._last_message = now
         self._clock_step = -inf, 0.0
         self._bundles = 0
@@ -90,7 +91,7 @@ class Agent:
         ``before`` is the protocol state of an epoch that has just ended, whose counters continue.
         """
         team, journal, key = self.team, self.journal, (self.robot, self.journal.epoch)
-        self._estimator = Estimator(key, team, journal, self._open_bundles, self._note_journal_error)
+        self._estimator = Estimator(key, team, journal, self._open_bundles, self._note_journal_error, self._continuity)
         self._gossip = Gossip(
             *key,
             team.roster,
@@ -373,6 +374,8 @@ class Agent:
             team_pose=None if self.latest is None else team_pose_of(self.latest.estimate),
             twist=(0.0, 0.0, 0.0) if self.latest is None else self.latest.estimate.twist,
             delay=now - stamp,
+            team_frame_status=self.latest.estimate.team_frame_status if self.latest else TeamFrameStatus.INTERNAL_ERROR,
+            dead_reckoning=self._continuity.dead_reckoning,
         )
 
     def close(self) -> None:

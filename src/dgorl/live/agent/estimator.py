@@ -21,10 +21,11 @@ from dgorl.estimate import Estimate, LinkState, ReasonCode, Status
 from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, LATE, checkpoint_due
+from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.feed import Feed, Pacing
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Clock, Peer, Sensors, clocks_of, peers_of, sensors_of, team_pose_of
+from dgorl.live.telemetry.report import Clock, Peer, Sensors, clocks_of, peers_of, sensors_of
 from dgorl.localizer import Team
 from dgorl.measurements import ClockKey, Measurement, Movement, known_at, start_priors
 from dgorl.motion.corrections import split_corrections
@@ -67,7 +68,9 @@ class Estimator:
         journal: Journal,
         open_bundles: Callable[[Iterable[bytes]], Iterable[Sealed]],
         on_journal_error: Callable[[JournalError], None],
+        continuity: Continuity,
     ) -> None:
+        self._continuity = continuity
         self._team_stamp = 0.0
         """The time of the latest estimate, in seconds of team time."""
         self.latest: LatestEstimate | None = None
@@ -183,8 +186,9 @@ class Estimator:
                 estimate = self._team.view(self._clock[0], override(team) if override else team, stamp)
                 own_stamp = now - (self._team_stamp - stamp)
                 parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, own_stamp)
-                team_pose_of(estimate)  # It is computed when it is first read, which must happen under the guard.
-                self.latest = LatestEstimate(self._team.predictor(estimate, self._recent), own_stamp)
+                # This reads the team pose, which is computed only then, and must be computed under the guard.
+                predictor = self._continuity.follow(self._team.predictor(estimate, self._recent))
+                self.latest = LatestEstimate(predictor, own_stamp)
         offsets = {robot: clock.offset for robot, clock in self.latest.estimate.clocks.items()} if self.latest else {}
         self._recent.keep(self._team_stamp - LATE, self._team_stamp + self._file.configuration.history, offsets)
         self.cpu_s += time.process_time() - began

@@ -35,7 +35,8 @@ class LatestEstimate:
         now = max(now, self.stamp)
         predicted = self.predictor.predict(self.estimate.stamp + (now - self.stamp))
         peers, maneuvers = peers_of(predicted), maneuvers_of(predicted)
-        return Prediction(self.estimate.robot, now, peers, self.stamp, maneuvers, team_pose_of(predicted))
+        own, status = team_pose_of(predicted), predicted.team_frame_status
+        return Prediction(self.estimate.robot, now, peers, self.stamp, maneuvers, own, status)
 
 
 class PredictionPublisher:

@@ -16,6 +16,7 @@ from dgorl.estimate import (
     ReasonCode,
     Status,
     TeamCalibration,
+    TeamFrameStatus,
     TeamPose,
 )
 from dgorl.motion.faults import SensorFault
@@ -68,11 +69,12 @@ class OwnPose(msgspec.Struct, frozen=True):
     covariance: Upper
     tangent_covariance: Upper
     jumps: int
+    propagated_by: str | None = None
 
     def to_team_pose(self) -> TeamPose:
         """Convert the pose from its JSON form."""
         covariances = _matrix(self.covariance), _matrix(self.tangent_covariance)
-        return TeamPose(self.frame, np.array(self.pose), *covariances, self.jumps)
+        return TeamPose(self.frame, np.array(self.pose), *covariances, self.jumps, self.propagated_by)
 
 
 class Clock(msgspec.Struct, frozen=True):
@@ -166,6 +168,10 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     twist: tuple[float, float, float] = (0.0, 0.0, 0.0)
     delay: float = 0.0
     """The seconds by which ``stamp`` precedes the update, because the robot's odometry is slow."""
+    team_frame_status: TeamFrameStatus | None = None
+    """Whether there is a ``team_pose``, or why not. Releases up to 0.4.0 do not report it."""
+    dead_reckoning: Pose = (0.0, 0.0, 0.0)
+    """The robot's motion since the agent started, by its calibrated odometry and gyro alone."""
 
     @property
     def updated(self) -> float:
@@ -189,6 +195,7 @@ class Prediction(msgspec.Struct, frozen=True, tag_field="type", tag="prediction"
     estimated: float = 0.0
     maneuvers: dict[str, Move] = {}
     team_pose: OwnPose | None = None
+    team_frame_status: TeamFrameStatus | None = None
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""
@@ -235,7 +242,8 @@ def team_pose_of(estimate: Estimate) -> OwnPose | None:
     """Convert the robot's pose in the team frame to its JSON form."""
     if (own := estimate.team_pose) is None:
         return None
-    return OwnPose(own.frame, _pose(own.pose), _upper(own.covariance), _upper(own.tangent_covariance), own.jumps)
+    covariances = _upper(own.covariance), _upper(own.tangent_covariance)
+    return OwnPose(own.frame, _pose(own.pose), *covariances, own.jumps, own.propagated_by)
 
 
 def clocks_of(estimate: Estimate) -> dict[str, Clock]:

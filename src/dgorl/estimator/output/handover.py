@@ -1,0 +1,202 @@
+"""Propagates the team frame while its reference robot is silent, and until it is located again after its return.
+
+The estimate at the end of the reference's odometry gives every robot that it tracked a pose in the frame. From this
+*handover* on, the odometry of the first of them by name takes the place of the reference's. A handover is computed from
+a cached checkpoint when it is first needed, so it does not depend on the times of earlier updates.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from math import floor, inf
+from typing import NamedTuple
+
+import numpy as np
+
+from dgorl import _core, se2
+from dgorl.configuration import Configuration, StatusLimits
+from dgorl.estimate import Estimate, Status, TeamFrameStatus, TeamPose
+from dgorl.estimator.output.chain import Step, compose_steps
+from dgorl.estimator.output.dead_reckoning import is_missing, move_covariance
+from dgorl.estimator.output.status import is_tracked
+from dgorl.estimator.output.team_frame import (
+    TeamFrame,
+    cancelling_noise,
+    compose_team_pose,
+    count_relocalizations,
+    current_segment,
+    step_from,
+)
+from dgorl.estimator.output.team_now import TeamNow
+from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.output.view import View
+from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY, ODOMETRY_PARAMETERS, Parameter, Sensors
+from dgorl.estimator.store.segments import Segment, SegmentKey
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.se2 import Array
+
+_ORIGIN, _CERTAIN = np.zeros((1, 3)), np.zeros((3, 3))
+
+PastUpdate = Callable[[float], tuple[MeasurementStore, TeamNow, Sensors]]
+"""Returns the estimated robots' measurements, their state and their calibration at an earlier time in seconds."""
+
+
+class _Path(NamedTuple):
+    """A robot's odometry from a handover, at which its pose relative to the reference was ``start``, to ``keyframe``.
+
+    ``calibrations`` (K, 13) holds the estimated calibration, followed by one for each direction of its uncertainty.
+    ``poses`` (K, 3) are the motions that they give. ``noise`` (3, 3) is the covariance of the first as a left
+    perturbation, to which each step adds its own, scaled by ``factors`` (3, 3).
+    """
+
+    start: Step
+    calibrations: Array
+    factors: Array
+    keyframe: int
+    poses: Array
+    noise: Array
+
+    def advance(self, core: _core.Segment, keyframe: int) -> _Path:
+        """Return the path up to a later keyframe."""
+        if keyframe <= self.keyframe:
+            return self
+        count = len(self.poses)
+        spans = [core] * count, [self.keyframe] * count, [keyframe] * count
+        deltas, information = _core.odometry(*spans, self.calibrations)
+        chains = list(map(_core.chain, self.poses, np.split(deltas, count)))
+        steps = self.factors * np.linalg.inv(information[: keyframe - self.keyframe])
+        # A running sum has the same rounding wherever a path is split.
+        noise = np.cumsum([self.noise, *move_covariance(steps, se2.inverse(chains[0][1:]))], axis=0)[-1]
+        return self._replace(keyframe=keyframe, poses=np.array([chain[-1] for chain in chains]), noise=noise)
+
+    def step_to(self, core: _core.Segment, now: float, motion: Array) -> Step:
+        """Return the motion from the handover to ``now`` seconds, without the noise of missing odometry."""
+        path = self.advance(core, core.newest(now))
+        pose = _core.propagate([core], now, motion, path.poses[:1], _CERTAIN, self.calibrations[:1])[0][0]
+        errors = se2.log(se2.compose(path.poses[1:], se2.inverse(path.poses[0])))
+        return Step(pose, move_covariance(path.noise + errors.T @ errors, pose))
+
+
+class _Handover(NamedTuple):
+    """The reference's ``pose`` (3,) in the team frame at ``stamp`` seconds, with the counters of that time."""
+
+    reference: str
+    stamp: float
+    pose: Array
+    paths: Mapping[SegmentKey, _Path]
+    frame_jumps: int
+    jumps: Mapping[tuple[str, str], int]
+
+
+class Handovers:
+    """The handovers of one estimator's team frame."""
+
+    def __init__(self, store: MeasurementStore, past_update: PastUpdate) -> None:
+        self._store, self._past_update = store, past_update
+        self._cached: dict[float, _Handover | None] = {}
+        self._settled: _Handover | None = None
+        """The handover that applied at ``_settled_at`` seconds. No later data can change it."""
+        self._settled_at = -inf
+
+    def invalidate(self, since: float) -> None:
+        """Discard the handovers that depend on data that changed at or after ``since`` seconds."""
+        if self._cached:
+            self._cached = {stamp: each for stamp, each in self._cached.items() if stamp < since}
+
+    def settle(self, frame: TeamFrame, settled: float, before: float) -> None:
+        """Keep the handover that applies at ``settled`` seconds, because the data up to ``before`` is to be dropped."""
+        found, self._settled_at = self._find(frame, settled), settled
+        oldest = settled - OUTPUT.missing_odometry_s
+        self._cached = {stamp: each for stamp, each in self._cached.items() if stamp >= oldest}
+        if found is not None:
+            cores = {segment.key: segment.core for segment in self._store.segments}
+            last = floor(max(before, found.stamp) * KEYFRAMES_PER_SECOND)
+            paths = {k: p.advance(cores[k], min(last, cores[k].last)) for k, p in found.paths.items() if k in cores}
+            found = found._replace(paths=paths)
+        self._settled = found
+
+    def locate(
+        self, frame: TeamFrame, team: TeamNow, estimate: Estimate
+    ) -> Callable[[], TeamPose | TeamFrameStatus] | None:
+        """Return a function that gives the ego's pose in the propagated frame, or None if nobody propagates it."""
+        store, ego, now = self._store, estimate.robot, estimate.stamp
+        if (handover := self._find(frame, now)) is None or ego == handover.reference:
+            return None
+        returned = current_segment(store, handover.reference, now)
+        if returned and not is_missing(returned, now) and any(returned.key in each.members for each in team.merged):
+            return None
+        located = {name for name, peer in estimate.items() if peer.status in (Status.TRACKED, Status.POSITION)}
+        for key, path in handover.paths.items():
+            segment, name = current_segment(store, key.robot, now), key.robot
+            if segment is None or segment.key != key or is_missing(segment, now) or name not in {ego, *located}:
+                continue
+            if name == ego:
+                last = Step(_ORIGIN[0], segment.core.prediction_covariance(now, store.motion))
+            else:
+                last = step_from(estimate[name], cancelling_noise(store, team, segment, now))
+            jumps = handover.frame_jumps + count_relocalizations(handover.jumps, ego, handover.reference)
+            jumps += count_relocalizations(team.jumps, ego, name) - count_relocalizations(handover.jumps, ego, name)
+            steps = [path.start, path.step_to(segment.core, now, store.motion), last]
+            is_shared = bool(located - {handover.reference} - store.configuration.beacons.keys())
+            return partial(_propagated_pose, handover, name, jumps, steps, store.configuration.status, is_shared)
+        return None
+
+    def _find(self, frame: TeamFrame, now: float) -> _Handover | None:
+        """Return the newest handover before ``now`` seconds, unless the reference has since been back for long."""
+        reference = frame.reference(self._store)
+        if reference not in self._store.trajectories or frame.is_world(self._store, now):
+            return None
+        segments = [each for each in self._store.trajectories[reference].segments if each.key.begin <= now]
+        for segment in reversed(segments):
+            end = segment.core.covered_until(now)
+            if end < self._settled_at - OUTPUT.missing_odometry_s:
+                break
+            if segment is not segments[-1] or is_missing(segment, now):
+                if end not in self._cached:
+                    self._cached[end] = self._hand_over(frame, segment, end)
+                if (found := self._cached[end]) is not None:
+                    return found
+            if end - segment.key.begin > OUTPUT.reference_return_s:
+                return None
+        return self._settled
+
+    def _hand_over(self, frame: TeamFrame, reference: Segment, stamp: float) -> _Handover | None:
+        """Return the handover at the end of one of the reference's segments, or None if it tracked nobody."""
+        store, team, sensors = self._past_update(stamp)
+        name, paths = reference.key.robot, {}
+        estimate, carrier = View(store, team, name, stamp).estimate(), frame.carrier(store, team, reference, stamp)
+        if carrier is None or current_segment(store, name, stamp) != reference:
+            return None
+        for robot, peer in sorted(estimate.items()):
+            segment = current_segment(store, robot, stamp)
+            if peer.status is Status.TRACKED and segment is not None and not segment.key.beacon:
+                assert peer.pose is not None
+                assert peer.tangent_covariance is not None
+                start = Step(peer.pose, peer.tangent_covariance + move_covariance(carrier.tangent, peer.pose))
+                calibrations = _sample_calibrations(sensors, robot, store.configuration)
+                ahead = _core.propagate([segment.core], stamp, store.motion, _ORIGIN, _CERTAIN, calibrations[:1])[0]
+                poses, factors = se2.inverse(ahead).repeat(len(calibrations), 0), np.sqrt(sensors.odometry_noise(robot))
+                keyframe = segment.core.newest(stamp)
+                paths[segment.key] = _Path(start, calibrations, np.outer(factors, factors), keyframe, poses, _CERTAIN)
+        jumps = frame.count_jumps(self._store, team, estimate)
+        return _Handover(name, stamp, carrier.pose, paths, jumps, team.jumps) if paths else None
+
+
+def _sample_calibrations(sensors: Sensors, robot: str, configuration: Configuration) -> Array:
+    """Return a robot's odometry calibration, followed by those that are 1σ from it in each direction, as (K, 13)."""
+    root = sensors.calibration.root_of(tuple(Parameter(name, (robot,)) for name in ODOMETRY_PARAMETERS), configuration)
+    return np.asarray(sensors.odometry_parameters.get(robot, NOMINAL_ODOMETRY) + np.vstack([NOMINAL_ODOMETRY, root.T]))
+
+
+def _propagated_pose(
+    handover: _Handover, robot: str, jumps: int, steps: list[Step], limits: StatusLimits, is_shared: bool
+) -> TeamPose | TeamFrameStatus:
+    """Compose the steps from the reference to the ego through the odometry of ``robot``.
+
+    Robots that locate each other share that odometry's drift, so the limits then apply only to the last step.
+    """
+    if not is_tracked(*compose_steps(steps[-1:] if is_shared else steps)[:2], limits):
+        return TeamFrameStatus.UNCERTAIN
+    return compose_team_pose(f"{handover.reference}/odom", jumps, None, handover.pose, steps, robot)
