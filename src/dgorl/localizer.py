@@ -26,11 +26,11 @@ from dgorl.estimator.arrivals import Arrivals, RecentOdometry
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.checkpoint_cache import CheckpointCache
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
-from dgorl.estimator.output.dead_reckoning import DeadReckoning
+from dgorl.estimator.output.dead_reckoning import DeadReckoning, is_missing
 from dgorl.estimator.output.handover import Handovers
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.slow_odometry import find_estimate_time
-from dgorl.estimator.output.team_frame import TeamFrame
+from dgorl.estimator.output.team_frame import TeamFrame, current_segment
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.updates import Updates
 from dgorl.estimator.output.view import View
@@ -211,6 +211,8 @@ class Team:
     def view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         """Return the estimate in the frame of one robot."""
         estimate = View(self._among(state.members), state, robot, now).estimate()
+        if (own := current_segment(self.history, robot, now)) is None or is_missing(own, now):
+            estimate = changed(estimate, maneuvers={})  # Nothing is known to be safe while the robot's motion is not.
         found = self.frame.locate(self.history, state, estimate)
         if found in (TeamFrameStatus.NO_REFERENCE, TeamFrameStatus.NOT_LOCATED):
             found = self._handovers.locate(self.frame, state, estimate) or found

@@ -69,3 +69,4 @@ def test_missing_ego_odometry_soon_makes_peers_unobservable() -> None:
     for now in (16.5, 20.0):
         peers = [peer for name, peer in localizer.update(now).items() if name != "world"]
         assert {(peer.status, peer.reason_code) for peer in peers} == {("unobservable", "own_odometry_late")}
+        assert not localizer.update(now).maneuvers

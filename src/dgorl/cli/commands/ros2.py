@@ -138,6 +138,7 @@ def _apply_parameters(options: Options, node: Node) -> Options:
 
 
 def _bridge_settings(options: Options) -> BridgeSettings:
+    from dgorl.estimator.sensors.odometry import motion_settings
     from dgorl.live.agent.announcer import reference_of
     from dgorl.live.ros2.live_map import ABSOLUTE_NAME, read_live_map, resolve
     from dgorl.live.ros2.settings import BridgeSettings, Frames, check_ros_names
@@ -187,6 +188,7 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         period=team.configuration.period,
         is_reference=reference_of(team) == options.robot,
         peer_radius=radius,
+        motion=motion_settings(team.configuration, options.robot),
     )
 
 

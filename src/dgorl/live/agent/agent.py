@@ -16,7 +16,7 @@ from dgorl.estimate import LinkState, TeamFrameStatus
 from dgorl.live.agent.announcer import Announcer
 from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.estimator import Estimator, Failure, Override
-from dgorl.live.agent.own_sensors import OwnSensors, late_odometry
+from dgorl.live.agent.own_sensors import STARTUP_S, OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import InvalidValue, read_line
 from dgorl.live.agent.upgrades import UpgradeCheck
@@ -73,6 +73,8 @@ class Agent:
         self.warnings: deque[tuple[str, dict[str, object]]] = deque(maxlen=100)
         """Warnings that wait to be logged, each with further fields for its log line."""
         self._odometry_end = -inf
+        self._starts_until = now + STARTUP_S
+        """Late odometry is no fault before this time, unless it has already been punctual."""
         self._signer, self._wire_bytes = signer, wire_bytes
         self._rejected: Counter[str] = Counter()
         self._screen = StreamScreen(self._rejected)
@@ -348,6 +350,9 @@ class Agent:
         except JournalError as error:
             self._note_journal_error(error)
         traffic, stamp = self.transport.traffic, now if self.latest is None else self.latest.stamp
+        late = late_odometry(self.robot, self._odometry_end, stamp)
+        if not late and self._odometry_end > -inf:
+            self._starts_until = -inf
         return Report(
             robot=self.robot,
             stamp=stamp,
@@ -370,7 +375,7 @@ class Agent:
             calibration=sensors,
             losses=self._gossip.losses(now),
             maneuvers={} if self.latest is None else maneuvers_of(self.latest.estimate),
-            faults=(*self._sensors.faults, *late_odometry(self.robot, self._odometry_end, stamp)),
+            faults=(*self._sensors.faults, *(late if now >= self._starts_until else ())),
             team_pose=None if self.latest is None else team_pose_of(self.latest.estimate),
             twist=(0.0, 0.0, 0.0) if self.latest is None else self.latest.estimate.twist,
             delay=now - stamp,

@@ -26,6 +26,8 @@ KEPT_S, MOST_BUNDLES = 30.0, 4096
 """The checks look at the bundles of this many seconds, and at no more than this number."""
 LATE_INPUT_S = 1.0
 """The robot's own input has fallen behind if it is more than this many seconds old."""
+STARTUP_S = 10.0
+"""Input may queue up for this many seconds after a start, while the journal is read and the estimate is restored."""
 BIAS_STEP = 5e-4
 """The gyro's bias is stored again once it has changed by this many rad/s, which spares the disk."""
 

@@ -24,7 +24,7 @@ from dgorl.live.agent.lines import AgentOutput, LineQueue, LinesIn, LinesOut, Lo
 from dgorl.live.agent.predictions import PredictionPublisher
 from dgorl.live.agent.robot_clock import MachineClock, Pace
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Report
+from dgorl.live.telemetry.report import Report, without_expired
 from dgorl.live.transport.network import Advice, Interfaces, addresses, make_transport
 from dgorl.live.transport.transport import NetworkTransport, Transport
 from dgorl.measurements import start_priors
@@ -356,7 +356,7 @@ class _Process:
 
     def _publish_report(self, report: Report) -> None:
         self.event_log.report(report)
-        line = report.line()
+        line = without_expired(report, self.now()).line()
         self.out.write(line)
         if self.local is not None:
             self.local.estimate(line)

@@ -49,17 +49,21 @@ class Bridge:
 
         def report_moved(_: bytes) -> None:
             log.info("the service `moved` was called, so the robot is relocalized")
+            self._outputs.lost_peers.clear()  # Their places were relative to where this robot stood.
             send_line(line_of(Moved(settings.now())))
 
         try:
             node.serve(self._outputs.prefix + "moved", report_moved)
+            node.serve(self._outputs.prefix + "clear_lost_peers", lambda _: self._outputs.lost_peers.clear())
         except RuntimeError as error:
-            log.warning("the service `moved` is not offered; install std_srvs", extra={"fields": {"why": str(error)}})
+            log.warning("the services are not offered; install std_srvs", extra={"fields": {"why": str(error)}})
         self._known_peers = {WORLD, *settings.peers}
         self._has_new_peer, self._closed = threading.Event(), threading.Event()
         self._reports: deque[Report] = deque(maxlen=QUEUE_LENGTH)
         self._predictions: deque[Prediction] = deque(maxlen=1)
+        self._resets: deque[tuple[float, float]] = deque(maxlen=QUEUE_LENGTH)
         self._has_output = threading.Event()
+        self._inputs.on_reset = self._note_reset
         self._threads = [threading.Thread(target=run, daemon=True) for run in (self._discover, self._publish)]
         for thread in self._threads:
             thread.start()
@@ -90,6 +94,10 @@ class Bridge:
         for thread in self._threads:
             thread.join(3.0)
 
+    def _note_reset(self, before: float, after: float) -> None:
+        self._resets.append((before, after))
+        self._has_output.set()
+
     def _discover(self) -> None:
         while not self._closed.is_set():
             try:
@@ -106,9 +114,11 @@ class Bridge:
         return topic == sim_clock.TOPIC or topic.startswith(self._outputs.prefix) or self._inputs.is_needed(topic)
 
     def _publish(self) -> None:
-        while self._reports or not self._closed.is_set():
+        while self._resets or self._reports or not self._closed.is_set():
             try:
-                if self._reports:
+                if self._resets:
+                    self._outputs.correct_team_transform(*self._resets.popleft())
+                elif self._reports:
                     self._outputs.publish_estimate(self._reports.popleft())
                 elif self._predictions:
                     self._outputs.publish_prediction(self._predictions.popleft())

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from math import dist, inf
 from statistics import median
 
@@ -74,6 +75,8 @@ class Inputs:
     ) -> None:
         self._settings, self._node, self._send_line = settings, node, send_line
         self._subscribe_early = subscribe_early
+        self.on_reset: Callable[[float, float], None] = lambda before, after: None
+        """Receives the timestamps in seconds between which the robot's odometry pose was reset."""
         self._types = MessageTypes(settings.msgs)
         self._static_transforms = TransformTree(settings.robot)
         self._subscriptions: dict[str, _Subscription] = {}
@@ -195,10 +198,16 @@ class Inputs:
             if is_needed and entry.odometry and entry.odometry.topic == topic and entry.odometry.v is None:
                 tree = self._static_transforms if name == robot else TransformTree(name)
                 self._histories[name] = OdometryHistory(self._map, name, topic, message_type, layouts, tree)
-                handlers.append(self._histories[name].add)
-                if name == robot and settings.is_reference:
-                    handlers.append(lambda *_: self._send_odometry_pose())
+                handlers.append(partial(self._add_pose, name))
         return handlers
+
+    def _add_pose(self, robot: str, raw: bytes, arrival_ns: int) -> None:
+        settings = self._settings
+        reset = self._histories[robot].add(raw, arrival_ns, settings.motion)
+        if robot == settings.robot and reset is not None:
+            self.on_reset(*reset)
+        if robot == settings.robot and settings.is_reference:
+            self._send_odometry_pose()
 
     def _send_odometry_pose(self) -> None:
         """Pass the robot's newest pose in ``odom`` to the agent, so that the team frame is that frame itself."""

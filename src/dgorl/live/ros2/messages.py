@@ -5,11 +5,12 @@ Axes and units follow REP 103.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from math import atan2, cos, hypot, log, sin, sqrt
 from typing import Any, NamedTuple
 
-from dgorl.estimate import Status
+from dgorl.configuration import Motion
+from dgorl.estimate import Status, TeamFrameStatus
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import Move, OwnPose, Peer, Report, Upper
 from dgorl.motion.faults import SensorFault
@@ -26,6 +27,8 @@ LOCATED = frozenset({Status.POSITION, Status.TRACKED})
 """Poses are published only with these statuses, because a pose message cannot say that it is unreliable."""
 COVARIANCE_INDICES = (0, 1, 5, 7, 11, 35), (0, 6, 30, 7, 31, 35)
 """The indices of xx, xy, xθ, yy, yθ and θθ in the upper and the lower triangle of ROS's 6 × 6 covariance."""
+TWIST_SPAN_S, TWIST_SCALE_SIGMA = 0.3, 0.02
+"""A twist is the mean over this many seconds of odometry, whose calibrated scale is uncertain by this share."""
 
 OK, WARN, STALE = 0, 1, 3
 """The levels of diagnostic_msgs/DiagnosticStatus."""
@@ -66,12 +69,32 @@ def odometry(
     return {"header": stamped, "child_frame_id": child_frame, "pose": located, "twist": {"twist": _twist(twist)}}
 
 
+def twist_covariance(twist: Sequence[float], motion: Motion, *, has_gyro: bool) -> list[float]:
+    """Return the 6 × 6 covariance of a robot's own twist (vx, vy, omega), from the noise rates of its odometry."""
+    speed, turn, floor = hypot(*twist[:2]), abs(twist[2]), motion.position_per_second**2
+    if has_gyro:
+        heading = motion.gyro_per_second**2 + motion.gyro_per_radian**2 * turn
+    else:
+        heading = (
+            motion.heading_per_second**2 + motion.heading_per_radian**2 * turn + motion.heading_per_metre**2 * speed
+        )
+    rates = floor + motion.forward_per_metre**2 * speed, floor + motion.lateral_per_metre**2 * speed, heading
+    x, y, yaw = (
+        rate / TWIST_SPAN_S + (TWIST_SCALE_SIGMA * value) ** 2 for rate, value in zip(rates, twist, strict=True)
+    )
+    return _covariance((x, 0.0, 0.0, y, 0.0, yaw))
+
+
 def _with_covariance(pose: Sequence[float], upper: Sequence[float]) -> Message:
+    return {"pose": planar_pose(pose), "covariance": _covariance(upper)}
+
+
+def _covariance(upper: Sequence[float]) -> list[float]:
     covariance = [0.0] * 36
     for indices in COVARIANCE_INDICES:
         for index, value in zip(indices, upper, strict=True):
             covariance[index] = value
-    return {"pose": planar_pose(pose), "covariance": covariance}
+    return covariance
 
 
 def _twist(twist: Sequence[float]) -> Message:
@@ -91,10 +114,13 @@ def maneuver(stamped: Message, move: Move) -> Message:
     return {"header": stamped, "twist": {"linear": {"x": move.v}, "angular": {"z": move.omega}}}
 
 
-def status(report: Report, skipped: Mapping[str, int], faults: Iterable[SensorFault] = ()) -> Message:
+def status(
+    report: Report, skipped: Mapping[str, int], faults: Iterable[SensorFault] = (), lost: Collection[str] = ()
+) -> Message:
     """Return diagnostics for the agent, each peer and each sensor fault.
 
-    ``skipped`` counts the unused input by reason, and ``faults`` are those that the node found.
+    ``skipped`` counts the unused input by reason, and ``faults`` are those that the node found. The peers in ``lost``
+    are kept as obstacles at their last place.
     """
     peers = [
         {
@@ -110,6 +136,7 @@ def status(report: Report, skipped: Mapping[str, int], faults: Iterable[SensorFa
                 would_help=peer.resolve_by,
                 reason_code=peer.reason_code,
                 jumps=peer.jumps,
+                kept_as_obstacle="yes" if name in lost else "no",
                 **_maneuver_values(report.maneuvers.get(name)),
             ),
         }
@@ -119,13 +146,20 @@ def status(report: Report, skipped: Mapping[str, int], faults: Iterable[SensorFa
     counts = {f"rejected: {reason}": count for reason, count in report.rejected.items()}
     counts |= {f"skipped: {reason}": count for reason, count in skipped.items()}
     own_maneuver = _maneuver_values(report.maneuvers.get(report.robot))
+    # An agent of release 0.4.0 reports only the pose.
+    frame = report.team_frame_status or (TeamFrameStatus.VALID if report.team_pose else TeamFrameStatus.NO_REFERENCE)
+    is_valid = frame is TeamFrameStatus.VALID
     agent = {
-        "level": OK,
+        "level": OK if is_valid else WARN,
         "name": f"dgorl/{report.robot}",
-        "message": f"{located} of {len(report.peers)} peers located",
+        "message": f"{located} of {len(report.peers)} peers located" + ("" if is_valid else f"; team frame: {frame}"),
         "hardware_id": report.robot,
         "values": _key_values(
-            tick_ms=f"{report.tick_s * 1e3:.1f}", **own_maneuver, **counts, **_frame_values(report.team_pose)
+            tick_ms=f"{report.tick_s * 1e3:.1f}",
+            **own_maneuver,
+            **counts,
+            team_frame_status=frame,
+            **_frame_values(report.team_pose),
         ),
     }
     sensors = [

@@ -30,14 +30,19 @@ GRID_M = 8.0
 """The grid extends farther, so that the edge of a peer beyond that distance is included."""
 RING_RADIUS_M, RING_POINTS = 100.0, 5000
 """These rays miss no 5 cm cell within 8 m. Rays to a near ring would, because their ends are rounded to cells."""
+MOST_POINTS = RING_POINTS
+"""No cloud has more points than this, which is 60 kB."""
 HEIGHT_M = 0.2
-"""The layer drops points below a height of 0, so they are well above the robot's body frame."""
+"""By default, the layer drops points below a height of 0, so they are above the robot's body frame."""
 
 
 def obstacle_points(peers: Iterable[PeerEstimate], radius: float) -> Array:
-    """Return the grid points (N, 2) that are within ``radius`` meters of the 95 % region of any peer's hypothesis."""
+    """Return the grid points (N, 2) that are within ``radius`` meters of the 95 % region of any peer's hypothesis.
+
+    The robot itself has that radius too. A region that would reach it shrinks, so that the robot can drive away.
+    """
     points, ranges, bearings = _grid()
-    centers = np.zeros(ranges.shape, bool)
+    centers, touching = np.zeros(ranges.shape, bool), ranges <= 2 * radius + SPACING_M
     for peer in peers:
         for pose, covariance, is_arc in _regions(peer):
             distance, bearing, spread = hypot(pose[0], pose[1]), atan2(pose[1], pose[0]), covariance[:2, :2]
@@ -50,8 +55,14 @@ def obstacle_points(peers: Iterable[PeerEstimate], radius: float) -> Array:
                 u, v = points[0] - pose[0], points[1] - pose[1]
             # The floor makes even an exact position cover a grid point.
             (uu, uv), (_, vv) = np.linalg.inv(spread + (SPACING_M / 3) ** 2 * np.eye(2))
-            centers |= uu * u * u + 2 * uv * u * v + vv * v * v <= SIGMAS_FOR_95_PERCENT**2
-    return points[:, _dilate(centers, radius / SPACING_M) & (ranges <= REACH_M)].T
+            squared = uu * u * u + 2 * uv * u * v + vv * v * v
+            centers |= squared <= min(SIGMAS_FOR_95_PERCENT**2, squared[touching].min())
+    marked = _dilate(centers, radius / SPACING_M) & (radius + SPACING_M / 2 < ranges) & (ranges <= REACH_M)
+    if marked.sum() <= MOST_POINTS:
+        return points[:, marked].T
+    # Outlines are enough to keep a robot out. The nearest inner points fill the rest of the cloud.
+    order = np.lexsort((ranges[marked], ~_dilate(~marked, 1.5)[marked]))
+    return points[:, marked].T[order[:MOST_POINTS]]
 
 
 @cache

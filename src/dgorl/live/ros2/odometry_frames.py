@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections import deque
 from dataclasses import replace
-from math import isfinite
+from math import hypot, isfinite, remainder, tau
 from typing import TYPE_CHECKING
 
 import numpy as np
 
 from dgorl import se2
+from dgorl.configuration import Motion
 from dgorl.live.ros2.odometry import LiveTrajectory
 from dgorl.live.ros2.sensors import TopicReader
 from dgorl.live.telemetry.report import Pose
@@ -25,6 +26,8 @@ TWIST_SPAN_S = 0.1
 """A pose after the newest message continues the mean twist of this many seconds."""
 LARGEST_GAP_S = 0.5
 """The pose at a given time is unknown if no odometry message lies within this many seconds of that time."""
+RESET_FACTOR, LEAST_RESET = 5.0, 0.25
+"""A pose has been reset if it exceeds the limits by this factor, as in the estimator, and by this many m or rad."""
 
 
 class OdometryHistory:
@@ -49,8 +52,12 @@ class OdometryHistory:
         """The newest timestamp in seconds with its x, y and yaw, or None. Read it in the thread that adds messages."""
         return self._poses[-1] if self._poses else None
 
-    def add(self, raw: bytes, arrival_ns: int) -> None:
-        """Add a message. Raises the same errors as :meth:`TopicReader.read`."""
+    def add(self, raw: bytes, arrival_ns: int, motion: Motion) -> tuple[float, float] | None:
+        """Add a message. If it reveals a reset of the pose, return the timestamps before and after that, in seconds.
+
+        ``motion`` holds the robot's limits. Raises the same errors as :meth:`TopicReader.read`.
+        """
+        reset = None
         for sample, stamp_ns in self._reader.read(raw, arrival_ns)[2]:
             self.frame = self.frame if sample.pose is None else sample.frame.lstrip("/")
             self.since = stamp_ns * 1e-9 if self.since is None else self.since
@@ -61,16 +68,37 @@ class OdometryHistory:
             if not isfinite(x + y + yaw):  # Tracking was lost, so later poses may be in another frame.
                 self._poses.clear()
             elif not self._poses or stamp_ns * 1e-9 > self._poses[-1][0]:
-                self._poses.append((stamp_ns * 1e-9, x, y, yaw))
+                reset = self._append((stamp_ns * 1e-9, x, y, yaw), motion) or reset
+        return reset
+
+    def _append(self, row: tuple[float, float, float, float], motion: Motion) -> tuple[float, float] | None:
+        """Add a timestamp with its pose. After a reset, the earlier poses are moved into the new frame."""
+        last = self.newest or row
+        span = min(row[0] - last[0], LARGEST_GAP_S)
+        if hypot(row[1] - last[1], row[2] - last[2]) <= LEAST_RESET + RESET_FACTOR * motion.maximum_speed * span and (
+            abs(remainder(row[3] - last[3], tau)) <= LEAST_RESET + RESET_FACTOR * motion.maximum_turn_rate * span
+        ):
+            self._poses.append(row)
+            return None
+        rows = np.array(self._poses)
+        T_new_old = se2.compose(row[1:], se2.inverse(_interpolate(rows, last[0] + span)))
+        rows[:, 1:] = se2.compose(T_new_old, rows[:, 1:])
+        self._poses = deque([*map(tuple, rows.tolist()), row], HISTORY_LENGTH)
+        return last[0], row[0]
 
     def pose_at(self, stamp: float) -> Array | None:
         """Return the interpolated pose (x, y, yaw) at a time in seconds, or None if it is unknown."""
         rows = np.array(self._poses.copy())
         if not len(rows) or np.abs(rows[:, 0] - stamp).min() > LARGEST_GAP_S:
             return None
-        end, rows[:, 3] = rows[-1, 0], np.unwrap(rows[:, 3])
-        pose, earlier = np.transpose([np.interp([stamp, end - TWIST_SPAN_S], rows[:, 0], each) for each in rows.T[1:]])
-        return se2.compose(pose, se2.exp(se2.log(se2.between(earlier, pose)) * max(stamp - end, 0.0) / TWIST_SPAN_S))
+        return _interpolate(rows, stamp)
+
+
+def _interpolate(rows: Array, stamp: float) -> Array:
+    """Return the pose (3,) at a time in seconds, from rows (T, 4) of t, x, y and yaw."""
+    end, columns = rows[-1, 0], (rows[:, 1], rows[:, 2], np.unwrap(rows[:, 3]))
+    pose, earlier = np.transpose([np.interp([stamp, end - TWIST_SPAN_S], rows[:, 0], each) for each in columns])
+    return se2.compose(pose, se2.exp(se2.log(se2.between(earlier, pose)) * max(stamp - end, 0.0) / TWIST_SPAN_S))
 
 
 def peer_odom_frame(T_odom_ego: Array, T_ego_peer: Pose, T_peerodom_peer: Array) -> Pose:

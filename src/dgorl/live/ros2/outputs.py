@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from collections import deque
+from collections.abc import Iterable
+from typing import NamedTuple
+
 from msgspec.structs import replace
 
 from dgorl import se2
@@ -9,11 +13,13 @@ from dgorl.estimate import Status
 from dgorl.live.ros2 import messages, obstacles
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import TRANSFORMS, resolve
+from dgorl.live.ros2.lost_peers import LostPeers
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import peer_odom_frame
 from dgorl.live.ros2.settings import BridgeSettings, check_ros_names, ros_name
-from dgorl.live.telemetry.report import Prediction, Report, estimates_of
+from dgorl.live.telemetry.report import Pose, Prediction, Report, estimates_of, without_expired
 from dgorl.measurements import WORLD
+from dgorl.se2 import Array
 
 ROBOT_TOPICS = {
     "status": messages.STATUS,
@@ -26,6 +32,17 @@ ROBOT_TOPICS = {
 PEER_TOPICS = {"pose": messages.POSE, "predicted_pose": messages.POSE, "velocity": messages.VELOCITY}
 TF_VALID_PERIODS = 2
 """The transform from the team frame is dated this many updates ahead, as by AMCL, so that TF covers the present."""
+TF_MARGIN_S = 1e-5
+"""A transform's date is twice this much later still, so that no round timestamp lies within this margin of it."""
+
+
+class _TeamTransform(NamedTuple):
+    """A published transform ``T_team_odom`` with its ``date``, and the robot's pose at ``stamp`` that it came from."""
+
+    date: float
+    T_team_odom: Pose
+    stamp: float
+    T_team_ego: Pose
 
 
 class Outputs:
@@ -37,6 +54,8 @@ class Outputs:
         self._frame = settings.frames.base_of(settings.robot)
         self._tf_topic = resolve(settings.tf_topic, settings.namespace)
         self._peers: list[str] = []
+        self.lost_peers = LostPeers()
+        self._team_transforms: deque[_TeamTransform] = deque(maxlen=4 * TF_VALID_PERIODS)
         for name, message_type in ROBOT_TOPICS.items():
             node.advertise(self.prefix + name, message_type)
         for peer in settings.peers:
@@ -47,6 +66,7 @@ class Outputs:
     def publish_estimate(self, report: Report) -> None:
         """Publish all messages that follow from one estimate."""
         report = replace(report, peers={name: peer for name, peer in report.peers.items() if name != WORLD})
+        report = without_expired(report, self._settings.now())
         header = messages.header(report.stamp, self._frame)
         self._publish_maneuver(report)
         for name, peer in report.peers.items():
@@ -57,13 +77,27 @@ class Outputs:
         self._publish_team_pose(report)
         self._publish_obstacles(header, report)
         self._node.publish(self.prefix + "markers", messages.markers(header, report))
-        self._node.publish(
-            self.prefix + "status", messages.status(report, self._inputs.skipped(), self._inputs.faults())
-        )
+        status = messages.status(report, self._inputs.skipped(), self._inputs.faults(), self.lost_peers.names)
+        self._node.publish(self.prefix + "status", status)
+
+    def correct_team_transform(self, before: float, after: float) -> None:
+        """Move the transform from the team frame to the new origin of ``odom``, which was reset between two times.
+
+        TF cannot withdraw the transforms that were dated ahead. It interpolates between neighbors, so two corrected
+        transforms closely enclose each of them.
+        """
+        if not (dates := [each.date for each in self._team_transforms if each.date > after]):
+            return
+        last = self._team_transforms[-1]
+        if (T_odom_ego := self._inputs.odometry_pose(self._settings.robot, last.stamp)) is not None:
+            corrected = _transform_to_odom(last.T_team_ego, T_odom_ego)
+            stamps = [after, *(date + side * TF_MARGIN_S for date in dates for side in (-1, 1))]
+            self._publish_team_transforms([(before, last.T_team_odom), *((stamp, corrected) for stamp in stamps)])
+            self._team_transforms[-1] = last._replace(T_team_odom=corrected)
 
     def publish_prediction(self, prediction: Prediction) -> None:
         """Publish the predicted pose of each located peer, and the motion that is suggested to this robot."""
-        self._publish_maneuver(prediction)
+        self._publish_maneuver(without_expired(prediction, self._settings.now()))
         header = messages.header(prediction.stamp, self._frame)
         for name, peer in prediction.peers.items():
             if name != WORLD:
@@ -86,17 +120,27 @@ class Outputs:
             return
         header = messages.header(report.stamp, settings.frames.team)
         odometry = messages.odometry(header, self._frame, own.pose, report.twist, own.covariance)
+        has_gyro = settings.bag_map.robots[settings.robot].imu is not None
+        odometry["twist"]["covariance"] = messages.twist_covariance(report.twist, settings.motion, has_gyro=has_gyro)
         self._node.publish(self.prefix + "team_odometry", odometry)
         if settings.team_tf and (T_odom_ego := self._inputs.odometry_pose(report.robot, report.stamp)) is not None:
-            header = messages.header(report.stamp + TF_VALID_PERIODS * settings.period, settings.frames.team)
-            T_team_odom = se2.compose(own.pose, se2.inverse(T_odom_ego)).tolist()
-            transform = messages.transform(header, settings.frames.odom_of(report.robot), T_team_odom)
-            self._node.publish(self._tf_topic, {"transforms": [transform]})
+            date = report.updated + TF_VALID_PERIODS * settings.period + 2 * TF_MARGIN_S
+            T_team_odom = _transform_to_odom(own.pose, T_odom_ego)
+            self._team_transforms.append(_TeamTransform(date, T_team_odom, report.stamp, own.pose))
+            self._publish_team_transforms([(date, T_team_odom)])
+
+    def _publish_team_transforms(self, poses: Iterable[tuple[float, Pose]]) -> None:
+        """Publish values of ``T_team_odom``, each with its time in seconds."""
+        frames = self._settings.frames
+        odom = frames.odom_of(self._settings.robot)
+        transforms = [messages.transform(messages.header(stamp, frames.team), odom, pose) for stamp, pose in poses]
+        self._node.publish(self._tf_topic, {"transforms": transforms})
 
     def _publish_obstacles(self, header: messages.Message, report: Report) -> None:
         """Publish both clouds, even without any peer, because Nav2 keeps the last one. Beacons are no obstacles."""
         robots = {name: peer for name, peer in report.peers.items() if name not in self._settings.bag_map.beacons}
-        points = obstacles.obstacle_points(estimates_of(robots).values(), self._settings.peer_radius)
+        peers = self.lost_peers.obstacles(report.stamp, report.dead_reckoning, estimates_of(robots))
+        points = obstacles.obstacle_points(peers, self._settings.peer_radius)
         self._node.publish(self.prefix + "obstacles", obstacles.cloud(header, points))
         self._node.publish(self.prefix + "clearing", obstacles.cloud(header, obstacles.clearing_points()))
 
@@ -118,7 +162,7 @@ class Outputs:
         TF allows one parent per frame, and a peer's body frame already has one. The ``odom`` frames do not.
         """
         frames, transforms = self._settings.frames, []
-        header = messages.header(report.stamp, frames.odom_of(report.robot))
+        header = messages.header(report.updated, frames.odom_of(report.robot))
         T_odom_ego = self._inputs.odometry_pose(report.robot, report.stamp)
         for name, peer in report.peers.items():
             if T_odom_ego is not None and peer.status == Status.TRACKED and peer.pose is not None:
@@ -127,3 +171,8 @@ class Outputs:
                     pose = peer_odom_frame(T_odom_ego, peer.pose, T_peerodom_peer)
                     transforms.append(messages.transform(header, frames.peer_odom_of(name), pose))
         return transforms
+
+
+def _transform_to_odom(T_team_ego: Pose, T_odom_ego: Array) -> Pose:
+    x, y, yaw = se2.compose(T_team_ego, se2.inverse(T_odom_ego)).tolist()
+    return x, y, yaw

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from dgorl.errors import LogError, MeasurementError
-from dgorl.live.agent.own_sensors import LATE_INPUT_S
+from dgorl.live.agent.own_sensors import LATE_INPUT_S, STARTUP_S
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.ros2.decoding import UndecodableMessage, decode
 from dgorl.live.ros2.header_clock import HeaderClock
@@ -150,6 +150,7 @@ class TopicSensor:
     ) -> None:
         self.reader = TopicReader(bag_map, robot, topic, message_type, layouts, skipped)
         self._late_since: float | None = None
+        self._first_arrival_ns: int | None = None
         self.skipped = self.reader.harvest.skipped
         self.other_robots: set[str] = set()
         self.antenna_frames: dict[str, float] = {}
@@ -182,7 +183,10 @@ class TopicSensor:
         Raises the same errors as :meth:`TopicReader.read`.
         """
         message, stamp_ns, poses = self.reader.read(raw, arrival_ns)
-        is_late = self.reader.clock.backlog_ns > LATE_INPUT_S * 1e9
+        if self._first_arrival_ns is None:
+            self._first_arrival_ns = arrival_ns
+        has_started = arrival_ns - self._first_arrival_ns > STARTUP_S * 1e9
+        is_late = has_started and self.reader.clock.backlog_ns > LATE_INPUT_S * 1e9
         self._late_since = (self._late_since or seconds(stamp_ns)) if is_late else None
         measurements: list[Measurement] = []
         if self._gyro is not None and (sample := self._gyro.read(message, seconds(stamp_ns))) is not None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
-from dgorl.configuration import Place
+from dgorl.configuration import Motion, Place
 from dgorl.errors import ConfigurationError
 from dgorl.live.ros2.live_map import resolve
 from dgorl.logs.bags.mapping import BagMap
@@ -70,6 +70,8 @@ class BridgeSettings:
     """Whether the robot's ``odom`` frame is the team frame."""
     peer_radius: float = 0.3
     """The radius of a peer as an obstacle, in meters."""
+    motion: Motion = field(default_factory=Motion)
+    """The noise and the limits of the robot's odometry."""
 
     @property
     def static_tf_topic(self) -> str:

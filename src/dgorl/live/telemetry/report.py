@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from math import inf, isfinite
+from typing import TypeVar
 
 import msgspec
 import numpy as np
@@ -213,6 +214,8 @@ class ErrorLine(msgspec.Struct, frozen=True, tag_field="type", tag="error"):
         return _encoder.encode(self)
 
 
+Line = TypeVar("Line", Report, Prediction)
+
 _encoder = msgspec.json.Encoder()
 _reports = msgspec.json.Decoder(Report)
 _predictions = msgspec.json.Decoder(Prediction)
@@ -236,6 +239,12 @@ def peers_of(estimate: Estimate) -> dict[str, Peer]:
 def maneuvers_of(estimate: Estimate) -> dict[str, Move]:
     """Convert the maneuvers of an estimate to their JSON form."""
     return {name: Move(*maneuver) for name, maneuver in estimate.maneuvers.items()}
+
+
+def without_expired(line: Line, now: float) -> Line:
+    """Return an output line without the maneuvers that have expired by ``now`` seconds, while it was waiting."""
+    valid = {name: move for name, move in line.maneuvers.items() if now < line.stamp + move.duration}
+    return line if len(valid) == len(line.maneuvers) else msgspec.structs.replace(line, maneuvers=valid)
 
 
 def team_pose_of(estimate: Estimate) -> OwnPose | None:

@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 
 import dgorl
+from dgorl import Odometry
 from dgorl.live.agent.json_logs import log_faults
 from dgorl.live.gossip import bundle_store
 from dgorl.live.ros2 import messages
@@ -62,6 +63,14 @@ def test_own_odometry_that_falls_behind_is_a_fault_until_it_catches_up(
             )
             log_faults(log, bench.reports["r1"].faults, logged)
     assert caplog.messages == ["a sensor is faulty", "a sensor fault has ended"]
+
+
+def test_odometry_that_is_behind_from_the_start_is_a_fault_only_after_the_startup(bench: Bench) -> None:
+    agent = bench.start("r1", bench.team("robots: [r1, r2]"))
+    agent.take(Odometry("r1", bench.now("r1") - 3.1, bench.now("r1") - 3.0, 0.0, 0.0))
+    for seconds, count in ((2.0, 0), (9.0, 1)):
+        bench.run(seconds, driving=False)
+        assert len(bench.reports["r1"].faults) == count
 
 
 def test_invalid_values_are_left_out_and_counted_by_reason(bench: Bench) -> None:

@@ -13,6 +13,7 @@ from math import pi, sqrt
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 import yaml
 from msgspec.structs import replace
@@ -20,7 +21,7 @@ from msgspec.structs import replace
 from dgorl import ClosedLoop
 from dgorl.cli.main import main
 from dgorl.errors import DgorlError
-from dgorl.estimate import ReasonCode, Status
+from dgorl.estimate import ReasonCode, Status, TeamFrameStatus
 from dgorl.live.ros2 import bridge, messages, rclpy_node, sim_clock
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import IMU, TRANSFORMS, read_live_map
@@ -116,7 +117,7 @@ def test_controllers_get_velocities_predictions_and_codes(tmp_path: Path) -> Non
 
 def test_only_the_own_maneuver_is_published_as_a_command(tmp_path: Path) -> None:
     node, moves = FakeNode({}), {"r1": Move(0.5, -0.3, 4.0), "r2": Move(0.4, 0.9, 2.0)}
-    settings = BridgeSettings("r1", ["r2"], live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
+    settings = BridgeSettings("r1", ["r2"], live_map(tmp_path, {"r1": {"odometry": "/odom"}}), now=lambda: 12.1)
     with closing(bridge.Bridge(settings, node, pytest.fail, subscribe_early=False)) as running:
         running.estimate(replace(report({"r2": TRACKED}), maneuvers={"r2": moves["r2"]}).line())
         Inbox().until(lambda _: node.published["/dgorl/r1/status"])
@@ -126,6 +127,53 @@ def test_only_the_own_maneuver_is_published_as_a_command(tmp_path: Path) -> None
     entries = node.published["/dgorl/r1/status"][1]["status"]
     values = [{pair["key"]: pair["value"] for pair in entry["values"]} for entry in entries]
     assert [each["maneuver_duration"] for each in values] == ["4.000", "2.000"]
+
+
+def test_a_maneuver_that_expired_in_a_backlog_is_not_published(tmp_path: Path) -> None:
+    node, moves = FakeNode({}), {"r1": Move(0.5, -0.3, 1.0)}
+    settings = BridgeSettings("r1", ["r2"], live_map(tmp_path, {"r1": {"odometry": "/odom"}}), now=lambda: 13.5)
+    with closing(bridge.Bridge(settings, node, pytest.fail, subscribe_early=False)) as running:
+        running.estimate(replace(report({}), maneuvers=moves).line())
+        running.prediction(Prediction("r1", 12.25, {"r2": TRACKED}, maneuvers=moves).line())
+        Inbox().until(lambda _: node.published["/dgorl/r1/r2/predicted_pose"])
+        running.estimate(replace(report({}), stamp=13.0, maneuvers=moves).line())
+    assert [each["header"]["stamp"]["sec"] for each in node.published["/dgorl/r1/maneuver"]] == [13]
+
+
+def test_a_lost_peer_stays_an_obstacle_until_the_user_clears_it(tmp_path: Path) -> None:
+    node, lost = FakeNode({}), Peer(None, None, Status.ISOLATED, 0.0, 60.1, "", "")
+    settings = BridgeSettings("r1", ["r2"], live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
+    later = replace(report({"r2": lost}), stamp=72.0, dead_reckoning=(3.0, 1.0, -pi / 2))
+    with closing(bridge.Bridge(settings, node, pytest.fail, subscribe_early=False)) as running:
+        running.estimate(report({"r2": TRACKED}).line())
+        running.estimate(later.line())
+        Inbox().until(lambda _: len(node.published["/dgorl/r1/status"]) == 2)
+        node.callbacks["/dgorl/r1/clear_lost_peers"](b"")
+        running.estimate(later.line())
+    _, kept, cleared = (np.frombuffer(c["data"], "<f4").reshape(-1, 3) for c in node.published["/dgorl/r1/obstacles"])
+    assert (kept.mean(axis=0)[:2], len(cleared)) == (pytest.approx([2.0, 0.0], abs=0.05), 0)
+    assert {"key": "kept_as_obstacle", "value": "yes"} in node.published["/dgorl/r1/status"][1]["status"][1]["values"]
+
+
+def test_the_robot_stays_in_place_in_the_team_frame_when_its_odometry_is_reset(tmp_path: Path) -> None:
+    """The robot drives along x at 0.5 m/s. Its odometry returns to 0 between 12.1 and 12.2 s."""
+    node, bag_map = FakeNode({"/odom": messages.ODOMETRY}), live_map(tmp_path, {"r1": {"odometry": "/odom"}})
+    in_odom = {k / 10: k / 20 + (8.5 if k < 122 else -6.1) for k in range(110, 135)}
+    settings = BridgeSettings("r1", [], bag_map, now=lambda: 12.0, team_tf=True)
+    with closing(bridge.Bridge(settings, node, lambda _: None, subscribe_early=False)) as running:
+        Inbox().until(lambda _: "/odom" in node.callbacks)
+        for t, x in in_odom.items():
+            node.deliver("/odom", odometry(TYPES, round(t * 1e9), x, 0.0, 0.0))
+            if t in (11.5, 12.0, 12.5):
+                own = OwnPose("r2/odom", (t / 2, 0.0, 0.0), TRACKED.covariance, TRACKED.covariance, 0)
+                running.estimate(replace(report({}), stamp=t, team_pose=own).line())
+                Inbox().until(lambda _, count=2 * t - 22: len(node.published["/dgorl/r1/status"]) == count)
+    transforms = [each for message in node.published["/tf"] for each in message["transforms"]]
+    dates = [each["header"]["stamp"]["sec"] + each["header"]["stamp"]["nanosec"] * 1e-9 for each in transforms]
+    offsets = [each["transform"]["translation"]["x"] for each in transforms]
+    stamps = np.array([t for t in in_odom if t >= 12.1])
+    as_tf_interpolates = np.interp(stamps, *zip(*sorted(zip(dates, offsets, strict=True)), strict=True))
+    assert as_tf_interpolates + [in_odom[t] for t in stamps] == pytest.approx(stamps / 2, abs=0.01)
 
 
 def test_the_team_pose_is_published_with_the_transform_to_odom(tmp_path: Path, caplog: Any) -> None:
@@ -141,13 +189,18 @@ def test_the_team_pose_is_published_with_the_transform_to_odom(tmp_path: Path, c
             values = {"header.stamp": k * 10**8, "pose.pose.position.x": k / 20, "pose.pose.orientation.w": 1.0}
             node.deliver("/odom", message(TYPES, messages.ODOMETRY, values | {"twist.twist.linear.x": 0.5}))
         node.callbacks["/dgorl/r1/moved"](b"")
-        running.estimate(report({}).line())
+        running.estimate(replace(report({}), team_frame_status=TeamFrameStatus.NOT_LOCATED).line())
         running.estimate(replace(report({}), team_pose=own, twist=(0.5, 0.0, 0.0)).line())
     (located,), (tf,) = node.published["/dgorl/r1/team_odometry"], node.published["/tf"]
     assert (located["header"]["frame_id"], located["child_frame_id"]) == ("team", "r1/base_link")
     assert (located["pose"]["covariance"][35], located["twist"]["twist"]["linear"]["x"]) == (0.01, 0.5)
+    sigmas = [sqrt(located["twist"]["covariance"][k]) for k in (0, 7, 35)]
+    assert sigmas == pytest.approx([0.078, 0.026, 0.053], abs=1e-3)
+    statuses = [each["status"][0] for each in node.published["/dgorl/r1/status"]]
+    assert [each["level"] for each in statuses] == [messages.WARN, messages.OK]
+    assert {"key": "team_frame_status", "value": "not_located"} in statuses[0]["values"]
     (transform,) = tf["transforms"]
-    assert transform["header"] == {"stamp": {"sec": 13, "nanosec": 0}, "frame_id": "team"}
+    assert transform["header"] == {"stamp": {"sec": 13, "nanosec": 20_000}, "frame_id": "team"}
     assert transform["child_frame_id"] == "r1/odom"
     assert transform["transform"]["translation"] == pytest.approx({"x": 1.0, "y": -4.0})
     assert {"key": "team_frame_jumps", "value": "3"} in node.published["/dgorl/r1/status"][1]["status"][0]["values"]

@@ -6,10 +6,13 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
+import yaml
 
-from dgorl import PeerEstimate, PeerHypothesis, Status, se2
+from dgorl import Configuration, PeerEstimate, PeerHypothesis, Status, se2
 from dgorl.estimate import NO_DATA_ESTIMATE
 from dgorl.live.ros2 import obstacles
+from dgorl.live.ros2.lost_peers import LostPeers
+from tests.docs.pages import BLOCK, ROOT
 
 CELL_M = 0.05
 
@@ -37,6 +40,50 @@ def test_every_hypothesis_is_an_arc_that_leaves_the_robot_free() -> None:
     assert all(nearest(points, 3 * np.cos(a), 3 * np.sin(a)) < 0.1 for a in (0.0, 0.7, np.pi - 0.7, -np.pi + 0.7))
     assert nearest(points, 0.0, 0.0) > 2.3
     assert nearest(points, 0.0, 3.0) > 1.0
+
+
+@pytest.mark.parametrize("status", [Status.POSITION, Status.UNOBSERVABLE])
+@pytest.mark.parametrize("distance", [0.5, 2.0])
+def test_a_region_never_covers_the_robot(status: Status, distance: float) -> None:
+    peer = replace(tracked(distance, 0.0, 3.0, 3.0), status=status)
+    points = obstacles.obstacle_points([peer], 0.3)
+    assert nearest(points, 0.0, 0.0) > 0.3
+    assert nearest(points, distance, 0.0) < 0.1
+    assert points[:, 0].min() > 0.0
+
+
+def test_a_cloud_that_would_be_too_large_keeps_its_outlines() -> None:
+    points = obstacles.obstacle_points(
+        [tracked(4 * x, 4 * y, 1.0, 1.0) for x, y in ((1, 0), (0, 1), (-1, 0), (0, -1))], 0.3
+    )
+    assert len(points) == obstacles.MOST_POINTS == 5000
+    assert all(nearest(points, 4 + 2.7 * np.cos(a), 2.7 * np.sin(a)) < 0.15 for a in np.linspace(-1.5, 1.5, 20))
+
+
+def test_a_silent_peer_keeps_a_bounded_region_at_its_last_place_until_it_returns() -> None:
+    lost = LostPeers()
+
+    def points_at(stamp: float, peer: PeerEstimate, x: float = 0.0) -> np.ndarray:
+        return obstacles.obstacle_points(lost.obstacles(stamp, (x, 0.0, 0.0), {"r2": peer}), 0.3) + np.array([x, 0.0])
+
+    points_at(10.0, tracked(3.0, 0.0, 0.1, 0.1))
+    predicted = replace(tracked(6.0, 0.0, 4.0, 4.0), status=Status.UNOBSERVABLE, age=8.0)
+    restarted = replace(NO_DATA_ESTIMATE, status=Status.AMBIGUOUS, age=0.5)
+    points_at(17.0, replace(predicted, age=7.0), -500.0)
+    for stamp, peer in ((18.0, predicted), (900.0, replace(NO_DATA_ESTIMATE, age=890.0)), (901.0, restarted)):
+        assert 1.1 < np.hypot(*(points_at(stamp, peer, 1.0) - [3.0, 0.0]).T).max() < 1.35
+    assert nearest(points_at(902.0, tracked(-3.0, 0.0, 0.1, 0.1)), 3.0, 0.0) > 5.0
+
+
+@pytest.mark.parametrize(("pitch_deg", "z"), [(0.5, 0.0), (-30.0, 0.0), (30.0, -3.0)])
+def test_the_documented_layer_keeps_the_clouds_of_a_tilted_robot(pitch_deg: float, z: float) -> None:
+    """Nav2 filters by height in the costmap's frame, once for each source and once for the layer."""
+    blocks = BLOCK.finditer((ROOT / "docs/how-to/team-frame.md").read_text("utf-8"))
+    (layer,) = yaml.safe_load(next(block["body"] for block in blocks if "ObstacleLayer" in block["body"])).values()
+    heights = z + obstacles.HEIGHT_M - obstacles.clearing_points()[:, 0] * np.sin(np.radians(pitch_deg))
+    for settings in (layer, layer["peers"], layer["ring"]):
+        assert settings["min_obstacle_height"] < heights.min() < heights.max() < settings["max_obstacle_height"]
+    assert layer["peers"]["expected_update_rate"] > 2 * Configuration().period
 
 
 @pytest.mark.parametrize("half_width", [1.5, 8.0, 10.0, 15.0, 200.0])

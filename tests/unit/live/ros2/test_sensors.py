@@ -147,6 +147,12 @@ def test_a_backlog_keeps_its_timestamps_and_is_reported(tmp_path: Path, delays: 
     assert [fault.symptom for fault in sensor.faults] == [f"arrives {delays[-1]:.1f} s late"] * (delays[-1] > 1)
 
 
+def test_the_backlog_of_a_starting_node_is_no_fault(tmp_path: Path) -> None:
+    sensor = sensor_for(tmp_path, "/uwb/1/2", RANGE)
+    stamps_after(sensor, [4.0 - 0.09 * k for k in range(20)])
+    assert not sensor.faults
+
+
 @pytest.mark.parametrize(("offset", "undecided"), [(-30.0, 0), (4000.0, 0), (7.0, 50)])
 def test_another_clock_is_shifted_and_can_have_a_backlog_too(tmp_path: Path, offset: float, undecided: int) -> None:
     sensor = sensor_for(tmp_path, "/uwb/1/2", RANGE)
