@@ -298,6 +298,12 @@ class Maneuver(NamedTuple):
     duration: float
 
 
+class Blocked(Maneuver):
+    """A maneuver whose speed was taken away, because another robot is too close."""
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True)
 class TeamPose:
     """A robot's own pose (x, y, theta) in the team frame, which all robots share.

@@ -272,6 +272,21 @@ def test_cars_that_follow_their_maneuvers_locate_each_other() -> None:
         Configuration(maneuvers=Maneuvers(turning_radius=-1.0))
 
 
+def test_cars_that_steer_toward_each_other_drive_back_and_are_located() -> None:
+    starts, settings = {"r1": (0.0, 0.0, 0.0), "r2": (0.0, 1.5, 0.0)}, Configuration(odometry={"default": "ackermann"})
+    result = start(ClosedLoop(starts, settings, rate=2.0, odometry_type="ackermann"), follow_maneuvers, 60.0)
+    assert result.seconds < 60.0
+    assert result.closest > Maneuvers().clearance
+
+
+@pytest.mark.parametrize("odometry", ["ackermann", "differential"])
+def test_robots_that_are_too_close_to_drive_must_be_moved_apart(odometry: str) -> None:
+    starts = {"r1": (0.0, 0.0, 0.0), "r2": (0.5, 0.0, 0.0)}
+    estimate = localizer_of(rigid_team(starts, 13.0), odometry={"default": odometry}).update(12.0)
+    assert [maneuver.v for maneuver in estimate.maneuvers.values()] == [0.0, 0.0]
+    assert estimate["r2"].resolve_by.endswith("move them apart")
+
+
 def test_a_team_with_relative_motion_gets_no_weave() -> None:
     log = simulate(Scenario(robots=3, area=10.0, steps=24, sensors=("range",)))
     last = list(localize(log, {"maneuvers": {"warning": 0.01}}, initial="known", egos=["r1"]))[-1].estimates["r1"]

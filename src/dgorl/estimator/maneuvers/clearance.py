@@ -7,14 +7,15 @@ shows that they stay apart.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from math import hypot, inf
 
 import numpy as np
 
-from dgorl.estimate import Maneuver
+from dgorl.estimate import Blocked, Maneuver
 from dgorl.estimator.maneuvers.paths import Path, arcs, distances_along, positions
 from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Pair, Situation, sigma_points
+from dgorl.estimator.maneuvers.text import SLOWEST_M_S
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.store.segments import SegmentKey
 
@@ -29,14 +30,15 @@ def shortest_duration(situation: Situation) -> float:
     return max(TUNING.shortest_duration_s, 2 * situation.configuration.period)
 
 
-def keep_clear(situation: Situation, planned: Maneuvers) -> Maneuvers:
+def keep_clear(situation: Situation, planned: Maneuvers, retreating: Collection[Pair] = ()) -> Maneuvers:
     """Shorten or slow down the planned motions until the robots keep the configured minimum distance.
 
     Robots without a planned motion are assumed to keep their velocity. Turn rates stay as planned, so a robot that has
-    to stop turns until its way is clear. A car cannot do that, and turns only as its turning radius allows.
+    to stop turns until its way is clear. A car cannot do that, and turns only as its turning radius allows. The
+    ``retreating`` pairs drive back along their own paths, which is safe.
     """
     shortest, maneuvers = shortest_duration(situation), dict(planned)
-    gaps = _gaps(situation, planned)
+    gaps = {pair: gap for pair, gap in _gaps(situation, planned).items() if pair not in retreating}
     unchecked = list(gaps)
     while pair := next((pair for pair in unchecked if not _is_safe(situation, maneuvers, pair, gaps, shortest)), None):
         # Slowing a robot changes its path, so the pairs that passed are checked again.
@@ -55,6 +57,9 @@ def keep_clear(situation: Situation, planned: Maneuvers) -> Maneuvers:
         for key in pair:
             if key in maneuvers and safe < maneuvers[key].duration:
                 maneuvers[key] = maneuvers[key]._replace(duration=safe)
+    for key, maneuver in maneuvers.items():
+        if abs(maneuver.v) < SLOWEST_M_S <= abs(planned[key].v):
+            maneuvers[key] = Blocked(*maneuver)
     return maneuvers
 
 

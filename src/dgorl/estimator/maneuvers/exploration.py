@@ -61,7 +61,7 @@ def plan_exploration(
 
     The commands start one second after the time of ``situation``.
     """
-    speed = _speed(situation)
+    speed = exploration_speed(situation)
     scored = _select_links(situation, [pair for pair in unresolved if situation.hypotheses(*pair)], movers)
     informed = {key for pair in scored for key in pair}
     # Standing still is no candidate: it would always be the safest choice, and nothing would ever change.
@@ -77,13 +77,14 @@ def plan_exploration(
     return {key: options[choice.get(key, 0)] for key, options in commands.items()}
 
 
-def _speed(situation: Situation) -> float:
+def exploration_speed(situation: Situation) -> float:
+    """Return the speed in m/s of robots that are not tracked yet."""
     return min(situation.configuration.maneuvers.speed, situation.maximum_speed)
 
 
 def _command(situation: Situation, key: SegmentKey, share: float) -> Command:
     """Return the exploration speed with a share of the largest turn rate that the robot may have at that speed."""
-    speed = _speed(situation)
+    speed = exploration_speed(situation)
     return speed, share * min(situation.configuration.maneuvers.turn_rate, situation.maximum_turn_rate(key, speed))
 
 

@@ -16,6 +16,7 @@ from math import ceil, floor
 from dgorl.estimate import Maneuver
 from dgorl.estimator.maneuvers.clearance import Maneuvers, is_clear, keep_clear, shortest_duration
 from dgorl.estimator.maneuvers.exploration import Command, find_unresolved, initial_circles, plan_exploration
+from dgorl.estimator.maneuvers.retreat import Past, look_back, plan_retreats
 from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Pair, Situation, active_segments
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.maneuvers.weave import mean_command, plan_weaves
@@ -31,7 +32,8 @@ class _Plan:
 
     ``linked`` holds the robots that measured another one at that time. ``arcs`` holds one command per robot, which
     applies while the uncertainty of a pair in ``unresolved`` exceeds ``limit``. Otherwise ``weaves`` applies, which
-    holds one command per second for robots that briefly leave their place in a formation.
+    holds one command per second for robots that briefly leave their place in a formation. ``retreats``
+    holds the distance in meters of the pairs whose arcs lead back along their paths.
     """
 
     linked: frozenset[SegmentKey]
@@ -39,6 +41,7 @@ class _Plan:
     limit: float
     arcs: Mapping[SegmentKey, Command]
     weaves: Mapping[SegmentKey, Sequence[Command]]
+    retreats: Mapping[Pair, float]
 
 
 class Planner:
@@ -59,8 +62,10 @@ class Planner:
             return dict
         if self._plan is None:
             stamp = self._checkpoint
-            driven = {each.key: mean_command(each, stamp) for each in active_segments(store, stamp)}
-            self._plan = cache(partial(_make_plan, Situation(store, team_at(stamp), stamp), driven))
+            then, segments = team_at(stamp), list(active_segments(store, stamp))
+            driven = {each.key: mean_command(each, stamp) for each in segments}
+            pasts = look_back(store, then, segments, stamp)
+            self._plan = cache(partial(_make_plan, Situation(store, then, stamp), driven, pasts))
         rests = _find_rests(store, [each for each in active_segments(store, now) if not each.key.beacon], now)
         return partial(_follow, self._plan, Situation(store, team, now), rests, now - self._checkpoint - DELAY)
 
@@ -75,14 +80,15 @@ def _follow(
     return {key.robot: maneuver for key, maneuver in sorted(found.items())}
 
 
-def _make_plan(situation: Situation, driven: Mapping[SegmentKey, Command]) -> _Plan:
+def _make_plan(situation: Situation, driven: Mapping[SegmentKey, Command], pasts: Sequence[Past]) -> _Plan:
     linked = frozenset(key for pair in situation.links if UNIDENTIFIED not in pair for key in pair)
     unresolved, movers = find_unresolved(situation)
     weaves, limit = plan_weaves(situation, movers, driven), TUNING.resolved_uncertainty
     if not unresolved:
         (unresolved, movers), limit = find_unresolved(situation, TUNING.marginal_uncertainty), 1.0
     arcs = plan_exploration(situation, unresolved, movers) if unresolved else {}
-    return _Plan(linked, unresolved, limit, arcs, weaves)
+    back, retreats = plan_retreats(situation, pasts, unresolved, movers)
+    return _Plan(linked, unresolved, limit, arcs | back, weaves, retreats)
 
 
 def _find_rests(store: MeasurementStore, robots: Sequence[Segment], now: float) -> dict[SegmentKey, float]:
@@ -114,7 +120,11 @@ def _explore(
     shortest = shortest_duration(situation)
     planned = {key: Maneuver(*each, max(CHECKPOINT_INTERVAL - elapsed, shortest)) for key, each in commands.items()}
     planned |= {key: Maneuver(0.0, 0.0, max(remaining, shortest)) for key, remaining in rests.items()}
-    return keep_clear(situation, planned)
+    links, tolerance = situation.links, TUNING.retreat_gain_m
+    retreating = [
+        pair for pair, was in plan.retreats.items() if pair in links and links[pair].distance > was - tolerance
+    ]
+    return keep_clear(situation, planned, retreating)
 
 
 def _weave(situation: Situation, plan: _Plan, elapsed: float) -> Maneuvers:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from dgorl.estimate import Maneuver
+from dgorl.estimate import Blocked, Maneuver
 
-SLOWEST_M_S = 0.02
+SLOWEST_M_S, SLOWEST_RAD_S = 0.02, 0.05
 """A slower maneuver is described as a standstill."""
 
 CIRCLE_RADIUS_M = 1.0
@@ -15,13 +15,19 @@ CIRCLE_RADIUS_M = 1.0
 
 def describe(maneuvers: Mapping[str, Maneuver], robots: Iterable[str]) -> str:
     """Describe the maneuvers of these robots, as in "r2: circle left; r1: drive straight". The text may be empty."""
-    return "; ".join(f"{name}: {_words(maneuvers[name])}" for name in dict.fromkeys(robots) if name in maneuvers)
+    own = {name: maneuvers[name] for name in robots if name in maneuvers}
+    parts = [f"{name}: {_words(maneuver)}" for name, maneuver in own.items()]
+    if any(isinstance(maneuver, Blocked) for maneuver in own.values()):
+        parts.append("the robots are too close to drive, so move them apart")
+    return "; ".join(parts)
 
 
 def _words(maneuver: Maneuver) -> str:
     speed, side = abs(maneuver.v), "left" if maneuver.omega > 0 else "right"
     if speed < SLOWEST_M_S:
-        return f"turn {side} on the spot (too close to another robot to drive)" if maneuver.omega else "stand still"
+        return f"turn {side} on the spot" if abs(maneuver.omega) >= SLOWEST_RAD_S else "stand still"
+    if maneuver.v < 0:
+        return "drive back"
     if not maneuver.omega:
         return "drive straight"
     return f"circle {side}" if speed <= CIRCLE_RADIUS_M * abs(maneuver.omega) else f"curve {side}"

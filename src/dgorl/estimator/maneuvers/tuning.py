@@ -23,6 +23,10 @@ class Tuning:
     """A robot slows down until its maneuver is safe for this long, which covers a late update and braking."""
     planning_margin_m: float = 0.5
     """A plan prefers this much room beyond the clearance, so that the robots rarely have to slow down."""
+    retreat_spans_s: tuple[float, ...] = (5.0, 10.0)
+    """Cars that are too close drive back to where they were one or two plans ago."""
+    retreat_gain_m: float = 0.15
+    """They do so if they were this much farther apart then. They stop if they come this much closer instead."""
     rest_s: float = 2.5
     """A robot rests for this long once its gyro's bias is being measured, which averages the noise to 0.02°/s."""
     longest_rest_s: float = 6.0

@@ -90,13 +90,13 @@ def _common_command(
     return (speed, turn_rate) if is_formation else None
 
 
-def mean_command(segment: Segment, now: float) -> Command:
-    """Return a robot's mean speed in m/s and turn rate in rad/s over the 5 s before ``now`` seconds.
+def mean_command(segment: Segment, now: float, span: float = CHECKPOINT_INTERVAL) -> Command:
+    """Return a robot's mean speed in m/s and turn rate in rad/s over ``span`` seconds before ``now``.
 
-    A detour from its formation cancels over this time.
+    A detour from its formation cancels over the default span.
     """
     last = segment.core.newest(now)
-    first = max(segment.core.first, last - int(CHECKPOINT_INTERVAL * KEYFRAMES_PER_SECOND))
+    first = max(segment.core.first, last - int(span * KEYFRAMES_PER_SECOND))
     if first >= last:
         return 0.0, 0.0
     v, _, omega = (odometry([segment], [first], [last])[0].mean(axis=0) * KEYFRAMES_PER_SECOND).tolist()
