@@ -4,7 +4,8 @@
 
 With this firmware, a tag measures ranges to up to four anchors. Connect the recipe to a tag, and mount an anchor on
 each peer. A robot that both measures and is measured carries one of each. An ID is the last four hexadecimal digits of
-an anchor's address.
+an anchor's address. The robot's own anchor can be one of the four, so only a team of up to four measures every pair.
+The tags of a network share 150 measurements per second, and each makes at most 10.
 
 The shell command `lec` toggles the module's output, and the module remembers that state. The recipe therefore sends
 `lec` only while no ranges arrive, so you can restart the recipe or reset the module at any time. --tlv uses the binary

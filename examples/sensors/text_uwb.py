@@ -4,12 +4,14 @@
     python text_uwb.py /dev/ttyACM0 0=r2 1=r3 --preset makerfabs
     python text_uwb.py /dev/ttyUSB0 a=r2 --pattern 'to (?P<id>[a-z]+): (?P<range>[0-9]+)' --unit mm
 
-Both firmwares measure only between tags and anchors, so a robot that both measures and is measured carries one of each.
-This recipe has not been run on hardware.
+Both firmwares measure only between tags and anchors. This recipe has not been run on hardware.
 
 arduino-dw1000 reads the DW1000Ranging examples of that library, which Makerfabs' ESP32 UWB boards also use:
 
     from: 1782     Range: 2.35 m     RX power: -71.20 dBm
+
+An anchor of that library serves one tag, and forgets it when a second tag appears. So put the only tag on one robot,
+and an anchor on each of up to four others. Run this recipe on the tag's robot. It measures each anchor at 6 to 10 Hz.
 
 An ID is the other board's short address. It is random at each start, unless you pass `false` as the third argument of
 startAsAnchor and startAsTag. Give each board its own first two address bytes: 82:17:... then has the ID 1782. Leave
@@ -18,6 +20,9 @@ useRangeFilter off, because it delays the ranges.
 makerfabs reads the AT firmware of Makerfabs' MaUWB boards, as their example sketches forward it:
 
     AT+RANGE=tid:1,mask:04,seq:63,range:(0,0,30,0,0,0,0,0),ancid:(-1,-1,2,-1,-1,-1,-1,-1)
+
+This firmware gives each tag a time slot, so up to eight robots can each carry a tag and an anchor. The tags share 100
+slots per second. Set their number on all boards, as AT+SETCAP=10,10 does for ten tags with slots of 10 ms.
 
 Connect the recipe to a tag, because an anchor reports the ranges of other boards. An ID is an anchor's number. Switch
 the reports on with AT+SETRPT=1, and the range filter off with a 0 as the last value of AT+SETCFG. The sketches for
@@ -40,7 +45,7 @@ from math import inf
 from feeder import Line, LineReader, find_peer, make_parser, open_serial, parse_arguments, range_line, send, warn_once
 
 PRESETS = {
-    "arduino-dw1000": (r"from: (?P<id>[0-9A-F]{1,4})\s+Range: (?P<range>\S+) m\b", "m"),
+    "arduino-dw1000": (r"from: (?P<id>(?:0[xX])?[0-9A-Fa-f]{1,4})\s+Range: (?P<range>\S+) m\b", "m"),
     "makerfabs": (
         r"AT\+RANGE=tid:(?P<tag>\d+),mask:(?P<mask>\w+),seq:\d+,range:\((?P<range>[^)]*)\)"
         r"(?:,rssi:\([^)]*\))?(?:,ancid:\((?P<id>[^)]*)\))?$",
@@ -71,7 +76,8 @@ def measurements(
     lines: Iterable[str | None], pattern: re.Pattern[str], unit: str, peers: Mapping[str, str]
 ) -> Iterator[Line]:
     """Yield the ranges in the lines that match the pattern. None stands for a time without any line."""
-    tags, matched_at = set[str | None](), time.monotonic()
+    tags = set[str | None]()
+    matched_at = valid_at = time.monotonic()
     for line in lines:
         stamp, matches = time.time(), list(pattern.finditer(line or ""))
         if matches:
@@ -87,6 +93,10 @@ def measurements(
             except ValueError:
                 warn_once("Ignoring lines whose values cannot be read.")
                 continue
+            if found:
+                valid_at = time.monotonic()
+            elif time.monotonic() - valid_at >= SILENCE_S:
+                warn_once("Leaving out ranges that are not positive. Check the antenna delay and the anchors.")
             for radio_id, value in found:
                 if peer := find_peer(peers, radio_id):
                     yield range_line(stamp, peer, value * METERS[unit])

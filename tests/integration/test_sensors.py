@@ -81,6 +81,7 @@ LEVELS = ",rssi:(-70.10,0.00,-77.93,0.00,0.00,0.00,0.00,0.00)"
     ("preset", "lines", "expected"),
     [
         ("arduino-dw1000", ["from: A82\t Range: 2.35 m\t RX power: -71.20 dBm"], [("r2", 2.35)]),
+        ("arduino-dw1000", ["from: 0x0A82\tRange: 3.417 m", "from: a82\tRange: 1 m"], [("r2", 3.417), ("r2", 1.0)]),
         ("arduino-dw1000", [f"from: A82\t Range: {text} m" for text in ("-0.31", "nan", "ovf", "inf")], []),
         (
             "arduino-dw1000",
@@ -97,6 +98,13 @@ def test_text_presets_read_the_valid_ranges(recipe: Any, preset: str, lines: lis
     text = recipe("text_uwb")
     (pattern, unit), peers = text.PRESETS[preset], {text.normalize("0a82"): "r2", "0": "r2", "2": "r3"}
     assert first(9, text.measurements(lines, text.range_pattern(pattern), unit, peers)) == expected
+
+
+def test_text_recipe_says_that_it_leaves_out_negative_ranges(recipe: Any, capsys: Any) -> None:
+    text = recipe("text_uwb", SILENCE_S=0.0)
+    pattern = text.range_pattern(text.PRESETS["arduino-dw1000"][0])
+    assert not list(text.measurements(["from: A82\t Range: -3200.37 m"], pattern, "m", {"A82": "r2"}))
+    assert "ranges that are not positive" in capsys.readouterr().err
 
 
 def test_text_recipe_refuses_the_reports_of_an_anchor(recipe: Any) -> None:
