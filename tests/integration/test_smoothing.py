@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -11,6 +12,7 @@ import pytest
 
 import dgorl
 from dgorl import Displacement, Log, Odometry, Range, RelativePose, Scenario, Smoothed, Status, simulate
+from dgorl.estimator.output.team_now import TeamNow
 from dgorl.evaluation.metrics import figures
 from dgorl.evaluation.records import collect
 from dgorl.evaluation.smoothed import summarize_smoothing
@@ -198,3 +200,14 @@ def test_smoothing_is_accurate_and_honest_over_many_seeds(route):
     assert found["tracked_fraction"] > 0.9
     assert found["wrong_fraction"] < 0.01
     assert found["coverage_95"] > 0.85
+
+
+def test_the_live_updates_of_a_smoothed_log_keep_no_estimator_state() -> None:
+    def count_states() -> int:
+        gc.collect()
+        return sum(isinstance(each, TeamNow) for each in gc.get_objects())
+
+    before = count_states()
+    smoothed = dgorl.smooth(simulate(Scenario(robots=2, area=8.0, steps=12, sensors=("range",))))
+    assert count_states() == before
+    assert smoothed.live[-1].estimates["r1"]["r2"].resolve_by

@@ -151,6 +151,8 @@ class Smoother:
                 ego: replace(e, _graph=partial(optimized_graph, ego, None, None, {}))
                 for ego, e in tick.estimates.items()
             }
+            for peer in (peer for estimate in light.values() for peer in estimate.values()):
+                vars(peer)  # This computes its texts. Unread, they would keep the whole update in memory.
             yield replace(tick, estimates=light)
 
     def smooth(self, live: Sequence[Tick]) -> Smoothed:
