@@ -88,6 +88,7 @@ sanitize: $(VENV)-sanitize/.dev
 $(VENV)/.wheel: $(SOURCES)
 	test -x $(VENV)/bin/python || $(PYTHON) -m venv $(VENV)
 	rm -rf $(VENV)/wheel && mkdir $(VENV)/wheel
+	$(if $(PACKAGE),,@echo "Compiling the C++ core. This takes a few minutes and prints nothing.")
 	$(VENV)/bin/python -m pip wheel --quiet --no-deps --wheel-dir $(VENV)/wheel "$(or $(PACKAGE),.)"
 	$(VENV)/bin/python -m pip install --quiet --no-deps --force-reinstall "$(WHEEL)"
 	touch $@

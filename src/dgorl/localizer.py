@@ -39,7 +39,7 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.subset import restrict_store
 from dgorl.estimator.times import DELAY, LATE, checkpoint_due, checkpoint_settled, checkpoints_from, measurements_from
 from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Measurement, RelativePose
-from dgorl.motion.corrections import Corrector
+from dgorl.motion.corrections import Corrector, warn_of_unknown_names
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.nlos_flags import FlagCheck
 from dgorl.runtime.blas import one_blas_thread
@@ -333,6 +333,7 @@ class Localizer:
         expect_distinct_names({robot, *self.robots}, self.team.configuration.beacons)
         if self.robots:
             expect_members(roles_of(self.team.configuration), {robot, *self.robots})
+            warn_of_unknown_names(self.team.configuration, {robot, *self.robots})
             with self.team.lock:
                 self.team.frame.robots.update(self.robots, [robot])
 

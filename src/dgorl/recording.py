@@ -6,6 +6,7 @@ from collections import defaultdict, deque
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from threading import Event, Lock, Thread
 from warnings import warn
@@ -36,8 +37,9 @@ class Recording:
         """The log folder."""
         self._configuration = configuration = localizer.team.configuration
         self._names = {localizer.robot, *localizer.robots, *configuration.antennas, *configuration.odometry}
+        self._names.update(filter(None, [configuration.reference]))
         self._added: deque[Measurement] = deque()
-        self._odometry: dict[str, OdometryTimeline] = defaultdict(OdometryTimeline)
+        self._odometry: dict[str, OdometryTimeline] = defaultdict(partial(OdometryTimeline, path))
         self._has_displacements = False
         self._starts: dict[str, RelativePose] = {}
         self._is_reported: dict[str, bool] = {}
@@ -103,7 +105,7 @@ class Recording:
                 timeline.rebuild()
                 is_rewritten = True
         if is_rewritten:
-            rows = [step for timeline in self._odometry.values() for step in timeline.steps]
+            rows = [step for timeline in self._odometry.values() for step in timeline.all_steps()]
         table = in_order(map(as_displacement, rows) if self._has_displacements else rows)
         self._folder.add(table, replace=is_rewritten)
 

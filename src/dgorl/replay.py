@@ -36,6 +36,7 @@ from dgorl.measurements import (
     YawRate,
     start_priors,
 )
+from dgorl.motion.corrections import warn_of_unknown_names
 from dgorl.se2 import Array
 from dgorl.sensing.measurement_arrays import known_times
 
@@ -311,6 +312,8 @@ def localize(
     if initial not in ("known", "unknown"):
         raise DgorlError(f"initial must be known or unknown, got {initial!r}")
     configuration = settings if isinstance(settings, Configuration) else log.settings(settings)
+    if log.live is None:  # A journal lists only the robots whose data arrived.
+        warn_of_unknown_names(configuration, log.robots)
     ticks = replay(log, configuration, initial=initial, egos=egos)
     ticks.robots = log.robots
     return ticks

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import errno
+import gc
 import os
 import signal
 import subprocess
 import sys
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -146,6 +148,36 @@ def test_the_log_is_readable_after_every_write_and_in_the_end_independent_of_the
             recording._write()
             assert len(dgorl.open(recording.path).measurements) <= count
     assert dgorl.open(folder / "singly").measurements == recorded(steps[::-1], folder / "at_once").measurements
+
+
+def test_the_reference_of_the_team_frame_is_recorded(tmp_path: Path) -> None:
+    assert recorded(DRIVE, tmp_path / "log", Configuration(reference="r2")).settings().reference == "r2"
+    (tmp_path / "log" / "team.yaml").write_text("robots: [r1, r2]\nreference: r3\n")
+    with pytest.raises(DgorlError, match=r"team\.yaml:2: `reference` names an unknown robot"):
+        dgorl.open(tmp_path / "log")
+
+
+@pytest.mark.parametrize(
+    "last",
+    [Odometry("r1", 0.0, 0.5, 0.5, 0.2), Odometry("r1", 9.9, 10.7, 0.1, 0.0), Displacement("r2", 0, 1, 0.1, 0.0, 0.0)],
+    ids=["duplicate", "overlap", "displacement"],
+)
+def test_old_odometry_leaves_the_memory_and_can_still_be_revised(tmp_path: Path, last: Measurement) -> None:
+    def drive() -> Iterator[Odometry]:
+        return (Odometry("r1", k / 2, (k + 1) / 2, 0.5, 0.2, epoch=k // 100) for k in range(600))
+
+    def count_steps() -> int:
+        return sum(isinstance(each, Odometry) for each in gc.get_objects())
+
+    localizer, before = Localizer("r1"), count_steps()
+    with dgorl.record(localizer, tmp_path / "log") as recording:
+        for step in drive():
+            localizer.team.listeners[0](step)  # This bypasses the estimator, which keeps steps too.
+            if step.end % 10 == 0:
+                recording._write()
+        assert count_steps() - before < 50
+        localizer.add(last)
+    assert dgorl.open(tmp_path / "log").measurements == recorded([*drive(), last], tmp_path / "at_once").measurements
 
 
 def test_robots_sensors_and_columns_may_appear_after_the_first_write(tmp_path: Path) -> None:

@@ -174,7 +174,7 @@ def coerced(value: Any, hint: Any) -> Any:
     if origin is tuple and isinstance(value, list):
         return [coerced(item, inner[0]) for item in value]
     if not isinstance(value, str):
-        return value
+        return str(value) if hint is str and type(value) is int else value  # YAML reads the name 2 as a number.
     keyword = _keyword(value)
     if origin is Literal:
         return keyword if keyword in inner else value

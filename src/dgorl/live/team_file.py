@@ -191,7 +191,7 @@ class _Reader:
             raise self.error("robots", f"a team has at most {MOST_ROBOTS} robots, got {len(listed)}")
         robots: dict[str, str | None] = {}
         owners: dict[str | None, str] = {}
-        for name, entry in listed.items():
+        for name, entry in _by_name(listed).items():
             where = f"robots.{name}"
             if not valid_name(name):
                 raise self.error(where, f"`{name}` cannot be a robot's name (letters, digits, `_`, `-` and dots)")
@@ -269,14 +269,14 @@ class _Reader:
         if stamps is not None and not poses:
             raise self.error("start_stamp", "`start_stamp` needs `start`: the poses at that time")
         starts = {}
-        for name, pose in poses.items():
+        for name, pose in _by_name(poses).items():
             where = f"start.{name}"
             if name not in robots and name not in (self.data.get("beacons") or {}):
                 raise self.error(where, f"`start` names an unknown robot `{name}`{nearest(str(name), robots)}")
             pose = coerced(pose, tuple[float, float, float])
             if not isinstance(pose, list) or len(pose) != 3 or not all(map(_number, pose)):
                 raise self.error(where, f"`{where}` must be [x, y, theta] in m and rad, got {pose!r}")
-            stamp = coerced(stamps.get(name) if isinstance(stamps, dict) else stamps, float)
+            stamp = coerced(_by_name(stamps).get(name) if isinstance(stamps, dict) else stamps, float)
             if stamp is None or not _number(stamp):
                 raise self.error(
                     "start_stamp" if stamps else where,
@@ -289,6 +289,10 @@ class _Reader:
             except MeasurementError as error:
                 raise self.error(where, str(error)) from error
         return starts
+
+
+def _by_name(section: Mapping[Any, Any]) -> dict[Any, Any]:
+    return {coerced(name, str): value for name, value in section.items()}
 
 
 def _number(value: Any) -> bool:

@@ -24,7 +24,7 @@ FORMAT_VERSION = 1
 
 SECTIONS = (
     *("antennas", "beacons", *dict.fromkeys(kind.section for kind in KINDS)),
-    *("motion", "odometry", "devices", "corrections"),
+    *("motion", "odometry", "devices", "corrections", "reference"),
 )
 """The sections of the configuration that a log may contain."""
 KEYS = ("version", "robots", "epochs", "start", "start_stamp", *SECTIONS)
@@ -67,6 +67,9 @@ class TeamYaml:
             ("antennas", self.configuration.get("antennas", {}), {*members, "default"}),
             ("odometry", self.configuration.get("odometry", {}), {*robots, "default"}),
         )
+        if (reference := self.configuration.get("reference")) is not None and reference not in robots:
+            what = f"`reference` names an unknown robot {quoted(reference)}; the robots are {brief(', '.join(robots))}"
+            raise LogError(path, self.lines.get("reference"), what)
         for key, values, known in sections:
             for name in values if isinstance(values, Mapping) else ():
                 if name not in known:

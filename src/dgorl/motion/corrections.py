@@ -7,8 +7,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from math import inf
 from typing import Any, TypeVar
+from warnings import warn
 
 from dgorl.configuration import Configuration, Correction, merge
+from dgorl.io.text import brief, nearest, quoted
 from dgorl.measurements import LARGEST, LONGEST, Displacement, Measurement, Movement, Odometry, Scalar, YawRate
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import kind_of, robots_of
@@ -26,6 +28,18 @@ def corrected_names(configuration: Configuration) -> list[str]:
     """Return the robots and beacons that the setting ``corrections`` names."""
     named = ((r.robot, *(r.swap or ()), *(r.swap_peers or ()), *r.ignore) for r in corrections_of(configuration))
     return list(dict.fromkeys(name for names in named for name in names if name is not None))
+
+
+def warn_of_unknown_names(configuration: Configuration, robots: Iterable[str]) -> None:
+    """Warn the caller's caller if a correction names neither one of the team's ``robots`` nor a beacon.
+
+    It is no error, because one configuration may serve several teams.
+    """
+    known = sorted({*robots, *configuration.beacons})
+    for name in corrected_names(configuration):
+        if name not in known:
+            what = f"`corrections` names {quoted(name)}, but the team's names are {brief(', '.join(known))}"
+            warn(what + (nearest(name, known) or "; correct the name, or remove the entry"), stacklevel=3)
 
 
 def with_corrections(configuration: Configuration, entries: Iterable[Mapping[str, Any]]) -> Configuration:

@@ -174,3 +174,16 @@ def test_an_odometry_type_for_an_unknown_robot_is_refused_with_its_line(tmp_path
     (tmp_path / "team.yaml").write_text("team: lab\ninsecure: true\nrobots: [r1]\nodometry:\n  r9: skid_steer\n")
     with pytest.raises(ConfigurationError, match=":5: `odometry` names an unknown robot `r9`"):
         TeamFile.read(tmp_path / "team.yaml")
+
+
+@pytest.mark.parametrize("robots", ["[1, 2]", "{1: {}, 2: {}}"])
+def test_a_number_names_a_robot_in_every_setting(tmp_path: Path, robots: str) -> None:
+    (tmp_path / "team.yaml").write_text(
+        f"team: lab\ninsecure: true\nrobots: {robots}\nreference: 2\nmaneuvers: {{leader: 1}}\n"
+        "odometry: {'2': ackermann}\ncorrections: [{robot: 2, sensors: [gyro], invert: [turn]}]\n"
+        "start: {1: [0, 0, 0], 2: [1, 0, 0]}\nstart_stamp: {1: 0, 2: 0}\n"
+    )
+    team = TeamFile.read(tmp_path / "team.yaml")
+    settings = team.configuration
+    assert (settings.reference, settings.maneuvers.leader, settings.corrections[0]["robot"]) == ("2", "1", "2")
+    assert (list(settings.odometry), list(team.starts)) == (["2"], ["1", "2"])

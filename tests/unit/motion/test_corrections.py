@@ -115,3 +115,12 @@ def test_a_name_that_the_log_lacks_is_reported() -> None:
     (finding,) = check_setting_names(wired_team(seconds=6.0), Configuration(corrections=(LATE | {"robot": "R2"},)))
     assert finding.what.startswith("`corrections` names `R2`, but")
     assert finding.advice == "did you mean `r2`?"
+
+
+def test_a_correction_for_an_unknown_robot_gives_a_warning() -> None:
+    settings = dgorl.Configuration(corrections=[{"robot": "R2", "sensors": ["odometry"], "invert": ["turn"]}])
+    with pytest.warns(UserWarning, match="`corrections` names .R2., but the team's names are r1, r2") as caught:
+        dgorl.Localizer("r1", settings, robots=["r1", "r2"])
+    assert caught[0].filename == __file__
+    with pytest.warns(UserWarning, match="`corrections` names .R2."):
+        dgorl.localize(dgorl.simulate(dgorl.Scenario(robots=2, steps=2)), settings)
