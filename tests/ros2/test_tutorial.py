@@ -34,7 +34,6 @@ from tests.support.ros2.team import seconds
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")  # ROS imports deprecated modules.
 
 ROBOTS = ("r1", "r2", "r3")
-HAS_TF = find_spec("tf2_msgs") is not None
 SCORED_S, RECOVERY_S, PATIENCE_S = 30.0, 30.0, 300.0
 
 
@@ -46,7 +45,7 @@ class Robot:
     """What a program in one robot's domain receives."""
 
     def __init__(self, name: str, partner: Partner) -> None:
-        self._tf = partner.subscribe("/tf", TRANSFORMS if HAS_TF else "geometry_msgs/msg/TransformStamped")
+        self._tf = partner.subscribe("/tf", TRANSFORMS)
         self._truth = partner.subscribe(f"/{name}/truth", TRUTH)
         self.odometry = partner.subscribe(f"/dgorl/{name}/team_odometry", messages.ODOMETRY)
         self.obstacles = partner.subscribe(f"/dgorl/{name}/obstacles", obstacles.CLOUD)
@@ -61,7 +60,7 @@ class Robot:
     def transforms(self) -> Iterator[tuple[str, float, Array]]:
         """Yield the parent frame, the timestamp and the pose of each transform, in the order of arrival."""
         for message in list(self._tf.messages):
-            for each in getattr(message, "transforms", [message]):
+            for each in message.transforms:
                 pose = planar(each.transform.translation, each.transform.rotation)
                 yield each.header.frame_id, seconds(each.header), pose
 
@@ -118,14 +117,12 @@ def tutorial_script(domains: list[int]) -> str:
     return f"domains=(0 {' '.join(map(str, domains))})\n{script}wait\n"
 
 
+@pytest.mark.skipif(find_spec("tf2_msgs") is None, reason="tf2_msgs is not installed; `make test-ros2` builds it")
 @pytest.mark.parametrize("killed", ["r2", pytest.param("r1", marks=pytest.mark.slow)])
 def test_followers_share_a_frame_also_after_a_restart(tmp_path: Path, killed: str) -> None:
     domains = [free_domain() for _ in ROBOTS]
     (tmp_path / "examples").symlink_to(ROOT / "examples")
     environment = INTERRUPTED | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
-    if not HAS_TF:
-        paths = str(ROOT / "tests/support/ros2/stand_in"), os.environ.get("PYTHONPATH", "")
-        environment["PYTHONPATH"] = os.pathsep.join(filter(None, paths))
     with ExitStack() as stack:
 
         def run(script: str) -> None:
