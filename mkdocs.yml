@@ -69,6 +69,7 @@ nav:
       - tutorials/raspberry-pi-team.md
   - How-to guides:
       - how-to/python.md
+      - how-to/first-day.md
       - how-to/connect-radios.md
       - how-to/team-frame.md
       - how-to/smooth.md
