@@ -216,6 +216,8 @@ class Team:
         found = self.frame.locate(self.history, state, estimate)
         if found in (TeamFrameStatus.NO_REFERENCE, TeamFrameStatus.NOT_LOCATED):
             found = self._handovers.locate(self.frame, state, estimate) or found
+        elif callable(found) and self._handovers.excludes(self.frame, state, estimate):
+            found = TeamFrameStatus.NOT_LOCATED
         if isinstance(found, TeamFrameStatus):
             return changed(estimate, _frame_loss=found)
         get = cache(found)

@@ -6,6 +6,7 @@ import csv
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing
 from dataclasses import replace
+from functools import reduce
 from math import inf, nan
 from pathlib import Path
 
@@ -232,11 +233,13 @@ def test_a_restarted_reference_continues_its_frame_and_counts_a_jump(tmp_path: P
     log = without(team_log(50), "r1", 20.0, 22.5)
     with live(log, tmp_path) as team:
         poses = reported(with_downtime(team, tmp_path, "r1", 19.9, 22.0, 50.0))
-    assert poses["r1"][23.0].pose[:2] == pytest.approx(poses["r1"][19.5].pose[:2], abs=0.5)
+    back = min(t for t in poses["r1"] if t > 22.5)
+    driven = [m for m in log.measurements if isinstance(m, Odometry) and m.robot == "r1" and 19.5 < m.end <= back]
+    steps = (se2.exp(np.array([m.v, 0.0, m.omega]) * (m.end - m.start)) for m in driven)
+    assert poses["r1"][back].pose == pytest.approx(reduce(se2.compose, steps, poses["r1"][19.5].pose), abs=1e-3)
     assert all(own[19.5].jumps == 0 < own[50.0].jumps for own in poses.values())
     assert poses["r2"][23.0].propagated_by == "r2"
-    through_reference = {t: each for t, each in poses["r2"].items() if not each.propagated_by}
-    assert errors(log, {**poses, "r2": through_reference}, "r2")[0] < 0.25
+    assert errors(log, poses, "r2")[0] < 0.25
 
 
 def test_the_driver_states_the_odometry_frame(tmp_path: Path) -> None:

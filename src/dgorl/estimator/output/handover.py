@@ -122,12 +122,9 @@ class Handovers:
     ) -> Callable[[], TeamPose | TeamFrameStatus] | None:
         """Return a function that gives the ego's pose in the propagated frame, or None if nobody propagates it."""
         store, ego, now = self._store, estimate.robot, estimate.stamp
-        if (handover := self._find(frame, now)) is None or ego == handover.reference:
+        if (handover := self._in_force(frame, team, now)) is None or ego == handover.reference:
             return None
-        returned = current_segment(store, handover.reference, now)
-        if returned and not is_missing(returned, now) and any(returned.key in each.members for each in team.merged):
-            return None
-        located = {name for name, peer in estimate.items() if peer.status in (Status.TRACKED, Status.POSITION)}
+        located = _located(estimate)
         for key, path in handover.paths.items():
             segment, name = current_segment(store, key.robot, now), key.robot
             if segment is None or segment.key != key or is_missing(segment, now) or name not in {ego, *located}:
@@ -142,6 +139,23 @@ class Handovers:
             is_shared = bool(located - {handover.reference} - store.configuration.beacons.keys())
             return partial(_propagated_pose, handover, name, jumps, steps, store.configuration.status, is_shared)
         return None
+
+    def excludes(self, frame: TeamFrame, team: TeamNow, estimate: Estimate) -> bool:
+        """Return whether the ego is a returned reference whose frame may differ from the one that the others use."""
+        if estimate.robot != frame.reference(self._store) or not (found := self._in_force(frame, team, estimate.stamp)):
+            return False
+        segments = (current_segment(self._store, key.robot, estimate.stamp) for key in found.paths)
+        others = {each.key.robot for each in segments if each is not None and each.key in found.paths}
+        return bool(others) and others.isdisjoint(_located(estimate))
+
+    def _in_force(self, frame: TeamFrame, team: TeamNow, now: float) -> _Handover | None:
+        """Return the handover that applies at ``now`` seconds, unless the reference has returned and is merged."""
+        if (handover := self._find(frame, now)) is None:
+            return None
+        returned = current_segment(self._store, handover.reference, now)
+        if returned and not is_missing(returned, now) and any(returned.key in each.members for each in team.merged):
+            return None
+        return handover
 
     def _find(self, frame: TeamFrame, now: float) -> _Handover | None:
         """Return the newest handover before ``now`` seconds, unless the reference has since been back for long."""
@@ -182,6 +196,10 @@ class Handovers:
                 paths[segment.key] = _Path(start, calibrations, np.outer(factors, factors), keyframe, poses, _CERTAIN)
         jumps = frame.count_jumps(self._store, team, estimate)
         return _Handover(name, stamp, carrier.pose, paths, jumps, team.jumps) if paths else None
+
+
+def _located(estimate: Estimate) -> set[str]:
+    return {name for name, peer in estimate.items() if peer.status in (Status.TRACKED, Status.POSITION)}
 
 
 def _sample_calibrations(sensors: Sensors, robot: str, configuration: Configuration) -> Array:
