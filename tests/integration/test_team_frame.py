@@ -148,6 +148,14 @@ def test_a_propagated_frame_stays_in_place_and_outlasts_the_data_of_its_referenc
     assert [seldom.update(t).team_pose for t in range(9, 91, 9)][-1] == poses["r3"][90.0]
 
 
+def test_a_returned_reference_has_no_pose_while_the_others_may_propagate_the_frame() -> None:
+    """The backlog of its peers has not arrived yet."""
+    log, localizer = without(team_log(38), "r1", 20.0, 35.0), Localizer("r1")
+    for m in without(without(log, "r2", 21.0, inf), "r3", 21.0, inf).measurements:
+        localizer.add(m)
+    assert [localizer.update(t).team_frame_status for t in (19.0, 37.0)] == ["valid", "not_located"]
+
+
 def test_the_status_says_why_there_is_no_pose() -> None:
     localizer = Localizer("r2", robots=["r1", "r2", "r3"])
     for m in without(without(team_log(40), "r1", 0.0, 3.0), "r1", 30.0, inf).measurements:

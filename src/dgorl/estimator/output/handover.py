@@ -144,7 +144,8 @@ class Handovers:
         """Return whether the ego is a returned reference whose frame may differ from the one that the others use."""
         if estimate.robot != frame.reference(self._store) or not (found := self._in_force(frame, team, estimate.stamp)):
             return False
-        segments = (current_segment(self._store, key.robot, estimate.stamp) for key in found.paths)
+        # A robot that seems silent counts too, because its backlog takes a few seconds to arrive.
+        segments = (each.at(estimate.stamp) for each in self._store.trajectories.values())
         others = {each.key.robot for each in segments if each is not None and each.key in found.paths}
         return bool(others) and others.isdisjoint(_located(estimate))
 
