@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from threading import Lock
 from typing import Literal
 
 import zenoh
@@ -25,7 +26,7 @@ class RemoteAgent:
             self._session = open_session(settings)
         except NetworkError as error:
             raise NetworkError(f"no agent is at {endpoint}. Start `dgorl agent --local {endpoint}` first.") from error
-        self._robot = robot
+        self._robot, self._lock, self._is_open = robot, Lock(), True
         self._measurements = self._session.declare_publisher(f"local/{robot}/measurements")
 
     def listen(self, output: Literal["estimate", "prediction"], callback: Callable[[bytes], None]) -> None:
@@ -38,9 +39,13 @@ class RemoteAgent:
         self._session.declare_subscriber(f"local/{self._robot}/{output}", Callback(receive, indirect=False))
 
     def send_line(self, line: bytes) -> None:
-        """Send one JSON line to the agent."""
-        self._measurements.put(line)
+        """Send one JSON line to the agent. Messages that arrive while the node shuts down are dropped."""
+        with self._lock:
+            if self._is_open:
+                self._measurements.put(line)
 
     def close(self) -> None:
         """Disconnect from the agent."""
+        with self._lock:
+            self._is_open = False
         self._session.close()  # type: ignore[no-untyped-call]
