@@ -194,7 +194,7 @@ def test_messages_are_processed_during_a_long_recomputation(lab: type, log: Log)
         now += 0.1
         team.air.now, parts = now, parts + 1
     assert parts >= 3  # one part per checkpoint
-    assert (report.stamp, agent.due) == (18.5, 19.0)
+    assert (report.updated, agent.due) == (18.5, 19.0)
     assert report.traffic.received_messages > 0
     journals = [team.folder / f"{robot}.journal" for robot in log.robots]
     again = recompute(journals, report.data, 18.5, "r2", team.configuration, start_priors(log.starts))

@@ -166,8 +166,9 @@ def test_a_replay_reproduces_the_failure(team: Lab, monkeypatch: pytest.MonkeyPa
         with pytest.raises(KeyError, match="a track that has ended"):
             list(ticks)
     # Without the fault, the replay reproduces every estimate that the agent produced.
-    peers = {r.stamp: r.peers for r in team.reports["r1"] if r.stamp not in failing(team, "r1")}
-    again = {t.stamp: peers_of(t.estimates["r1"]) for t in replay(recorded, team.configuration)}
+    peers = {r.updated: r.peers for r in team.reports["r1"] if r.updated not in failing(team, "r1")}
+    ticks = zip(recorded.live.steps, replay(recorded, team.configuration), strict=True)
+    again = {step.now: peers_of(tick.estimates["r1"]) for step, tick in ticks}
     assert peers.items() <= again.items()
     assert len(peers) >= 38
 

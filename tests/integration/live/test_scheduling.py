@@ -125,7 +125,7 @@ def test_a_busy_agent_skips_only_the_updates_that_are_too_old(tmp_path, max_dela
     agent = lab.start("r1")
     lab.run(2.0)
     reports = iter(lambda: agent.step(4.2, max_delay=max_delay), None)
-    assert [report.stamp for report in reports] == stamps
+    assert [report.updated for report in reports] == stamps
     lab.stop("r1")
 
 
@@ -141,7 +141,7 @@ def test_delayed_updates_compute_each_checkpoint_once_although_data_is_late(tmp_
 
     agent.step, agent.use_idle_time = step_two_seconds_late, lambda: False
     lab.run(16.0)
-    assert [report.stamp for report in lab.reports["r1"]] == [k / 2 for k in range(1, 29)]
+    assert [report.updated for report in lab.reports["r1"]] == [k / 2 for k in range(1, 29)]
     assert +checkpoints.updates == {5.0: 1, 10.0: 1}
     for robot in lab.log.robots:
         lab.stop(robot)
