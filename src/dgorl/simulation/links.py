@@ -75,6 +75,18 @@ def range_bias(scenario: Scenario, a: str, b: str) -> float:
     return sum(float(scenario.generator(f"range bias {name}").normal(0.0, scenario.range_bias)) for name in (a, b))
 
 
+def range_noise(scenario: Scenario, link: str, count: int) -> Array:
+    """Return the errors (count,) of a link's ranges in meters: white noise, plus a slow Gauss–Markov process."""
+    white = scenario.generator(f"range {link}").normal(0.0, scenario.range_sigma, count)
+    if not scenario.range_slow_sigma:
+        return white
+    slow = scenario.generator(f"slow range {link}").normal(0.0, scenario.range_slow_sigma, count)
+    kept = np.exp(-scenario.period / scenario.range_slow_time)
+    for k in range(1, count):
+        slow[k] = kept * slow[k - 1] + np.sqrt(1.0 - kept**2) * slow[k]
+    return white + slow
+
+
 def nlos_errors(scenario: Scenario, pair: str, ends: Array) -> tuple[Array, Array]:
     """Return the excess range in meters and the attenuation in dB at each step. Both are zero in line of sight.
 

@@ -43,6 +43,7 @@ _PREREQUISITES = {
     "nlos_burst": "nlos",
     "nlos_excess": "nlos",
     "rack_excess": "racks",
+    "range_slow_time": "range_slow_sigma",
     **dict.fromkeys(
         ("gyro_rate", "gyro_bias", "gyro_drift", "gyro_noise", "gyro_scale_error", "gyro_dropouts"), "gyro"
     ),
@@ -51,7 +52,7 @@ _PREREQUISITES = {
 _FRACTIONS = ("reciprocity", "nlos", "gyro_dropouts", "fading", "racks")
 _MAY_BE_ZERO = (
     *("speed", "shadowing_correlation", "wheel_lag", "parked", "nlos_burst", "range_bias", "rssi_offset_db"),
-    *("gyro_bias", "gyro_drift", "gyro_noise", "gyro_scale_error"),
+    *("gyro_bias", "gyro_drift", "gyro_noise", "gyro_scale_error", "range_slow_sigma"),
 )
 
 
@@ -170,6 +171,10 @@ class Scenario:
     """Fraction of the blocks between warehouse aisles that hold a rack. A link through a rack is NLOS."""
     rack_excess: float = 0.6
     """Mean amount by which a range across the width of one rack is too long, in meters."""
+    range_slow_sigma: float = 0.0
+    """Standard deviation of each link's slow range error, in meters. That of real radios often exceeds their noise."""
+    range_slow_time: float = 2.0
+    """Correlation time of the slow range error, in seconds."""
 
     def __post_init__(self) -> None:
         typed(Scenario, vars(self))

@@ -10,7 +10,7 @@ import numpy as np
 from dgorl import se2
 from dgorl.measurements import Bearing, Range, RelativePose, Rssi, Scalar
 from dgorl.se2 import Array, wrap
-from dgorl.simulation.links import nlos_errors, range_bias, rssi
+from dgorl.simulation.links import nlos_errors, range_bias, range_noise, rssi
 from dgorl.simulation.scenario import Scenario
 
 
@@ -37,7 +37,7 @@ def scalar_measurements(
             yield Rssi(b, a, float(stamps[k]), float(dbm[k, 1]))
     if "range" in scenario.sensors:
         offset = excess + range_bias(scenario, a, b)
-        noise = scenario.generator(f"range {pair}").normal(0.0, scenario.range_sigma, len(stamps))
+        noise = range_noise(scenario, pair, len(stamps))
         ranges = np.maximum(distance + noise + offset, 0.0)
         for k in in_range if not scenario.mounts else ():
             robot, peer = (a, b) if k % 2 == 0 else (b, a)
@@ -45,7 +45,7 @@ def scalar_measurements(
         for (one, at_a), (other, at_b) in product(scenario.mounts.items(), repeat=2):
             horizontal = se2.transform(poses[:, 1], at_b) - se2.transform(poses[:, 0], at_a)
             slant = np.hypot(np.hypot(*horizontal.T), heights[:, 1] - heights[:, 0])
-            noise = scenario.generator(f"range {pair} {one} {other}").normal(0.0, scenario.range_sigma, len(stamps))
+            noise = range_noise(scenario, f"{pair} {one} {other}", len(stamps))
             for k in in_range:
                 measured = max(float(slant[k] + noise[k] + offset[k]), 0.0)
                 yield Range(a, b, float(stamps[k]), measured, scenario.range_sigma, None, one, other)
