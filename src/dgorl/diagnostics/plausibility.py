@@ -94,7 +94,7 @@ def _motion(
         yield warning(
             AREA,
             f"{robot}: the odometry has an impossible step of {what}{more}",
-            "the step is far above `motion.maximum_speed`, so it counts as unknown motion",
+            "the step is far above `motion.maximum_speed` or `maximum_turn_rate`, so it counts as unknown motion",
         )
 
 
