@@ -26,6 +26,7 @@ RSSI = replace(
 ROWS = (
     ("Warehouse", "UWB", "unknown", UWB),
     ("Warehouse", "UWB and gyro", "unknown", replace(UWB, gyro=True)),
+    ("Warehouse, slow range error", "UWB and gyro", "unknown", replace(UWB, gyro=True, range_slow_sigma=0.12)),
     ("Warehouse with racks", "UWB and gyro", "unknown", RACKS),
     ("Warehouse with racks", "UWB and gyro", "known", RACKS),
     ("Warehouse, skid steer", "UWB", "unknown", replace(UWB, odometry_type="skid_steer")),

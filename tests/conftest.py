@@ -30,6 +30,7 @@ def pytest_configure(config: pytest.Config) -> None:
     Journals with a default path go to a temporary folder, one for each worker.
     """
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # The test processes already use all cores.
+    os.environ["DGORL_STRICT"] = "1"  # An internal error of the estimator must fail the test.
     folder = TemporaryDirectory(prefix="dgorl-state-")
     os.environ["XDG_STATE_HOME"] = folder.name
     config.add_cleanup(folder.cleanup)

@@ -18,9 +18,10 @@ class Builder {
       throw std::invalid_argument("component: must not be changed while a window of it exists");
     return *component_;
   }
-  Window window(double low, double limit, std::optional<double> judged_until = {}) const {
+  const Component& get() const { return *component_; }
+  Window window(double low, double limit) const {
     if (component_->members.empty()) throw std::invalid_argument("component: must have at least one member");
-    return {component_, low, limit, judged_until};
+    return {component_, low, limit};
   }
 
  private:

@@ -8,9 +8,7 @@
 #include "dgorl/motion/motion.hpp"
 #include "dgorl/solver/covariance.hpp"
 #include "dgorl/solver/evidence.hpp"
-#include "dgorl/solver/noise_evidence.hpp"
 #include "dgorl/solver/optimize.hpp"
-#include "dgorl/solver/sides.hpp"
 
 using namespace nb::literals;
 
@@ -135,21 +133,6 @@ nb::object sum_variances(const Graph& graph, nb::handle poses, nb::handle ends, 
   return to_numpy(out);
 }
 
-nb::object side_log_odds_of(const Graph& graph, nb::handle poses, nb::handle owner, nb::handle first,
-                            nb::handle second) {
-  const RowArgument<3> at("poses", poses, graph.layout().poses());
-  const Argument<std::int64_t> robots("owner", owner, {at.rows()});
-  const std::vector<int> one = checked_selection(graph.layout(), IndexArgument("first", first), "first");
-  const std::vector<int> two = checked_selection(graph.layout(), IndexArgument("second", second), "second");
-  if (one.size() != two.size()) throw std::invalid_argument("second: must have one entry per entry of first");
-  Vector out;
-  {
-    const nb::gil_scoped_release unlocked;
-    out = side_log_odds(graph, graph.poses(at, "poses"), {robots.data(), robots.rows()}, one, two);
-  }
-  return to_numpy(out);
-}
-
 nb::object gauss_newton_step(const Graph& graph, nb::handle poses) {
   const std::vector<Pose> x = graph.poses(RowArgument<3>("poses", poses, graph.layout().poses()), "poses");
   return to_numpy(undamped_step(graph, x.data()));
@@ -203,14 +186,6 @@ nb::tuple log_dets(const Graph& graph, nb::handle poses, std::int64_t slot) {
   const RowArgument<3> at("poses", poses, graph.layout().poses());
   const auto [whole, before] = log_determinants(graph, graph.poses(at, "poses").data(), slot);
   return nb::make_tuple(whole, before);
-}
-
-nb::object noise_evidence(const Graph& graph, nb::handle poses, nb::handle i, nb::handle j,
-                          nb::handle factors) {
-  const RowArgument<3> at("poses", poses, graph.layout().poses());
-  return to_numpy(odometry_noise_evidence(
-      graph, graph.poses(at, "poses").data(), checked_selection(graph.layout(), IndexArgument("i", i), "i"),
-      checked_selection(graph.layout(), IndexArgument("j", j), "j"), RowArgument<3>("factors", factors)));
 }
 
 nb::list residuals(const Graph& graph, nb::handle poses) {
@@ -296,13 +271,11 @@ void bind(nb::module_& m) {
       .def("costs", &costs, "poses"_a)
       .def("evidence", &evidence_of, "poses"_a, "select"_a, "soft"_a, "information"_a)
       .def("log_dets", &log_dets, "poses"_a, "slot"_a)
-      .def("odometry_noise_evidence", &noise_evidence, "poses"_a, "i"_a, "j"_a, "factors"_a)
       .def("residuals", &residuals, "poses"_a)
       .def("derivatives", &derivatives, "poses"_a, "group"_a)
       .def("covariance", &covariance, "poses"_a, "select"_a)
       .def("pair_covariances", &pair_covariances, "poses"_a, "first"_a, "second"_a)
       .def("sum_variances", &sum_variances, "poses"_a, "ends"_a, "jacobians"_a, "sums"_a, "count"_a)
-      .def("side_log_odds", &side_log_odds_of, "poses"_a, "owner"_a, "first"_a, "second"_a)
       .def("gauss_newton_step", &gauss_newton_step, "poses"_a)
       .def("hessian", &hessian, "poses"_a, "exact"_a = false);
   bind_candidates(m);

@@ -153,16 +153,6 @@ nb::tuple bodies(const Window& window, std::size_t source) {
                         nb::make_tuple(to_numpy(r.b.body), to_numpy(r.b.twist)));
 }
 
-nb::list steps(const Window& window, std::int64_t initial_steps, std::int64_t since) {
-  nb::list out;
-  for (std::size_t k = 0; k < window.spans.size(); ++k) {
-    const Steps s = steps_of(window, k, initial_steps, since);
-    out.append(nb::make_tuple(s.initial_distance, s.longest, s.min_information, s.median_information,
-                              s.weakest_pose));
-  }
-  return out;
-}
-
 // Adds calibration uncertainty to `covariance`. `considered` is None, or a pair of keyframes and their
 // covariance.
 void add_considered(const Window& window, const std::vector<Pose>& poses, nb::handle considered, double now,
@@ -228,7 +218,6 @@ void bind_window(nb::module_& m) {
       .def("discarded", &discarded, "source"_a, "since"_a)
       .def("count_nlos", &count_nlos, "source"_a)
       .def("bodies", &bodies, "source"_a)
-      .def("steps", &steps, "initial_steps"_a, "since"_a)
       .def("propagate", &propagate_window, "poses"_a, "covariance"_a, "considered"_a.none(),
            "external"_a.none(), "now"_a);
   nb::class_<Builder>(m, "Component")

@@ -121,12 +121,6 @@ class Graph:
         """
     def nlos_probabilities(self, poses: ArrayLike, group: int) -> _Array:
         """Return the probability (M,) that each range of a group with stretches is blocked, at ``poses`` (N, 3)."""
-    def odometry_noise_evidence(self, poses: ArrayLike, i: ArrayLike, j: ArrayLike, factors: ArrayLike) -> _Array:
-        """Return the log likelihood (K,) of K noise models of the odometry, with the poses integrated out.
-
-        ``i`` and ``j`` (M,) are the poses of the robots' odometry factors, and ``factors`` (K M, 3) multiplies their
-        variances. Raises Undetermined if the graph does not constrain every pose.
-        """
     def add_rssi(
         self,
         i: ArrayLike,
@@ -277,14 +271,6 @@ class Graph:
 
         A term has the ``jacobians`` (M, 6) by its two poses ``ends`` (M, 2), and belongs to the sum with the index
         ``sums`` (M,). Raises Undetermined if the graph does not constrain every pose.
-        """
-    def side_log_odds(self, poses: ArrayLike, owner: ArrayLike, first: ArrayLike, second: ArrayLike) -> _Array:
-        """Return for each of K close passes the log odds (K,) that its robots passed on the side that ``poses`` shows.
-
-        ``poses`` (N, 3) must be near an optimum, and ``owner`` (N,) numbers the robot of each pose. ``first`` and
-        ``second`` (K,) index the two poses at each closest approach. Ranges and RSSI between these pairs of robots fit
-        both sides, so the odds come from a linearization of all other factors. Raises Undetermined if those do not
-        constrain every pose.
         """
     def gauss_newton_step(self, poses: ArrayLike) -> _Array:
         """Return the undamped Gauss–Newton step (N, 3) as right perturbations, with zeros for fixed poses.
@@ -513,14 +499,6 @@ class Window:
         """Return the measurements' keys (M, 6) for ``Component.leave_out``, and their probability of NLOS (M,)."""
     def count_nlos(self, source: int) -> tuple[int, int]:
         """Return how many measurements of table ``source`` were left out as NLOS bursts, and how many it has in all."""
-    def steps(self, initial_steps: int, since: int) -> list[tuple[float, float, float, float, int]]:
-        """Return five statistics of the odometry steps between keyframes, for each trajectory segment in the window.
-
-        The first two are the distance covered in the first ``initial_steps`` steps and the length of the longest step,
-        in meters. The next two are the smallest heading information of a step since keyframe ``since`` and the median
-        over all steps, in 1/rad². The last is the index of the pose at which the step with the smallest information
-        ends.
-        """
     def propagate(
         self,
         poses: ArrayLike,
@@ -700,48 +678,97 @@ class Eliminated:
     def whitened(self) -> _Array:
         """Y, with one row for each variable and one column for each parameter."""
 
-LINK_COLUMNS: int
-"""The number of values in which the tracking filter keeps its test of one link."""
-
 @final
-class TrackingFilter:
-    """The tracking filter of a component of n members, started at the checkpoint at ``stamp`` seconds.
+class TrackerModel:
+    """What the tracker assumes about the sensors. Parameters are numbered, and -1 stands for none.
 
-    ``covariance`` (3n, 3n) is that of the members' last poses, given the calibration. The calibration has q independent
-    errors of unit variance, whose effect on these poses is ``sensitivity`` (3n, q) and on the parameters ``root``
-    (p, q). For each table, ``sources`` holds the prior probability of NLOS, or 0 if it has none, and the factor by
-    which σ exceeds the scatter of single measurements. ``links`` (L, LINK_COLUMNS) are the tests of an earlier run.
-    ``aside_since`` (n,) is the time since which a member is set aside, or infinity.
+    Each of the ``priors`` holds a parameter's parent, the weight of that parent, its own variance, its drift per
+    second, and the factor on these two variances in a calibrated team. That has the probability ``calibrated``.
+
+    For each table, ``sources`` holds the parameters of its shift, gain and delay; whether both ends have an offset;
+    whether it can be blocked; the first guess and the lower limit of the white noise, as factors on the stated
+    variance; and the same two for the variance of its slow error.
+
+    ``radio`` is the configured path-loss model. Unless the tracker ``learns``, parameters only widen its covariance.
+    ``levels`` limits the odometry noise to these powers of two. A relative pose jumps if it changes by more than
+    ``jump``, which is in meters, in meters per meter of distance and in radians.
     """
 
     def __init__(
         self,
-        stamp: float,
-        covariance: ArrayLike,
-        sensitivity: ArrayLike,
-        root: ArrayLike,
-        roles: ParameterRoles,
-        sources: ArrayLike,
-        links: ArrayLike,
-        aside_since: ArrayLike,
+        priors: Sequence[tuple[int, float, float, float, float]],
+        sources: Sequence[tuple[int, int, int, bool, bool, float, float, float, float]],
+        radio: tuple[float, float],
+        learns: bool,
+        calibrated: float,
+        levels: tuple[int, int],
+        jump: tuple[float, float, float],
     ) -> None: ...
-    def run(
-        self, component: Component, low: float, now: float, in_hindsight: bool = False
-    ) -> tuple[_Array, _Array, Window, _Array, _Array, _Array, _Array, _Array, float, float, bool]:
-        """Filter the measurements from the checkpoint to ``now`` (seconds).
 
-        A call repeats only the keyframes whose data has changed since the last one. Every call must pass a component
-        with the same poses and calibration. A range counts as an NLOS burst if it did at the end of its keyframe
-        interval, or with ``in_hindsight`` if it does at ``now``.
+_Team = tuple[_Array, _Array]
 
-        The results are the poses and covariance of ``Window.propagate``; the window since ``low`` without the rejected
-        measurements, its filtered poses (N, 3) and the covariance of the newest ones; the new ``links`` and
-        ``aside_since``; the key (K, 6) of each rejected measurement; the χ²
-        statistic of the innovations and its degrees of freedom; and whether the linearization was accurate.
+@final
+class TrackerRun:
+    """The mixture of a tracker at one time. Each ``component`` must have the members of that tracker."""
+
+    def graph_state(self, component: Component) -> _Team:
+        """Return the poses (n, 3) as a factor graph defines them, and the covariance of their right perturbations."""
+    def window(self, component: Component, low: float) -> Window:
+        """Return the window from ``low`` seconds on, with the poses and labels of the best hypothesis."""
+    def left_out(self) -> _Array:
+        """Return the key (K, 6) of each measurement since the tracker's start that a graph must leave out."""
+    def misfit(self) -> tuple[float, float]:
+        """Return the χ² statistic of the innovations since the tracker's start, and its degrees of freedom."""
+    def parameters(self) -> tuple[list[int], _Array, _Array]:
+        """Return the numbers of the parameters that have had an effect, with their mean and covariance."""
+    def noise(self) -> list[tuple[float, float, float, float]]:
+        """Return the fields of ``sensors.noise.Noise`` for each table."""
+    def levels(self) -> list[tuple[float, list[int]]]:
+        """Return the share of each hypothesis, with its levels of the odometry noise in position and heading."""
+    def aside_since(self) -> list[float]:
+        """Return for each member the time since which it is set aside as faulty, or infinity."""
+    def jumps(self) -> list[list[int]]:
+        """Return the two members and the count of each pair whose pose has jumped since the tracker's start."""
+    def restart(self, members: Sequence[bool], parameters: Sequence[bool]) -> Tracker:
+        """Return a tracker that starts from the marginal of the marked members and parameters."""
+
+@final
+class Tracker:
+    """A mixture of extended Kalman filters that starts at ``stamp`` seconds, from the last poses of a component.
+
+    For each of the n members, ``roles`` holds whether it is a surveyed beacon, its 13 odometry parameters, and its
+    offset for each table. ``mean`` and ``covariance`` cover the poses, as right perturbations, and then the parameters
+    that are listed in ``known``. The ranges since ``low`` seconds that the component leaves out count as blocked.
+    """
+
+    def __init__(
+        self,
+        model: TrackerModel,
+        component: Component,
+        roles: Sequence[tuple[bool, Sequence[int], Sequence[int]]],
+        known: Sequence[int],
+        mean: ArrayLike,
+        covariance: ArrayLike,
+        low: float,
+        stamp: float,
+    ) -> None: ...
+    def start(self) -> TrackerRun:
+        """Return the mixture at the start."""
+    def run(self, component: Component, now: float) -> TrackerRun:
+        """Return the mixture at ``now`` seconds. A call repeats only the keyframes whose data has changed."""
+    def publish(
+        self, run: TrackerRun, component: Component, robots: Sequence[str], missing: float, timeout: float
+    ) -> tuple[_Team, list[tuple[float, _Team]], list[int]]:
+        """Return the poses and covariance of ``Window.propagate``, the distinct modes, and the contradicted members.
+
+        ``robots`` names each member, or is empty where a later segment has replaced it. The newest ranges correct or
+        contradict the members whose odometry has been missing for between ``missing`` and ``timeout`` seconds.
         """
+    def forget(self) -> None:
+        """Free the memory that speeds up further runs."""
 
 def find_faults(residuals: ArrayLike, members: int) -> _Array:
-    """Apply the tracking filter's fault tests to residuals, and return each member's onset of a fault, or infinity.
+    """Apply the tracker's fault tests to residuals, and return each member's onset of a fault, or infinity.
 
     Each of the rows (M, 8), in time order, holds a source, two members and a pair of antennas, which identify a link,
     then the timestamp, the whitened excess, its change per meter of distance, and the prior probability of NLOS.

@@ -304,6 +304,8 @@ class Configuration:
     """The robot whose odometry frame is the team frame, unless there is a world frame. Null selects the first name."""
     corrections: tuple[Mapping[str, Any], ...] = ()
     """Corrections of timestamps, signs and names, as `dgorl doctor --write` writes them."""
+    optimize: Literal["on_demand", "every_update"] = "on_demand"
+    """With every_update, the published pose is the optimum of the factor graph, as in the paper, not the tracker's."""
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
     """Dotted names of the settings that a file, a flag or the caller chose. The other settings are only defaults."""
@@ -363,6 +365,12 @@ class Configuration:
         for what, holds in checks.items():
             if not holds:
                 raise ConfigurationError(what)
+
+    @property
+    def optimizes_graph(self) -> bool:
+        """Whether every update optimizes the factor graph, because a setting asks for that or needs it."""
+        is_default = (self.optimize, self.solver, self.distribution) == ("on_demand", "native", "gossip")
+        return not is_default or self.window == "all" or any(each is not None for each in vars(self.limits).values())
 
     @classmethod
     def load(cls, path: str | Path, base: Configuration | None = None) -> Configuration:

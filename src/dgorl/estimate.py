@@ -261,8 +261,8 @@ class TeamCalibration:
     center. ``rssi_at_1m`` (dBm) and ``path_loss_exponent`` are absolute values.
 
     ``noise`` holds, for each source, the true standard deviation divided by the assumed one. ``covariance`` (p, p) is
-    that of the parameters, and is None in a live robot's report. ``odometry`` names the odometry type that fits each
-    robot's data. Besides the types that can be declared, there are ``generic``, ``poor`` and ``very_poor``.
+    that of the parameters, and is None in a live robot's report. ``odometry`` names each robot's declared odometry
+    type. Without one, or if the noise is larger than that type's, it is ``generic``, ``poor`` or ``very_poor``.
     """
 
     stamp: float

@@ -27,7 +27,7 @@ from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.checkpoint_cache import CheckpointCache
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.output.dead_reckoning import DeadReckoning, is_missing
-from dgorl.estimator.output.handover import Handovers
+from dgorl.estimator.output.lost_reference import Handovers
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.slow_odometry import find_estimate_time
 from dgorl.estimator.output.team_frame import TeamFrame, current_segment
@@ -84,8 +84,8 @@ class Team:
         """The check for radios that report NLOS for every range."""
         self.listeners: list[Callable[[Measurement], None]] = beside.listeners if beside else []
         """Functions that receive every added measurement before any correction, in the thread that adds it."""
-        self.optimizes_updates: bool = beside.optimizes_updates if beside else False
-        """Whether every update optimizes its factor graph, instead of running only the tracking filter."""
+        self.optimizes_updates: bool = beside.optimizes_updates if beside else self.configuration.optimizes_graph
+        """Whether every update publishes the optimum of its factor graph, instead of the tracker's mean."""
         self._defers_until = -np.inf
         """Updates before this time in seconds defer the measurements that would change their checkpoint."""
         self._around = around

@@ -79,7 +79,7 @@ class Replay:
         """The robots that every estimate lists as peers, even before any of their data has arrived."""
         self.pauses: tuple[tuple[float, float], ...] = ()
         """The skipped pauses, each as the times of the last measurement before it and the first one after it."""
-        self._slow_steps = SlowSteps(log.measurements if log.live is None and estimator == "dgorl" else ())
+        self._slow_steps = SlowSteps(log.measurements if log.live is None and estimator in estimators.OURS else ())
         if log.live is not None:
             self._count, self._steps = len(log.live.steps), iter(log.live.steps)
         else:
@@ -95,7 +95,7 @@ class Replay:
             self._steps = _steps_at(measurements, known, times, self._slow_steps)
         # Robots that estimate only their neighborhood need one estimator each. Otherwise one estimator serves all.
         limit = configuration.neighbourhood
-        is_local = estimator == "dgorl" and limit != "all" and len(log.robots) > limit
+        is_local = estimator in estimators.OURS and limit != "all" and len(log.robots) > limit
         groups: Sequence[Sequence[str]] = [(ego,) for ego in egos] if is_local else [egos]
         self._teams: list[tuple[TeamEstimator, Sequence[str]]] = []
         for group in groups:

@@ -165,4 +165,5 @@ def test_beacon_passed_in_a_straight_line_keeps_its_flip_ambiguity(seed: int, tu
         if k > 20 and (peer_estimate := localizer.update(t + 0.5).get("a")) and peer_estimate.status is Status.POSITION:
             assert np.hypot(*(se2.transform(poses["r1"], peer_estimate.pose[:2]) - (10.0, side))) < 3.0
             located += 1
-    assert (located > 20) == (turning == "r1")
+    # Once the beacon is out of range, the covariance also covers that the odometry may be worse than configured.
+    assert (located > 15) == (turning == "r1")

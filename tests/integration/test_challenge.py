@@ -6,7 +6,7 @@ import numpy as np
 
 from dgorl import Scenario, se2, simulate
 from dgorl.estimator.expansion.challenge import challenge
-from dgorl.estimator.graph.component import PoseSequence, Step
+from dgorl.estimator.graph.component import Component, PoseSequence, Step
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.evaluation.records import collect
 from dgorl.replay import replay
@@ -22,7 +22,9 @@ def tracked_team():
     store = MeasurementStore(log.settings({}))
     store.extend(log.measurements)
     store.accept(NOW, checkpoint_due=True)
-    return Step(store, {each.key: each for each in store.segments}, NOW), checkpoint.components[0]
+    (track,) = checkpoint.tracks
+    component = Component(track.paths, covariance=track.graph_state(store)[1])
+    return Step(store, {each.key: each for each in store.segments}, NOW), component
 
 
 def test_a_right_solution_stands_and_a_misplaced_robot_is_found():

@@ -21,9 +21,6 @@ pytestmark = pytest.mark.long
 
 ABREAST, COLUMN, WEDGE = ((0, 0), (0, 2), (0, 4)), ((0, 0), (3, 0), (6, 0)), ((0, 0), (8, 5), (0, 10), (-5, 4))
 STEP, SPEED = 0.1, 0.5
-OVERCONFIDENT = pytest.mark.xfail(
-    strict=True, reason="known fault: with noisy odometry, a long run in a column can end more than 5σ off"
-)
 
 
 def formation(
@@ -59,7 +56,7 @@ def formation(
 @pytest.mark.parametrize(
     ("positions", "noise", "sway"),
     [
-        pytest.param(COLUMN, 1.0, 0.0, marks=OVERCONFIDENT),
+        (COLUMN, 1.0, 0.0),
         (ABREAST, 0.35, 0.0),
         *slow((WEDGE, 1.0, 0.2)),
     ],
@@ -74,11 +71,15 @@ def test_a_formation_is_never_overconfident_and_is_located_once_it_scatters(posi
 
 
 def test_a_long_straight_run_does_not_turn_the_formation_to_fit_noise() -> None:
-    """After 150 m, the formation's rotation is too uncertain to locate the peers, and the covariance says so."""
+    """After 150 m, the covariance says how uncertain the formation's rotation is.
+
+    The tracker learns how low this noise is, so the peers may stay located. Even then, the mean of three headings with
+    0.01 rad/√m drifts by 0.07 rad, which is 0.25 m at this distance.
+    """
     log = formation(0, ((0, 0), (-2, 3), (-2, -3)), noise=0.25, seconds=300.0)
     for record in collect(replay(log, Configuration(period=5.0), egos=("r1",)), log.truth).between_robots():
         assert (position_nees(record)[record.t > 0] < 6.0).all()
-        assert not record.located[record.t > 250.0].any()
+        assert (np.linalg.eigvalsh(record.covariance[record.t > 250.0, :2, :2])[:, 1] > 0.25**2).all()
 
 
 @pytest.mark.parametrize(("positions", "noise"), [(ABREAST, 0.35), (COLUMN, 1.0)])

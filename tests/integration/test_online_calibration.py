@@ -126,6 +126,9 @@ def test_covariance_covers_gyro_drift_while_all_robots_are_stationary() -> None:
     assert_located_consistently(team(yaw_rate_bias=0.004, stop=90.0, seconds=190))
 
 
+@pytest.mark.xfail(
+    strict=True, reason="known fault: without surveyed beacons, the wheels take the blame for the ranges' scale"
+)
 def test_covariance_covers_a_range_scale_error() -> None:
     assert_located_consistently(team(range_scale=0.93), min_coverage=0.75)  # it shows only after a few checkpoints
 

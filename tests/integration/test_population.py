@@ -70,7 +70,7 @@ def test_random_healthy_teams_are_located_and_rarely_misled() -> None:
 
 
 def test_the_heading_of_a_parked_robot_stays_unknown_between_checkpoints():
-    """No range observes it, whatever the tracking filter does to the poses of the others."""
+    """No range observes it, whatever the tracker does to the poses of the others."""
     scenario = Scenario(robots=4, route="warehouse", area=15.0, period=0.25, steps=320, sensors=("range",), seed=2)
     log = Team(scenario, late_start_s=90.0, states_sigma=True).simulate()
     parked = collect(localize(log, egos=["r1"]), log.truth).between_robots()[-1]

@@ -9,7 +9,6 @@ import pytest
 
 from dgorl import Configuration, ReasonCode, Team, localize, simulate
 from dgorl.cli.commands.demo import WAREHOUSE
-from dgorl.estimator.calibration.shadowing import rssi_noise
 from dgorl.evaluation.metrics import CHI2_95_2DOF, position_error
 from dgorl.evaluation.records import collect
 from dgorl.logs.log import select
@@ -56,7 +55,7 @@ def test_the_variance_of_correlated_shadowing_is_estimated(
     for measurement in [*known_starts(log), *log.measurements]:
         team.add(measurement)
     team.update(86.0)
-    assert minimum <= rssi_noise(team.configuration, team._cache.checkpoint(85.0).shadowing).shadowing < maximum
+    assert minimum <= team._cache.checkpoint(85.0).noise["rssi"].slow < maximum
 
 
 def test_rssi_does_not_harm_ranges_among_racks() -> None:

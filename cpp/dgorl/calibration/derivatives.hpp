@@ -1,5 +1,4 @@
-// Derivatives of a sliding window's factors with respect to the calibration parameters. The tracking filter
-// and the checkpoint share them.
+// Derivatives of a sliding window's factors with respect to the calibration parameters.
 #pragma once
 
 #include "dgorl/window/window.hpp"

@@ -7,10 +7,6 @@ namespace dgorl {
 namespace {
 
 constexpr double kSnapshotInterval = 5.0;  // [s]
-// Shadowing is a Gauss-Markov process in the distance that both ends travel (Gudmundson, 1991). Its
-// correlation falls to 1/e after this distance [m], or after this time [s], because the surroundings move
-// too.
-constexpr double kShadowingDistance = 5.0, kShadowingTime = 60.0;
 constexpr double kAveraged = 6.0;  // number of measurements over which the distance traveled is averaged
 
 }  // namespace

@@ -10,6 +10,11 @@
 
 namespace dgorl {
 
+// Shadowing is a Gauss-Markov process in the distance that both ends travel (Gudmundson, 1991). Its
+// correlation falls to 1/e after this distance [m], or after this time [s], because the surroundings move
+// too.
+constexpr double kShadowingDistance = 5.0, kShadowingTime = 60.0;
+
 // kIndependent uses no filter, kBursts detects NLOS bursts in ranges, and kShadowing models correlated RSSI.
 enum class LinkModel { kIndependent = 0, kBursts = 1, kShadowing = 2 };
 

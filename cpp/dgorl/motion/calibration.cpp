@@ -19,17 +19,22 @@ double sinc(double a) {
 
 }  // namespace
 
-Vector3 OdometryCalibration::corrected_motion(const Vector3& motion, double duration) const {
+Vector3 OdometryCalibration::corrected_motion(const Vector3& motion, double duration,
+                                              TurnDerivatives* by) const {
   if (motion.isZero(kZeroMotion)) return motion;
   const double x = motion.x(), y = motion.y(), theta = motion.z();
-  double turned = theta - curvature * x - yaw_rate_bias * duration;
+  const double turned = theta - curvature * x - yaw_rate_bias * duration;
   // Blend the turn scales for driving and for turning in place. The first dominates at a large turn radius.
   const double chord = x * x + y * y;
   const double share = chord / std::max(chord + square(kInPlaceRadius * theta), 1e-12);
   const double relative_speed = (chord / square(kCreepSpeed) + square(theta / kCreepTurn)) / square(duration);
-  if (relative_speed < 1.0) turned *= 1.0 - creep * square(1.0 - relative_speed);
-  const double directional = turned > 0.0 ? asymmetry : -asymmetry;
-  const double turn = turned * std::exp(share * driving + (1.0 - share) * in_place + directional);
+  const double creeping = relative_speed < 1.0 ? square(1.0 - relative_speed) : 0.0;
+  const double real = 1.0 - creep * creeping, side = turned * real > 0.0 ? 1.0 : -1.0;
+  const double scale = std::exp(share * driving + (1.0 - share) * in_place + side * asymmetry);
+  const double turn = turned * real * scale;
+  if (by != nullptr)
+    *by = {share * turn,      (1.0 - share) * turn,     side * turn,
+           -x * real * scale, -duration * real * scale, -creeping * turned * scale};
   // The chord of an arc is rotated by half the turn angle, and is shorter than the arc by the sinc of that
   // half.
   const double length_scale = std::exp(forward) * sinc(0.5 * turn) / sinc(0.5 * theta);

@@ -12,8 +12,9 @@ enum class TurnSource { kOdometry, kGyro, kGyroBeforeRest };
 
 // The systematic errors of one robot's odometry. All values are zero for perfect odometry.
 struct OdometryCalibration {
-  static constexpr int kSize = 13, kLag = 10;
-  static constexpr int kTurnScales[] = {1, 2, 3, 7};  // the indices of the values that scale a turn
+  // The number of values, and the indices of some of them.
+  static constexpr int kSize = 13, kForward = 0, kDriving = 1, kInPlace = 2, kGyroScale = 7, kLag = 10;
+  static constexpr int kTurnScales[] = {kDriving, kInPlace, 3, kGyroScale};
   // A turn with a smaller radius [m] counts as turning in place, where wheels slip differently.
   static constexpr double kInPlaceRadius = 0.1;
 
@@ -59,9 +60,21 @@ struct OdometryCalibration {
     return out;
   }
 
+  // Returns the index of the scale that mainly applies to the turn of a twist.
+  static int turn_scale_of(const Vector3& twist, bool has_gyro) {
+    return has_gyro                                                        ? kGyroScale
+           : twist.head<2>().norm() < kInPlaceRadius * std::abs(twist.z()) ? kInPlace
+                                                                           : kDriving;
+  }
+
+  // The derivatives of an actual turn by the values of the same names.
+  struct TurnDerivatives {
+    double driving = 0.0, in_place = 0.0, asymmetry = 0.0, curvature = 0.0, yaw_rate_bias = 0.0, creep = 0.0;
+  };
+
   // Returns the actual motion (x, y, theta) for a motion reported over a short duration [s]. A report of
   // exactly zero means that the robot is stationary, because a biased gyro would have reported some rotation.
-  Vector3 corrected_motion(const Vector3& motion, double duration) const;
+  Vector3 corrected_motion(const Vector3& motion, double duration, TurnDerivatives* by = nullptr) const;
 
   // Like corrected_motion(), but returns the sensor pose, with the delay and the lever arm applied. `twist`
   // is the last reported twist.

@@ -133,6 +133,20 @@ Vector3 Segment::recent_twist(double stamp, double duration) const {
   return log({shift.x(), shift.y(), end.theta - from.offset.theta}) / duration;
 }
 
+OdometrySum Segment::sum(double from, double to) const {
+  OdometrySum out;
+  auto piece = std::upper_bound(pieces_.begin(), pieces_.end(), from,
+                                [](double t, const Piece& p) { return t < p.step.end; });
+  for (; from < to && piece != pieces_.end() && piece->step.start < to; ++piece) {
+    const Step& step = piece->step;
+    const double share = share_at(step, to) - share_at(step, from);
+    out.motion += share * step.delta;
+    out.sideways += share * std::abs(step.delta.y() - 0.5 * step.delta.z() * step.delta.x());
+    (step.kind == StepKind::kMeasured ? out.measured : out.bridged) += share * step.covariance;
+  }
+  return out;
+}
+
 Pose Segment::earlier_pose(double stamp, double earlier) const {
   const Location from = locate(earlier), to = locate(stamp);
   Pose end;

@@ -31,6 +31,13 @@ struct KeyframeInterval {
   Matrix3 information_with(const Vector3& factors) const;
 };
 
+// The plain sums of some odometry steps, each in its own frame.
+struct OdometrySum {
+  Vector3 motion = Vector3::Zero();
+  double sideways = 0.0;  // the distance [m] traveled to either side of the arcs that the turns describe
+  Matrix3 measured = Matrix3::Zero(), bridged = Matrix3::Zero();  // as in KeyframeInterval
+};
+
 // Holds odometry steps in time order, split at the keyframes. Keyframe k is at k / 2 s. The first keyframe is
 // the last one at or before `begin`, and the robot counts as stationary until `begin`.
 class Segment {
@@ -82,6 +89,8 @@ class Segment {
   // odometry, the robot has not yet made this motion. `duration` should be near that lag, and at most one
   // keyframe interval.
   Vector3 recent_twist(double stamp, double duration = 0.3) const;
+  // Returns the sum of the steps between two timestamps.
+  OdometrySum sum(double from, double to) const;
   // Returns the reported pose at an earlier timestamp, relative to the pose at `stamp`.
   Pose earlier_pose(double stamp, double earlier) const;
   // Returns a model whose predicted sigmas also cover how much the twist has recently changed from one

@@ -66,7 +66,7 @@ void reserve(std::size_t size, Vectors&... vectors) {
 }
 
 struct Labels {
-  bool nlos = false, stale = false, early_nlos = false;  // see Measurements::was_burst
+  bool nlos = false, stale = false;
 };
 
 // Returns the labels of each measurement. A link filter revises its recent labels, so each label is read from
@@ -77,8 +77,7 @@ std::vector<Labels> labels_of(const std::vector<const Measurement*>& rows, const
   if (table.model() != LinkModel::kBursts) return labels;
   struct Later {
     std::array<LinkLabels, LinkLabels::kLength> ring;
-    int count = 0, in_keyframe = 0;
-    std::int64_t keyframe = 0;
+    int count = 0;
   };
   std::vector<int> dense(table.link_count(), -1);
   std::vector<Later> links;
@@ -86,20 +85,27 @@ std::vector<Labels> labels_of(const std::vector<const Measurement*>& rows, const
     int& link = dense[rows[k]->link];
     if (link < 0) link = static_cast<int>(links.size()), links.emplace_back();
     Later& own = links[link];
-    const std::int64_t keyframe = keyframe_before(rows[k]->stamp);
-    own.in_keyframe = std::exchange(own.keyframe, keyframe) == keyframe ? own.in_keyframe + 1 : 1;
     own.ring[own.count++ % LinkLabels::kLength] = rows[k]->result.labels;
-    const auto label = [&](std::uint32_t LinkLabels::* kind, int known) {
-      const int lag = std::min(known, LinkLabels::kLength) - 1;
+    const auto label = [&](std::uint32_t LinkLabels::* kind) {
+      const int lag = std::min(own.count, LinkLabels::kLength) - 1;
       return (own.ring[(own.count - 1 - lag) % LinkLabels::kLength].*kind >> lag & 1U) != 0;
     };
-    labels[k] = {label(&LinkLabels::nlos, own.count), label(&LinkLabels::stale, own.count),
-                 label(&LinkLabels::nlos, own.in_keyframe)};
+    labels[k] = {label(&LinkLabels::nlos), label(&LinkLabels::stale)};
   }
   return labels;
 }
 
-// Returns by how much an error of one meter in the height difference changes a measurement.
+}  // namespace
+
+RowKey key_of(const Measurement& row, std::size_t source) {
+  return {row.stamp,
+          row.value,
+          static_cast<double>(row.a.segment),
+          static_cast<double>(row.b.segment),
+          256.0 * row.a.antenna + row.b.antenna,
+          static_cast<double>(source)};
+}
+
 double height_slope(const Component& component, const Source& source, double value, double height) {
   const bool is_rssi = source.type == FactorType::kRssi;
   const double scaled = source.unit * value;
@@ -112,59 +118,39 @@ double height_slope(const Component& component, const Source& source, double val
   return slope / source.unit * std::min(std::abs(height) / std::max(distance, Range::kNearest), 1.0);
 }
 
-template <class... Vectors>
-void erase_marked(const std::vector<char>& is_marked, Vectors&... vectors) {
-  const auto erase = [&](auto& values) {
-    std::size_t kept = 0;
-    for (std::size_t k = 0; k < values.size(); ++k)
-      if (!is_marked[k]) values[kept++] = values[k];
-    values.resize(kept);
-  };
-  (erase(vectors), ...);
-}
-
-bool is_left_out(const Component& component, const RowKey& key) {
-  return std::binary_search(component.left_out.begin(), component.left_out.end(), key);
-}
-
-}  // namespace
-
-Window::Window(std::shared_ptr<const Component> of, double low, double limit,
-               std::optional<double> judged_until)
-    : component(std::move(of)) {
+Window::Window(std::shared_ptr<const Component> of, double low, double limit) : component(std::move(of)) {
   const std::vector<Member>& members = component->members;
-  std::vector<std::int64_t> last;
   std::size_t size = 1;
   base = std::numeric_limits<std::int64_t>::max();
   for (const Member& member : members) {
-    const std::int64_t known = member.first + static_cast<std::int64_t>(member.poses.size()) - 1;
-    last.push_back(judged_until ? std::max(known, member.segment->newest(limit)) : known);
-    if (member.first < member.segment->first() || known < member.first ||
-        last.back() > member.segment->last())
+    const auto count = static_cast<std::int64_t>(member.poses.size());
+    if (member.first < member.segment->first() || count == 0 ||
+        member.first + count - 1 > member.segment->last())
       throw std::invalid_argument("poses: must be at keyframes of the segment");
     base = std::min(base, member.first);
-    size += last.back() - member.first + 1;
+    size += count;
   }
   reserve(size, slots, first_beacon_pose, initial, from, to, delta, information);
-  for (std::size_t k = 0; k < members.size(); ++k) add_member(members[k], last[k]);
+  for (const Member& member : members) add_member(member);
   if (component->world) {
     slots.push_back(-1);
     owners_.push_back(-1);
     first_beacon_pose.push_back(-1);
     initial.push_back(Vector3::Zero());
   }
-  for (const Source& source : component->sources)
-    measurements.push_back(read(source, low, limit, judged_until.value_or(limit)));
+  for (const Source& source : component->sources) measurements.push_back(read(source, low, limit));
   for (std::size_t k = 0; k < component->links.size(); ++k) add_link(k, limit);
 }
 
-void Window::add_member(const Member& member, std::int64_t last) {
-  const Span span{static_cast<std::int64_t>(initial.size()), member.first, last - member.first + 1};
+void Window::add_member(const Member& member) {
+  const Span span{static_cast<std::int64_t>(initial.size()), member.first,
+                  static_cast<std::int64_t>(member.poses.size())};
   owners_.insert(owners_.end(), span.count, static_cast<int>(spans.size()));
   spans.push_back(span);
   initial.insert(initial.end(), member.poses.begin(), member.poses.end());
   first_beacon_pose.insert(first_beacon_pose.end(), span.count, member.is_beacon ? span.offset : -1);
-  for (std::int64_t keyframe = span.first; keyframe <= last; ++keyframe) slots.push_back(keyframe - base);
+  for (std::int64_t keyframe = span.first; keyframe < span.first + span.count; ++keyframe)
+    slots.push_back(keyframe - base);
   for (std::int64_t k = 1; k < span.count; ++k) {
     const KeyframeInterval& step = member.segment->interval(span.first + k - 1);
     from.push_back(span.offset + k - 1);
@@ -173,15 +159,13 @@ void Window::add_member(const Member& member, std::int64_t last) {
                         ? member.segment->corrected_motion(span.first + k - 1, *member.calibration)
                         : step.delta);
     information.push_back(member.noise ? step.information_with(*member.noise) : step.information);
-    if (k >= static_cast<std::int64_t>(member.poses.size()))
-      initial.push_back((Pose(initial.back().data()) * Pose(delta.back().data())).vec());
   }
 }
 
 // Attaches a relative pose to the keyframes of its members, unless the window does not reach its time.
 void Window::add_link(std::size_t number, double limit) {
   const PoseLink& link = component->links[number];
-  if (link.is_measured && is_left_out(*component, component->key_of(link))) return;
+  if (component->is_left_out(component->key_of(link))) return;
   const auto locate = [&](int k, double stamp) -> std::pair<std::int64_t, Vector3> {
     if (k < 0) return {index(k, 0), Vector3::Zero()};
     const Member& member = component->members.at(k);
@@ -205,7 +189,7 @@ void Window::add_link(std::size_t number, double limit) {
 }
 
 // Collects the measurements between members at times that the odometry of both covers.
-Measurements Window::read(const Source& source, double low, double limit, double judged_until) const {
+Measurements Window::read(const Source& source, double low, double limit) const {
   Measurements out;
   const auto [first, last] =
       source.table->between(std::max(low, static_cast<double>(base) / kKeyframesPerSecond), limit);
@@ -229,22 +213,15 @@ Measurements Window::read(const Source& source, double low, double limit, double
     if (b >= 0 && sensors[a].covers(row->a, row->stamp) && sensors[b].covers(row->b, row->stamp))
       inside.push_back(&*row);
   }
-  reserve(inside.size(), out.stamp, out.value, out.sigma, out.height, out.antennas, out.nlos, out.key,
-          out.is_burst, out.was_burst);
+  reserve(inside.size(), out.stamp, out.value, out.sigma, out.height, out.antennas, out.nlos, out.key);
   for (Ends* ends : {&out.a, &out.b}) reserve(inside.size(), ends->pose, ends->at, ends->body, ends->twist);
   const bool antennas = source.type != FactorType::kBearing;
   const std::vector<Labels> labels = labels_of(inside, *source.table);
   for (std::size_t k = 0; k < inside.size(); ++k) {
     const Measurement* row = inside[k];
     const int a = member_at(row->a), b = member_at(row->b);
-    const std::int64_t pair = std::int64_t{256} * row->a.antenna + row->b.antenna;
-    const RowKey key{row->stamp,
-                     row->value,
-                     static_cast<double>(row->a.segment),
-                     static_cast<double>(row->b.segment),
-                     static_cast<double>(pair),
-                     static_cast<double>(&source - component->sources.data())};
-    if (labels[k].stale || (labels[k].nlos && row->stamp <= judged_until) || is_left_out(*component, key)) {
+    const RowKey key = key_of(*row, &source - component->sources.data());
+    if (labels[k].stale || labels[k].nlos || component->is_left_out(key)) {
       out.discarded.push_back({a, b, row->stamp, labels[k].stale});
       out.bursts += labels[k].nlos;
       continue;
@@ -255,11 +232,9 @@ Measurements Window::read(const Source& source, double low, double limit, double
     out.sigma.push_back(row->sigma * source.noise(a, b) * inflation);
     out.height.push_back(sensors[a].append(row->a, row->stamp, antennas, out.a) -
                          sensors[b].append(row->b, row->stamp, antennas, out.b));
-    out.antennas.push_back(pair);
+    out.antennas.push_back(static_cast<std::int64_t>(key[4]));
     out.nlos.push_back(row->nlos);
     out.key.push_back(key);
-    out.is_burst.push_back(static_cast<char>(labels[k].nlos));
-    out.was_burst.push_back(static_cast<char>(labels[k].early_nlos));
     const std::vector<Height>&heights_a = component->members[a].heights,
           &heights_b = component->members[b].heights;
     if (!antennas || (heights_a.empty() && heights_b.empty())) continue;
@@ -281,17 +256,6 @@ std::int64_t Window::index(std::int64_t member, std::int64_t keyframe) const {
   if (keyframe < span.first || keyframe >= span.first + span.count)
     throw std::invalid_argument("keyframe: must be inside the sliding window");
   return span.offset + keyframe - span.first;
-}
-
-void Window::discard(std::size_t source, const std::vector<char>& is_left_out) {
-  if (std::find(is_left_out.begin(), is_left_out.end(), 1) == is_left_out.end()) return;
-  Measurements& r = measurements[source];
-  for (std::size_t k = 0; k < r.stamp.size(); ++k)
-    if (is_left_out[k])
-      r.discarded.push_back({member_of(r.a.pose[k]), member_of(r.b.pose[k]), r.stamp[k], false});
-  erase_marked(is_left_out, r.stamp, r.value, r.sigma, r.height, r.antennas, r.nlos, r.key, r.is_burst,
-               r.was_burst);
-  for (Ends* ends : {&r.a, &r.b}) erase_marked(is_left_out, ends->pose, ends->at, ends->body, ends->twist);
 }
 
 }  // namespace dgorl

@@ -2,6 +2,7 @@
 // members, that are localized relative to one another in one factor graph.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <optional>
 
@@ -51,6 +52,7 @@ struct PoseLink {
 // Identifies a measurement by its timestamp, its reported value, the numbers of its two segments, its pair of
 // antennas and its source. A relative pose has the value x and the source -1.
 using RowKey = std::array<double, 6>;
+RowKey key_of(const Measurement& row, std::size_t source);
 
 // The inputs of a sliding window. `world` is true if the component is also localized in the world frame.
 // `rssi_at_1m` [dBm] and `exponent` are the path-loss model.
@@ -63,6 +65,9 @@ struct Component {
   std::vector<PoseLink> links = {};
   std::vector<RowKey> left_out = {};  // sorted measurements that tests have rejected
 
+  bool is_left_out(const RowKey& key) const {
+    return std::binary_search(left_out.begin(), left_out.end(), key);
+  }
   RowKey key_of(const PoseLink& link) const {
     const auto number = [&](int k) {
       return k < 0 ? -1.0 : static_cast<double>(members.at(k).segment->number);
@@ -70,6 +75,9 @@ struct Component {
     return {link.stamp_b, link.delta.x(), number(link.a), number(link.b), 0.0, -1.0};
   }
 };
+
+// Returns by how much an error of one meter in the height difference changes a measurement.
+double height_slope(const Component& component, const Source& source, double value, double height);
 
 // One end of each measurement: the index of its keyframe pose, the sensor and body poses in that keyframe's
 // frame, and the body's twist.
@@ -94,10 +102,6 @@ struct Measurements {
   std::vector<std::int64_t> antennas;  // identifies each measurement's pair of antennas
   std::vector<double> nlos;            // the probability of NLOS that the radio reports
   std::vector<RowKey> key;
-  std::vector<char> is_burst;  // whether the link filter labeled it as NLOS; see `judged_until`
-  // That label at the end of its keyframe interval. Updates use it, because their tracking filter would have
-  // to go back for every later revision.
-  std::vector<char> was_burst;
   Ends a, b;
 };
 
@@ -116,19 +120,15 @@ struct Window {
     std::int64_t newest() const { return offset + count - 1; }
   };
 
-  // Builds the window with the measurements from `low` to `limit` [s]. If `judged_until` [s] is given,
-  // odometry extends each member up to `limit`, and the NLOS bursts after that time are kept for the tracking
-  // filter. Throws std::invalid_argument if a member has poses outside its segment's keyframes.
-  Window(std::shared_ptr<const Component> component, double low, double limit,
-         std::optional<double> judged_until = {});
+  // Builds the window with the measurements from `low` to `limit` [s]. Throws std::invalid_argument if a
+  // member has poses outside its segment's keyframes.
+  Window(std::shared_ptr<const Component> component, double low, double limit);
 
   // Returns the index of a member's pose at a keyframe, or that of the world for member -1. Throws
   // std::invalid_argument if there is no such pose.
   std::int64_t index(std::int64_t member, std::int64_t keyframe) const;
   // Returns the member that a pose belongs to, or -1 for the world.
   int member_of(std::int64_t pose) const { return owners_[pose]; }
-  // Leaves out the marked measurements of one source.
-  void discard(std::size_t source, const std::vector<char>& is_left_out);
 
   std::shared_ptr<const Component> component;
   std::vector<Span> spans;
@@ -142,8 +142,8 @@ struct Window {
   RelativePoses relative_poses;
 
  private:
-  void add_member(const Member& member, std::int64_t last);
-  Measurements read(const Source& source, double low, double limit, double judged_until) const;
+  void add_member(const Member& member);
+  Measurements read(const Source& source, double low, double limit) const;
   void add_link(std::size_t number, double limit);
 
   std::vector<int> owners_;

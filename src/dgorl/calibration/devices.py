@@ -51,10 +51,16 @@ def fit_devices(
 def _odometry_type(log: Log, calibration: TeamCalibration, robot: str, angular_scale: Value | None) -> str | None:
     """Return a robot's odometry type, or None if no type fits or the type would claim something unknown.
 
-    The noise tells wheels from inertial odometry. The types of wheels differ more clearly in how the robot moves.
+    Inertial odometry must have been declared. The types of wheels differ in how the robot moves.
     """
     kind = calibration.odometry.get(robot)
-    if angular_scale is None or kind not in get_args(OdometryType):  # A gyro hides the turns of the wheels.
+    if angular_scale is None:  # A gyro hides the turns of the wheels.
+        return None
+    skids = angular_scale.value**2 < ODOMETRY_MODELS["skid_steer"].motion["angular_scale"]  # nearer to that than to 1
+    # Commanded velocities have the generic noise. Odometry that is quieter, or that skids, comes from wheels.
+    if kind == "generic" and (skids or any(p.value < 1.0 for p in calibration.noise if p.robots == (robot,))):
+        kind = "differential"
+    if kind not in get_args(OdometryType):
         return None
     sideways_share = _sideways_share(log, robot)
     if kind == "visual_inertial" and not sideways_share:  # Good wheels are as quiet, but a camera sees lateral motion.
@@ -64,9 +70,6 @@ def _odometry_type(log: Log, calibration: TeamCalibration, robot: str, angular_s
         return None if any(abs(p.value) > Z_95 * p.sigma for p in curvatures) else kind
     if sideways_share > SIDEWAYS_SHARE:
         return "omnidirectional"
-    skids = (
-        angular_scale.value**2 < ODOMETRY_MODELS["skid_steer"].motion["angular_scale"]
-    )  # It is nearer to that than to 1.
     return "skid_steer" if skids else kind
 
 

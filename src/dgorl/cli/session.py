@@ -22,6 +22,7 @@ from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.evaluation import output
+from dgorl.evaluation.baselines.estimators import OURS
 from dgorl.evaluation.links import count_recorded, describe_left_out
 from dgorl.evaluation.records import Records, collect
 from dgorl.evaluation.result_folder import REPORT, RESULTS, planned_files, smoothed_files, unrecorded_results
@@ -214,7 +215,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
         about |= {"log": paths[0], "logs": paths}
     if ticks.pauses:
         about["pauses"] = [list(pause) for pause in ticks.pauses]
-    if session.estimator != "dgorl" and session.initial == "unknown":
+    if session.estimator not in OURS and session.initial == "unknown":
         about["starts"] = "the first poses that dgorl tracked"
     planned = planned_files(ticks.egos, log.members, with_report=session.with_report)
     smoother = Smoother(log, corrected, session.initial) if session.is_smoothed else None
@@ -230,7 +231,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             live = list(smoother.follow(ticks, updates))
             with show_activity("smoothing", errors):
                 records, about["smoothed"] = _record_smoothed(smoother, live, log, folder)
-        if session.estimator == "dgorl" and _is_poor(records, configuration):
+        if session.estimator in OURS and _is_poor(records, configuration):
             with show_activity("trying repairs", errors):
                 about["diagnosis"] = _diagnose(session.log, configuration)
         with show_activity("writing results", errors):

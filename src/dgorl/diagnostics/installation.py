@@ -25,8 +25,11 @@ OPTIONAL = {
 """The purpose of each optional package, by module name."""
 DESCRIPTORS = 256
 """The number of open files that is sufficient for an agent."""
-TOLERANCE = 1e-3
-"""The largest accepted position error, in meters, in the small problem that tests the compiled core."""
+TOLERANCE = 0.01
+"""The largest accepted position error, in meters, in the small problem that tests the compiled core.
+
+Even exact measurements leave millimeters, because the tracker's mean also covers that they may be blocked.
+"""
 
 
 def installation() -> tuple[Finding, ...]:

@@ -4,22 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from math import sqrt
 from typing import NamedTuple
 
 from dgorl.configuration import Configuration
 from dgorl.estimate import TeamFormation
-from dgorl.estimator.calibration.noise import NoiseLevel
-from dgorl.estimator.calibration.odometry_types import OdometryFit
-from dgorl.estimator.calibration.screening import SolvedEvidence
 from dgorl.estimator.calibration.shadowing import Shadowing, rssi_noise
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.graph.component import Component, Group
 from dgorl.estimator.health.state import Health
-from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration, Sensors, Source
+from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.tracking_filter import FilterCache, FilterMemory
+from dgorl.estimator.times import window_start
+from dgorl.estimator.tracking.follow import Follower, left_out_of
+from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.tracking.tuning import TRACKING
 
 
 class Challenged(NamedTuple):
@@ -32,66 +31,76 @@ class Challenged(NamedTuple):
 
 @dataclass(frozen=True)
 class Checkpoint:
-    """The team's estimate at ``stamp`` seconds, from the full optimization that is made every 5 s.
+    """The team's estimate at ``stamp`` seconds, which is stored every 5 s.
 
-    ``components`` holds the components that are optimized in one factor graph, and omits those with only one
-    member. ``hypothesis_sets`` holds the possible poses of robots that measure each other but are not merged yet.
+    ``tracks`` holds the tracker's state of each component with several members. ``hypothesis_sets`` holds the possible
+    poses of robots that measure each other but are not merged yet.
     """
 
     stamp: float
-    components: tuple[Component, ...] = ()
+    tracks: tuple[Track, ...] = ()
     hypothesis_sets: tuple[HypothesisSet, ...] = ()
     health: Health = field(default_factory=Health)
     formation: TeamFormation | None = None
     """The measurement graph of the team and its observability."""
-    noise: Mapping[Source, NoiseLevel] = field(default_factory=dict)
-    """The estimated noise level of each kind of measurement between each pair of robots."""
+    noise: Mapping[str, Noise] = field(default_factory=dict)
+    """The estimated noise of each kind of measurement."""
+    odometry: Mapping[str, OdometryNoise] = field(default_factory=dict)
+    """The estimated noise of each tracked robot's odometry."""
     calibration: Calibration = field(default_factory=Calibration)
     """The estimated calibration parameters of the sensors."""
     members: frozenset[str] | None = None
     """The robots and beacons in the estimated neighborhood, or None if the whole team is estimated."""
     shadowing: Shadowing | None = None
-    """The estimated spatial correlation of RSSI shadowing, or None if it is configured or there is no evidence yet."""
+    """The search's evidence on the RSSI noise, or None if that is configured or there is no evidence yet."""
     jumps: Mapping[tuple[str, str], int] = field(default_factory=dict)
     """For each pair of robots, how often its relative pose has changed discontinuously (see ``count_jumps``)."""
-    solved_evidence: SolvedEvidence | None = None
-    """The evidence from which ``calibration`` was solved, or None if the next checkpoint must solve for it again."""
-    left_out: LeftOut = field(default_factory=LeftOut)
-    """The measurements of the sliding window that failed their tests."""
-    odometry: Mapping[str, OdometryFit] = field(default_factory=dict)
-    """The noise model that fits the odometry of each robot."""
-    memory: FilterMemory = field(default_factory=FilterMemory)
     challenges: Mapping[Group, Challenged] = field(default_factory=dict)
     """The schedule of each component's challenges."""
     displaced: frozenset[SegmentKey] = frozenset()
     """The segments whose earlier poses a challenge has contradicted at this checkpoint."""
-    filters: FilterCache = field(default_factory=FilterCache, init=False, repr=False, compare=False)
+    failed: frozenset[SegmentKey] = frozenset()
+    """The segments whose estimate an internal error has cost at this checkpoint."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
+    _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
+
+    @property
+    def components(self) -> tuple[Component, ...]:
+        """The sliding window of each track."""
+        return tuple(track.component for track in self.tracks)
 
     @property
     def empty(self) -> bool:
         """Whether nothing is estimated, because no robot has had odometry yet or for a long time."""
-        return self.members is None and not self.components and not self.hypothesis_sets
+        return self.members is None and not self.tracks and not self.hypothesis_sets
 
     @property
     def best_components(self) -> list[Component]:
         """The trajectories of each component, followed by the best hypotheses for the other robots."""
         return [*self.components, *(hypothesis_set.hypotheses[0].component for hypothesis_set in self.hypothesis_sets)]
 
+    def follower(self, configuration: Configuration) -> Follower:
+        """Return what follows the tracks from this checkpoint on. It keeps the work that its callers share."""
+        if not self._follower:
+            low = window_start(self.stamp, configuration.window)
+            self._follower.append(Follower(self.stamp, self.tracks, low, self.health.valid_from))
+        return self._follower[0]
+
     def sensors(self, configuration: Configuration) -> Sensors:
-        """Return the calibration and noise levels that apply to measurements after the time of this estimate."""
+        """Return the calibration and noise levels with which factor graphs are built after this checkpoint."""
         if not self._sensors:
-            noise, share = {source: level.variance for source, level in self.noise.items()}, 0.0
-            if configuration.radio.reciprocity is None or self.shadowing is not None:
-                fading, shadowing = rssi_noise(configuration, self.shadowing)
-                noise = {source: variance for source, variance in noise.items() if source[0] != "rssi"}
-                noise["rssi",] = (fading + shadowing) / configuration.radio.sigma_db**2
+            factors: dict[Source, float] = {
+                (kind,): each.white + TRACKING.correlated_measurements * each.slow / each.stated
+                for kind, each in self.noise.items()
+            }
+            rssi, share = self.noise.get("rssi"), 0.0
+            if rssi is not None:
+                factors["rssi",], share = rssi.total, 1.0 - rssi.white / rssi.total
+            elif configuration.radio.reciprocity is None:
+                fading, shadowing = rssi_noise(configuration, None)
+                factors["rssi",] = (fading + shadowing) / configuration.radio.sigma_db**2
                 share = shadowing / (fading + shadowing)
-            # Single ranges are at least as noisy as stated, or as the scatter of successive ones shows.
-            ratios = [
-                level.variance / max(level.least, 1.0) for source, level in self.noise.items() if source[0] == "range"
-            ]
-            inflation = {"range": sqrt(max(min(ratios, default=1.0), 1.0))}
-            factors = {robot: fit.factors for robot, fit in self.odometry.items()}
-            self._sensors.append(Sensors(self.calibration, noise, share, self.left_out, factors, inflation))
+            odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
+            left_out = left_out_of(self.tracks)
+            self._sensors.append(Sensors(self.calibration, factors, share, left_out, odometry, self.noise))
         return self._sensors[0]

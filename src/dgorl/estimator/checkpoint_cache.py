@@ -1,7 +1,6 @@
 """The cache of checkpoints.
 
-The checkpoint at time g follows from the one at g − 5 s and from the measurements up to g. The previous estimate is
-propagated by odometry and optimized, and everything before the sliding window is marginalized. A checkpoint is thus a
+The checkpoint at time g follows from the one at g − 5 s and from the measurements up to g. A checkpoint is thus a
 pure function of the accepted measurements. A late measurement only invalidates the cache from its timestamp on.
 """
 
@@ -13,7 +12,7 @@ from math import ceil, floor, inf
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.pipeline import advance
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, OLD_CHECKPOINT_INTERVAL
 from dgorl.runtime.resources import OPTIMISATION, stage
 
 
@@ -34,7 +33,7 @@ class CheckpointCache:
         In a large team, a result is kept if the new measurements concern only robots that it does not estimate.
         """
         for checkpoint in self._checkpoints.values():
-            checkpoint.filters.invalidate(since)
+            checkpoint.follower(self._store.configuration).invalidate(since)
         if (
             self._ego is not None
             and self._store.exceeds_neighborhood
@@ -48,8 +47,15 @@ class CheckpointCache:
         self._checkpoints = {g: checkpoint for g, checkpoint in self._checkpoints.items() if g < since}
 
     def forget(self, before: float) -> None:
-        """Discard the optimization results before this time in seconds. Later measurements must not need them."""
-        self._checkpoints = {g: checkpoint for g, checkpoint in self._checkpoints.items() if g >= before}
+        """Discard the checkpoints before this time in seconds, which later measurements must not need.
+
+        Most other old ones go too, because a mixture is large. Very late data recomputes them from those that remain.
+        """
+        kept, step = {g: each for g, each in self._checkpoints.items() if g >= before}, OLD_CHECKPOINT_INTERVAL
+        recent = max(kept, default=-inf) - step
+        self._checkpoints = {
+            g: each for g, each in kept.items() if g >= recent or g % step == 0.0 or g - g % step not in kept
+        }
         self._earliest = max(self._earliest, before)
 
     def checkpoint(self, g: float) -> Checkpoint:
@@ -75,8 +81,8 @@ class CheckpointCache:
                 )
             self._checkpoints[checkpoint.stamp] = checkpoint
             for stamp, older in self._checkpoints.items():
-                if stamp < checkpoint.stamp - CHECKPOINT_INTERVAL:
-                    older.filters.clear()
+                if stamp < checkpoint.stamp:
+                    older.follower(self._store.configuration).free()
         return checkpoint
 
     def _quiet_until(self, checkpoint: Checkpoint, g: float) -> float | None:
@@ -86,7 +92,7 @@ class CheckpointCache:
         must be run.
         """
         following = self._store.next_odometry(checkpoint.stamp)
-        known = checkpoint.components or checkpoint.hypothesis_sets
+        known = checkpoint.tracks or checkpoint.hypothesis_sets
         if following < checkpoint.stamp + CHECKPOINT_INTERVAL or (known and self._store.configuration.window != "all"):
             return None
         return g if following >= g else floor(following / CHECKPOINT_INTERVAL) * CHECKPOINT_INTERVAL

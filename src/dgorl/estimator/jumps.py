@@ -1,18 +1,29 @@
-"""Counts how often each relative pose has jumped from one checkpoint to the next."""
+"""Counts how often each relative pose has jumped. The tracker counts its own jumps, and the search adds more."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations
 
 import numpy as np
 
 from dgorl import se2
 from dgorl.configuration import StatusLimits
+from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.graph.component import Component
+from dgorl.estimator.tracking.track import Run
 
 Pair = tuple[str, str]
 """Two names in sorted order, of robots or of the world frame."""
+
+
+def add_jumps(checkpoint: Checkpoint, runs: Sequence[Run], limits: StatusLimits) -> Mapping[Pair, int]:
+    """Return a checkpoint's counters with the jumps since, which known initial poses and the tracker have caused."""
+    counts = checkpoint.jumps
+    if started := [run.track.component for run in runs if run.track not in checkpoint.tracks]:
+        counts = count_jumps(counts, checkpoint.best_components, started, limits)
+    more = {pair: counts.get(pair, 0) + count for run in runs for pair, count in run.jumps.items()}
+    return {**counts, **more} if more else counts
 
 
 def count_jumps(
@@ -20,8 +31,8 @@ def count_jumps(
 ) -> Mapping[Pair, int]:
     """Return, for every pair of robots that has ever had a relative pose, how often that pose has jumped.
 
-    ``counts`` holds the previous counters. ``before`` and ``after`` are the best estimates of two successive
-    checkpoints. A counter rises when a pair regains a relative pose that it had lost. It also rises when the pair's
+    ``counts`` holds the previous counters. ``before`` and ``after`` are the best estimates before and after
+    a search. A counter rises when a pair regains a relative pose that it had lost. It also rises when the pair's
     past pose is revised by more than the status ``limits``, which only a change of hypothesis does.
     """
     earlier, counted, result = list(before), set[Pair](), dict(counts)

@@ -86,17 +86,18 @@ def _choose_members(checkpoint: Checkpoint, store: MeasurementStore, ego: str, n
 
 def restrict_checkpoint(checkpoint: Checkpoint, members: frozenset[str]) -> Checkpoint:
     """Return the team's estimate with all robots and beacons except those named in ``members`` marginalized out."""
-    components = (_restrict_component(component, members) for component in checkpoint.components)
+    if members == checkpoint.members:
+        return checkpoint
+    tracks = (t.without([k for k in t.component.segments if k.robot not in members]) for t in checkpoint.tracks)
     return replace(
         checkpoint,
         members=members,
-        components=tuple(component for component in components if len(component.sequences) > 1),
+        tracks=tuple(filter(None, tracks)),
         hypothesis_sets=tuple(
             _restrict_hypothesis_set(c, members)
             for c in checkpoint.hypothesis_sets
             if sum(k.robot in members for k in c.segments) > 1
         ),
-        noise={source: level for source, level in checkpoint.noise.items() if members.issuperset(source[1:])},
     )
 
 

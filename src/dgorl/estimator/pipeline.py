@@ -1,65 +1,114 @@
 """Algorithm 3 of the paper, which computes each checkpoint from the previous one.
 
 A checkpoint depends only on the previous one and on the measurements up to its own time. It can therefore be dropped
-and computed again with the same result. Optimization comes before expansion, because expansion searches for the poses
-of new robots relative to those that are already localized.
+and computed again with the same result. Tracking comes before expansion, because expansion searches for the poses of
+new robots relative to those that are already localized.
 """
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 
 from dgorl.estimator.calibration.update import calibrate
 from dgorl.estimator.challenges import run_challenges
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.formation.formation import form_graph
+from dgorl.estimator.graph.component import Component, Step
 from dgorl.estimator.health.disowned import find_disowned, without_disowned
 from dgorl.estimator.health.exclusion import locate
-from dgorl.estimator.jumps import count_jumps
+from dgorl.estimator.health.state import HealthState
+from dgorl.estimator.jumps import add_jumps, count_jumps
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
+from dgorl.estimator.recovery import Failures
+from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
-from dgorl.estimator.tracking import track
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.estimator.tracking.follow import left_out_of, merge_linked
+from dgorl.estimator.tracking.handover import hand_over
+from dgorl.estimator.tracking.track import Run, Track
 from dgorl.runtime.resources import EXPANSION, FORMATION, stage
 
 
 def advance(previous: Checkpoint, store: MeasurementStore, ego: str | None = None) -> Checkpoint:
     """Compute the next checkpoint from the previous one, by the paper's Algorithm 3.
 
-    In a large team, only the robots near the robot ``ego`` are estimated.
+    In a large team, only the robots near the robot ``ego`` are estimated. After an internal error that no step has
+    caught, the whole team is searched for again.
     """
+    g, failures = previous.stamp + CHECKPOINT_INTERVAL, Failures()
+    new = Checkpoint(g, members=previous.members, jumps=previous.jumps)
+    with failures.guard(segment.key for segment in store.segments):
+        if ego is not None and store.exceeds_neighborhood:
+            previous, store = restrict_to_neighborhood(previous, store, ego, g)
+        new = _advance(previous, store, failures)
+    return replace(new, failed=frozenset(failures.segments)) if failures.segments else new
+
+
+def _advance(previous: Checkpoint, store: MeasurementStore, failures: Failures) -> Checkpoint:
     g, configuration = previous.stamp + CHECKPOINT_INTERVAL, store.configuration
-    low = window_start(previous.stamp, configuration.window)
-    if ego is not None and store.exceeds_neighborhood:
-        previous, store = restrict_to_neighborhood(previous, store, ego, g)
-    disowned, before = find_disowned(store, g), previous.best_components
+    disowned, searched = find_disowned(store, g), previous.best_components[len(previous.tracks) :]
     previous = without_disowned(previous, disowned)
     store = store.with_calibration(previous.sensors(configuration))
+    step = Step(store, {segment.key: segment for segment in store.segments}, g)
 
     with stage(FORMATION):  # stage 1: Algorithms 1 and 2
-        formation = form_graph(store, low, g)
-    tracked = track(previous, store)  # stage 3 for the merged components
+        formation = form_graph(store, step.low, g)
+    runs = previous.follower(configuration).run(step, failures)
+    new, followed = _conclude(replace(previous, stamp=g, formation=formation, failed=frozenset()), runs, step)
+    new = calibrate(new, store, searches=False)
+    store = store.with_calibration(new.sensors(configuration))
     with stage(EXPANSION):  # stages 2 and 3 for the robots that are not merged yet, or not rightly
-        tracked, challenges = run_challenges(previous, tracked)
-        valid = [each for each in tracked.components if not disowned.issuperset(each.segments)]
-        expanded = locate(tracked.store, valid, tracked.hypothesis_sets, tracked.health, formation)
+        new = run_challenges(new, runs, store, failures)
+        new = _search(new, store.with_calibration(new.sensors(configuration)), disowned, failures)
+    jumps = count_jumps(new.jumps, [*followed, *searched], new.best_components, configuration.status)
+    return replace(new, jumps=jumps)
 
-    merged = tuple(component for component in expanded.components if len(component.sequences) > 1)
-    health = tracked.health.after_search(expanded.hypothesis_sets, {key for c in merged for key in c.segments}, g)
+
+def _conclude(checkpoint: Checkpoint, runs: list[Run], step: Step) -> tuple[Checkpoint, list[Component]]:
+    """Return the checkpoint with the results of the tracker, and the tracked poses before any robot was removed."""
+    g, suspects = checkpoint.stamp, checkpoint.health.in_state(HealthState.SUSPECTED)
+    health = checkpoint.health.after_tracking({k: t for run in runs for k, t in run.aside.items()}, step.segments, g)
+    # A robot is relocalized from its newer data alone.
+    removed, tracks = health.valid_from.keys() & suspects.keys(), [run.conclude() for run in runs]
+    kept = filter(None, (track.without(removed) for track in tracks))
+    shortened = filter(None, (track.with_snapshot(step.store).with_window_from(step.boundary) for track in kept))
+    # Hypotheses that rest on data from before a fault are dropped.
+    restarted = {key for key, since in health.valid_from.items() if since >= g - 2 * CHECKPOINT_INTERVAL}
     new = replace(
-        previous,
-        stamp=g,
-        components=merged,
-        hypothesis_sets=tuple(expanded.hypothesis_sets),
+        checkpoint,
+        tracks=tuple(shortened),
+        hypothesis_sets=tuple(each for each in checkpoint.hypothesis_sets if restarted.isdisjoint(each.segments)),
         health=health,
-        formation=formation,
-        noise=tracked.noise,
-        odometry=tracked.odometry,
-        left_out=expanded.store.sensors.left_out.since(low),
-        memory=tracked.memory,
-        challenges=challenges,
-        displaced=tracked.displaced,
-        calibration=tracked.store.sensors.calibration,
+        jumps=add_jumps(checkpoint, runs, step.store.configuration.status),
+        displaced=frozenset(),
     )
-    jumps = count_jumps(previous.jumps, before, new.best_components, configuration.status)
-    return calibrate(replace(new, jumps=jumps), expanded.components, expanded.store)
+    return new, [track.component for track in tracks]
+
+
+def _search(
+    checkpoint: Checkpoint, store: MeasurementStore, disowned: Collection[SegmentKey], failures: Failures
+) -> Checkpoint:
+    """Return the checkpoint after the search, with a track for each component that it has merged."""
+    g, health, formation = checkpoint.stamp, checkpoint.health, checkpoint.formation
+    assert formation is not None
+    step = Step(store, {}, g)
+    tracks, singles = merge_linked(store, checkpoint.tracks, step.low, g, health.valid_from)
+    singles = [each for each in singles if each.segments[0] not in disowned]
+    components = sorted([*(track.component for track in tracks), *singles], key=lambda each: each.segments)
+    store, sets = store.leaving_out(left_out_of(tracks)), []
+    with failures.guard(key for each in singles for key in each.segments):
+        found = locate(store, components, checkpoint.hypothesis_sets, health, formation)
+        new = [each for each in found.components if all(each is not old for old in components)]
+        started = [hand_over(found.store, each, g, tracks) for each in new]
+        taken = {key for each in new for key in each.sequences}
+        tracks, sets = [*(t for t in tracks if taken.isdisjoint(t.members)), *started], found.hypothesis_sets
+    finished = filter(None, (_finish(track, checkpoint, step) for track in tracks))
+    tracks = sorted(finished, key=lambda track: track.members)
+    health = health.after_search(sets, {key for track in tracks for key in track.members}, g)
+    return calibrate(replace(checkpoint, tracks=tuple(tracks), hypothesis_sets=tuple(sets), health=health), store)
+
+
+def _finish(track: Track, checkpoint: Checkpoint, step: Step) -> Track | None:
+    """Give a track that has started at this checkpoint its first snapshot, and shorten its window."""
+    return track if track in checkpoint.tracks else track.with_snapshot(step.store).with_window_from(step.boundary)

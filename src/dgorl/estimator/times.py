@@ -31,6 +31,8 @@ recomputations.
 IMMEDIATE_RECOMPUTATIONS = 6
 """The number of times that late data is processed immediately after a period without any, as when a network heals."""
 
+OLD_CHECKPOINT_INTERVAL = 20.0
+"""Of the checkpoints that are older than this many seconds, only those at its multiples are kept."""
 RETENTION_MARGIN_S = 10.0
 """Measurements, bundles and journal entries are kept this many seconds longer than any computation needs them."""
 
@@ -58,7 +60,8 @@ def checkpoint_settled(now: float, history: float) -> float:
 
 def checkpoints_from(now: float, history: float) -> float:
     """Return the time before which stored optimizations can be dropped, if data is at most ``history`` s late."""
-    return now - history - RETENTION_MARGIN_S - CHECKPOINT_INTERVAL
+    oldest = now - history - RETENTION_MARGIN_S - CHECKPOINT_INTERVAL
+    return oldest - oldest % OLD_CHECKPOINT_INTERVAL
 
 
 def measurements_from(now: float, history: float, looked_back: float) -> float:
@@ -67,7 +70,7 @@ def measurements_from(now: float, history: float, looked_back: float) -> float:
     ``history`` is how late data may arrive, and ``looked_back`` is how far into the past an optimization reads
     measurements. Both are in seconds.
     """
-    return now - history - looked_back - RETENTION_MARGIN_S - 2 * CHECKPOINT_INTERVAL
+    return checkpoints_from(now, history) - looked_back - CHECKPOINT_INTERVAL
 
 
 def journal_length(configuration: Configuration) -> float:

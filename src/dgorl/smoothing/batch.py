@@ -16,16 +16,14 @@ import numpy as np
 from dgorl.configuration import Configuration
 from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.joint import WindowParameters, eliminate, find_parameters
-from dgorl.estimator.calibration.odometry_types import fit_odometry_types
 from dgorl.estimator.calibration.parameters import Provenance, estimate_parameters
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.formation.relative_motion import formation_labels
 from dgorl.estimator.graph.constrained import Linearization, constrain
 from dgorl.estimator.sensors.models import Calibration, Sensors, Source, hold_odometry_parameters
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.runtime.blas import one_blas_thread
-from dgorl.smoothing.causal import BLOCK, Paths
+from dgorl.smoothing.causal import Paths
 from dgorl.smoothing.graph import Fit, Graph, GraphBuilder
 from dgorl.smoothing.noise import Level, collect_evidence, current_level, estimate_levels, with_levels
 from dgorl.smoothing.tuning import SMOOTHING
@@ -112,7 +110,7 @@ def _calibrate(solutions: Sequence[Solution], priors: Priors) -> Calibration | N
         for each, count in zip(evidence, members, strict=True)
         if each is not None
     ]
-    return estimate_parameters(known, priors.configuration, (), priors.provenance) if known else None
+    return estimate_parameters(known, priors.configuration, priors.provenance) if known else None
 
 
 def _largest_change(before: Sensors, calibration: Calibration, levels: Mapping[Source, Level]) -> float:
@@ -120,16 +118,3 @@ def _largest_change(before: Sensors, calibration: Calibration, levels: Mapping[S
     step = calibration.values - before.calibration.values_of(calibration.parameters)
     changes = [np.log(level.variance / current_level(before, s)) / level.relative_sigma for s, level in levels.items()]
     return float(np.abs([*step / np.sqrt(calibration.covariance.diagonal()), *changes]).max(initial=0.0))
-
-
-def find_odometry_types(solution: Solution) -> dict[str, str]:
-    """Return the name of the odometry noise model that fits each moving robot of a solution best."""
-    (window, poses, _), found = solution.fit, dict[str, str]()
-    robots = list({key.robot: None for key in window.layout if not key.beacon and window.has_moved(key)})
-    last = (window.base + int(window.problem.slots.max())) // BLOCK
-    with suppress(Undetermined):
-        for turn in range(last, last - len(robots), -1):  # Each checkpoint tests another robot on its own.
-            fits = fit_odometry_types(solution.graph.store, window, poses, turn * CHECKPOINT_INTERVAL, {})
-            tested = {robot: fit for robot, fit in fits.items() if fit.alone.any() or robot not in found}
-            found |= {robot: fit.model.name for robot, fit in tested.items()}
-    return found

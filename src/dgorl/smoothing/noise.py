@@ -18,7 +18,6 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.configuration import Configuration, supplied_names
-from dgorl.estimator.calibration.noise import kernel_variance_factor, minimum_level
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Loss
@@ -152,6 +151,13 @@ def _without_offsets(part: _Residuals, block: Indices, first: Indices) -> tuple[
     return part.value - mean, 1.0 - np.bincount(block, part.weight) / total[first]
 
 
+def kernel_variance_factor(loss: Loss) -> float:
+    """Return E[(we)²] / E[w²] for Gaussian residuals e: how much the weights w of a kernel shrink ordinary noise."""
+    e = np.linspace(-8.0, 8.0, 1601)
+    density, weight = np.exp(-(e**2) / 2), weights(e, loss)
+    return float(np.sum(density * (weight * e) ** 2) / np.sum(density * weight**2))
+
+
 def _clipped_share(limit: float) -> float:
     """Return E[min(z², limit)] of a standard normal z."""
     inside = erf(sqrt(limit / 2))
@@ -236,14 +242,15 @@ def estimate_levels(
 def _least_level(configuration: Configuration, kind: str) -> float:
     if kind in _ODOMETRY:
         return float(any(name.startswith("motion.") and "_per_" in name for name in supplied_names(configuration)))
-    return minimum_level(configuration, kind)
+    section = BY_NAME[kind].section
+    return float(not supplied_names(configuration).isdisjoint((f"{section}.sigma", f"{section}.sigma_db")))
 
 
 def current_level(sensors: Sensors, source: Source) -> float:
     """Return the factor that ``sensors`` applies to the variance of a source."""
     if source[0] in _ODOMETRY:
         return sensors.odometry_noise(source[1])[_ODOMETRY.index(source[0])]
-    return sensors.noise.get(source, 1.0)
+    return sensors.noise.get(source, sensors.noise.get(source[:1], 1.0))
 
 
 def with_levels(sensors: Sensors, calibration: Calibration, levels: Mapping[Source, Level]) -> Sensors:

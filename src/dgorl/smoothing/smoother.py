@@ -19,11 +19,11 @@ from dgorl.errors import ConfigurationError, DgorlError, Undetermined, expect
 from dgorl.estimate import Estimate, LearnedParameter, PeerEstimate, ReasonCode, Status, TeamCalibration
 from dgorl.estimator.calibration.parameters import Provenance
 from dgorl.estimator.calibration.provenance import find_provenance
-from dgorl.estimator.calibration.update import without_overruled_types
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.graph.component import single_component
+from dgorl.estimator.output.calibration import calibration_of
 from dgorl.estimator.output.reasons import because
-from dgorl.estimator.output.team_now import calibration_of, optimized_graph
+from dgorl.estimator.output.team_now import optimized_graph
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.segments import Trajectory
 from dgorl.estimator.store.store import MeasurementStore
@@ -34,7 +34,7 @@ from dgorl.measurements import LONGEST, Measurement, known_at
 from dgorl.replay import Replay, Tick, known_starts, localize
 from dgorl.se2 import Array
 from dgorl.smoothing.ambiguity import Rival, adopt_better, find_rivals
-from dgorl.smoothing.batch import Batch, Priors, find_odometry_types, optimize_batch
+from dgorl.smoothing.batch import Batch, Priors, optimize_batch
 from dgorl.smoothing.causal import CausalRun, Fault
 from dgorl.smoothing.estimates import GroupEstimates
 from dgorl.smoothing.graph import GraphBuilder
@@ -194,7 +194,7 @@ class Smoother:
         configuration, checkpoint = self._configuration, self._causal.calibrated
         known = checkpoint.sensors(configuration)
         provenance = self._provenance or find_provenance(store, checkpoint.stamp)[0]
-        priors = Priors(without_overruled_types(configuration, checkpoint), provenance, known)
+        priors = Priors(configuration, provenance, known)
         # A replay can mistake unrecognized NLOS for noise, and so wide a kernel would never recognize it.
         noise = {source: min(level, 1.0) if source[0] == "range" else level for source, level in known.noise.items()}
         sensors = Sensors(known.calibration, noise, known.correlated_share, odometry_factors=known.odometry_factors)
@@ -212,9 +212,9 @@ class Smoother:
 
     def _calibration(self, batch: Batch) -> TeamCalibration | None:
         found = calibration_of(
-            Checkpoint(self._causal.last.stamp, calibration=batch.sensors.calibration), self._configuration.radio
+            Checkpoint(self._causal.last.stamp, calibration=batch.sensors.calibration), self._configuration
         )
-        live = calibration_of(self._causal.calibrated, self._configuration.radio)
+        live = calibration_of(self._causal.calibrated, self._configuration)
         if not batch.solutions or found is None:
             return live
         noise = {(each.name, each.robots): each for each in (live.noise if live else ()) if not each.robots}
@@ -224,9 +224,8 @@ class Smoother:
             noise[name, tuple(robots)] = LearnedParameter(
                 name, tuple(robots), factor, factor * level.relative_sigma / 2, is_known
             )
-        types = {robot: name for each in batch.solutions[::-1] for robot, name in find_odometry_types(each).items()}
         return replace(
-            found, noise=tuple(each for _, each in sorted(noise.items())), odometry=dict(sorted(types.items()))
+            found, noise=tuple(each for _, each in sorted(noise.items())), odometry=live.odometry if live else {}
         )
 
 

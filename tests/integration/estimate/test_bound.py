@@ -30,7 +30,8 @@ def test_error_is_close_to_the_bound(trials, calibrated, max_ratio, min_coverage
         assert np.sqrt(square / lower_bound) <= max_ratio
         assert np.mean([t[window]["inside"] for t in result]) >= min_coverage
     windowed, batch = (np.mean([t[w]["square"] for t in result]) for w in ("20.0", "all"))
-    assert np.sqrt(windowed / batch) == pytest.approx(1.0, abs=0.03 if calibrated else 0.01)
+    # The window publishes the tracker's mean and the batch its optimum. The mean may well have the smaller error.
+    assert np.sqrt(windowed / batch) < (1.03 if calibrated else 1.01)
 
 
 def test_bound_with_known_initial_poses_starts_at_their_prior():

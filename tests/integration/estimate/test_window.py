@@ -7,15 +7,14 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from dgorl import PeerEstimate
 from dgorl.configuration import Configuration, merge
-from dgorl.estimator import tracking
-from dgorl.estimator.graph import marginalization as marginal
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import marginalize, split_poses
 from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.optimization import native
-from dgorl.estimator.output.updates import Updates
+from dgorl.estimator.output import updates
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import WORLD, RelativePose
 from dgorl.replay import replay
@@ -67,17 +66,19 @@ def test_gauss_newton_step_of_the_window_equals_that_of_the_full_problem(world, 
 
 
 def test_updates_are_close_to_optimizing_the_whole_checkpoint_window(monkeypatch: pytest.MonkeyPatch) -> None:
-    """An update that optimizes replaces all but the last 10 s by a prior, which costs almost no accuracy."""
+    """An update that optimizes replaces all but the last 10 s by a prior, which costs almost no accuracy.
+
+    That prior is the tracker's state and no marginal of the graph, so the difference is judged by the uncertainty.
+    """
     log = simulate(Scenario(robots=4, steps=140, sensors=("range",), seed=4))
-    configuration = merge(Configuration(), log.configuration, "the log")
+    configuration = merge(Configuration(optimize="every_update"), log.configuration, "the log")
 
-    def poses() -> np.ndarray:
-        ticks = replay(log, configuration, initial="known", egos=["r1"])
-        return np.array([[tick.estimates["r1"][peer].pose for peer in ("r2", "r3", "r4")] for tick in ticks][80:])
+    def peers() -> list[PeerEstimate]:
+        ticks = list(replay(log, configuration, initial="known", egos=["r1"]))[80:]
+        return [tick.estimates["r1"][peer] for tick in ticks for peer in ("r2", "r3", "r4")]
 
-    monkeypatch.setattr(tracking, "_is_settled", lambda *_: False)
-    monkeypatch.setattr(Updates, "_filters_suffice", lambda *_: False)
-    short = poses()
-    monkeypatch.setattr(marginal, "GRAPH", replace(marginal.GRAPH, short_window_s=1e6))
-    differences = np.hypot(*np.moveaxis((short - poses())[..., :2], -1, 0))
-    assert 0.0 < np.sqrt(np.mean(differences**2)) < 0.05
+    short = peers()
+    monkeypatch.setattr(updates, "TRACKING", replace(updates.TRACKING, graph_update_s=1e6))
+    offsets = [(a.pose - b.pose)[:2] for a, b in zip(short, peers(), strict=True)]
+    variance = np.mean([np.trace(peer.covariance[:2, :2]) for peer in short])
+    assert 0.0 < np.sqrt(np.mean(np.sum(np.square(offsets), axis=1)) / variance) < 0.2

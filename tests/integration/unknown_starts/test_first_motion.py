@@ -7,7 +7,6 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl.estimator.expansion.flips import may_have_flips
 from dgorl.evaluation.metrics import position_error, position_nees
 from dgorl.evaluation.records import PairRecord, collect
 from dgorl.localizer import Team
@@ -60,9 +59,10 @@ def test_heading_search_starts_with_the_first_step() -> None:
     team = Team()
     for measurement in log_of(starts, twists, seed=0).measurements:
         team.add(measurement)
-    for now, searched in ((MOVES_AT_S, False), (MOVES_AT_S + PERIOD, True)):
-        result = team.update(now)
-        assert (bool(result.hypothesis_sets) or may_have_flips(result.merged[0], now)) == searched
+    assert not team.update(MOVES_AT_S + PERIOD).hypothesis_sets
+    (track,) = team.checkpoint.tracks
+    before, after = (track.run(team.history, (), now).core.levels() for now in (MOVES_AT_S, MOVES_AT_S + PERIOD))
+    assert len(after) >= min(len(before) + 7, 24)
 
 
 @pytest.mark.parametrize("index", [0, *slow(2)])

@@ -10,8 +10,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dgorl import Configuration, Odometry, Range, _core
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl import _core
+from tests.support.tracker import side_by_side
 
 VALUES = st.sampled_from([1.0, 1.5, 2.0])
 ROWS = st.tuples(
@@ -24,7 +24,6 @@ ROWS = st.tuples(
     st.just(0),
     st.sampled_from([0.5, 0.9]),
 )
-NO_LINKS = np.zeros((0, _core.LINK_COLUMNS))
 NO_CORRECTIONS = np.stack([np.zeros((3, 3)), np.ones((3, 3))])
 
 
@@ -60,61 +59,11 @@ def test_close_passes_are_local_minima_of_the_distance(seed: int) -> None:
     np.testing.assert_allclose(_core.find_close_passes(spans, poses, 7, 3.0), sorted(expected))
 
 
-def side_by_side(first: int = 0, count: int = 1, more=()) -> _core.Component:
-    """Return two robots that drive for 2 s. Their poses are 3 m apart, but a precise range says 3.1 m."""
-    store = MeasurementStore(Configuration())
-    for m in (Odometry("a", 0.0, 2.0, 0.5, 0.0), Odometry("b", 0.0, 2.0, 0.5, 0.0), Range("a", "b", 2.0, 3.1, 1e-3)):
-        store.add(m)
-    store.extend(more)
-    store.accept(2.0, checkpoint_due=True)
-    component = _core.Component(False, store.motion, (-40.0, 3.0))
-    for segment, y in zip(store.segments, (0.0, 3.0), strict=True):
-        component.add_member(segment.core, first, np.tile([0.0, y, 0.0], (count, 1)), False, None, (1.0, 1.0, 1.0), [])
-    component.add_measurements(store.tables["range"].core, "range", 1.0, _core.NONE, 1.0, 1.0, NO_CORRECTIONS)
-    return component
-
-
-def start_filter(odometry=0, links=NO_LINKS, sources=1):
-    covariance, nothing = np.diag([0.0, 0.0, 0.0, 1e-4, 0.04, 1e-4]), np.zeros((6, 0))
-    roles = _core.ParameterRoles(0, np.full((2, 13), odometry), [(np.zeros((2, 2), int), [0, 0, 0])] * sources)
-    tests = np.tile([0.0, 1.0], (sources, 1))
-    return _core.TrackingFilter(0.0, covariance, nothing, nothing[:0], roles, tests, links, [inf, inf])
-
-
-def update(component: _core.Component, **start):
-    return start_filter(**start).run(component, 0.0, 2.0)
-
-
-def test_a_resumed_filter_equals_a_fresh_one_after_late_and_withdrawn_ranges() -> None:
-    resumed, seen = start_filter(), []
-    early, later = Range("a", "b", 0.7, 3.2, 0.01), Range("b", "a", 1.2, 3.15, 0.01)
-    for more, now in (((), 1.0), ((later,), 2.0), ((early, later), 2.0), ((early,), 1.5), ((early,), 2.0), ((), 2.0)):
-        found, fresh = (each.run(side_by_side(more=more), 0.0, now) for each in (resumed, start_filter()))
-        for k in (0, 1, 3, 4, 5):
-            np.testing.assert_array_equal(found[k], fresh[k])
-        seen.append(found[1].tobytes())
-    assert len(set(seen)) == len(seen)
-
-
-def test_the_filter_extends_the_component_and_uses_its_measurements() -> None:
-    poses, _, window, *_ = update(side_by_side())
-    assert np.hypot(*(poses[1] - poses[0])[:2]) == pytest.approx(3.1, abs=0.005)
-    np.testing.assert_allclose(poses, [[1.0, 0.0, 0.0], [1.0, 3.1, 0.0]], atol=0.02)
-    assert window.spans == [(0, 0, 5), (5, 0, 5)]
-
-
 @pytest.mark.parametrize(
     ("call", "message"),
     [
-        (lambda: update(side_by_side(first=-1)), "must be at keyframes"),
-        (lambda: update(side_by_side(count=6)), "must be at keyframes"),
-        (lambda: update(side_by_side(count=0)), "must be at keyframes"),
-        (lambda: update(side_by_side(), odometry=1), "odometry: index out of range"),
-        (lambda: update(side_by_side(), links=np.full((1, _core.LINK_COLUMNS), 2.0)), "links: index out of range"),
-        (lambda: update(side_by_side(), sources=2), "must have the members and sources of the component"),
         (lambda: side_by_side().add_link((0, 2), (0.0, 0.0), (1.0, 0.0, 0.0), np.eye(3), True), "index out of range"),
-        (lambda: _core.find_faults(np.full((1, 8), 2.0), 2), "links: index out of range"),
-        (lambda: update(_core.Component(True, np.ones(15), (0.0, 1.0))), "must have at least one member"),
+        (lambda: _core.find_faults(np.full((1, 8), 2.0), 2), "residuals: index out of range"),
         (
             lambda: side_by_side().add_measurements(_core.Table(), "feet", 1.0, 0, 1.0, 1.0, NO_CORRECTIONS),
             "factor: must be",

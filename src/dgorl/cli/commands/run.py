@@ -43,8 +43,9 @@ class Options(EstimationOptions):
     smooth: bool = False
     """Estimate every pose from the whole log, including later measurements. Also write trajectories in one frame."""
     estimator: Annotated[str, one_of(NAMES)] = "dgorl"
-    """Use dgorl or a baseline: dead-reckoning, naive, ci, split-ci, trn or gtsam-fixed-lag. If the initial poses are
-    unknown, a baseline starts from the first poses that DGORL tracks."""
+    """Use dgorl, dgorl-graph (the paper's mode, which optimizes the graph at every update) or a baseline:
+    dead-reckoning, naive, ci, split-ci, trn or gtsam-fixed-lag. If the initial poses are unknown, a baseline
+    starts from the first poses that DGORL tracks."""
 
 
 def main(options: Options) -> None:

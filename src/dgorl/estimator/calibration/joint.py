@@ -17,7 +17,6 @@ import numpy as np
 
 from dgorl import _core, se2
 from dgorl.errors import Undetermined
-from dgorl.estimator.calibration.parameters import apply_drift, drift_variances
 from dgorl.estimator.calibration.roles import Roles, find_roles
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.graph.component import Component, Prior
@@ -46,7 +45,6 @@ class WindowParameters(NamedTuple):
 
     roles: Roles
     at: Array
-    store: MeasurementStore
     core: _core.WindowParameters
 
 
@@ -96,7 +94,7 @@ def find_parameters(store: MeasurementStore, window: Window, priors: Sequence[Pr
         own = prior.information[size:]
         rows.append((which, own, prior.gradient[size:] + own[:, size:] @ (at[which] - prior.at)))
     core = _core.WindowParameters(window.core, roles.core, rows, _has_surveyed_beacons(window))
-    return WindowParameters(roles, at, store, core)
+    return WindowParameters(roles, at, core)
 
 
 def eliminate(
@@ -125,7 +123,7 @@ def eliminate(
     if marginal is not None:
         marginal.information[-len(at) :, -len(at) :] -= lost
         marginal.gradient[-len(at) :] += volume[1]
-        marginal = _with_drift(marginal._replace(parameters=names, at=at), window, slot or 0, parameters.store)
+        marginal = marginal._replace(parameters=names, at=at)
     if found.covariance is None:
         return Elimination(found.poses, found.cost, marginal, None, None, found.sensitivity)
     limits = [0, *(limit for rows in found.old for limit in (rows.start, rows.stop)), len(y)]
@@ -138,26 +136,11 @@ def eliminate(
     return Elimination(found.poses, found.cost, marginal, found.covariance, evidence, found.sensitivity)
 
 
-def _with_drift(marginal: Marginal, window: Window, slot: int, store: MeasurementStore) -> Marginal:
-    """Let the parameters drift for the time of a window's first ``slot`` keyframes."""
-    begin, end = (each / KEYFRAMES_PER_SECOND // CALIBRATION.drift_step_s for each in (window.base, window.base + slot))
-    if end == begin:
-        return marginal
-    share = (end - begin) * CALIBRATION.drift_step_s / CHECKPOINT_INTERVAL * store.sensors.calibration.drift_share
-    variances = drift_variances(marginal.parameters, store.configuration, share)
-    information, gradient = apply_drift(marginal.information, marginal.gradient, variances)
-    return marginal._replace(information=information, gradient=gradient)
-
-
 def with_evidence(component: Component, window: Window, found: Elimination) -> Component:
     """Attach to a component the likelihood of the calibration parameters, and their effect on its newest poses."""
     if found.evidence is None:
         return component
-    newest, moved, parameters = found.poses[window.newest], found.moved, found.evidence.parameters
-    if RANGE_SCALE in parameters and not _has_surveyed_beacons(window):
-        # Only the ranges set the scale. An error in their scale stretches the team, and no residual shows it.
-        moved = moved.copy()
-        moved[:, parameters.index(RANGE_SCALE)] = -(se2.between(newest, newest[0]) * [1.0, 1.0, 0.0]).ravel()
+    newest, moved = found.poses[window.newest], found.moved
     if window.world is None:
         # A stationary robot is a poor gauge, because its uncertain heading swings all others. Use one that drives.
         driver = next((k for k, key in enumerate(window.layout) if window.has_moved(key)), 0)

@@ -18,7 +18,7 @@ block by block.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from enum import Enum
 from itertools import compress, groupby
@@ -31,7 +31,6 @@ from dgorl.configuration import Configuration
 from dgorl.estimator.calibration.matrices import BlockDiagonal, invert_definite
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.sensors.models import (
-    ODOMETRY_PARAMETERS,
     PARAMETERS,
     Calibration,
     Parameter,
@@ -44,7 +43,6 @@ from dgorl.estimator.sensors.models import (
 )
 from dgorl.estimator.sensors.range import RANGE_SCALE
 from dgorl.estimator.sensors.rssi import EXPONENT, LEAST_EXPONENT
-from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.se2 import Array
 
 
@@ -70,12 +68,6 @@ class Provenance(Enum):
         if self is Provenance.QUESTIONED:
             return np.array([SHARES[1], *SHARES[1:]])
         return np.array([DECLARED_SHARE, *SHARES[1:]]) if self is Provenance.DECLARED else SHARES
-
-    @property
-    def variance_share(self) -> float:
-        """The expected variance of a parameter, relative to that in a log which says nothing about its sensors."""
-        own, unknown = (np.array(each.value) @ ODDS @ each.shares**2 for each in (self, Provenance.UNKNOWN))
-        return float(own / unknown)
 
 
 SHARES = np.array([0.03, 0.3, 1.0])
@@ -111,61 +103,31 @@ class Group(NamedTuple):
     odds: Array
 
 
-def drift_variances(parameters: Sequence[Parameter], configuration: Configuration, share: float) -> Array:
-    """Return the variances (p,) by which calibration parameters drift in the 5 s between two checkpoints.
-
-    Drift also loosens the marginalization prior on the poses. It must therefore be as small as the parameters are
-    expected to be, which ``share`` gives as a factor on the variance (see ``Provenance.variance_share``).
-    """
-    models = [PARAMETERS[parameter.name] for parameter in parameters]
-    own = np.array([max(each.own, 0.1 * (each.common + each.robot + each.own)) for each in models])
-    own *= [prior_factor(parameter, configuration) for parameter in parameters]
-    return np.asarray(share * CHECKPOINT_INTERVAL / CALIBRATION.drift_time_s * own**2)
-
-
-def apply_drift(information: Array, gradient: Array, variances: Array) -> tuple[Array, Array]:
-    """Return the information and gradient of poses and p parameters (3m + p) after the parameters have drifted.
-
-    ``variances`` (p,) are those of the parameters' random walk.
-    """
-    p, steps = len(variances), 1.0 / variances
-    own, coupling = information[-p:, -p:], information[-p:, :-p]
-    try:
-        inverse = invert_definite(own + np.diag(steps))
-    except np.linalg.LinAlgError:  # Rounding has left negative information.
-        inverse = np.asarray(np.linalg.inv(own + np.diag(steps)), float)
-    kept = steps[:, None] * inverse  # the share of the information on the parameters that remains
-    left = np.empty_like(information)
-    left[:-p, :-p] = information[:-p, :-p] - coupling.T @ inverse @ coupling
-    left[-p:] = kept @ information[-p:]
-    left[:-p, -p:] = left[-p:, :-p].T
-    pulled = np.append(gradient[:-p] - coupling.T @ (inverse @ gradient[-p:]), kept @ gradient[-p:])
-    return (left + left.T) / 2, pulled
+def drift_rate(parameter: Parameter, configuration: Configuration) -> float:
+    """Return the variance per second by which an uncalibrated parameter drifts, as loads and floors change."""
+    model = PARAMETERS[parameter.name]
+    own = max(model.own, 0.1 * (model.common + model.robot + model.own)) * prior_factor(parameter, configuration)
+    return own**2 / CALIBRATION.drift_time_s
 
 
 def estimate_parameters(
     evidence: Sequence[ParameterEvidence],
     configuration: Configuration,
-    robots: Collection[str] = (),
     provenance: Provenance = Provenance.UNKNOWN,
 ) -> Calibration:
     """Estimate the calibration parameters from their prior and the likelihoods ``evidence`` of separate robot groups.
 
-    No measurement may contribute to two likelihoods. All ``robots`` get odometry parameters, which are assumed to
-    resemble those of the other robots even where nothing was measured about them.
+    No measurement may contribute to two likelihoods.
     """
     evidence = [each for each in evidence if np.isfinite(each.information).all() and np.isfinite(each.gradient).all()]
     named = {parameter for each in evidence for parameter in each.parameters}
-    named |= {
-        Parameter(name, (robot,)) for name in {p.name for p in named} & set(ODOMETRY_PARAMETERS) for robot in robots
-    }
     parameters = tuple(sorted(named, key=lambda parameter: (_group_of(parameter), parameter)))
     if not parameters:
         return Calibration()
     prior = prior_covariance(parameters, configuration)
     if configuration.calibration == "priors":
         usual = np.minimum([PARAMETERS[parameter.name].odds for parameter in parameters], 1.0)
-        return Calibration(parameters, np.zeros(len(parameters)), usual * prior, drift_share=provenance.variance_share)
+        return Calibration(parameters, np.zeros(len(parameters)), usual * prior)
     groups, sigma = list(_groups(parameters, configuration, provenance)), np.sqrt(prior.diagonal())
     root = BlockDiagonal([(g.rows, np.asarray(np.linalg.cholesky(prior[g.rows, g.rows]), float)) for g in groups])
     information, pull, at = _sum_evidence(evidence, parameters)
@@ -187,15 +149,18 @@ def estimate_parameters(
     if len(speeds) and RANGE_SCALE in named - released:
         k = parameters.index(RANGE_SCALE)
         covariance[k, k] += (CALIBRATION.range_scale_share * speeds.mean()) ** 2
-    return Calibration(parameters, values, (covariance + covariance.T) / 2, released, provenance.variance_share)
+    return Calibration(parameters, values, (covariance + covariance.T) / 2, released)
+
+
+def expected_share(name: str, configuration: Configuration, provenance: Provenance) -> float:
+    """Return the standard deviation of a kind of parameter under its mixture prior, as a share of the nominal one."""
+    ((_, spreads, odds),) = _groups([Parameter(name, ())], configuration, provenance)
+    return sqrt(np.array(provenance.value) @ odds @ spreads**2)
 
 
 def expected_covariance(parameters: Sequence[Parameter], configuration: Configuration, provenance: Provenance) -> Array:
     """Return the covariance (p, p) of the mixture prior of parameters."""
-    shares = {}
-    for name in {parameter.name for parameter in parameters}:
-        ((_, spreads, odds),) = _groups([Parameter(name, ())], configuration, provenance)
-        shares[name] = sqrt(np.array(provenance.value) @ odds @ spreads**2)
+    shares = {name: expected_share(name, configuration, provenance) for name in {each.name for each in parameters}}
     factors = np.array([shares[parameter.name] for parameter in parameters])
     return np.asarray(prior_covariance(parameters, configuration) * np.outer(factors, factors))
 

@@ -228,11 +228,8 @@ def build_hypothesis_set(
         misfits = assess_fit(
             window, optima.poses[0], step.g, graph.bodies, misfits if before is None else before.misfits
         )
-    close_pass = None if before is None else before.close_pass
-    if close_pass is not None and not set(close_pass) <= set(graph.keys):
-        close_pass = None
     first_checkpoint = step.index if before is None else before.first_checkpoint
-    return HypothesisSet(base, graph.bodies, tuple(hypotheses), agreed, motion, misfits, close_pass, first_checkpoint)
+    return HypothesisSet(base, graph.bodies, tuple(hypotheses), agreed, motion, misfits, first_checkpoint)
 
 
 def _count_confirmations(before: HypothesisSet | None, best: Component, pair: tuple[SegmentKey, SegmentKey]) -> int:

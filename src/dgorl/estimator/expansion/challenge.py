@@ -28,7 +28,7 @@ from dgorl.estimator.expansion.own_calibration import without_own
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.contacts import linked_sets
 from dgorl.estimator.graph.component import Component, Step, single_component, with_links
-from dgorl.estimator.graph.propagation import consider_covariance
+from dgorl.estimator.graph.marginalization import relative_covariance
 from dgorl.estimator.optimization.problem import DensePrior
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Sensors
@@ -52,7 +52,7 @@ def challenge(
     A solution that ``is_given_up`` is replaced whatever the result. Raises Undetermined if a pose is undetermined.
     """
     tracked, base = step, floor((step.g - SEARCH.challenge_window_s) * KEYFRAMES_PER_SECOND)
-    store = step.store.with_calibration(without_prejudice(step.store.sensors))
+    store = step.store.with_calibration(_without_prejudice(step.store.sensors))
     step, since = Step(store, {each.key: each for each in store.segments}, step.g), base / KEYFRAMES_PER_SECOND
     linked = linked_sets(step, {key: k for k, key in enumerate(keys)}, {}, since)
     keys = sorted(keys[k] for k in max((members for members, _ in linked), key=len, default=()))
@@ -66,7 +66,7 @@ def challenge(
     coarse = coarsen(graph, shapes.poses)
     start = np.concatenate([_extend_back(tracked, key, component, union.sequences[key].first) for key in keys])
     values = graph.values_of(tracked.store.sensors.calibration)
-    prior = _hold(tracked, component, graph)
+    prior = _hold(component, graph)
     held = _with_prior(graph, prior).optimize(start[None], values, SEARCH.coarse_tolerance)
 
     scratch = shapes.starts(search_from_scratch(shapes, store.configuration.candidates)[: SEARCH.coarse_guesses])
@@ -94,7 +94,7 @@ def challenge(
     return Contradiction(replace(hypothesis_set, agreed=agreed), frozenset(keys[k] for k in displaced))
 
 
-def without_prejudice(sensors: Sensors) -> Sensors:
+def _without_prejudice(sensors: Sensors) -> Sensors:
     """Return sensor models without what a wrong solution may have caused to confirm itself.
 
     These are the rejected measurements, the scales and offsets, and an odometry noise below the configured one.
@@ -113,24 +113,17 @@ def _extend_back(step: Step, key: SegmentKey, component: Component, first: int) 
     return np.concatenate([_core.chain(known.poses[0], steps)[:0:-1], known.poses])
 
 
-def _hold(step: Step, component: Component, graph: HypothesisGraph) -> DensePrior:
+def _hold(component: Component, graph: HypothesisGraph) -> DensePrior:
     """Return a component's estimate of its newest relative poses as a prior on a graph of some of its robots."""
     assert component.covariance is not None
-    covariance, n = component.covariance, len(component.segments)
-    if (considered := consider_covariance(step.store, component)) is not None:
-        covariance = covariance + considered.covariance.reshape(n, 4, n, 4)[:, :3, :, :3].reshape(3 * n, 3 * n)
     is_gauge = graph.window.problem.fixed[graph.newest]
     index = np.array([component.segments.index(key) for key in graph.keys])
     reference, members = int(index[is_gauge][0]), index[~is_gauge]
     newest = np.array([component.sequences[key].poses[-1] for key in component.segments])
-    relative = se2.between(newest[reference], newest[members])
-    jacobian = np.zeros((len(members), 3, n, 3))
-    jacobian[np.arange(len(members)), :, members] = np.eye(3)
-    jacobian[:, :, reference] = -se2.adjoint(se2.inverse(relative))
-    flat = jacobian.reshape(-1, 3 * n)
-    information = np.linalg.inv(flat @ covariance @ flat.T)
+    relative, covariance = relative_covariance(newest, component.covariance, reference, members.tolist())
+    information = np.linalg.inv(covariance)
     ends = int(graph.newest[is_gauge][0]), graph.newest[~is_gauge]
-    return DensePrior(*ends, relative, (information + information.T) / 2, np.zeros(len(flat)))
+    return DensePrior(*ends, relative, (information + information.T) / 2, np.zeros(len(covariance)))
 
 
 def _with_prior(graph: HypothesisGraph, prior: DensePrior) -> HypothesisGraph:

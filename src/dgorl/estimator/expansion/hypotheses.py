@@ -63,8 +63,6 @@ class HypothesisSet:
     """Why the poses are ambiguous, for example because no robot has moved or all have driven straight, or ``NONE``."""
     misfits: Misfits = field(default_factory=Misfits)
     """The segments that do not fit the hypotheses."""
-    close_pass: tuple[SegmentKey, SegmentKey] | None = None
-    """The two robots whose close pass caused a flip ambiguity and turned a merged component into this set."""
     first_checkpoint: int = 0
     """The index of the checkpoint at which the set was formed."""
     needed: int = SEARCH.confirmations

@@ -170,25 +170,5 @@ class SearchTuning:
     max_close_passes: int = 3
     """The maximum number of close passes that are tried. The closest ones are chosen."""
 
-    close_pass_memory_s: float = 30.0
-    """After a close pass of two merged robots, the flipped solution is tested for this many seconds."""
-    certain_side_log_odds: float = 30.0
-    """The flipped solution of a close pass is not optimized if a linear test rejects it with these log odds.
-
-    The value is about twice ``pruning_margin``, which allows for the error of the linearization.
-    """
-    min_log_mass_gain: float = 1e-2
-    """Another optimum replaces that of a merged component if its log probability mass is higher by this much."""
-    initial_rest_keyframes: int = 4
-    """A robot that is stationary for this many keyframes at the start of a window may never have moved."""
-
-    initial_rest_distance_m: float = 0.1
-    """A robot counts as stationary if it travels less than this many meters within ``initial_rest_keyframes``."""
-
-    gap_heading_sigma_rad: float = 0.2
-    """A step with a larger heading σ may contain an odometry gap, in which the robot could have turned."""
-    gap_variance_factor: float = 10.0
-    """A step contains an odometry gap only if its heading variance is this many times the robot's usual one."""
-
 
 SEARCH = SearchTuning()

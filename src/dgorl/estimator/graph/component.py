@@ -118,8 +118,6 @@ class Component:
     moved: Mapping[SegmentKey, tuple[int, Array]] = field(default_factory=dict)
     covariance: Array | None = None
     """The joint covariance (3n, 3n) of the newest poses, if the component has not changed since its optimization."""
-    nlos_share: float = GRAPH.typical_nlos_share
-    """The probability that one of its ranges is blocked."""
 
     @cached_property
     def segments(self) -> tuple[SegmentKey, ...]:

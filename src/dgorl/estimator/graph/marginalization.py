@@ -14,8 +14,6 @@ from dgorl.estimator.calibration.joint import Marginal, WindowParameters, elimin
 from dgorl.estimator.formation.relative_motion import formation_labels
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence, Prior
 from dgorl.estimator.graph.constrained import Linearization, constrain
-from dgorl.estimator.graph.rotation import without_false_headings
-from dgorl.estimator.graph.stretches import nlos_share
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization.problem import Indices, Solution
@@ -75,38 +73,8 @@ def optimize_and_marginalize(
         raise Undetermined("the graph leaves a pose undetermined: fix a pose of its component or add factors")
     stays = np.repeat([pin is None or first + count > pin for _, first, count in window.layout.values()], 3)
     priors = replace_priors(linear.window, component.priors, found.poses, pin, found.marginal)
-    covariance = found.covariance
-    if labels is None:  # The constrained Jacobians of a formation contain no noise.
-        priors, covariance = without_false_headings(window, poses, pin, priors, covariance)
-    result = Component(
-        split_poses(window, poses, pin),
-        priors,
-        covariance=covariance[stays][:, stays],
-        nlos_share=nlos_share(window, component.nlos_share),
-    )
+    result = Component(split_poses(window, poses, pin), priors, covariance=found.covariance[stays][:, stays])
     return OptimizedComponent(with_evidence(result, linear.window, found), window, optimum, cost)
-
-
-def short_boundary(component: Component, g: float) -> float:
-    """Return the time in seconds from which a short window at ``g`` keeps poses. A silent robot keeps its newest."""
-    newest = min(component.sequences[key].last for key in component.segments)
-    return min(g - GRAPH.short_window_s, (newest - 1) / KEYFRAMES_PER_SECOND)
-
-
-def shorten_for_updates(store: MeasurementStore, component: Component, low: float, g: float) -> Component:
-    """Reduce the optimized component of the checkpoint at ``g`` seconds to a short window, for faster updates.
-
-    Nothing is marginalized if the setting ``window`` is ``all``. Raises Undetermined if a pose is undetermined.
-    """
-    boundary = short_boundary(component, g)
-    if store.configuration.window == "all" or boundary <= component.start:
-        return component
-    pin = int(boundary * KEYFRAMES_PER_SECOND)
-    window = assemble(store, component, low, g, pin)
-    optimum = Linearization(window, component.priors, window.problem.initial)
-    poses, linear = constrain(optimum, formation_labels(window, optimum.poses), pin)
-    short = Component(split_poses(window, poses, pin), marginalize(*linear, pin))
-    return replace(short, evidence=component.evidence, moved=component.moved)
 
 
 def split_poses(window: Window, poses: Array, first: int | None) -> Mapping[SegmentKey, PoseSequence]:
@@ -173,6 +141,29 @@ def replace_priors(
     removed = {member for member in keys if member not in names.values()}
     prior = _leave_out(prior, removed) if removed else prior
     return (_use_moving_reference(prior, window, priors), *staying) if prior.members else staying
+
+
+def prior_from_covariance(keyframe: int, members: Sequence[SegmentKey], poses: Array, covariance: Array) -> Prior:
+    """Return the prior that a Gaussian over poses (n, 3) and their right perturbations (3n, 3n) gives.
+
+    It is relative to the world, or else to the member whose heading is known best.
+    """
+    k = members.index(WORLD_KEY) if WORLD_KEY in members else int(covariance.diagonal()[2::3].argmin())
+    others = [j for j in range(len(members)) if j != k]
+    relative, spread = relative_covariance(poses, covariance, k, others)
+    information = np.linalg.inv(spread + np.diag(1e-9 * spread.diagonal() + 1e-12))
+    symmetric = (information + information.T) / 2
+    return Prior(keyframe, members[k], tuple(members[j] for j in others), relative, symmetric, np.zeros(len(spread)))
+
+
+def relative_covariance(poses: Array, covariance: Array, reference: int, members: Sequence[int]) -> tuple[Array, Array]:
+    """Return the poses (m, 3) of some members relative to another, and the covariance of their right perturbations."""
+    relative = se2.between(poses[reference], poses[list(members)])
+    jacobian = np.zeros((len(members), 3, len(covariance) // 3, 3))
+    jacobian[np.arange(len(members)), :, members] = np.eye(3)
+    jacobian[:, :, reference] = -se2.adjoint(se2.inverse(relative))
+    flat = jacobian.reshape(-1, len(covariance))
+    return relative, flat @ covariance @ flat.T
 
 
 def heading_information(relative: Array, information: Array) -> float:

@@ -84,6 +84,12 @@ class TeamState:
     make_window: Callable[[], Window]
     widening: float = 1.0
     """The factor by which the covariance was widened, because the innovations contradicted it."""
+    modes: tuple[tuple[float, TeamState], ...] = ()
+    """The probability and the state of each distinct mode of the tracker, or none if its hypotheses agree."""
+    close_pass: tuple[SegmentKey, SegmentKey] | None = None
+    """If there are modes, the two members that have just passed closest to each other, if any have."""
+    contradicted: frozenset[str] = frozenset()
+    """The robots whose odometry is missing, and whose predicted position the ranges rule out."""
 
     @cached_property
     def window(self) -> Window:

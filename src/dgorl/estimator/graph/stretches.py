@@ -11,9 +11,7 @@ from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
-from dgorl.estimator.optimization.problem import OUTLIERS, Loss, Problem, Scalars
-from dgorl.estimator.sensors.left_out import LeftOut
-from dgorl.estimator.sensors.range import OFFSET
+from dgorl.estimator.optimization.problem import OUTLIERS, Problem, Scalars
 from dgorl.estimator.store.selection import UNREPORTED
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.se2 import Array
@@ -101,41 +99,3 @@ def leave_out_blocked(
     assert found is not None
     assert window.core is not None
     return store.leaving_out(store.sensors.left_out.adding(window.core.reported(RANGES)[0][found[1]]))
-
-
-def judge_again(store: MeasurementStore, component: Component, low: float, limit: float) -> MeasurementStore:
-    """Like :func:`leave_out_blocked`, in place of the tracking filter's labels, if that has left out any range.
-
-    The filter decides on each range at once, whereas the window also shows how each stretch has gone on.
-    """
-    rows, numbers = store.sensors.left_out.rows, [store.core_of(key).number for key in component.segments]
-    is_own = np.isin(rows[:, 2], numbers) & (rows[:, 5] == RANGES) & (rows[:, 0] >= component.start)
-    ranging = store.configuration.ranging
-    if not is_own.any() or Loss(ranging.kernel, ranging.width) != OUTLIERS:
-        return store
-    return leave_out_blocked(store.leaving_out(LeftOut(rows[~is_own])), component, low, limit, is_calibrated=True)
-
-
-def leave_out_blocked_since_start(
-    store: MeasurementStore, component: Component, low: float, limit: float
-) -> MeasurementStore:
-    """Like :func:`leave_out_blocked`, for robots that had known poses before any range bias was known.
-
-    A link that is blocked from the start looks like a large bias, so all links are judged with the lowest one.
-    """
-    known = store.sensors.calibration
-    is_bias = np.array([parameter.name == OFFSET.name for parameter in known.parameters], bool)
-    values = np.where(is_bias, known.values[is_bias].min(initial=np.inf), known.values)
-    lowest = store.with_calibration(store.sensors.with_calibration(replace(known, values=values)))
-    return store.leaving_out(leave_out_blocked(lowest, component, low, limit).sensors.left_out)
-
-
-def nlos_share(window: Window, before: float = GRAPH.typical_nlos_share) -> float:
-    """Return the probability that a range is blocked, given a window and the earlier estimate ``before``.
-
-    Only bursts count, which are found without poses. Otherwise a wrong estimate would confirm itself.
-    """
-    assert window.core is not None
-    bursts, total = window.core.count_nlos(RANGES)
-    share = (GRAPH.blocked_per_burst * bursts + GRAPH.nlos_memory_ranges * before) / (total + GRAPH.nlos_memory_ranges)
-    return min(max(share, GRAPH.least_nlos_share), 0.5)

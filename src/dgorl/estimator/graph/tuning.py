@@ -16,18 +16,10 @@ class GraphTuning:
 
     Convergence is quadratic, so the remaining error is much smaller. No checkpoint starts from this result.
     """
-    short_window_s: float = 10.0
-    """A settled component keeps the poses of this many seconds, and so does an update that optimizes the graph."""
-    rigid_links: int = 3
-    """The distances to this many others fix a robot's position in the plane, whatever its trajectory is."""
     constrained_tolerance: float = 0.03
     """The estimate of a formation has converged when its step is below this size, in meters and radians."""
     max_constrained_iterations: int = 8
     """The iteration limit for the estimate of a formation, which usually converges in two or three steps."""
-    negligible_false_information: float = 0.05
-    """Heading information that odometry noise fakes is ignored if it is below this share of the true one."""
-    max_false_information_share: float = 0.5
-    """At most this share of the information on any heading is removed as false, so that the rest stays positive."""
     unknown_heading_sigma_rad: float = 0.4
     """The heading of a stationary robot counts as unknown if its σ exceeds this angle in radians."""
 
@@ -42,16 +34,6 @@ class GraphTuning:
 
     obstructed_share: float = 0.01
     """A site has obstacles if at least this share of its ranges is evidently NLOS."""
-    blocked_start_s: float = 12.0
-    """Links are judged against known initial poses for this long. Later, uncalibrated odometry may be what is wrong."""
-    typical_nlos_share: float = 0.1
-    """The share of blocked ranges that is expected before a site is known."""
-    least_nlos_share: float = 0.003
-    """The share of blocked ranges that is expected even where none has been seen."""
-    blocked_per_burst: float = 2.0
-    """For each range in an evident burst, about this many are blocked, because long stretches are not evident."""
-    nlos_memory_ranges: int = 1000
-    """The weight of the earlier estimate of the blocked share, as a number of ranges."""
 
     max_joint_segments: int = 24
     """The largest number of trajectory segments that are processed together. Larger sets are split into parts."""

@@ -6,7 +6,6 @@ from collections.abc import Set
 from itertools import chain
 
 from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.graph.marginalization import excerpt
 from dgorl.estimator.sensors.gyro import after_breaks
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
@@ -26,17 +25,7 @@ def without_disowned(checkpoint: Checkpoint, disowned: Set[SegmentKey]) -> Check
     used = [each.segments for each in checkpoint.components], [each.segments for each in checkpoint.hypothesis_sets]
     if all(map(disowned.isdisjoint, chain(*used))):
         return checkpoint
-    components = tuple(
-        each if disowned.isdisjoint(each.segments) else excerpt(each, [k for k in each.segments if k not in disowned])
-        for each in checkpoint.components
-        if each.has_world or disowned.isdisjoint(each.segments)
-    )
+    kept = (each for each in checkpoint.tracks if each.component.has_world or disowned.isdisjoint(each.members))
+    tracks = tuple(filter(None, (each.without(disowned) for each in kept)))
     sets = tuple(each for each in checkpoint.hypothesis_sets if disowned.isdisjoint(each.segments))
-    return Checkpoint(
-        checkpoint.stamp,
-        components,
-        sets,
-        members=checkpoint.members,
-        jumps=checkpoint.jumps,
-        left_out=checkpoint.left_out,
-    )
+    return Checkpoint(checkpoint.stamp, tracks, sets, members=checkpoint.members, jumps=checkpoint.jumps)

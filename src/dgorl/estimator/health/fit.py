@@ -15,7 +15,6 @@ from numpy.typing import NDArray
 
 from dgorl import _core
 from dgorl.estimator.graph.component import Group
-from dgorl.estimator.graph.stretches import nlos_share
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.health.residuals import Residuals
 from dgorl.estimator.health.tuning import HEALTH
@@ -56,7 +55,7 @@ def assess_fit(window: Window, poses: Array, g: float, bodies: Sequence[Group], 
 
 
 def find_faults(window: Window, poses: Array, g: float, bodies: Sequence[Group]) -> Keys:
-    """Return the robots whose recent residuals at ``poses`` (N, 3) the tracking filter would not accept.
+    """Return the robots whose recent residuals at ``poses`` (N, 3) the tracker's fault test would not accept.
 
     A hypothesis may declare any long range blocked, but an obstacle's excess begins abruptly and then varies slowly.
     """
@@ -65,7 +64,7 @@ def find_faults(window: Window, poses: Array, g: float, bodies: Sequence[Group])
     for k, (s, stamps) in enumerate(zip(window.problem.scalars, window.stamps, strict=True)):
         residual, jacobian = native.measurement_residuals(window.problem, poses, k)
         a, b, antennas = window.links(s)
-        share = max(nlos_share(window), HEALTH.searched_nlos_share) if s.kind == "range" else 0.0
+        share = HEALTH.searched_nlos_share if s.kind == "range" else 0.0
         columns = np.broadcast_arrays(k, a, b, antennas, stamps, -residual, np.hypot(*jacobian[:, 3:5].T), share)
         rows.append(np.column_stack(columns)[(body[a] != body[b]) & (stamps > g - HEALTH.lookback_s)])
     series = np.concatenate(rows)

@@ -1,6 +1,6 @@
 """The health state machine of the robots.
 
-    HEALTHY ──the filter sets it aside──▶ SUSPECTED ──still aside at the next checkpoint──▶ RELOCALIZING
+    HEALTHY ──the tracker sets it aside─▶ SUSPECTED ──still aside at the next checkpoint──▶ RELOCALIZING
        │  ◀──its links fit again──────────────┘                                               │   ▲
        │  ◀──merged again─────────────────────────────────────────────────────────────────────┤   │ it fits
        └──no hypothesis fits it──▶ EXCLUDED ◀──no hypothesis fits it──────────────────────────┘   │
@@ -66,8 +66,8 @@ class Health:
         recent = (key for key, since in self.valid_from.items() if now - since < HEALTH.probation_s)
         return frozenset((*recent, *self.in_state(HealthState.EXCLUDED)))
 
-    def after_filter(self, aside: Mapping[SegmentKey, float], present: Collection[SegmentKey], now: float) -> Health:
-        """Return the health at the checkpoint at ``now`` seconds, given the segments that the filter has set aside.
+    def after_tracking(self, aside: Mapping[SegmentKey, float], present: Collection[SegmentKey], now: float) -> Health:
+        """Return the health at the checkpoint at ``now`` seconds, given the segments that the tracker has set aside.
 
         ``aside`` holds the onset of each one's fault. Segments that are not ``present`` are forgotten.
         """

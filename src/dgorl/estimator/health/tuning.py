@@ -1,4 +1,4 @@
-"""The tuning values of fault detection and exclusion. Those of the innovation tests are in ``cpp/dgorl/tracking``."""
+"""The tuning values of fault detection and exclusion. Those of the innovation tests are in ``cpp/dgorl/faults``."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class HealthTuning:
     lookback_s: float = 30.0
     """A hypothesis is tested over this long, because the ranges may reveal wrong odometry only much later."""
     searched_nlos_share: float = 0.25
-    """The least share of blocked ranges that the fault test of a hypothesis expects, because its site is not known."""
+    """The share of blocked ranges that the fault test of a hypothesis expects, because its site is not known."""
 
     exclusion_checkpoints: int = 4
     """A robot is excluded if it fits no hypothesis at this many consecutive checkpoints.
@@ -30,11 +30,6 @@ class HealthTuning:
 
     A radio with a constant error fits a wrong pose until the team's geometry has changed.
     """
-
-    misfit_fading: float = 0.7
-    """The factor by which the consistency statistic of the innovations fades from one checkpoint to the next."""
-    widening_sigmas: float = 2.0
-    """A covariance is widened if that statistic exceeds its mean plus this many standard deviations."""
 
 
 HEALTH = HealthTuning()

@@ -91,7 +91,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ),
     ReasonCode.INTERNAL_ERROR: (
         "the estimator has failed and will retry",
-        "report the traceback in the agent's log, with its journal",
+        "report the logged traceback, together with the log or the agent's journal",
     ),
     ReasonCode.BEACON: ("a beacon has no heading", ""),
 }

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from math import sqrt
 from types import MappingProxyType
 
 import numpy as np
 
-from dgorl.configuration import Radio
 from dgorl.estimate import (
     ClockState,
     Edge,
-    LearnedParameter,
     LinkState,
     Maneuver,
     OptimizedGraph,
@@ -21,17 +18,13 @@ from dgorl.estimate import (
     TeamCalibration,
     TeamFormation,
 )
-from dgorl.estimator.calibration.noise import NoiseLevel, degrees_of_freedom
-from dgorl.estimator.calibration.odometry_types import MODEL_SPACING, OdometryFit
-from dgorl.estimator.calibration.tuning import CALIBRATION
-from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.propagation import WeightedState, hypotheses_now
 from dgorl.estimator.graph.propagation import Relative, TeamState
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.optimization.residuals import reported, residuals, weights
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.sensors.models import PARAMETERS, Calibration, Source
+from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.runtime.deferred import Deferring, deferrable
@@ -51,8 +44,6 @@ class HypothesisSetNow:
     """The segments that no hypothesis explains."""
     accepted_pairs: Sequence[tuple[SegmentKey, SegmentKey]] = ()
     """The pairs of segments whose relative pose is certain, although they are not merged yet."""
-    close_pass: tuple[SegmentKey, SegmentKey] | None = None
-    """The two segments of a close pass whose flip ambiguity is unresolved."""
 
 
 @deferrable("calibration", "maneuvers")
@@ -63,7 +54,7 @@ class TeamNow(Deferring):
     merged: tuple[TeamState, ...]
     hypothesis_sets: tuple[HypothesisSetNow, ...]
     suspects: frozenset[SegmentKey] = frozenset()
-    """The merged robots that the tracking filter has set aside."""
+    """The merged robots that the tracker has set aside."""
     excluded: frozenset[SegmentKey] = frozenset()
     clocks: Mapping[str, ClockState] = field(default_factory=lambda: MappingProxyType({}))
     """The state of each synchronized robot clock, if clocks are estimated."""
@@ -79,7 +70,9 @@ class TeamNow(Deferring):
     parameters: Calibration = field(default_factory=Calibration)
     """The estimated sensor parameters in the estimator's own units."""
     jumps: Mapping[tuple[str, str], int] = field(default_factory=dict)
-    """For each pair of robots, how often a relocalization or a new hypothesis has made their relative pose jump."""
+    """For each pair of robots, how often their relative pose has jumped."""
+    failed: frozenset[SegmentKey] = frozenset()
+    """The segments whose estimate an internal error has cost."""
     maneuvers: Mapping[str, Maneuver] = field(default_factory=dict)
     """How robots should move in order to localize the team, by name."""
 
@@ -98,57 +91,7 @@ def hypothesis_set_now(
         hypothesis_set.motion,
         hypothesis_set.faulty | (faulty_robots & hypothesis_set.segments),
         [pair for pair in hypothesis_set.accepted_pairs if not faulty_robots & set(pair)],
-        hypothesis_set.close_pass,
     )
-
-
-def calibration_of(checkpoint: Checkpoint, radio: Radio) -> TeamCalibration | None:
-    """Return the estimated sensor calibration in user-facing units, or None if nothing has been estimated.
-
-    ``radio`` holds the configured path-loss model, to which the estimated corrections are added.
-    """
-    known = checkpoint.calibration
-    if not known.parameters and not checkpoint.noise:
-        return None
-    configured = {"rssi_at_1m": radio.rssi_at_1m_dbm, "path_loss_exponent": radio.path_loss_exponent}
-    estimated = [parameter for parameter in known.parameters if PARAMETERS[parameter.name].odds < np.inf]
-    names, values = [parameter.name for parameter in estimated], known.values_of(estimated)
-    scale = np.array([name.endswith("_scale") for name in names], dtype=bool)
-    values = np.where(scale, np.exp(values), values + [configured.get(name, 0.0) for name in names])
-    slope = np.where(scale, values, 1.0)
-    covariance = known.covariance_of(estimated) * np.outer(slope, slope)
-    parameters = (
-        LearnedParameter(*parameter, value, sigma, parameter in known.released)
-        for parameter, value, sigma in zip(
-            estimated, values.tolist(), np.sqrt(np.diag(covariance)).tolist(), strict=True
-        )
-    )
-    noise = *_odometry_noise(checkpoint.odometry), *_noise(checkpoint.noise)
-    types = {robot: fit.model.name for robot, fit in sorted(checkpoint.odometry.items())}
-    return TeamCalibration(checkpoint.stamp, tuple(parameters), noise, covariance, types)
-
-
-def _odometry_noise(fits: Mapping[str, OdometryFit]) -> Iterator[LearnedParameter]:
-    """Yield the heading and position noise of each robot's odometry, as factors on the configured σ."""
-    for name, axis in (("heading_noise", 2), ("position_noise", 0)):
-        for robot, fit in sorted(fits.items()):
-            factor, spread = sqrt(fit.factors[axis]), float(fit.spread[axis])
-            yield LearnedParameter(name, (robot,), factor, factor * spread, spread < 2 * MODEL_SPACING)
-
-
-def _noise(levels: Mapping[Source, NoiseLevel]) -> Iterator[LearnedParameter]:
-    """Yield each estimated noise level as a factor on the configured standard deviation.
-
-    Its uncertainty follows from the degrees of freedom of that source and of all sources of the same kind.
-    """
-    team: dict[str, float] = {}
-    for source, level in levels.items():
-        team[source[0]] = team.get(source[0], 0.0) + level.freedom
-    for source, level in sorted(levels.items()):
-        own = level.freedom
-        free = degrees_of_freedom(own, team[source[0]])
-        factor, is_known = sqrt(level.variance), bool(free > 4 * CALIBRATION.noise_prior_dof)
-        yield LearnedParameter(f"{source[0]}_noise", source[1:], factor, factor / sqrt(2 * free), is_known)
 
 
 def optimized_graph(

@@ -9,19 +9,11 @@ from dataclasses import dataclass
 class OutputTuning:
     """Values that are the same for every team. Settings that users choose are in ``Configuration``."""
 
-    close_pass_margin_s: float = 1.0
-    """A close pass more than this many seconds before a checkpoint was already examined by that checkpoint."""
     missing_odometry_s: float = 1.0
     """Odometry that is later than this is missing, and the ranges of this many seconds correct its prediction.
 
     An ordinary network delays it by up to two updates. A prediction over that time is about as good as a range.
     """
-    ranges_per_link: int = 5
-    """Such a correction uses the median of at most this many of a link's newest ranges."""
-    missing_range_sigma_m: float = 0.25
-    """It adds this σ to each range, because an obstacle that appears meanwhile is not detected without odometry."""
-    contradiction_sigmas: float = 4.0
-    """A range contradicts a prediction if its innovation exceeds this many standard deviations."""
     prediction_overlap_s: float = 1.5
     """A prediction also reads this many seconds of the odometry that its update used, for twists and gyro biases."""
     different_clocks_s: float = 60.0

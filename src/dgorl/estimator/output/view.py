@@ -17,7 +17,6 @@ from dgorl.estimator.graph.propagation import Relative, first_order
 from dgorl.estimator.maneuvers.text import describe
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.data_faults import clock_mismatch, last_discontinuity, rejected_odometry
-from dgorl.estimator.output.missing_odometry import correct_with_ranges
 from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
 from dgorl.estimator.output.prediction import Twist, calibrated_twist, relative_velocity
 from dgorl.estimator.output.reasons import Reason, because
@@ -63,8 +62,7 @@ class View:
         relative: Peers = {}
         self._contradicted = frozenset[str]()
         if self._state is not None and own is not None:
-            corrected, self._contradicted = correct_with_ranges(store, self._state, team.parameters)
-            relative = corrected.relative(own)
+            relative, self._contradicted = self._state.relative(own), self._state.contradicted
         self._relative: Peers = {key: limit_to_uniform_heading(seen) for key, seen in relative.items()}
         self._hypothesis_set = next(
             (c for c in team.hypothesis_sets if any(own in state.members for _, state in c.hypotheses)), None
@@ -150,10 +148,37 @@ class View:
                 fault = because(ReasonCode.PREDICTION_CONTRADICTED, robot=name)
             if fault is not None:
                 return self._with_pose(segment, seen, Status.UNOBSERVABLE, fault, age)
-            return self._located(own, segment, seen, age)
+            return self._from_tracker(own, segment, seen, age)
+        if not self._team.failed.isdisjoint((own.key, segment.key)):
+            return self._without_pose(name, Reason(ReasonCode.INTERNAL_ERROR), age)
         if self._hypothesis_set is not None and (modes := find_modes(segment.key, self._possible)):
             return self._from_hypotheses(self._hypothesis_set, own, segment, modes, age)
         return self._unlinked(own, segment, fault, age)
+
+    def _from_tracker(self, own: Segment, segment: Segment, seen: Relative, age: float) -> PeerEstimate:
+        """Return the estimate of a merged peer. It is ambiguous if distinct modes are why it is not located."""
+        peer, state = self._located(own, segment, seen, age), self._state
+        if peer.reason_code is not ReasonCode.POSITION_UNCERTAIN or state is None or not state.modes:
+            return peer
+        modes = find_modes(segment.key, self._modes)
+        if len(modes) < 2 or self._classify(_as_relative(modes[0]))[0] is Status.UNOBSERVABLE:
+            return peer
+        reason = Reason(ReasonCode.SEVERAL_HYPOTHESES)
+        if state.close_pass is not None:
+            reason = because(ReasonCode.CLOSE_PASS, robot=state.close_pass[0].robot, other=state.close_pass[1].robot)
+        return self._with_modes(segment, modes, reason, age)
+
+    @cached_property
+    def _modes(self) -> list[tuple[float, Peers]]:
+        assert self._state is not None
+        assert self._own is not None
+        return [(probability, state.relative(self._own.key)) for probability, state in self._state.modes]
+
+    def _with_modes(
+        self, segment: Segment, modes: tuple[PeerHypothesis, ...], reason: Reason, age: float
+    ) -> PeerEstimate:
+        peer = self._with_pose(segment, _as_relative(modes[0]), Status.AMBIGUOUS, reason, age)
+        return changed(peer, probability=modes[0].probability, hypotheses=modes)
 
     def _unlinked(self, own: Segment, segment: Segment, fault: Reason | None, age: float) -> PeerEstimate:
         """Return an estimate without a pose for a peer that has no candidate pose yet, with the reason why."""
@@ -178,18 +203,14 @@ class View:
 
         The peer counts as located only if the hypotheses have confirmed its pose relative to the observing robot.
         """
-        best = modes[0]
-        assert best.tangent_covariance is not None
-        seen = Relative(best.pose, best.covariance, best.tangent_covariance)
         if any({own.key, segment.key} == set(pair) for pair in hypothesis_set.accepted_pairs):
-            return self._located(own, segment, seen, age)
+            return self._located(own, segment, _as_relative(modes[0]), age)
         reason = self._fault(segment, hypothesis_set.unfit | self._team.excluded) or self._ambiguity(
             hypothesis_set, own, segment, len(modes)
         )
         if not reason.remedy:
             reason = replace(reason, after=last_discontinuity(self._store, (segment, own), self._now))
-        peer = self._with_pose(segment, seen, Status.AMBIGUOUS, reason, age)
-        return changed(peer, probability=best.probability, hypotheses=modes)
+        return self._with_modes(segment, modes, reason, age)
 
     def _ambiguity(self, hypothesis_set: HypothesisSetNow, own: Segment, segment: Segment, modes: int) -> Reason:
         """Return why the hypotheses leave a peer's pose ambiguous.
@@ -203,12 +224,6 @@ class View:
             return because(ReasonCode.STATIONARY_ROBOT, robot=robot)
         if code is not ReasonCode.NONE:
             return because(code, robot=(own if segment.key.beacon else segment).key.robot)
-        if hypothesis_set.close_pass is not None:
-            return because(
-                ReasonCode.CLOSE_PASS,
-                robot=hypothesis_set.close_pass[0].robot,
-                other=hypothesis_set.close_pass[1].robot,
-            )
         return Reason(ReasonCode.SEVERAL_HYPOTHESES if modes > 1 else ReasonCode.UNCONFIRMED)
 
     def _located(self, own: Segment, segment: Segment, seen: Relative, age: float) -> PeerEstimate:
@@ -301,6 +316,11 @@ def _advise(team: TeamNow, peer: str, ego: str, reason: Reason) -> str:
     if reason.code not in _RESOLVED_BY_MOTION:
         return reason.remedy
     return describe(team.maneuvers, (reason.data.get("robot", peer), peer, ego)) or reason.remedy or KEEP_MOVING
+
+
+def _as_relative(mode: PeerHypothesis) -> Relative:
+    assert mode.tangent_covariance is not None
+    return Relative(mode.pose, mode.covariance, mode.tangent_covariance)
 
 
 def _isolated(reason: Reason, age: float) -> PeerEstimate:

@@ -31,6 +31,6 @@ class LeftOut:
         """Return the measurements from ``stamp`` seconds on."""
         return LeftOut(self.rows[np.searchsorted(self.rows[:, 0], stamp) :])
 
-    def without_segments(self, numbers: Sequence[int]) -> LeftOut:
-        """Return the measurements that involve none of the segments with these numbers."""
-        return LeftOut(self.rows[~np.isin(self.rows[:, 2:4], numbers).any(axis=1)]) if numbers else self
+    def among(self, numbers: Sequence[int]) -> LeftOut:
+        """Return the measurements between the segments with these numbers."""
+        return LeftOut(self.rows[np.isin(self.rows[:, 2:4], [-1, *numbers]).all(axis=1)])

@@ -21,6 +21,7 @@ from dgorl.configuration import Configuration, Priors, Radio, supplied_names
 from dgorl.estimator.sensors import bearing, gyro, odometry, rssi
 from dgorl.estimator.sensors import range as ranging
 from dgorl.estimator.sensors.left_out import LeftOut
+from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 from dgorl.estimator.sensors.parameter import Parameter as Parameter
 from dgorl.se2 import Array
@@ -126,8 +127,6 @@ def prior_covariance(parameters: Sequence[Parameter], configuration: Configurati
 
     The robots of one team are alike, so their parameters are correlated.
     """
-    priors = configuration.priors if configuration else Priors()
-    scales = {name: getattr(priors, name) / value for name, value in vars(Priors()).items()}
     covariance = np.zeros((len(parameters), len(parameters)))
     rows: dict[str, list[int]] = {}
     for k, parameter in enumerate(parameters):
@@ -139,15 +138,24 @@ def prior_covariance(parameters: Sequence[Parameter], configuration: Configurati
             robots = sorted({robot for k in own for robot in parameters[k].robots})
             belongs = np.array([[robot in parameters[k].robots for robot in robots] for k in own], dtype=float)
             variance += model.robot**2 * belongs @ belongs.T
-        covariance[np.array(own)[:, None], own] = scales.get(model.scaled_by or name, 1.0) ** 2 * variance
+        covariance[np.array(own)[:, None], own] = prior_scale(name, configuration) ** 2 * variance
     if (driving := rows.get("turn_scale")) and (spot := rows.get("spot_turn_scale")):
-        shared = PARAMETERS["turn_scale"].common * PARAMETERS["spot_turn_scale"].common * scales["turn_scale"] ** 2
+        shared = PARAMETERS["turn_scale"].common * PARAMETERS["spot_turn_scale"].common
+        shared *= prior_scale("turn_scale", configuration) ** 2
         covariance[np.ix_(driving, spot)] = covariance[np.ix_(spot, driving)] = odometry.TURN_SCALE_CORRELATION * shared
     if rssi.REFERENCE_POWER in parameters and rssi.EXPONENT in parameters:
         a, b = parameters.index(rssi.REFERENCE_POWER), parameters.index(rssi.EXPONENT)
         covariance[a, b] = covariance[b, a] = rssi.PATH_LOSS_CORRELATION * sqrt(covariance[a, a] * covariance[b, b])
     factors = np.array([prior_factor(parameter, configuration) for parameter in parameters])
     return covariance if (factors == 1.0).all() else np.asarray(covariance * np.outer(factors, factors))
+
+
+def prior_scale(name: str, configuration: Configuration | None) -> float:
+    """Return by how much the ``priors`` settings scale the prior standard deviations of a kind of parameter."""
+    setting = PARAMETERS[name].scaled_by or name
+    if configuration is None or not hasattr(Priors, setting):
+        return 1.0
+    return float(getattr(configuration.priors, setting) / getattr(Priors, setting))
 
 
 def prior_factor(parameter: Parameter, configuration: Configuration | None) -> float:
@@ -175,9 +183,6 @@ class Calibration:
     covariance: Array = field(default_factory=lambda: np.zeros((0, 0)))
     released: frozenset[Parameter] = frozenset()
     """The parameters whose standard deviation the measurements have at least halved."""
-    drift_share: float = 1.0
-    """The factor on the variance of the parameters' drift. It is below 1 if the sensors are probably calibrated."""
-    _roots: dict[tuple[Parameter, ...], Array] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     @cached_property
     def _index(self) -> Mapping[tuple[str, tuple[str, ...]], int]:
@@ -199,10 +204,34 @@ class Calibration:
         covariance[: len(self.values), : len(self.values)] = self.covariance
         return replace(self, parameters=tuple(merged), values=np.array(list(merged.values())), covariance=covariance)
 
+    def marginal(self, parameters: Sequence[Parameter]) -> Calibration:
+        """Return the estimate of some of the parameters."""
+        released = self.released.intersection(parameters)
+        return Calibration(tuple(parameters), self.values_of(parameters), self.covariance_of(parameters), released)
+
+    def completed_by(self, other: Calibration) -> Calibration:
+        """Return this estimate together with the parameters that only another one has, which count as independent."""
+        more = other.marginal([parameter for parameter in other.parameters if parameter not in self._index])
+        if not more.parameters:
+            return self
+        whole = self.with_values(more.parameters, more.values)
+        whole.covariance[len(self.values) :, len(self.values) :] = more.covariance
+        return replace(whole, released=self.released | more.released)
+
     def covariance_of(self, parameters: Sequence[Parameter]) -> Array:
         """Return the covariance (k, k) of some parameters. It is zero for those that are not estimated."""
         rows = np.array([self._index.get(parameter, -1) for parameter in parameters], np.int64)
         return select(self.covariance, rows)
+
+    def root_of(self, parameters: Sequence[Parameter], configuration: Configuration) -> Array:
+        """Return L (k, k) for which L Lᵀ is the covariance of some parameters, or their prior if not estimated."""
+        covariance = self.covariance_of(parameters)
+        new = np.flatnonzero(covariance.diagonal() == 0.0)
+        missing = [parameters[k] for k in new.tolist()]
+        usual = np.sqrt([min(PARAMETERS[parameter.name].odds, 1.0) for parameter in missing])
+        covariance[new[:, None], new] = usual[:, None] * prior_covariance(missing, configuration) * usual
+        covariance.flat[:: len(covariance) + 1] *= 1.0 + 1e-6  # The correlation matrix may be singular.
+        return np.asarray(np.linalg.cholesky(covariance), float)
 
     def path_loss_sigma(self) -> float:
         """Return the largest σ, in dB, of the RSSI that the path-loss model predicts at usual distances."""
@@ -220,21 +249,6 @@ class Calibration:
             path_loss_exponent=max(exponent, rssi.LEAST_EXPONENT),
         )
 
-    def root_of(self, parameters: tuple[Parameter, ...], configuration: Configuration) -> Array:
-        """Return L (k, k) for which L Lᵀ is the covariance of some parameters, or their prior if not estimated.
-
-        It is cached, because several checkpoints share one calibration.
-        """
-        if parameters not in self._roots:
-            covariance = self.covariance_of(parameters)
-            new = np.flatnonzero(covariance.diagonal() == 0.0)
-            missing = [parameters[k] for k in new.tolist()]
-            usual = np.sqrt([self.drift_share * min(PARAMETERS[parameter.name].odds, 1.0) for parameter in missing])
-            covariance[new[:, None], new] = usual[:, None] * prior_covariance(missing, configuration) * usual
-            covariance.flat[:: len(covariance) + 1] *= 1.0 + 1e-6  # The correlation matrix may be singular.
-            self._roots[parameters] = np.asarray(np.linalg.cholesky(covariance), float)
-        return self._roots[parameters]
-
 
 @dataclass(frozen=True)
 class Sensors:
@@ -246,8 +260,8 @@ class Sensors:
     """The share of the RSSI variance that is spatially correlated shadowing."""
     left_out: LeftOut = field(default_factory=LeftOut)
     odometry_factors: Mapping[str, tuple[float, float, float]] = field(default_factory=dict)
-    inflation: Mapping[str, float] = field(default_factory=dict)
-    """For each kind of measurement, the factor by which its σ exceeds the scatter of single measurements."""
+    estimated_noise: Mapping[str, Noise] = field(default_factory=dict)
+    """The estimates behind ``noise``, by kind of measurement."""
     _tables: dict[tuple[str, tuple[str, ...]], Array] = field(default_factory=dict, repr=False, compare=False)
     _applied: list[Configuration] = field(default_factory=list, repr=False, compare=False)
 

@@ -18,9 +18,11 @@ from dgorl.localizer import Team
 from dgorl.logs.elevation import Altitude, Terrain
 from dgorl.logs.log import Log
 
-Name = Literal["dgorl", "dead-reckoning", "naive", "ci", "split-ci", "trn", "gtsam-fixed-lag"]
+Name = Literal["dgorl", "dgorl-graph", "dead-reckoning", "naive", "ci", "split-ci", "trn", "gtsam-fixed-lag"]
 NAMES: tuple[Name, ...] = get_args(Name)
 """The names of DGORL and its baselines, as ``--estimator`` accepts them."""
+OURS = ("dgorl", "dgorl-graph")
+"""DGORL's two modes. The second is the first with the setting ``optimize: every_update``."""
 
 
 def make(
@@ -41,8 +43,10 @@ def make(
     Raises DgorlError for an unknown name, MissingExtraError for a missing package, and LogError if the log lacks an
     input that the estimator needs.
     """
-    if name == "dgorl":
-        return Team(configuration, around, beside if isinstance(beside, Team) else None)
+    if name in OURS:
+        team = Team(configuration, around, beside if isinstance(beside, Team) else None)
+        team.optimizes_updates |= name == "dgorl-graph"
+        return team
     baseline = GyroAided(_baseline(name, log, configuration, initial))
     return baseline if initial == "known" else AfterTracking(baseline, log.robots, configuration)
 

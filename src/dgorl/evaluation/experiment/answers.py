@@ -81,6 +81,12 @@ IMPROVEMENTS = {
 }
 """For each baseline, its description and the improvement that the paper reports."""
 
+OPTIMIZERS = {
+    "gtsam-fixed-lag": "GTSAM's fixed-lag smoother, same window",
+    "dgorl-graph": "the paper's mode, which optimizes the graph at every update",
+}
+"""The estimators that optimize a factor graph at every update. The tracker should be as accurate."""
+
 
 def comparison(errors: Columns) -> list[Claim]:
     """Evaluate the paper's claims that DGORL has a lower RMSE than each baseline, where both have an estimate."""
@@ -101,14 +107,15 @@ def comparison(errors: Columns) -> list[Claim]:
             under = None if estimate["value"] is None else 1 - estimate["value"] / 100
             paper = paper if initial == "known" else "–"
             claims.append(Claim(name, paper, unit="%", ratio=under, against=estimator, **estimate, **limit))
-        theirs = TrialRows(errors, initial, "gtsam-fixed-lag")
-        if len(theirs) and len(ours):
-            estimate = figure(_paired_sums(ours, theirs), root_ratio)
-            limit = compare(estimate, "≤ 1.02", lambda x: x <= 1.02) if initial == "known" else {}
-            name = f"relative RMSE ÷ that of GTSAM's fixed-lag smoother, same window, {initial} initial poses"
-            claims.append(
-                Claim(name, "–", unit="", ratio=estimate["value"], against="gtsam-fixed-lag", **estimate, **limit)
-            )
+        for estimator, what in OPTIMIZERS.items():
+            theirs = TrialRows(errors, initial, estimator)
+            if len(theirs) and len(ours):
+                estimate = figure(_paired_sums(ours, theirs), root_ratio)
+                limit = compare(estimate, "≤ 1.02", lambda x: x <= 1.02) if initial == "known" else {}
+                name = f"relative RMSE ÷ that of {what}, {initial} initial poses"
+                claims.append(
+                    Claim(name, "–", unit="", ratio=estimate["value"], against=estimator, **estimate, **limit)
+                )
     return claims
 
 
@@ -194,7 +201,7 @@ def consistency(errors: Columns) -> list[Claim]:
             inside = figure(rows.sums(rows[f"{what}_inside_95"], rows[what], where=every), ratio, 100)
             limit = compare(inside, "92 to 98 %", lambda x: 92 <= x <= 98) if initial == "known" else {}
             claims.append(Claim(f"inside the 95 % ellipse, {initial} initial poses", "–", unit="%", **inside, **limit))
-    for estimator in ("naive", "split-ci", "trn", "gtsam-fixed-lag"):
+    for estimator in ("naive", "split-ci", "trn", *OPTIMIZERS):
         rows = TrialRows(errors, "known", estimator)
         if len(rows):
             every = np.ones(len(rows), dtype=bool)

@@ -18,7 +18,7 @@ from dgorl.simulation.scenario import Scenario
 
 LONGER = 2
 """Trials with unknown initial poses are this many times as long, because initialization takes about 50 s."""
-UNKNOWN = ("dgorl", "split-ci", "gtsam-fixed-lag")
+UNKNOWN = ("dgorl", "dgorl-graph", "split-ci", "gtsam-fixed-lag")
 """The estimators that are run with unknown initial poses."""
 MODULES = {"gtsam-fixed-lag": "gtsam"}
 """The optional package that each estimator needs, if it needs one."""

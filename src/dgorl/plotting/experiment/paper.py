@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 ESTIMATORS = {
     "dgorl": ("DGORL", "#0072B2"),
+    "dgorl-graph": ("DGORL, graph at every update", "#56B4E9"),
     "gtsam-fixed-lag": ("GTSAM fixed lag", "#E69F00"),
     "trn": ("TRN (with terrain map)", "#7A4E2D"),
     "split-ci": ("split CI", "#D55E00"),

@@ -14,8 +14,6 @@ from dgorl.estimator.calibration.parameters import (
     ODDS,
     SHARES,
     Group,
-    apply_drift,
-    drift_variances,
     estimate_parameters,
     mixture_moments,
 )
@@ -81,17 +79,6 @@ def test_evidence_adds_up_at_any_linearization_point(at: float) -> None:
     np.testing.assert_allclose(both.covariance, once.covariance)
 
 
-def test_parameter_drift_increases_the_covariance_and_keeps_the_mean() -> None:
-    rng = np.random.default_rng(0)
-    root = rng.normal(size=(6, 6))
-    information, gradient = root @ root.T, rng.normal(size=6)
-    new, slope = apply_drift(information, gradient, drift_variances(BIASES, DEFAULT, 1.0))
-    added = np.linalg.inv(new) - np.linalg.inv(information)
-    assert np.abs(added[:3]).max() < 1e-9
-    assert (np.diag(added)[3:] > 0).all()
-    np.testing.assert_allclose(np.linalg.solve(new, slope), np.linalg.solve(information, gradient))
-
-
 def test_invalid_evidence_gives_finite_and_bounded_estimates() -> None:
     """A window that is far from its optimum can produce such evidence."""
     limit = 10 * np.sqrt(np.diag(prior_covariance(BIASES)))
@@ -135,12 +122,6 @@ def test_priors_mode_ignores_the_evidence() -> None:
 def test_parameters_with_weak_evidence_are_not_released() -> None:
     assert not estimate_parameters([bias_evidence([0.0, 0.0, 0.0], 10.0)], DEFAULT).released
     assert estimate_parameters([bias_evidence([0.0, 0.0, 0.0], 0.05)], DEFAULT).released == set(BIASES)
-
-
-def test_an_uninitialized_robot_gets_the_odometry_scale_of_the_others() -> None:
-    turns = tuple(Parameter("turn_scale", (robot,)) for robot in "abc")
-    result = estimate_parameters([bias_evidence([-0.4] * 3, 0.02, at=-0.4)._replace(parameters=turns)], DEFAULT, "abcd")
-    assert result.value("turn_scale", "d") == pytest.approx(-0.4, abs=0.05)
 
 
 @pytest.mark.parametrize("seed", range(8))

@@ -35,18 +35,15 @@ def merged_team(sensors: tuple[str, ...]) -> tuple[Team, Component, Calibration]
     checkpoint = team._cache.checkpoint(CHECKPOINT)
     store = team.history.with_calibration(checkpoint.sensors(team.configuration))
     components = grow(store, checkpoint.components, WINDOW_START, NOW, checkpoint.health.valid_from)
-    return team, next(c for c in components if len(c.sequences) == 3), checkpoint.calibration
+    nominal = replace(checkpoint.calibration, values=0.0 * checkpoint.calibration.values)  # where the search begins
+    return team, next(c for c in components if len(c.sequences) == 3), nominal
 
 
 def cost(team: Team, component: Component, calibration: Calibration) -> float:
-    """Return the optimal cost of the window, including the prior terms that depend only on the parameters."""
+    """Return the optimal cost of the window."""
     store = team.history.with_calibration(Sensors(calibration))
     window = assemble(store, component, WINDOW_START, NOW, None)
-    result = optimize_window(store.configuration, window, np.zeros(0, np.int64), 1e-10).cost
-    for prior in component.priors:
-        change, n = calibration.values_of(prior.parameters) - prior.at, 3 * len(prior.members)
-        result += prior.gradient[n:] @ change + change @ prior.information[n:, n:] @ change / 2
-    return result
+    return optimize_window(store.configuration, window, np.zeros(0, np.int64), 1e-10).cost
 
 
 @pytest.mark.parametrize("sensors", [("range", "bearing"), ("rssi",)])
@@ -57,7 +54,6 @@ def test_gradient_and_information_match_finite_differences(
     monkeypatch.setattr(joint, "_differentiate_volume", lambda window, poses, index, slot: np.zeros((2, len(index))))
     monkeypatch.setattr(joint, "remove_scale_evidence", lambda evidence, _: evidence)
     team, component, calibration = merged_team(sensors)
-    assert any(prior.parameters for prior in component.priors)
     evidence = optimize_and_marginalize(
         team.history.with_calibration(Sensors(calibration)), component, WINDOW_START, NOW, WINDOW_START
     ).component.evidence

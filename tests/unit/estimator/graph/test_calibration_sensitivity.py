@@ -5,14 +5,17 @@ from __future__ import annotations
 import pytest
 
 from dgorl import Configuration, Displacement, Localizer, Range, RelativePose
+from dgorl.configuration import merge
 
+EXACT = {"kernel": "none", "link_model": False}
 VARIANCE = 0.01
 """The variance of a 0.5 s step along x, in m²."""
 
 
 @pytest.mark.parametrize("stamp", [0.6, 1.0, 1.25, 1.5, 1.9])
 def test_the_variance_is_the_odometry_noise_since_the_last_exact_range(stamp: float) -> None:
-    localizer = Localizer("a", Configuration(calibration=False))
+    # The range must be beyond doubt: if it may be blocked or an outlier, some of the wide prior rightly remains.
+    localizer = Localizer("a", merge(Configuration(calibration=False), {"ranging": EXACT}, "test"))
     localizer.add(RelativePose("a", "b", 0.0, 5.0, 0.0, 0.0, (1.0, 0.0, 0.0, 1e-6, 0.0, 1e-6), prior=True))
     for robot in "ab":
         for k in range(4):

@@ -19,13 +19,13 @@ def search(blamed=0, fits=False):
 
 
 def test_a_suspicion_ends_when_the_links_fit_again():
-    suspected = Health().after_filter({R2: 8.0}, TEAM, 10.0)
+    suspected = Health().after_tracking({R2: 8.0}, TEAM, 10.0)
     assert suspected.inconsistent == {R2}
-    assert suspected.after_filter({}, TEAM, 15.0) == Health()
+    assert suspected.after_tracking({}, TEAM, 15.0) == Health()
 
 
 def test_a_lasting_suspicion_relocalizes_the_robot_from_recent_data():
-    health = Health().after_filter({R2: 8.0}, TEAM, 10.0).after_filter({R2: 8.0}, TEAM, 15.0)
+    health = Health().after_tracking({R2: 8.0}, TEAM, 10.0).after_tracking({R2: 8.0}, TEAM, 15.0)
     assert (health.valid_from, health.inconsistent) == ({R2: 10.0}, set())
     assert health.on_probation(15.0) == {R2}
     assert health.on_probation(10.0 + HEALTH.probation_s) == set()

@@ -20,7 +20,6 @@ from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.optimization import linearization, native
 from dgorl.estimator.optimization.problem import DensePrior, Loss, Problem, RelativePoses, Scalars
 from dgorl.estimator.optimization.solver import solve
-from dgorl.estimator.output.updates import Updates
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.evaluation.records import truth_at
 from dgorl.replay import replay
@@ -225,10 +224,9 @@ def test_a_missing_package_is_named_with_the_remedy(solver, package, monkeypatch
 
 
 @pytest.mark.parametrize("solver", OTHERS)
-def test_a_replay_uses_the_configured_solver(solver, monkeypatch):
-    monkeypatch.setattr(Updates, "_filters_suffice", lambda *_: False)  # The native solver then optimizes too.
+def test_a_replay_uses_the_configured_solver(solver):
     log = simulate(Scenario(robots=3, steps=14, area=20.0, sensors=("range",)))
-    base = merge(Configuration(), log.configuration, "log")
+    base = merge(Configuration(optimize="every_update"), log.configuration, "log")
     native_estimates, other_estimates = (
         {
             (ego, peer): estimate

@@ -9,11 +9,11 @@ import pytest
 
 from dgorl import Localizer, Scenario, simulate
 from dgorl.configuration import Configuration, Radio
-from dgorl.estimator.calibration.noise import NoiseLevel
 from dgorl.estimator.calibration.parameters import estimate_parameters
 from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.output.team_now import calibration_of
+from dgorl.estimator.output.calibration import calibration_of
 from dgorl.estimator.sensors.models import Calibration, Parameter, ParameterEvidence, prior_covariance
+from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 
 PARAMETERS = (
     Parameter("path_loss_exponent", ()),
@@ -23,15 +23,11 @@ PARAMETERS = (
 )
 
 
-def level(dof: float, variance: float) -> NoiseLevel:
-    return NoiseLevel(0.0, dof, 3, variance)
-
-
 def test_parameters_are_in_the_units_of_the_configuration() -> None:
     root = np.random.default_rng(1).normal(size=(4, 4))
     covariance = root @ root.T
     checkpoint = Checkpoint(35.0, calibration=Calibration(PARAMETERS, np.array([-0.5, 0.3, 2.0, -0.1]), covariance))
-    reported = calibration_of(checkpoint, Radio(rssi_at_1m_dbm=-45.0, path_loss_exponent=2.5))
+    reported = calibration_of(checkpoint, Configuration(radio=Radio(rssi_at_1m_dbm=-45.0, path_loss_exponent=2.5)))
     assert reported is not None
     assert reported.stamp == 35.0
     assert [(p.name, p.robots) for p in reported.parameters] == [tuple(parameter) for parameter in PARAMETERS]
@@ -47,25 +43,25 @@ def test_a_parameter_is_released_below_half_its_prior_sigma(share: float, releas
     calibration = estimate_parameters(
         [ParameterEvidence(PARAMETERS, np.zeros(4), information, np.zeros(4))], Configuration()
     )
-    reported = calibration_of(Checkpoint(5.0, calibration=calibration), Radio())
+    reported = calibration_of(Checkpoint(5.0, calibration=calibration), Configuration())
     assert reported is not None
     assert {p.released for p in reported.parameters} == {released}
 
 
 def test_noise_is_reported_as_a_factor_on_sigma() -> None:
-    noise = {("range", "r1", "r2"): level(40.0, 4.0), ("heading", "r1"): level(0.1, 1.0)}
-    reported = calibration_of(Checkpoint(5.0, noise=noise), Radio())
+    noise, odometry = {"rssi": Noise(1.0, 12.0, 4.0, 40.0)}, {"r1": OdometryNoise(0.5, 1.0, 0.7)}
+    reported = calibration_of(Checkpoint(5.0, noise=noise, odometry=odometry), Configuration())
     assert reported is not None
-    assert [(p.name, p.robots, p.value) for p in reported.noise] == [
-        ("heading_noise", ("r1",), 1.0),
-        ("range_noise", ("r1", "r2"), 2.0),
+    assert [(p.name, p.robots, p.value, p.released) for p in reported.noise] == [
+        ("heading_noise", ("r1",), 1.0, False),
+        ("position_noise", ("r1",), 0.5, False),
+        ("rssi_noise", (), 2.0, True),
     ]
-    assert [p.released for p in reported.noise] == [False, True]
-    assert 0.0 < reported.noise[1].sigma < 0.3
+    assert 0.0 < reported.noise[2].sigma < 0.3
 
 
 def test_a_checkpoint_without_calibration_reports_none() -> None:
-    assert calibration_of(Checkpoint(5.0), Radio()) is None
+    assert calibration_of(Checkpoint(5.0), Configuration()) is None
 
 
 def test_an_estimate_with_noise_levels_but_no_parameters_converts_to_json() -> None:

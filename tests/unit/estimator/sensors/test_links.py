@@ -8,17 +8,10 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, LinkState, Localizer, Odometry, Range, Ranging, Rssi, Scenario, Team, simulate
-from dgorl.estimator import tracking
 from dgorl.estimator.graph.window import assemble
 from dgorl.measurements import Start, start_priors
 
 STAMPS = np.arange(1, 101) / 5
-
-
-@pytest.fixture(autouse=True)
-def long_window(monkeypatch):
-    """Keep the whole log in the graph, where the tests look for its ranges."""
-    monkeypatch.setattr(tracking, "_is_settled", lambda *_: False)
 
 
 def distance(t, speed=0.5):
@@ -102,4 +95,4 @@ def test_a_withdrawn_nlos_label_removes_no_range_from_the_checkpoint() -> None:
     for now in (50.0, 73.0, 74.0, 76.0):
         team.update(now)
     assert team.checkpoint.stamp == 75.0
-    assert not len(team.checkpoint.left_out.rows)
+    assert not len(team.checkpoint.sensors(team.configuration).left_out.rows)

@@ -5,26 +5,19 @@ from __future__ import annotations
 from dataclasses import replace
 
 import numpy as np
-import pytest
 
 from dgorl import Configuration
 from dgorl.configuration import merge
 from dgorl.estimator.optimization.problem import Exchange
-from dgorl.estimator.output.updates import Updates
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
 
-@pytest.fixture(autouse=True)
-def _optimize_every_update(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Updates, "_filters_suffice", lambda *_: False)
-
-
 def exchanges(scenario: Scenario) -> list[Exchange]:
     """Replay with belief propagation, check the estimates against a centralized replay, and return the exchanges."""
     log = simulate(scenario)
-    centralized = merge(Configuration(), log.configuration, "the simulated log")
+    centralized = merge(Configuration(optimize="every_update"), log.configuration, "the simulated log")
     ticks = list(zip(replay(log, centralized), replay(log, replace(centralized, distribution="gbp")), strict=True))
     assert not any(central.exchanges for central, _ in ticks)
     for central, result in ticks:

@@ -1,4 +1,4 @@
-#include "dgorl/tracking/link_test.hpp"
+#include "dgorl/faults/link_test.hpp"
 
 #include "dgorl/links/nlos.hpp"
 #include "dgorl/motion/motion.hpp"
@@ -65,37 +65,33 @@ void LinkTest::observe(const Innovation& v) {
 void LinkTest::follow_level(const Innovation& v) {
   const double dt = std::max(v.stamp - stamp, 0.0), step = v.excess - level;
   if (dt > kMaxGap) {
-    level = v.excess, variance = 1.0, began = v.stamp, samples = 1.0;
+    level = v.excess, variance = 1.0, samples = 1.0;
     onset = v.is_burst ? 1.0 : 0.0, last_step = drift = drift_variance = 0.0;
     return;
   }
   // Corrections and odometry noise change the prediction by about as much as they change its variance.
   const double change = std::abs(v.predicted - predicted), kept = std::exp(-dt / kDriftMemory);
   variance += change + square(kExcessWalk * v.per_metre) * dt;
-  drift *= kept, drift_variance = square(kept) * drift_variance + change;
+  drift *= kept, drift_variance = square(kept) * drift_variance + v.usual_share * change;
   onset *= std::exp(-dt / kOnsetMemory);
   const double noise = 1.0 + (is_blocked() ? square(kBlockedScatter * v.per_metre) : 0.0);
   if (square(step) > square(kJumpSigmas) * (variance + noise)) {
     // A jump soon after another one either ends an outlier, or is part of a fast drift.
     const bool is_settled = samples >= kLeastSamples;
     if (is_settled)
-      began_before = began, last_step = 0.0;
+      last_step = 0.0;
     else if (step * last_step > 0.0)
       drift += std::clamp(step, -kLargestDrift * v.per_metre * dt, kLargestDrift * v.per_metre * dt);
     if (step * drift < 0.0) drift += std::clamp(step, -std::abs(drift), std::abs(drift));
     last_step += step, onset = step > 0.0 ? 1.0 : 0.0;
-    level = v.excess, variance = 1.0, began = v.stamp, samples = 0.0;
+    level = v.excess, variance = 1.0, samples = 0.0;
   } else {
     const double gain = variance / (variance + noise);
     level += gain * step, drift += gain * step, variance *= 1.0 - gain;
     if (samples < kLeastSamples) last_step += gain * step;
   }
   if (v.is_burst) onset = 1.0;
-  if (++samples == kLeastSamples && last_step < -kJumpSigmas && v.nlos_share > 0.0) {
-    blocked_from = began_before, blocked_until = began;
-    // If the level is now far below the prediction, that has absorbed an excess of unknown age.
-    if (level < last_step / 2.0) blocked_from = -INFINITY;
-  }
+  ++samples;
 }
 
 void LinkTest::judge(const Innovation& v, double dt) {
@@ -135,6 +131,10 @@ void LinkTest::judge(const Innovation& v, double dt) {
 void LinkTest::absorb(double change, double remaining_variance) {
   level -= change;
   predicted = remaining_variance;
+}
+
+void LinkTest::end_excess() {
+  if (drift < 0.0) drift = strain = failures = fault_in_open = fault_behind_obstacle = 0.0;
 }
 
 }  // namespace dgorl

@@ -1,13 +1,19 @@
-// Judges one link from its innovations: whether it is blocked, and how much it suggests a faulty robot.
+// Judges from the innovations of one link how much it suggests a faulty robot.
 //
-// The innovations of a link that is left out all share one prediction error, so they are not independent
+// The innovations of a link all share one prediction error, so they are not independent
 // evidence. The test follows their level, and judges the stretch since the level last jumped as one
 // observation.
 #pragma once
 
+#include <array>
+#include <cstdint>
 #include <limits>
 
 namespace dgorl {
+
+// Identifies a link: its source, both members and its pair of antennas. Relative poses come after the last
+// source, with one link for each axis.
+using LinkKey = std::array<std::int64_t, 4>;
 
 // One measurement compared with its prediction. The unit is the measurement's standard deviation.
 struct Innovation {
@@ -18,13 +24,13 @@ struct Innovation {
   double nlos_share;      // prior probability of NLOS, or zero if this kind of measurement is never blocked
   double radio_log_odds;  // evidence for NLOS from the radio itself
   bool is_burst;          // whether the link filter has seen it jump up
+  // The share of the odometry noise that is usual. The tracker can explain a fault by a sudden rise of that
+  // noise.
+  double usual_share = 1.0;
 };
 
 struct LinkTest {
-  // The times between which the link turned out to be blocked, because its level then dropped for good.
-  double blocked_from = 0.0, blocked_until = 0.0;
-  // The starts of the current stretch and of the one before it, and the step between their levels.
-  double began = 0.0, began_before = 0.0, last_step = 0.0, samples = 0.0;
+  double last_step = 0.0, samples = 0.0;  // the last jump of the level, and the measurements since then
   double stamp = -std::numeric_limits<double>::infinity();
   double level = 0.0, variance = 0.0;  // the current excess, and its variance
   double predicted = 0.0;              // variance of the prediction after the last measurement
@@ -38,12 +44,14 @@ struct LinkTest {
   double fault_in_open = 0.0, fault_behind_obstacle = 0.0;
   double failing_since = 0.0, failures = 0.0;  // the current run of measurements that suggest a fault
 
-  bool is_blocked() const { return nlos_log_odds > 0.0; }
   void observe(const Innovation& innovation);
-  // Records that the filter has used the last measurement, which has moved the prediction by `change`.
+  // Records that the tracker has used the last measurement, which has moved the prediction by `change`.
   void absorb(double change, double remaining_variance);
+  // Records that the link has become clear. An excess may fade gradually, which is no drift of the robots.
+  void end_excess();
 
  private:
+  bool is_blocked() const { return nlos_log_odds > 0.0; }
   void follow_level(const Innovation& innovation);
   void judge(const Innovation& innovation, double dt);
 };

@@ -1,9 +1,13 @@
 // Combines the tests of the links into the evidence that a member is faulty.
 #pragma once
 
-#include "dgorl/tracking/tracking.hpp"
+#include <vector>
+
+#include "dgorl/faults/link_test.hpp"
 
 namespace dgorl {
+
+using LinkTests = std::vector<std::pair<LinkKey, const LinkTest*>>;
 
 struct Blame {
   double evidence = 0.0;                                   // log likelihood ratio of a fault

@@ -1,9 +1,14 @@
-#include "dgorl/tracking/blame.hpp"
+#include "dgorl/faults/blame.hpp"
+
+#include <algorithm>
+#include <map>
+
+#include "dgorl/motion/motion.hpp"
 
 namespace dgorl {
 namespace {
 
-constexpr double kFaultLogOdds = -8.0;  // prior of a fault of one member at one time
+constexpr double kFaultLogOdds = -6.0;  // prior of a fault of one member at one time
 // One obstacle near a robot blocks most of its links together. This is the log probability of that.
 constexpr double kBehindObstacle = -3.5;
 constexpr double kMaxAge = 5.0;     // A link that has been silent for longer [s] is no evidence.
@@ -22,11 +27,11 @@ std::vector<Blame> blame_members(const LinkTests& links, const std::vector<char>
   const std::size_t n = is_aside.size();
   std::vector<Pair> pairs(n * n);
   for (const auto& [key, test] : links) {
-    if (now - test.stamp > kMaxAge) continue;
+    if (now - test->stamp > kMaxAge) continue;
     for (Pair* pair : {&pairs[key[1] * n + key[2]], &pairs[key[2] * n + key[1]]}) {
-      pair->in_open += test.fault_in_open, pair->behind_obstacle += test.fault_behind_obstacle,
+      pair->in_open += test->fault_in_open, pair->behind_obstacle += test->fault_behind_obstacle,
           pair->links += 1.0;
-      if (test.failures > 0.0) pair->failing_since = std::min(pair->failing_since, test.failing_since);
+      if (test->failures > 0.0) pair->failing_since = std::min(pair->failing_since, test->failing_since);
     }
   }
   std::vector<Blame> blames(n);
@@ -55,12 +60,15 @@ std::vector<int> select_suspects(const std::vector<Blame>& blames, const std::ve
 }
 
 std::vector<double> find_faults(const std::vector<std::pair<LinkKey, Innovation>>& series, std::size_t n) {
+  std::map<LinkKey, LinkTest> tests;
   LinkTests links;
   std::vector<char> is_aside(n);
   std::vector<double> onsets(n, std::numeric_limits<double>::infinity());
   for (auto each = series.begin(); each != series.end(); ++each) {
     const auto& [key, innovation] = *each;
-    links[key].observe(innovation);
+    const auto [entry, is_new] = tests.try_emplace(key);
+    if (is_new) links.emplace_back(key, &entry->second);
+    entry->second.observe(innovation);
     if (each + 1 != series.end() &&
         keyframe_before(each[1].second.stamp) == keyframe_before(innovation.stamp))
       continue;

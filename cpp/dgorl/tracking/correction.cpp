@@ -1,0 +1,428 @@
+#include "dgorl/tracking/correction.hpp"
+
+#include <Eigen/Cholesky>
+#include <algorithm>
+#include <utility>
+
+#include "dgorl/links/nlos.hpp"
+
+namespace dgorl {
+namespace {
+
+// The correlation time [s] of the slow error of a clear range or a bearing.
+constexpr double kSlowTime = 2.0;
+// The first guesses of the noise are worth this many samples. That of blocked links is the noise of clear
+// ones.
+constexpr double kWhiteWorth = 30.0;
+constexpr double kSlowWorth = 3.0, kBlockedWorth = 10.0;
+constexpr double kMemory = 200.0;      // The statistics of the noise fade within this time [s].
+constexpr double kLevelMemory = 10.0;  // A level of the odometry noise becomes usual within this time [s].
+constexpr double kClipping = 4.0;      // An innovation counts with at most this many standard deviations.
+// The first guess of the rates at which links become blocked and clear: half a change in this time [s].
+constexpr double kFirstChanges = 0.5, kFirstSeconds[] = {20.0, 3.0};
+// Blocked links become clear at least at this rate [1/s]. Otherwise a wrong label would confirm itself.
+constexpr double kLeastClearing = 0.05;
+constexpr double kLongestCounted = 5.0;  // Of a longer gap [s], only this much counts toward these rates.
+// A new excess has this mean [m] and this standard deviation. A rare obstacle causes a much larger one.
+struct Excess {
+  double probability, mean, sigma;
+};
+constexpr Excess kExcesses[] = {{0.9, 0.9, 0.5}, {0.1, 2.7, 2.0}};
+constexpr double kLeastExcess = 0.2;    // A smaller excess [m] is a slow error.
+constexpr double kExcessChanges = 0.1;  // the rate of jumps from one excess to another [1/s]
+constexpr double kRadioTime = 0.5;      // A radio's reports of NLOS are independent after this time [s].
+// The first guess of the share of outliers, and the number of measurements that it is worth.
+constexpr double kOutlierShare = 0.005, kOutlierWorth = 100.0;
+constexpr double kOutlierScale = 2.0;  // Outliers have a Cauchy distribution with this scale [m].
+constexpr double kAbsurd = 1e4;    // Even without a robust kernel, this many standard deviations may be one.
+constexpr double kFreedom = 12.0;  // Other innovations have Student's distribution with these degrees.
+// Without a state of its own, a slow error counts as white noise that this many measurements share at most.
+constexpr double kLongestRun = 20.0;
+
+double log_student(double x, double variance) {
+  static const double scale =
+      std::lgamma(0.5 * (kFreedom + 1.0)) - std::lgamma(0.5 * kFreedom) - 0.5 * std::log(kFreedom * kPi);
+  return scale - 0.5 * std::log(variance) - 0.5 * (kFreedom + 1.0) * std::log1p(x * x / variance / kFreedom);
+}
+
+double log_cauchy(double x, double scale) { return -std::log(kPi * scale * (1.0 + square(x / scale))); }
+
+// Returns the probability that an excess with this mean and variance is a true one. No obstacle shortens a
+// range.
+double is_excess(double mean, double variance) {
+  return std::max(0.5 * std::erfc((kLeastExcess - mean) / std::sqrt(2.0 * (std::max(variance, 0.0) + 1e-6))),
+                  1e-300);
+}
+
+// Returns how often per second a link leaves the clear or the blocked state.
+double change_rate(const SourceBelief& belief, bool is_blocked) {
+  const double rate =
+      (belief.changes[is_blocked] + kFirstChanges) / (belief.seconds[is_blocked] + kFirstSeconds[is_blocked]);
+  return is_blocked ? std::max(rate, kLeastClearing) : rate;
+}
+
+void count_label(SourceBelief& belief, LinkBelief& link, bool is_blocked, double gap) {
+  if (std::isfinite(gap)) {
+    belief.seconds[link.is_blocked] += std::min(gap, kLongestCounted);
+    belief.changes[link.is_blocked] += link.is_blocked != is_blocked;
+  }
+  link.is_blocked = is_blocked;
+}
+
+// Applies a Kalman update with the gain P h' / `variance`.
+void apply(const Mixture& mixture, Hypothesis& h, std::vector<double>& gain, double innovation,
+           double variance) {
+  h.gaussian.shift(gain.data(), innovation / variance, -1.0 / variance);
+  if (mixture.model->learns) return;
+  // This undoes the correction of the parameters, as in a Schmidt filter.
+  std::vector<double> part(gain.size());
+  for (const int state : mixture.parameter_states)
+    if (state != kNoState) part[state] = gain[state];
+  h.gaussian.shift(part.data(), -innovation / variance, 1.0 / variance);
+}
+
+// One meaning of a measurement under one hypothesis, its parent.
+struct Branch {
+  enum Kind { kContinues, kBegins, kOutlier } kind;
+  std::size_t parent;
+  double weight;
+  bool is_blocked = false;
+  double error = 0.0, error_variance = 0.0;  // of the link before the measurement
+  double noise = 0.0, innovation = 0.0, variance = 0.0;
+};
+
+// Replaces the hypotheses by their likely branches, which are listed by parent, and passes each to `follow`.
+template <class Follow>
+void branch_out(Mixture& mixture, std::vector<Branch> branches, const Follow& follow) {
+  std::vector<double> best(mixture.hypotheses.size(), -INFINITY), weights;
+  for (const Branch& b : branches)
+    best[b.parent] = std::max(best[b.parent], b.weight), weights.push_back(b.weight);
+  // A copy is costly, so a parent's lesser branches must have a chance to stay within the budget.
+  const auto last =
+      weights.begin() + static_cast<std::ptrdiff_t>(std::min(mixture.budget(), weights.size()) - 1);
+  std::nth_element(weights.begin(), last, weights.end(), std::greater<>());
+  const double least = *std::max_element(best.begin(), best.end()) - kPruning;
+  const auto is_unlikely = [&](const Branch& b) {
+    return b.weight < least ||
+           (b.weight < best[b.parent] && b.weight < std::max(best[b.parent] - kPruningAlike, *last));
+  };
+  branches.erase(std::remove_if(branches.begin(), branches.end(), is_unlikely), branches.end());
+  std::vector<Hypothesis> parents = std::exchange(mixture.hypotheses, {});
+  mixture.hypotheses.reserve(branches.size());
+  for (auto b = branches.begin(); b != branches.end(); ++b) {
+    if (b + 1 == branches.end() || b[1].parent != b->parent)
+      mixture.hypotheses.push_back(std::move(parents[b->parent]));
+    else
+      mixture.hypotheses.push_back(parents[b->parent]);
+    mixture.hypotheses.back().weight = b->weight;
+    follow(mixture.hypotheses.back(), *b);
+  }
+  mixture.reduce();
+}
+
+// The correction with one scalar measurement.
+class Correction {
+ public:
+  Correction(Mixture& mixture, const Observation& z)
+      : mixture_(mixture),
+        z_(z),
+        model_(mixture.model->sources[z.source]),
+        number_(mixture.find_link(z.link)),
+        state_(mixture.links[number_].state),
+        gap_(std::max(z.stamp - mixture.links[number_].stamp, 1e-3)) {
+    const double speed = z.a.twist.head<2>().norm() + z.b.twist.head<2>().norm();
+    decay_ = gap_ * (z.type == FactorType::kRssi ? speed / kShadowingDistance + 1.0 / kShadowingTime
+                                                 : 1.0 / kSlowTime);
+    for (Hypothesis& h : mixture.hypotheses) {
+      age_link(h);
+      Parent& parent =
+          parents_.emplace_back(Parent{expect(mixture, h, z), std::vector<double>(h.gaussian.size())});
+      h.gaussian.times(parent.expected.row, parent.gain.data());
+      parent.of_poses = std::max(parent.expected.row.dot(parent.gain.data()), 0.0);
+      test_link(h, parent);
+    }
+  }
+
+  bool run() {
+    std::vector<Branch> branches;
+    for (std::size_t k = 0; k < parents_.size(); ++k) add_branches(k, branches);
+    const auto by_weight = [](const Branch& a, const Branch& b) { return a.weight < b.weight; };
+    const Branch likeliest = *std::max_element(branches.begin(), branches.end(), by_weight);
+    const bool is_clear = likeliest.kind != Branch::kOutlier && !likeliest.is_blocked;
+    TrackedLink& link = mixture_.links[number_];
+    link.stamp = z_.stamp, link.height = z_.height,
+    link.sigma = z_.type == FactorType::kRange ? z_.sigma : 0.0;
+    branch_out(mixture_, std::move(branches), [this](Hypothesis& h, const Branch& b) { follow(h, b); });
+    return is_clear;
+  }
+
+ private:
+  struct Parent {
+    Expectation expected;
+    std::vector<double> gain;           // P h', without the link's error
+    double of_poses = 0.0, unit = 1.0;  // h P h', and the standard deviation in which the fault test counts
+  };
+
+  // Returns the variance of the white noise of a clear or a blocked measurement.
+  double noise(const SourceBelief& belief, bool is_blocked) const {
+    const double own = square(z_.sigma), clear = own * white_noise(model_, belief);
+    if (!is_blocked) return clear;
+    return std::max(clear,
+                    own * belief.white[1].variance((clear + square(kBlockedScatter)) / own, kBlockedWorth));
+  }
+
+  void set_error(Hypothesis& h, double kept, double added) const {
+    LinkBelief& link = h.links[number_];
+    if (state_ != kNoState) h.gaussian.fade(state_, kept, added);
+    link.error *= kept, link.variance = square(kept) * link.variance + added;
+  }
+
+  // Moves the link's error to the time of the measurement.
+  void age_link(Hypothesis& h) const {
+    if (mixture_.links[number_].stamp > z_.stamp) return;
+    if (h.links[number_].is_blocked) return set_error(h, 1.0, square(kExcessWalk) * gap_);
+    const double kept = std::exp(-decay_);
+    set_error(h, kept, slow_variance(model_, h.sources[z_.source]) * (1.0 - square(kept)));
+  }
+
+  // Passes the innovation without the link's error to the fault test, because an excess can absorb a fault.
+  void test_link(Hypothesis& h, Parent& parent) const {
+    const SourceBelief& belief = h.sources[z_.source];
+    const Expectation& e = parent.expected;
+    const double unit = std::sqrt(noise(belief, false) + slow_variance(model_, belief) + z_.added_variance);
+    const double onsets = change_rate(belief, false);
+    const double blocked = std::min(onsets / (onsets + change_rate(belief, true)), 0.5);
+    parent.unit = std::copysign(unit, e.per_metre);
+    h.links[number_].test.observe(
+        {z_.stamp, e.residual / parent.unit, (parent.of_poses + e.second_order) / square(unit),
+         e.per_metre / parent.unit, model_.can_be_blocked ? blocked : 0.0, z_.radio_log_odds, z_.is_burst,
+         std::exp2(-2.0 * std::max(h.levels[0] - h.usual_level, 0.0))});
+  }
+
+  // `shared` is the covariance of the link's error with the rest of the prediction.
+  Branch weigh(Branch b, double probability, double shared) const {
+    const Parent& parent = parents_[b.parent];
+    b.noise = noise(mixture_.hypotheses[b.parent].sources[z_.source], b.is_blocked);
+    b.innovation = parent.expected.residual - b.error;
+    b.variance = std::max(parent.of_poses + 2.0 * shared + b.error_variance, 0.0) + b.noise +
+                 z_.added_variance + parent.expected.second_order;
+    b.weight += std::log(std::max(probability, 1e-12)) + log_student(b.innovation, b.variance);
+    if (!b.is_blocked) return b;
+    const double gain = (shared + b.error_variance) / b.variance;
+    b.weight +=
+        std::log(is_excess(b.error + gain * b.innovation, b.error_variance - square(gain) * b.variance) /
+                 is_excess(b.error, b.error_variance)) +
+        z_.radio_log_odds * std::min(gap_ / kRadioTime, 1.0);
+    return b;
+  }
+
+  void add_branches(std::size_t k, std::vector<Branch>& out) const {
+    const Hypothesis& h = mixture_.hypotheses[k];
+    const SourceBelief& belief = h.sources[z_.source];
+    const LinkBelief& link = h.links[number_];
+    const Expectation& e = parents_[k].expected;
+    double stays = 1.0;
+    if (model_.can_be_blocked) {
+      const double rates = change_rate(belief, false) + change_rate(belief, true);
+      const double switches = -std::expm1(-rates * gap_) * change_rate(belief, link.is_blocked) / rates;
+      const double jumps = link.is_blocked ? (switches - 1.0) * std::expm1(-kExcessChanges * gap_) : switches;
+      const auto begins = [&](const Excess& excess) {
+        return weigh({Branch::kBegins, k, h.weight, true, excess.mean, square(excess.sigma)},
+                     jumps * excess.probability, 0.0);
+      };
+      const Branch usual = begins(kExcesses[0]), rare = begins(kExcesses[1]);
+      out.push_back(usual.weight >= rare.weight ? usual : rare);
+      if (link.is_blocked)
+        out.push_back(
+            weigh({Branch::kBegins, k, h.weight, false, 0.0, slow_variance(model_, belief)}, switches, 0.0));
+      stays -= jumps + link.is_blocked * switches;
+    }
+    if (z_.has_outliers || std::abs(e.residual) > kAbsurd * z_.sigma) {
+      const double share = (belief.outliers + kOutlierShare * kOutlierWorth) / (belief.count + kOutlierWorth);
+      const double density =
+          z_.type == FactorType::kBearing
+              ? -std::log(2.0 * kPi)
+              : log_cauchy(e.residual, kOutlierScale * std::max(std::abs(e.per_metre), z_.sigma));
+      out.push_back({Branch::kOutlier, k, h.weight + std::log(share) + density, link.is_blocked});
+    }
+    Branch continues{Branch::kContinues, k, h.weight, link.is_blocked, link.error, link.variance};
+    if (state_ != kNoState)
+      continues.error = h.gaussian[state_], continues.error_variance = h.gaussian.covariance(state_, state_);
+    out.push_back(weigh(continues, stays, state_ == kNoState ? 0.0 : parents_[k].gain[state_]));
+  }
+
+  void follow(Hypothesis& h, const Branch& b) const {
+    SourceBelief& belief = h.sources[z_.source];
+    LinkBelief& link = h.links[number_];
+    if (link.is_blocked && !b.is_blocked) link.test.end_excess();
+    count_label(belief, link, b.is_blocked, gap_);
+    belief.count += 1.0, belief.variances += square(z_.sigma);
+    if (b.is_blocked || b.kind == Branch::kOutlier) h.left_out.push_back(z_.key);
+    if (b.kind == Branch::kOutlier) {
+      // Outliers of random sign add their variance, so that only a lasting error counts as a misfit.
+      belief.outliers += 1.0;
+      link.innovations += std::copysign(kClipping, parents_[b.parent].expected.residual);
+      link.spread += square(kClipping);
+      return;
+    }
+    if (b.kind == Branch::kBegins) {
+      set_error(h, 0.0, b.error_variance);
+      (state_ == kNoState ? link.error : h.gaussian[state_]) = b.error;
+    } else {
+      link.innovations += std::clamp(b.innovation / std::sqrt(b.variance), -kClipping, kClipping);
+      link.spread += 1.0;
+    }
+    update(h, b);
+    learn(h, b);
+  }
+
+  void update(Hypothesis& h, const Branch& b) const {
+    const Parent& parent = parents_[b.parent];
+    LinkBelief& link = h.links[number_];
+    std::vector<double> gain = parent.gain;
+    double innovation = b.innovation, variance = b.variance;
+    if (state_ != kNoState) {
+      if (b.kind == Branch::kBegins) gain[state_] = 0.0;
+      const double* of_link = h.gaussian.row(state_);
+      for (std::size_t k = 0; k < gain.size(); ++k) gain[k] += of_link[k];
+    } else {
+      const double share = link.variance / b.variance;
+      link.error += share * b.innovation, link.variance *= 1.0 - share;
+      if (b.is_blocked) return;
+      const double run = std::min(1.0 / std::tanh(0.5 * decay_), kLongestRun);
+      innovation = parent.expected.residual;
+      variance += run * slow_variance(model_, h.sources[z_.source]) - b.error_variance;
+      variance = std::max(variance, parent.of_poses + b.noise);
+    }
+    const double moved = parent.expected.row.dot(gain.data());
+    link.test.absorb(
+        moved * innovation / variance / parent.unit,
+        (std::max(parent.of_poses - square(moved) / variance, 0.0) + parent.expected.second_order) /
+            square(parent.unit));
+    apply(mixture_, h, gain, innovation, variance);
+  }
+
+  // Each sample counts with the share of its information that is about the variance in question.
+  void learn(Hypothesis& h, const Branch& b) const {
+    SourceBelief& belief = h.sources[z_.source];
+    const double surplus = std::min(square(b.innovation), square(kClipping) * b.variance) - b.variance;
+    belief.white[b.is_blocked].add((b.noise + surplus) / square(z_.sigma), square(b.noise / b.variance));
+    if (b.is_blocked || model_.slow == 0.0 || !mixture_.model->learns) return;
+    const LinkBelief& link = h.links[number_];
+    const double error = state_ == kNoState ? link.error : h.gaussian[state_];
+    const double variance = state_ == kNoState ? link.variance : h.gaussian.covariance(state_, state_);
+    const double slow = slow_variance(model_, belief), known = square(std::max(1.0 - variance / slow, 1e-3));
+    belief.slow.add(slow + (square(error) + variance - slow) / known, known * std::min(decay_, 1.0));
+  }
+
+  Mixture& mixture_;
+  const Observation& z_;
+  const SourceModel& model_;
+  const int number_, state_;
+  const double gap_;  // since the link's last measurement [s]
+  double decay_;      // the same in correlation times of its slow error
+  std::vector<Parent> parents_;
+};
+
+// Returns the covariance of the three whitened innovations of a relative pose.
+Matrix3 innovation_covariance(const Hypothesis& h, const std::array<Expectation, 3>& axes) {
+  Matrix3 out;
+  for (int i = 0; i < 3; ++i)
+    for (int j = 0; j <= i; ++j)
+      out(i, j) = out(j, i) = h.gaussian.covariance(axes[i].row, axes[j].row) + (i == j);
+  return out;
+}
+
+}  // namespace
+
+double white_noise(const SourceModel& model, const SourceBelief& belief) {
+  return std::max(belief.white[0].variance(model.white, kWhiteWorth), model.least_white);
+}
+
+double slow_variance(const SourceModel& model, const SourceBelief& belief) {
+  return std::max(belief.slow.variance(model.slow, kSlowWorth), model.least_slow);
+}
+
+bool correct(Mixture& mixture, const Observation& z, bool is_used) {
+  activate_parameters(mixture, z);
+  Correction correction(mixture, z);
+  if (is_used) return correction.run();
+  mixture.links[mixture.find_link(z.link)].stamp = z.stamp;
+  for (Hypothesis& h : mixture.hypotheses) h.left_out.push_back(z.key);
+  return true;
+}
+
+void correct(Mixture& mixture, const PoseObservation& z, bool is_used) {
+  const auto source = static_cast<std::int64_t>(mixture.model->sources.size());
+  std::vector<int> links;  // Only poses that robots measure of each other can show that one is faulty.
+  for (int axis = 0; axis < 3 && z.link.is_measured && z.link.a >= 0; ++axis) {
+    links.push_back(mixture.find_link({source, z.link.a, z.link.b, axis}));
+    mixture.links[links.back()].stamp = z.link.stamp_b;
+  }
+  std::vector<std::array<Expectation, 3>> expected;
+  std::vector<Branch> branches;
+  for (Hypothesis& h : mixture.hypotheses) {
+    const auto& axes = expected.emplace_back(expect(mixture, h, z));
+    const Matrix3 covariance = innovation_covariance(h, axes);
+    for (std::size_t k = 0; k < links.size(); ++k)
+      h.links[links[k]].test.observe(
+          {z.link.stamp_b, axes[k].residual, covariance(k, k) - 1.0, axes[k].per_metre, 0.0, 0.0, false});
+    if (!is_used) h.left_out.push_back(z.key);
+    const Matrix3 root = covariance.llt().matrixL();
+    const Vector3 residual(axes[0].residual, axes[1].residual, axes[2].residual);
+    const Vector3 whitened = root.triangularView<Eigen::Lower>().solve(residual);
+    double right = h.weight, wrong = h.weight + std::log(kOutlierShare);
+    for (int k = 0; k < 3; ++k) {
+      right += log_student(whitened[k], 1.0) - std::log(root(k, k));
+      wrong += log_cauchy(residual[k], std::max(kOutlierScale * axes[k].per_metre, kClipping * root(k, k)));
+    }
+    branches.push_back({Branch::kOutlier, expected.size() - 1, wrong});
+    branches.push_back({Branch::kContinues, expected.size() - 1, right});
+  }
+  if (!is_used) return;
+  branch_out(mixture, std::move(branches), [&](Hypothesis& h, const Branch& b) {
+    if (b.kind == Branch::kOutlier) return h.left_out.push_back(z.key);
+    const auto& axes = expected[b.parent];
+    std::vector<double> gain(h.gaussian.size());
+    Vector3 moved = Vector3::Zero();
+    for (int k = 0; k < 3; ++k) {
+      h.gaussian.times(axes[k].row, gain.data());
+      const double innovation = axes[k].residual - moved[k], variance = axes[k].row.dot(gain.data()) + 1.0;
+      for (int j = 0; j < 3; ++j) moved[j] += axes[j].row.dot(gain.data()) * innovation / variance;
+      apply(mixture, h, gain, innovation, variance);
+    }
+    for (std::size_t k = 0; k < links.size(); ++k)
+      h.links[links[k]].test.absorb(moved[k], h.gaussian.variance(axes[k].row));
+  });
+}
+
+void adopt_label(Mixture& mixture, const Observation& z, bool is_blocked) {
+  const SourceModel& model = mixture.model->sources[z.source];
+  if (!model.can_be_blocked) return;
+  const int number = mixture.find_link(z.link);
+  TrackedLink& link = mixture.links[number];
+  Hypothesis& h = mixture.hypotheses.front();
+  LinkBelief& belief = h.links[number];
+  count_label(h.sources[z.source], belief, is_blocked, z.stamp - link.stamp);
+  link.stamp = z.stamp;
+  // The graph knows no excess, so the next measurement decides on its size.
+  belief.error = is_blocked ? kExcesses[0].mean : 0.0;
+  belief.variance = is_blocked ? square(kExcesses[0].mean) : slow_variance(model, h.sources[z.source]);
+  if (link.state == kNoState) return;
+  h.gaussian.fade(link.state, 0.0, belief.variance);
+  h.gaussian[link.state] = belief.error;
+}
+
+void fade_statistics(Mixture& mixture, double seconds) {
+  const double kept = std::exp(-seconds / kMemory);
+  for (Hypothesis& h : mixture.hypotheses)
+    h.usual_level -= std::expm1(-seconds / kLevelMemory) * (h.levels[0] - h.usual_level);
+  for (Hypothesis& h : mixture.hypotheses)
+    for (SourceBelief& b : h.sources)
+      for (double* sum : {&b.white[0].sum, &b.white[0].count, &b.white[1].sum, &b.white[1].count, &b.slow.sum,
+                          &b.slow.count, &b.changes[0], &b.changes[1], &b.seconds[0], &b.seconds[1],
+                          &b.outliers, &b.count, &b.variances})
+        *sum *= kept;
+}
+
+}  // namespace dgorl

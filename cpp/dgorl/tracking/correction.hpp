@@ -1,0 +1,25 @@
+// Corrects a mixture with a measurement. Every meaning that the measurement may have is a branch.
+#pragma once
+
+#include "dgorl/tracking/observation.hpp"
+
+namespace dgorl {
+
+// A scalar measurement continues its link's error, begins a new one, or is an outlier. Unless it `is_used`,
+// it only feeds the fault test. Returns whether it most likely came over a clear link.
+bool correct(Mixture& mixture, const Observation& observation, bool is_used);
+
+// A relative pose is right or an outlier.
+void correct(Mixture& mixture, const PoseObservation& observation, bool is_used);
+
+// Tells a new mixture, which has one hypothesis, how a factor graph has labeled an earlier measurement.
+void adopt_label(Mixture& mixture, const Observation& observation, bool is_blocked);
+
+// Lets the statistics of the noise fade for some seconds, because floors, loads and surroundings change.
+void fade_statistics(Mixture& mixture, double seconds);
+
+// A hypothesis's estimates for one source. The first is a factor on a measurement's own variance.
+double white_noise(const SourceModel& model, const SourceBelief& belief);
+double slow_variance(const SourceModel& model, const SourceBelief& belief);
+
+}  // namespace dgorl

@@ -1,0 +1,77 @@
+// A Gaussian over a few hundred states, with the operations of a Kalman filter.
+#pragma once
+
+#include <Eigen/Core>
+#include <array>
+#include <vector>
+
+namespace dgorl {
+
+// The index of a state that does not exist. Its value and its variance are zero.
+constexpr int kNoState = -1;
+
+// A linear function of a few states: one row of a sparse Jacobian.
+struct LinearForm {
+  static constexpr int kCapacity = 24;
+  int size = 0;
+  std::array<int, kCapacity> index;
+  std::array<double, kCapacity> factor;
+
+  LinearForm& add(int state, double by) {
+    if (state != kNoState && by != 0.0) index.at(size) = state, factor[size++] = by;
+    return *this;
+  }
+  double dot(const double* values) const {
+    double sum = 0.0;
+    for (int k = 0; k < size; ++k) sum += factor[k] * values[index[k]];
+    return sum;
+  }
+};
+
+// Every operation keeps the covariance P exactly symmetric.
+class Gaussian {
+ public:
+  Gaussian() = default;
+  Gaussian(const Eigen::VectorXd& mean, const Eigen::MatrixXd& covariance);
+
+  int size() const { return static_cast<int>(mean_.size()); }
+  double& operator[](int state) { return mean_[state]; }
+  double operator[](int state) const { return mean_[state]; }
+  double value(int state) const { return state == kNoState ? 0.0 : mean_[state]; }
+  const double* row(int state) const { return &covariance_[static_cast<std::size_t>(state) * stride_]; }
+  double covariance(int a, int b) const { return row(a)[b]; }
+  double covariance(const LinearForm& a, const LinearForm& b) const;
+  double variance(const LinearForm& form) const { return covariance(form, form); }
+  // Writes P h' to `out`, which has one entry for each state.
+  void times(const LinearForm& h, double* out) const;
+
+  // Adds `by_mean` g to the mean and `by_covariance` g g' to the covariance.
+  void shift(const double* g, double by_mean, double by_covariance);
+  void add_covariance(int a, int b, double amount);
+  // Multiplies a state by `kept`, and adds independent noise. With `kept` = 0, the state is drawn anew.
+  void fade(int state, double kept, double variance);
+  // Replaces P by F P F', where `rows` are the first rows of F, and the others are those of the identity.
+  void transform(const std::vector<LinearForm>& rows);
+  // Replaces P by (I - N L) P (I - N L)'. The columns of `motions` (N) and the rows of `fit` (L) cover the
+  // first states.
+  void remove(const Eigen::MatrixX3d& motions, const Eigen::Matrix3Xd& fit);
+  // Becomes the Gaussian with the moments of a mixture in which `other` has the given share. `offset` is the
+  // mean of `other` minus this mean.
+  void blend(const Gaussian& other, const double* offset, double share);
+
+  // Appends the state `weight` * `parent` + noise, and returns its index.
+  int append(int parent, double weight, double variance);
+  // Returns the marginal of some states.
+  Gaussian select(const std::vector<int>& states) const;
+
+ private:
+  double* open_row(int state) { return &covariance_[static_cast<std::size_t>(state) * stride_]; }
+  void allocate(int size);
+  // Copies the first rows of P to its first columns.
+  void mirror(int rows);
+
+  int stride_ = 0;
+  std::vector<double> mean_, covariance_;
+};
+
+}  // namespace dgorl

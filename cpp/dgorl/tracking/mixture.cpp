@@ -1,0 +1,300 @@
+#include "dgorl/tracking/mixture.hpp"
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+namespace dgorl {
+namespace {
+
+// The budget for up to so many robots. A hypothesis costs the cube of their number or more, whereas the many
+// links of a large team leave little doubt.
+constexpr std::pair<int, std::size_t> kBudgets[] = {{3, 32}, {4, 24}, {6, 16}, {8, 8}, {12, 4}};
+constexpr std::size_t kLeastBudget = 2;
+// In a larger team, and beyond this number of links, a link's error is estimated apart from the poses.
+constexpr int kMaxRobotsWithLinkStates = 12, kMaxLinkStates = 72;
+// The published odds are raised to this power, because the models behind them are not exact.
+constexpr double kTempering = 0.5;
+// A hypothesis with different poses is preferred by this many nats per unit of log(1 + squared distance).
+constexpr double kVariety = 2.0;
+constexpr double kDistinct = 25.0;      // A larger squared Mahalanobis distance adds no variety.
+constexpr double kSamePosition = 1e-3;  // Positions that differ by this variance [m^2] count as equal.
+constexpr double kNegligibleShare = 1e-5;
+// The weights of members in the shape frame, where a robot has 1. Surveyed beacons are the best frame, and a
+// robot without odometry for kStale seconds is left behind.
+constexpr double kSurveyedWeight = 1e3, kMinorWeight = 1e-3, kStale = 2.0;
+// A heading counts like a position at this squared distance [m^2]. It holds the frame while the robots are
+// close.
+constexpr double kHeadingWeight = 0.25;
+
+int count_robots(const Mixture& mixture) {
+  return static_cast<int>(std::count_if(mixture.members.begin(), mixture.members.end(),
+                                        [](const TrackedMember& member) { return !member.is_beacon; }));
+}
+
+// Returns whether two hypotheses block the same links, with excesses within 2 sigma, and have their
+// calibration within 1 sigma.
+bool share_the_rest(const Mixture& mixture, const Hypothesis& one, const Hypothesis& other) {
+  const auto is_near = [&](int state, double sigmas) {
+    return state == kNoState || square(other.gaussian[state] - one.gaussian[state]) <=
+                                    square(sigmas) * (one.gaussian.covariance(state, state) + 1e-12);
+  };
+  for (std::size_t k = 0; k < mixture.links.size(); ++k)
+    if (one.links[k].is_blocked != other.links[k].is_blocked ||
+        (one.links[k].is_blocked && !is_near(mixture.links[k].state, 2.0)))
+      return false;
+  return std::all_of(mixture.parameter_states.begin(), mixture.parameter_states.end(),
+                     [&](int state) { return is_near(state, 1.0); });
+}
+
+// Gives the likelier hypothesis the moments of both. Its discrete choices stay.
+void absorb(Hypothesis& likelier, const Hypothesis& other, int poses) {
+  const double share = 1.0 / (1.0 + std::exp(likelier.weight - other.weight));
+  likelier.weight -= std::log1p(-share);
+  if (share >= kNegligibleShare)
+    likelier.gaussian.blend(other.gaussian, likelier.offset_of(other, poses).data(), share);
+}
+
+void sort_by_weight(std::vector<Hypothesis>& hypotheses) {
+  const auto is_likelier = [](const Hypothesis& a, const Hypothesis& b) { return a.weight > b.weight; };
+  if (!std::is_sorted(hypotheses.begin(), hypotheses.end(), is_likelier))
+    std::stable_sort(hypotheses.begin(), hypotheses.end(), is_likelier);
+}
+
+// The rigid motion that best fits the members' errors, by weighted least squares.
+class ShapeFit {
+ public:
+  explicit ShapeFit(const Mixture& mixture) : mixture_(mixture) {
+    double newest = -INFINITY;
+    for (const TrackedMember& member : mixture.members)
+      if (!member.is_beacon) newest = std::max(newest, member.stamp);
+    for (const TrackedMember& member : mixture.members)
+      weights_.push_back(member.is_surveyed && mixture.has_world ? kSurveyedWeight
+                         : member.stamp < newest - kStale        ? kMinorWeight
+                                                                 : 1.0);
+    total_ = std::accumulate(weights_.begin(), weights_.end(), 0.0);
+  }
+
+  Vector2 center(const Hypothesis& h) const {
+    Vector2 sum = Vector2::Zero();
+    for (int k = 0; k < mixture_.size(); ++k) sum += weights_[k] / total_ * h.position(k);
+    return sum;
+  }
+
+  // Returns the angle by which a hypothesis must turn to fit another one.
+  double angle(const Hypothesis& h, const Hypothesis& to) const {
+    const Vector2 own = center(h), other = center(to);
+    Vector2 sum = Vector2::Zero();
+    for (int k = 0; k < mixture_.size(); ++k) {
+      const Vector2 a = h.position(k) - own, b = to.position(k) - other;
+      const Pose turn(0.0, 0.0, to.gaussian[3 * k + 2] - h.gaussian[3 * k + 2]);
+      sum +=
+          weights_[k] * Vector2(a.dot(b), quarter_turn(a).dot(b)) + of_heading(k) * Vector2(turn.c, turn.s);
+    }
+    return std::atan2(sum.y(), sum.x());
+  }
+
+  void remove_from(Hypothesis& h) const {
+    const Vector2 middle = center(h);
+    Eigen::MatrixX3d motions(3 * mixture_.poses(), 3);
+    Eigen::Matrix3Xd fit = Eigen::Matrix3Xd::Zero(3, motions.rows());
+    double inertia = 1e-12;
+    for (int k = 0; k < mixture_.poses(); ++k) {
+      const Vector2 arm = quarter_turn(h.position(k) - middle);
+      motions.middleRows<3>(3 * k) << 1.0, 0.0, arm.x(), 0.0, 1.0, arm.y(), 0.0, 0.0, 1.0;
+      if (k == mixture_.size()) break;
+      const double w = weights_[k];
+      fit.middleCols<3>(3 * k) << w / total_, 0.0, 0.0, 0.0, w / total_, 0.0, w * arm.x(), w * arm.y(),
+          of_heading(k);
+      inertia += w * arm.squaredNorm() + of_heading(k);
+    }
+    fit.row(2) /= inertia;
+    h.gaussian.remove(motions, fit);
+  }
+
+ private:
+  double of_heading(int k) const {
+    return mixture_.members[k].is_beacon ? 0.0 : kHeadingWeight * weights_[k];
+  }
+
+  const Mixture& mixture_;
+  std::vector<double> weights_;
+  double total_;
+};
+
+}  // namespace
+
+std::vector<double> Hypothesis::offset_of(const Hypothesis& other, int poses) const {
+  std::vector<double> offset(gaussian.size());
+  for (int k = 0; k < gaussian.size(); ++k) offset[k] = other.gaussian[k] - gaussian[k];
+  for (int k = 0; k < poses; ++k) offset[3 * k + 2] = wrap(offset[3 * k + 2]);
+  return offset;
+}
+
+std::size_t Mixture::budget() const {
+  const int robots = count_robots(*this);
+  for (const auto& [most, budget] : kBudgets)
+    if (robots <= most) return budget;
+  return kLeastBudget;
+}
+
+std::vector<double> Mixture::shares() const {
+  std::vector<double> out;
+  for (const Hypothesis& h : hypotheses) out.push_back(std::exp(kTempering * (h.weight - best().weight)));
+  const double total = std::accumulate(out.begin(), out.end(), 0.0);
+  for (double& share : out) share /= total;
+  return out;
+}
+
+int Mixture::activate(int parameter) {
+  if (parameter == kNoParameter || parameter_states[parameter] != kNoState) return state_of(parameter);
+  const ParameterModel& prior = model->parameters[parameter];
+  const int parent = activate(prior.parent);
+  for (Hypothesis& h : hypotheses)
+    parameter_states[parameter] = h.gaussian.append(parent, prior.weight, h.share_of(prior) * prior.variance);
+  return parameter_states[parameter];
+}
+
+int Mixture::find_link(const LinkKey& key) {
+  const auto [entry, is_new] = link_numbers.try_emplace(key, static_cast<int>(links.size()));
+  if (!is_new) return entry->second;
+  const auto source = static_cast<std::size_t>(key[0]);
+  const bool has_error = source < model->sources.size() &&
+                         (model->sources[source].slow > 0.0 || model->sources[source].can_be_blocked);
+  const bool has_state = has_error && count_robots(*this) <= kMaxRobotsWithLinkStates &&
+                         std::count_if(links.begin(), links.end(), [](const TrackedLink& link) {
+                           return link.state != kNoState;
+                         }) < kMaxLinkStates;
+  links.push_back({key, has_state ? best().gaussian.size() : kNoState});
+  for (Hypothesis& h : hypotheses) {
+    h.links.emplace_back();
+    if (has_state) h.gaussian.append(kNoState, 0.0, 0.0);
+  }
+  return entry->second;
+}
+
+OdometryCalibration Mixture::calibration_of(const Hypothesis& h, int member) const {
+  std::array<double, OdometryCalibration::kSize> values;
+  for (int k = 0; k < OdometryCalibration::kSize; ++k)
+    values[k] = h.gaussian.value(state_of(members[member].odometry[k]));
+  return OdometryCalibration(values.data());
+}
+
+Vector3 Mixture::graph_pose(const Hypothesis& h, int member) const {
+  const double heading = h.gaussian[3 * member + 2];
+  if (!has_world) return {h.position(member).x(), h.position(member).y(), wrap(heading)};
+  const Pose world = h.pose(size());
+  const Vector2 position = anchor + world.unrotate(h.position(member) - world.position());
+  return {position.x(), position.y(), wrap(heading - world.theta)};
+}
+
+double Mixture::pose_distance(const Hypothesis& one, const Hypothesis& other) const {
+  const Gaussian& g = one.gaussian;
+  double most = 0.0;
+  for (int k = 0, x = 0; k < size() && most < kDistinct; ++k, x += 3) {
+    const double a = g.covariance(x, x) + kSamePosition, b = g.covariance(x, x + 1),
+                 c = g.covariance(x + 1, x + 1) + kSamePosition;
+    const Vector2 d = other.position(k) - one.position(k);
+    most =
+        std::max({most, (c * d.x() * d.x() - 2.0 * b * d.x() * d.y() + a * d.y() * d.y()) / (a * c - b * b),
+                  square(wrap(other.gaussian[x + 2] - g[x + 2])) / (g.covariance(x + 2, x + 2) + 1e-9)});
+  }
+  return most;
+}
+
+void Mixture::to_shape_frame() {
+  const ShapeFit fit(*this);
+  const Vector2 center = fit.center(best());
+  const Vector2 step =
+      has_world ? best().pose(size()).unrotate(center - best().position(size())) : Vector2(0, 0);
+  anchor += step;
+  std::vector<LinearForm> rows(3 * poses());
+  for (Hypothesis& h : hypotheses) {
+    // Hypotheses can be compared only in a common frame, which is that of the best one.
+    const Pose turn(center.x(), center.y(), &h == &best() ? 0.0 : fit.angle(h, best()));
+    const Vector2 middle = fit.center(h);
+    for (int k = 0, x = 0; k < poses(); ++k, x += 3) {
+      const Vector2 move = k == size() ? turn.rotate(h.pose(k).rotate(step)) : Vector2(0.0, 0.0);
+      h.set_pose(k, turn.transform(h.position(k) - middle) + move, h.gaussian[x + 2] + turn.theta);
+      rows[x].size = rows[x + 1].size = rows[x + 2].size = 0;
+      rows[x].add(x, turn.c).add(x + 1, -turn.s).add(x + 2, -move.y());
+      rows[x + 1].add(x, turn.s).add(x + 1, turn.c).add(x + 2, move.x());
+      rows[x + 2].add(x + 2, 1.0);
+    }
+    h.gaussian.transform(rows);
+    fit.remove_from(h);
+  }
+}
+
+void Mixture::reduce() {
+  std::vector<Hypothesis> all = std::exchange(hypotheses, {});
+  sort_by_weight(all);
+  std::vector<double> priorities;
+  for (Hypothesis& h : all) {
+    if (!hypotheses.empty() && !(h.weight >= best().weight - kPruning)) continue;
+    double nearest = kDistinct;
+    bool is_gone = false;
+    for (auto likelier = hypotheses.begin(); likelier != hypotheses.end() && !is_gone; ++likelier) {
+      if (likelier->levels != h.levels || likelier->is_calibrated != h.is_calibrated) continue;
+      const double distance = pose_distance(*likelier, h);
+      nearest = std::min(nearest, distance);
+      if (distance >= 1.0) continue;
+      if ((is_gone = share_the_rest(*this, *likelier, h)))
+        absorb(*likelier, h, poses());
+      else
+        is_gone = h.weight < likelier->weight - kPruningAlike;
+    }
+    if (is_gone) continue;
+    priorities.push_back(h.weight + kVariety * std::log1p(nearest));
+    hypotheses.push_back(std::move(h));
+  }
+  for (const std::size_t most = budget(); hypotheses.size() > most;) {
+    const auto least = std::min_element(priorities.begin(), priorities.end());
+    hypotheses.erase(hypotheses.begin() + (least - priorities.begin()));
+    priorities.erase(least);
+  }
+  sort_by_weight(hypotheses);
+}
+
+Mixture Mixture::select(const std::vector<char>& of_members, std::vector<char> of_links,
+                        const std::vector<char>& of_parameters) const {
+  Mixture out{model, {}, has_world, anchor, parameter_states};
+  std::vector<int> states, numbers;
+  const auto keep = [&](int state) {
+    if (state != kNoState) states.push_back(state);
+    return state == kNoState ? kNoState : static_cast<int>(states.size()) - 1;
+  };
+  for (int k = 0; k < poses(); ++k) {
+    numbers.push_back(out.size());
+    if (k < size() && !of_members[k]) continue;
+    if (k < size()) out.members.push_back(members[k]);
+    for (int axis = 0; axis < 3; ++axis) keep(3 * k + axis);
+  }
+  for (std::size_t k = 0; k < parameter_states.size(); ++k)
+    out.parameter_states[k] = of_parameters[k] ? keep(parameter_states[k]) : kNoState;
+  for (std::size_t k = 0; k < links.size(); ++k) {
+    TrackedLink link = links[k];
+    if (!(of_links[k] &= of_members[link.key[1]] & of_members[link.key[2]])) continue;
+    link.key[1] = numbers[link.key[1]], link.key[2] = numbers[link.key[2]], link.state = keep(link.state);
+    out.link_numbers[link.key] = static_cast<int>(out.links.size());
+    out.links.push_back(link);
+  }
+  for (const Hypothesis& h : hypotheses) {
+    Hypothesis part{h.gaussian.select(states),
+                    h.weight - best().weight,
+                    h.levels,
+                    h.usual_level,
+                    h.is_calibrated,
+                    {},
+                    h.sources};
+    for (std::size_t k = 0; k < links.size(); ++k)
+      if (of_links[k]) part.links.push_back(h.links[k]);
+    for (std::size_t k = 0; k < h.formations.size(); ++k)
+      if (of_members[k]) part.formations.push_back(h.formations[k]);
+    part.paths.resize(out.members.size());
+    out.hypotheses.push_back(std::move(part));
+  }
+  return out;
+}
+
+}  // namespace dgorl

@@ -1,0 +1,155 @@
+#include "dgorl/tracking/moments.hpp"
+
+#include <algorithm>
+
+#include "dgorl/motion/relative.hpp"
+#include "dgorl/tracking/observation.hpp"
+
+namespace dgorl {
+
+std::vector<Pose> mean_poses(const Mixture& mixture) {
+  const std::vector<double> shares = mixture.shares();
+  std::vector<Pose> out;
+  for (int k = 0; k < mixture.size(); ++k) {
+    const double heading = mixture.best().gaussian[3 * k + 2];
+    Vector3 mean(0.0, 0.0, heading);
+    for (std::size_t j = 0; j < shares.size(); ++j) {
+      const Gaussian& g = mixture.hypotheses[j].gaussian;
+      mean += shares[j] * Vector3(g[3 * k], g[3 * k + 1], wrap(g[3 * k + 2] - heading));
+    }
+    out.emplace_back(mean.data());
+  }
+  return out;
+}
+
+std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, double now, bool has_lag) {
+  const int count = mixture.poses();
+  std::vector<SensorPlace> places;
+  std::vector<UncertainMotion> forecasts(count);
+  std::vector<TurnSource> sources(count, TurnSource::kOdometry);
+  for (int k = 0; k < count; ++k) {
+    SensorPlace& place = places.emplace_back(SensorPlace{k});
+    if (k == mixture.size() || mixture.members[k].is_beacon) continue;
+    const Segment& segment = *component.members[k].segment;
+    const double reached = mixture.members[k].stamp, lag = mixture.calibration_of(mixture.best(), k).lag;
+    if (reached < now) forecasts[k] = segment.predict(now, component.motion);
+    sources[k] = segment.turn_source(segment.uses_gyro(reached), reached);
+    if (!has_lag) continue;
+    place.twist = segment.recent_twist(reached, std::clamp(lag, 0.1, 1.0 / kKeyframesPerSecond));
+    place.turn_scale = OdometryCalibration::turn_scale_of(place.twist, segment.uses_gyro(reached));
+  }
+  std::vector<Poses> out;
+  std::vector<LinearForm> rows(3 * count);
+  for (const Hypothesis& h : mixture.hypotheses) {
+    Poses poses{Eigen::VectorXd(3 * count), Matrix::Zero(3 * count, 3 * count)};
+    for (int k = 0; k < count; ++k) {
+      SensorPose body = locate_sensor(mixture, h, places[k], kNoParameter, false);
+      Vector3 ahead = forecasts[k].delta.vec();
+      if (!ahead.isZero(0.0))
+        ahead = mixture.calibration_of(h, k)
+                    .with_turn_from(sources[k])
+                    .corrected_motion(ahead, now - mixture.members[k].stamp);
+      const Vector2 move = body.pose.rotate(ahead.head<2>());
+      poses.mean.segment<3>(3 * k) = body.pose.vec() + Vector3(move.x(), move.y(), ahead.z());
+      for (int axis = 0; axis < 3; ++axis) {
+        rows[3 * k + axis].size = 0;
+        const double by_heading = axis < 2 ? quarter_turn(move)[axis] : 0.0;
+        for (int j = 0; j < body.rows[axis].size; ++j)
+          rows[3 * k + axis].add(body.rows[axis].index[j],
+                                 body.rows[axis].factor[j] + by_heading * body.rows[2].factor[j]);
+      }
+      poses.covariance.block<3, 3>(3 * k, 3 * k) =
+          rotate_covariance(poses.mean[3 * k + 2], forecasts[k].covariance);
+    }
+    for (int i = 0; i < 3 * count; ++i)
+      for (int j = 0; j <= i; ++j)
+        poses.covariance(j, i) = poses.covariance(i, j) += h.gaussian.covariance(rows[i], rows[j]);
+    out.push_back(std::move(poses));
+  }
+  return out;
+}
+
+Poses mix(const std::vector<Poses>& parts, const std::vector<double>& shares) {
+  const Eigen::VectorXd& first = parts.front().mean;
+  Poses out{Eigen::VectorXd::Zero(first.size()), Matrix::Zero(first.size(), first.size())};
+  for (std::size_t k = 0; k < parts.size(); ++k) {
+    Eigen::VectorXd offset = parts[k].mean - first;
+    for (Eigen::Index heading = 2; heading < offset.size(); heading += 3)
+      offset[heading] = wrap(offset[heading]);
+    out.mean += shares[k] * offset;
+    out.covariance += shares[k] * (parts[k].covariance + offset.lazyProduct(offset.transpose()));
+  }
+  out.covariance -= out.mean.lazyProduct(out.mean.transpose());
+  out.mean += first;
+  return out;
+}
+
+std::vector<std::pair<double, Poses>> find_modes(const std::vector<Poses>& parts, const Mixture& mixture) {
+  constexpr double kSameMode = 9.0;  // the largest squared Mahalanobis distance within a mode
+  std::vector<std::vector<std::size_t>> groups;
+  for (std::size_t k = 0; k < parts.size(); ++k) {
+    const auto group = std::find_if(groups.begin(), groups.end(), [&](const auto& each) {
+      return mixture.pose_distance(mixture.hypotheses[each.front()], mixture.hypotheses[k]) <= kSameMode;
+    });
+    (group == groups.end() ? groups.emplace_back() : *group).push_back(k);
+  }
+  std::vector<std::pair<double, Poses>> modes;
+  if (groups.size() < 2) return modes;
+  const std::vector<double> shares = mixture.shares();
+  for (const auto& group : groups) {
+    double total = 0.0;
+    for (const std::size_t k : group) total += shares[k];
+    std::vector<Poses> own;
+    std::vector<double> weights;
+    for (const std::size_t k : group) own.push_back(parts[k]), weights.push_back(shares[k] / total);
+    modes.emplace_back(total, mix(own, weights));
+  }
+  std::stable_sort(modes.begin(), modes.end(),
+                   [](const auto& a, const auto& b) { return a.first > b.first; });
+  return modes;
+}
+
+Team to_team(const Poses& poses, const Mixture& mixture) {
+  const bool has_world = mixture.has_world;
+  const Eigen::Index count = poses.mean.size() / 3, world = 3 * (count - 1);
+  const Pose frame = has_world ? Pose(&poses.mean[world]) : Pose();
+  Team team{{}, poses.covariance};
+  Matrix& covariance = team.covariance;
+  for (Eigen::Index k = 0, x = 0; k < count; ++k, x += 3) {
+    const Pose pose(&poses.mean[x]);
+    const Vector2 apart = pose.position() - frame.position(),
+                  position = mixture.anchor + frame.unrotate(apart);
+    team.poses.emplace_back(position.x(), position.y(), wrap(pose.theta - frame.theta));
+    Matrix3 by_own = Matrix3::Identity(), by_world = -by_own;
+    by_own.topLeftCorner<2, 2>() = pose.rotation().transpose();
+    by_world.topRightCorner<2, 1>() = -quarter_turn(apart);
+    if (has_world) {
+      covariance.middleRows<3>(x) += by_world.lazyProduct(covariance.middleRows<3>(world)).eval();
+      covariance.middleCols<3>(x) += covariance.middleCols<3>(world).lazyProduct(by_world.transpose()).eval();
+    }
+    covariance.middleRows<3>(x) = by_own.lazyProduct(covariance.middleRows<3>(x)).eval();
+    covariance.middleCols<3>(x) = covariance.middleCols<3>(x).lazyProduct(by_own.transpose()).eval();
+  }
+  covariance = (0.5 * (covariance + covariance.transpose())).eval();
+  if (has_world) team.poses.back() = Pose();
+  return team;
+}
+
+std::pair<Eigen::VectorXd, Matrix> moments_of(const Mixture& mixture, const std::vector<int>& states) {
+  const std::vector<double> shares = mixture.shares();
+  const auto size = static_cast<Eigen::Index>(states.size());
+  Eigen::VectorXd mean = Eigen::VectorXd::Zero(size), offset(size);
+  Matrix covariance = Matrix::Zero(size, size);
+  for (std::size_t k = 0; k < shares.size(); ++k)
+    for (Eigen::Index i = 0; i < size; ++i) mean[i] += shares[k] * mixture.hypotheses[k].gaussian[states[i]];
+  for (std::size_t k = 0; k < shares.size(); ++k) {
+    const Gaussian& g = mixture.hypotheses[k].gaussian;
+    for (Eigen::Index i = 0; i < size; ++i) offset[i] = g[states[i]] - mean[i];
+    for (Eigen::Index i = 0; i < size; ++i)
+      for (Eigen::Index j = 0; j < size; ++j)
+        covariance(j, i) += shares[k] * (g.covariance(states[i], states[j]) + offset[i] * offset[j]);
+  }
+  return {mean, covariance};
+}
+
+}  // namespace dgorl

@@ -1,0 +1,33 @@
+// The mean and covariance of a mixture, which the tracker publishes.
+#pragma once
+
+#include "dgorl/tracking/mixture.hpp"
+#include "dgorl/window/update.hpp"
+
+namespace dgorl {
+
+// Returns the mean pose of each member in the mixture's frame.
+std::vector<Pose> mean_poses(const Mixture& mixture);
+
+// Returns each hypothesis's poses at the time `now` [s] in the mixture's frame, predicted where odometry is
+// late. Without the `lag`, they are the poses that the odometry refers to, as in a factor graph.
+struct Poses {
+  Eigen::VectorXd mean;  // x, y and heading of each member, and then of the world
+  Matrix covariance;
+};
+std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, double now, bool has_lag);
+
+// Returns the moments of some poses with these shares.
+Poses mix(const std::vector<Poses>& parts, const std::vector<double>& shares);
+
+// Groups the poses of a mixture's hypotheses into distinct modes, each with its share. Returns none if all
+// agree.
+std::vector<std::pair<double, Poses>> find_modes(const std::vector<Poses>& parts, const Mixture& mixture);
+
+// Expresses poses in the world frame if that is known, with the covariance of their right perturbations.
+Team to_team(const Poses& poses, const Mixture& mixture);
+
+// Returns the moments of some states that are no angles.
+std::pair<Eigen::VectorXd, Matrix> moments_of(const Mixture& mixture, const std::vector<int>& states);
+
+}  // namespace dgorl

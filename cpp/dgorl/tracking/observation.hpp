@@ -1,0 +1,70 @@
+// The tracker's measurement models: what a hypothesis expects of a range, an RSSI value, a bearing or a pose.
+#pragma once
+
+#include "dgorl/tracking/mixture.hpp"
+
+namespace dgorl {
+
+// Where one end of a measurement was, relative to its member's pose in the mixture and according to odometry.
+struct SensorPlace {
+  int member;  // The world has the index after the last member.
+  // The pose and the twist at `shift` seconds before the timestamp. Only the rest of a lag is linearized.
+  Vector3 offset = Vector3::Zero(), twist = Vector3::Zero();
+  double shift = 0.0;
+  int turn_scale = OdometryCalibration::kDriving;  // the scale that applies to these turns
+  Vector2 antenna = Vector2::Zero();
+  double noise = 0.0;  // the variance [m^2] of the odometry between the timestamp and the member's pose
+};
+
+// A range, an RSSI value or a bearing, in the unit of its factor.
+struct Observation {
+  int source;
+  FactorType type;
+  LinkKey link;
+  SensorPlace a, b;
+  double stamp, value, sigma;
+  double height = 0.0;
+  double added_variance = 0.0;  // from uncertain heights and unknown motion
+  bool has_outliers = true;
+  double radio_log_odds = 0.0;  // the radio's own evidence for NLOS
+  bool is_burst = false;        // see Innovation
+  RowKey key = {};
+};
+
+// A known or measured pose of b relative to a.
+struct PoseObservation {
+  SensorPlace a, b;
+  PoseLink link;
+  RowKey key;
+};
+
+// The pose of a sensor in the common frame, with the derivatives of its x, y and heading by the states.
+struct SensorPose {
+  Pose pose;
+  LinearForm rows[3];
+  double rest = 0.0;  // the variance [m^2] of its position that the rows leave out
+};
+
+// `delay` is the parameter by which a measurement is older than its timestamp. Only radios and cameras have a
+// `lever_arm`.
+SensorPose locate_sensor(const Mixture& mixture, const Hypothesis& hypothesis, const SensorPlace& place,
+                         int delay, bool has_lever_arm);
+
+// The measured minus the expected value without the link's error, and the derivatives of the expected value.
+struct Expectation {
+  double residual;
+  LinearForm row;
+  double per_metre;     // the change of the value with the positions; negative if it falls with the distance
+  double second_order;  // the variance of what the linearization leaves out
+};
+
+// Gives the parameters that a measurement depends on their states.
+void activate_parameters(Mixture& mixture, const Observation& observation);
+
+Expectation expect(const Mixture& mixture, const Hypothesis& hypothesis, const Observation& observation);
+
+// Returns the three axes of a relative pose, each divided by its standard deviation.
+std::array<Expectation, 3> expect(const Mixture& mixture, const Hypothesis& hypothesis,
+                                  const PoseObservation& observation);
+
+}  // namespace dgorl

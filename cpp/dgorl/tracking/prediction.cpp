@@ -1,0 +1,176 @@
+#include "dgorl/tracking/prediction.hpp"
+
+#include <algorithm>
+
+#include "dgorl/motion/relative.hpp"
+
+namespace dgorl {
+namespace {
+
+using Calibration = OdometryCalibration;
+
+constexpr double kRecent = 2.0;  // Motion is told from noise over this time [s].
+// Motion within this many standard deviations of none is noise.
+constexpr double kSignificant = 3.0;
+// Headings that differ by more than this standard deviation [rad] do not make two velocities count as equal.
+constexpr double kLargestHeadingGap = 0.05;
+// A parameter gets a state once it changes a step by this much [m, rad] per unit.
+constexpr double kLeastEffect = 1e-3;
+// A robot that reports this share of its motion sideways has wheels that slip sideways as much as forward.
+constexpr double kSideways = 0.02;
+// A raised level also applies to this noise [m, rad] after one meter, so that it can correct a configured
+// zero.
+constexpr double kLeastNoise = 0.01;
+
+// Gives the robots whose velocities differ only by noise the same move, which is their mean.
+//
+// Derivatives that are taken at noisy steps find information in the noise, and would pin down the rotation of
+// a formation. `moves` are in the common frame.
+std::vector<Vector2> denoise_moves(Hypothesis& h, const std::vector<OdometryStep>& steps,
+                                   const std::vector<Vector2>& moves, const std::vector<Vector2>& recent) {
+  const int n = static_cast<int>(steps.size());
+  const double limit = square(kSignificant * std::max(h.noise_factors().x(), 1.0));
+  std::vector<int>& group = h.formations;
+  group.resize(n);
+  std::vector<double> noise(n);
+  for (int a = 0; a < n; ++a) {
+    group[a] = a, noise[a] = limit * steps[a].recent.measured.diagonal().head<2>().maxCoeff();
+    for (int b = 0; b < a && steps[a].duration > 0.0; ++b) {
+      if (steps[b].duration != steps[a].duration || group[a] == group[b]) continue;
+      const Gaussian& g = h.gaussian;
+      const double gap = g.covariance(3 * a + 2, 3 * a + 2) + g.covariance(3 * b + 2, 3 * b + 2) -
+                         2.0 * g.covariance(3 * a + 2, 3 * b + 2);
+      const double of_headings =
+          square(kSignificant) * recent[a].squaredNorm() * std::min(gap, square(kLargestHeadingGap));
+      if ((recent[a] - recent[b]).squaredNorm() < noise[a] + noise[b] + of_headings)
+        std::replace(group.begin(), group.begin() + a + 1, int{group[a]}, int{group[b]});
+    }
+  }
+  std::vector<Vector3> sums(n, Vector3::Zero());
+  for (int k = 0; k < n; ++k) sums[group[k]] += Vector3(moves[k].x(), moves[k].y(), 1.0);
+  std::vector<Vector2> out(n);
+  for (int k = 0; k < n; ++k) out[k] = sums[group[k]].head<2>() / sums[group[k]].z();
+  return out;
+}
+
+// Returns whether a turn stands out from the noise. Otherwise a smaller scale would explain the noise away.
+bool is_significant_turn(const OdometryStep& step, double factor) {
+  const double limit = square(kSignificant * factor);
+  return square(step.recent.motion.z()) >= limit * step.recent.measured(2, 2) ||
+         square(step.sum.motion.z()) >= limit * step.sum.measured(2, 2);
+}
+
+// Returns the covariance of the right perturbation that a step adds.
+Matrix3 step_noise(const OdometryStep& step, const Vector3& motion, const Vector3& factors) {
+  Matrix3 measured = step.sum.measured;
+  if (step.recent.sideways > kSideways * step.recent.motion.head<2>().norm())
+    measured(1, 1) = std::max(measured(0, 0), measured(1, 1));
+  const Vector3 raised = (1.0 - factors.array().inverse()).max(0.0).matrix();
+  measured.diagonal() += square(kLeastNoise) * motion.head<2>().norm() * raised.cwiseAbs2();
+  // On average, the error of a heading arises halfway through the step.
+  const Matrix3 back = inverse_adjoint(Pose(0.5 * motion.x(), 0.5 * motion.y(), 0.5 * motion.z()));
+  return back * measured.cwiseProduct(factors * factors.transpose()) * back.transpose() + step.sum.bridged;
+}
+
+void add_drift(const Mixture& mixture, Hypothesis& h, int member, const OdometryStep& step) {
+  const auto drift = [&](int parameter, double factor) {
+    const int state = mixture.state_of(parameter);
+    if (state == kNoState || !mixture.model->learns) return;
+    const ParameterModel& prior = mixture.model->parameters[parameter];
+    h.gaussian.add_covariance(state, state, factor * step.duration * h.share_of(prior) * prior.drift);
+  };
+  // Loads and floors change the scales only while a robot drives, and more so if its odometry is poor.
+  const Vector3 of_scales = step.delta.isZero(1e-9) ? Vector3(0.0, 0.0, 0.0) : h.noise_factors().cwiseAbs2();
+  for (int k = 0; k < Calibration::kSize; ++k)
+    drift(mixture.members[member].odometry[k], k >= Calibration::kGyroScale ? 1.0
+                                               : k == Calibration::kForward ? of_scales.x()
+                                                                            : of_scales.z());
+  for (const int offset : mixture.members[member].offsets) drift(offset, 1.0);
+}
+
+}  // namespace
+
+OdometryStep read_step(const Segment& segment, double from, double to) {
+  const Pose back = segment.earlier_pose(to, from);
+  const Vector2 position = -back.unrotate(back.position());
+  return {to - from,
+          {position.x(), position.y(), wrap(-back.theta)},
+          segment.turn_source(segment.uses_gyro(to), to),
+          segment.sum(from, to),
+          segment.sum(to - kRecent, to)};
+}
+
+CalibratedMotion calibrate_motion(const OdometryStep& step, const Calibration& calibration) {
+  CalibratedMotion out;
+  Calibration::TurnDerivatives by;
+  out.motion = calibration.with_turn_from(step.source).corrected_motion(step.delta, step.duration, &by);
+  Eigen::Matrix<double, 1, Calibration::kLag> turn;
+  if (step.source == TurnSource::kOdometry)
+    turn << 0.0, by.driving, by.in_place, by.asymmetry, by.curvature, by.yaw_rate_bias, by.creep, 0.0, 0.0,
+        0.0;
+  else
+    turn << 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, by.driving + by.in_place, by.yaw_rate_bias,
+        step.source == TurnSource::kGyroBeforeRest ? by.yaw_rate_bias : 0.0;
+  const Vector2 position = out.motion.head<2>();
+  out.by_parameters << 0.5 * quarter_turn(position) * turn, turn;
+  out.by_parameters.col(Calibration::kForward).head<2>() = position;
+  return out;
+}
+
+std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& steps) {
+  const int n = mixture.size();
+  for (int k = 0; k < n; ++k) {
+    if (steps[k].duration == 0.0) continue;
+    const CalibratedMotion nominal = calibrate_motion(steps[k], {});
+    for (int p = 0; p < Calibration::kLag; ++p)
+      if (nominal.by_parameters.col(p).norm() > kLeastEffect)
+        mixture.activate(mixture.members[k].odometry[p]);
+  }
+  std::vector<Vector3> of_best;
+  std::vector<CalibratedMotion> motions(n);
+  std::vector<Pose> poses(n);
+  std::vector<Vector2> moves(n), recent(n);
+  std::vector<LinearForm> rows(3 * n);
+  for (Hypothesis& h : mixture.hypotheses) {
+    for (int k = 0; k < n; ++k) {
+      const Calibration calibration = mixture.calibration_of(h, k);
+      motions[k] = calibrate_motion(steps[k], calibration), poses[k] = h.pose(k);
+      moves[k] = poses[k].rotate(motions[k].motion.head<2>());
+      const Pose halfway(0.0, 0.0, poses[k].theta + 0.5 * motions[k].motion.z());
+      recent[k] = std::exp(calibration.forward) * halfway.rotate(steps[k].recent.motion.head<2>());
+      h.set_pose(k, poses[k].position() + moves[k], poses[k].theta + motions[k].motion.z());
+      if (&h == &mixture.best()) of_best.push_back(motions[k].motion);
+    }
+    const std::vector<Vector2> denoised = denoise_moves(h, steps, moves, recent);
+    for (int k = 0, x = 0; k < n; ++k, x += 3) {
+      auto& by = motions[k].by_parameters;
+      if (!is_significant_turn(steps[k], h.noise_factors().z()))
+        for (const int scale : Calibration::kTurnScales) by.col(scale).setZero();
+      const Vector2 across = quarter_turn(denoised[k]);
+      by.topRows<2>() = 0.5 * across * by.row(2);
+      by.col(Calibration::kForward).head<2>() = denoised[k];
+      for (int axis = 0; axis < 3; ++axis) {
+        LinearForm& row = rows[x + axis];
+        row.size = 0;
+        row.add(x + axis, 1.0).add(x + 2, axis < 2 ? across[axis] : 0.0);
+        for (int p = 0; p < Calibration::kLag; ++p)
+          row.add(mixture.state_of(mixture.members[k].odometry[p]), by(axis, p));
+      }
+    }
+    h.gaussian.transform(rows);
+    for (int k = 0; k < n; ++k) {
+      if (steps[k].duration == 0.0) continue;
+      add_pose_noise(h, k, step_noise(steps[k], motions[k].motion, h.noise_factors()));
+      add_drift(mixture, h, k, steps[k]);
+    }
+  }
+  return of_best;
+}
+
+void add_pose_noise(Hypothesis& h, int pose, const Matrix3& noise) {
+  const Matrix3 turned = rotate_covariance(h.gaussian[3 * pose + 2], noise);
+  for (int i = 0; i < 3; ++i)
+    for (int j = i; j < 3; ++j) h.gaussian.add_covariance(3 * pose + i, 3 * pose + j, turned(i, j));
+}
+
+}  // namespace dgorl

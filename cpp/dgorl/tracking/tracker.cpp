@@ -1,0 +1,335 @@
+#include "dgorl/tracking/tracker.hpp"
+
+#include <algorithm>
+#include <optional>
+
+#include "dgorl/faults/blame.hpp"
+#include "dgorl/solver/covariance.hpp"
+#include "dgorl/tracking/correction.hpp"
+#include "dgorl/tracking/prediction.hpp"
+#include "dgorl/tracking/reader.hpp"
+#include "dgorl/tracking/splitting.hpp"
+
+namespace dgorl {
+namespace {
+
+// Poses move in this many steps per second. A measurement refers to the pose at the end of its step.
+constexpr double kStepsPerSecond = 4.0;
+// Other levels of the noise in position and in heading are tried in turn, each once in this many keyframes.
+constexpr std::int64_t kTrialPeriod = 6;
+constexpr std::int64_t kCalibrationPeriod = 20;  // the same for whether the team is calibrated
+constexpr double kDriving = 0.02;                // A slower robot [m/s] does not show its heading.
+constexpr double kLargestParameter = 200.0;      // No sensor has such an error, in any unit.
+constexpr double kMaxLinkMisfit = 25.0;          // limits the influence of one link on the misfit
+constexpr double kForgottenLink = 30.0;  // A link that has been silent for longer [s] loses its state.
+// The cache covers this many keyframes, which is more than one checkpoint serves. A track is large, so it
+// keeps only those of the last few.
+constexpr std::size_t kMaxCached = 13, kKeptTracks = 3;
+
+double time_of(std::int64_t keyframe) { return static_cast<double>(keyframe) / kKeyframesPerSecond; }
+
+double step_end(double from, double limit) {
+  return std::min((std::floor(from * kStepsPerSecond) + 1.0) / kStepsPerSecond, limit);
+}
+
+bool is_keyframe(double stamp) { return stamp == time_of(keyframe_before(stamp)); }
+
+// Moves each member as far as its odometry is known at `to` [s], and appends its motion to `moved`. Members
+// whose odometry was late catch up first.
+void move_members(Mixture& mixture, const Component& component, double to, std::vector<Pose>& moved) {
+  std::vector<double> limits;
+  for (const Member& member : component.members) limits.push_back(member.segment->covered_until(to));
+  while (true) {
+    double end = INFINITY;
+    for (int k = 0; k < mixture.size(); ++k)
+      if (mixture.members[k].stamp < limits[k]) end = std::min(end, step_end(mixture.members[k].stamp, to));
+    if (end == INFINITY) return;
+    std::vector<OdometryStep> steps(mixture.size());
+    std::vector<int> at_keyframe;
+    for (int k = 0; k < mixture.size(); ++k) {
+      TrackedMember& member = mixture.members[k];
+      const double until = std::min(end, limits[k]);
+      if (member.stamp >= until) continue;
+      if (!member.is_beacon) steps[k] = read_step(*component.members[k].segment, member.stamp, until);
+      member.stamp = until;
+      if (is_keyframe(until)) at_keyframe.push_back(k);
+    }
+    const std::vector<Vector3> motions = predict(mixture, steps);
+    for (int k = 0; k < mixture.size(); ++k) moved[k] = moved[k] * Pose(motions[k].data());
+    for (Hypothesis& h : mixture.hypotheses)
+      for (const int k : at_keyframe) h.paths[k].push_back(mixture.graph_pose(h, k));
+  }
+}
+
+// Prepares the mixture for the time from a keyframe to `to` [s].
+void begin_keyframe(Mixture& mixture, const Component& component, std::int64_t keyframe, double to) {
+  std::vector<char> is_tested(mixture.size());  // whether measurements show how a member drives
+  for (const TrackedLink& link : mixture.links)
+    if (time_of(keyframe) - link.stamp <= kMeasuredWithin)
+      is_tested[link.key[1]] = is_tested[link.key[2]] = 1;
+  for (int k = 0; k < mixture.size(); ++k) {
+    const Segment& segment = *component.members[k].segment;
+    const OdometrySum sum = segment.sum(mixture.members[k].stamp, segment.covered_until(to));
+    if (sum.motion.head<2>().norm() <= kDriving / kKeyframesPerSecond) is_tested[k] = 0;
+  }
+  mixture.to_shape_frame();
+  const std::int64_t phase = (keyframe % kTrialPeriod + kTrialPeriod) % kTrialPeriod;
+  if (phase % (kTrialPeriod / 2) == 0 && std::count(is_tested.begin(), is_tested.end(), 1) > 0)
+    try_other_levels(mixture, phase > 0);
+  if (keyframe % kCalibrationPeriod == 0) try_other_calibration(mixture);
+  split_wide_hypotheses(mixture, is_tested, time_of(keyframe));
+  mixture.reduce();
+}
+
+bool has_diverged(const Mixture& mixture) {
+  return std::any_of(mixture.hypotheses.begin(), mixture.hypotheses.end(), [&](const Hypothesis& h) {
+    double sum = h.weight, largest = 0.0;
+    for (int k = 0; k < h.gaussian.size(); ++k) sum += h.gaussian[k] + h.gaussian.covariance(k, k);
+    for (const int state : mixture.parameter_states)
+      largest = std::max(largest, std::abs(h.gaussian.value(state)));
+    return !std::isfinite(sum) || largest > kLargestParameter;
+  });
+}
+
+// Counts a jump for each pair whose relative pose differs too much between two sets of poses.
+void count_jumps(Track& track, const std::vector<Pose>& expected, const std::vector<Pose>& found) {
+  const TrackerModel& model = *track.mixture.model;
+  const auto has_jumped = [&](int a, int b) {
+    const Vector2 before = expected[a].unrotate(expected[b].position() - expected[a].position());
+    const Vector2 after = found[a].unrotate(found[b].position() - found[a].position());
+    const double turn = wrap(found[b].theta - found[a].theta - expected[b].theta + expected[a].theta);
+    const bool has_heading = !track.mixture.members[b].is_beacon;
+    return !track.mixture.members[a].is_beacon &&
+           ((after - before).norm() > std::max(model.jump_distance, model.jump_per_metre * before.norm()) ||
+            (has_heading && std::abs(turn) > model.jump_angle));
+  };
+  for (int a = 0; a < track.mixture.size(); ++a)
+    for (int b = a + 1; b < track.mixture.size(); ++b)
+      track.jumps(a, b) += has_jumped(a, b) || has_jumped(b, a);
+}
+
+// Returns false if a further member must be set aside.
+bool update_suspects(Track& track) {
+  const Mixture& mixture = track.mixture;
+  const double now = track.stamp;
+  std::vector<char> is_aside;
+  for (const Aside& aside : track.aside) is_aside.push_back(aside.holds_at(now));
+  LinkTests tests;
+  for (std::size_t k = 0; k < mixture.links.size(); ++k)
+    tests.emplace_back(mixture.links[k].key, &mixture.best().links[k].test);
+  const std::vector<Blame> blames = blame_members(tests, is_aside, now);
+  for (int k = 0; k < mixture.size(); ++k)
+    if (is_aside[k] && now > track.aside[k].detected && blames[k].fits) track.aside[k].until = now;
+  bool is_unchanged = true;
+  for (const int k : select_suspects(blames, is_aside)) {
+    Aside& aside = track.aside[k];
+    if (now <= aside.detected && aside.since < INFINITY) continue;  // An earlier pass has decided this.
+    aside = {std::min(aside.since, blames[k].onset), now};
+    is_unchanged = false;
+  }
+  return is_unchanged;
+}
+
+// Advances a track to the time `to` [s], which is at most the next keyframe. Returns as `update_suspects`
+// does.
+bool advance(Track& track, const Component& component, const Reader& reader, double to) {
+  Mixture& mixture = track.mixture;
+  const std::int64_t keyframe = keyframe_before(track.stamp);
+  const auto is_used = [&](int a, int b, double stamp) {
+    return (a < 0 || !track.aside[a].holds_at(stamp)) && !track.aside[b].holds_at(stamp);
+  };
+  begin_keyframe(mixture, component, keyframe, to);
+  std::vector<Pose> expected = mean_poses(mixture);
+  while (track.stamp < to) {
+    const double from = std::exchange(track.stamp, step_end(track.stamp, to));
+    move_members(mixture, component, track.stamp, expected);
+    for (const PoseObservation& z : reader.poses(mixture, from, track.stamp))
+      correct(mixture, z, is_used(z.link.a, z.link.b, z.link.stamp_b));
+    for (const Observation& z : reader.observations(mixture, from, track.stamp))
+      correct(mixture, z, is_used(z.a.member, z.b.member, z.stamp));
+  }
+  if (has_diverged(mixture)) throw Undetermined("the measurements exceed the tracker's precision");
+  for (Hypothesis& h : mixture.hypotheses)
+    for (int k = 0; k < mixture.size(); ++k)
+      if (mixture.members[k].stamp == to && is_keyframe(to) && !h.paths[k].empty())
+        h.paths[k].back() = mixture.graph_pose(h, k);
+  count_jumps(track, expected, mean_poses(mixture));
+  fade_statistics(mixture, to - time_of(keyframe));
+  return update_suspects(track);
+}
+
+// Returns the end of the next span after `from` [s] in which anything can happen, which skips long pauses.
+double next_stop(const Component& component, double from, double now) {
+  double next = now;
+  for (const Member& member : component.members) next = std::min(next, member.segment->next_odometry(from));
+  return std::min(time_of(keyframe_before(next) + 1), now);
+}
+
+}  // namespace
+
+std::pair<double, double> Track::misfit() const {
+  double sum = 0.0, count = 0.0;
+  for (const LinkBelief& link : mixture.best().links)
+    if (link.spread > 0.0)
+      sum += std::min(square(link.innovations) / link.spread, kMaxLinkMisfit), count += 1.0;
+  return {sum, count};
+}
+
+Window Track::window(Component component, double low) const {
+  const Hypothesis& best = mixture.best();
+  for (int k = 0; k < mixture.size(); ++k) {
+    std::vector<Vector3>& poses = component.members[k].poses;
+    poses.insert(poses.end(), best.paths[k].begin(), best.paths[k].end());
+    if (mixture.members[k].is_beacon) std::fill(poses.begin(), poses.end(), mixture.graph_pose(best, k));
+  }
+  component.left_out.insert(component.left_out.end(), best.left_out.begin(), best.left_out.end());
+  std::sort(component.left_out.begin(), component.left_out.end());
+  return {std::make_shared<Component>(std::move(component)), low, stamp};
+}
+
+Track Track::restarted(const std::vector<char>& members, const std::vector<char>& parameters) const {
+  std::vector<char> links;
+  for (const TrackedLink& link : mixture.links) links.push_back(stamp - link.stamp <= kForgottenLink);
+  Track out{mixture.select(members, links, parameters), stamp, {}, {}};
+  out.jumps.setZero(out.mixture.size(), out.mixture.size());
+  for (Hypothesis& h : out.mixture.hypotheses)
+    for (LinkBelief& link : h.links) link.innovations = link.spread = 0.0;
+  for (int k = 0; k < mixture.size(); ++k)
+    if (members[k]) out.aside.push_back(aside[k].holds_at(stamp) ? Aside{aside[k].since, stamp} : Aside{});
+  return out;
+}
+
+Track start_track(Mixture mixture, const Eigen::VectorXd& start, Matrix covariance,
+                  const std::vector<int>& known, const Component& labeled, double low, double stamp) {
+  const int n = mixture.size(), size = static_cast<int>(start.size());
+  for (int x = 0; x < 3 * n; x += 3) {
+    const Matrix2 turn = Pose(&start[x]).rotation();
+    covariance.middleRows<2>(x) = turn.lazyProduct(covariance.middleRows<2>(x)).eval();
+    covariance.middleCols<2>(x) = covariance.middleCols<2>(x).lazyProduct(turn.transpose()).eval();
+  }
+  Gaussian all(start, covariance);
+  std::vector<int> order;
+  for (int k = 0; k < 3 * n; ++k) order.push_back(k);
+  for (int axis = 0; axis < 3 && mixture.has_world; ++axis) order.push_back(all.append(kNoState, 0.0, 0.0));
+  mixture.parameter_states.assign(mixture.model->parameters.size(), kNoState);
+  for (int k = 3 * n; k < size; ++k) {
+    mixture.parameter_states[known[k - 3 * n]] = static_cast<int>(order.size());
+    order.push_back(k);
+  }
+  Hypothesis& h = mixture.hypotheses.emplace_back(Hypothesis{all.select(order)});
+  h.sources.resize(mixture.model->sources.size()), h.paths.resize(n);
+  for (const Observation& z : Reader(labeled, mixture).observations(mixture, low, stamp))
+    adopt_label(mixture, z, labeled.is_left_out(z.key));
+  try_other_calibration(mixture);
+  return {std::move(mixture), stamp, std::vector<Aside>(n), Eigen::MatrixXi::Zero(n, n)};
+}
+
+std::shared_ptr<const Track> Tracker::run(const Component& component, double now) {
+  const Reader reader(component, start_->mixture);
+  std::shared_ptr<const Track> done = start_;
+  std::size_t index = 0;
+  double reached = done->stamp;
+  for (std::size_t k = 0; k < cache_.size() && reached < now; ++k) {
+    const double to = next_stop(component, reached, now);
+    if (cache_[k].inputs != reader.inputs(std::exchange(reached, to), to)) break;
+    if (cache_[k].after) done = cache_[k].after, index = k + 1;
+  }
+  if (done->stamp >= now) return done;
+  // A look back must not evict the newer tracks.
+  bool is_cached = cache_.empty() || cache_.back().after->stamp <= now;
+  if (is_cached) cache_.resize(index);
+  auto track = std::make_shared<Track>(*done);
+  std::optional<Track> discarded;  // the last track before a repetition, whose jumps have been published
+  while (track->stamp < now) {
+    const double from = track->stamp, to = next_stop(component, from, now);
+    track->stamp = std::max(from, time_of(keyframe_before(std::nextafter(to, -INFINITY))));
+    const bool is_unchanged = advance(*track, component, reader, to);
+    if (discarded && discarded->stamp == to) {
+      track->jumps = discarded->jumps;
+      count_jumps(*track, mean_poses(discarded->mixture), mean_poses(track->mixture));
+      discarded.reset();
+    }
+    if (!is_unchanged) {
+      // Every repetition moves the detection of some member to a later time, so this ends.
+      std::vector<Aside> aside = track->aside;
+      for (Aside& each : aside) each.until = INFINITY;
+      if (!discarded) discarded = std::move(*track);
+      *track = *start_, track->aside = std::move(aside), is_cached = false;
+    } else if (is_cached && is_keyframe(to) && cache_.size() < kMaxCached) {
+      if (cache_.size() >= kKeptTracks) cache_[cache_.size() - kKeptTracks].after.reset();
+      cache_.push_back({reader.inputs(from, to), track});
+      if (to < now) track = std::make_shared<Track>(*track);
+    }
+  }
+  return track;
+}
+
+Published Tracker::publish(const Track& track, const Component& component,
+                           const std::vector<std::string>& robots, double missing, double timeout) const {
+  const double now = track.stamp;
+  std::vector<char> is_missing;
+  for (int k = 0; k < track.mixture.size(); ++k) {
+    const double age = now - track.mixture.members[k].stamp;
+    is_missing.push_back(!robots[k].empty() && age > missing && age <= timeout);
+  }
+  if (std::count(is_missing.begin(), is_missing.end(), 1) == 0) {
+    const Mixture& mixture = track.mixture;
+    const std::vector<Poses> parts = poses_at(mixture, component, now, true);
+    Published out{to_team(mix(parts, mixture.shares()), mixture), {}, {}};
+    for (const auto& [share, poses] : find_modes(parts, mixture))
+      out.modes.emplace_back(share, to_team(poses, mixture));
+    return out;
+  }
+
+  // Unknown motion does not add up step by step, so it is applied anew at each update, and to a copy.
+  Mixture mixture = track.mixture;
+  std::vector<OdometryStep> steps(mixture.size());
+  for (int k = 0; k < mixture.size(); ++k) {
+    if (!is_missing[k]) continue;
+    const Segment& segment = *component.members[k].segment;
+    const double reached = std::exchange(mixture.members[k].stamp, now);
+    const UncertainMotion forecast = segment.predict(now, component.motion);
+    steps[k] = {now - reached, forecast.delta.vec(),
+                segment.turn_source(segment.uses_gyro(reached), reached)};
+    steps[k].sum.bridged = forecast.covariance;
+  }
+  predict(mixture, steps);
+  const auto moments = [&] { return mix(poses_at(mixture, component, now, true), mixture.shares()); };
+  const Poses predicted = moments();
+  std::vector<double> nearest(mixture.size(), INFINITY);  // the shortest range of each member
+  std::map<LinkKey, std::pair<int, int>> counts;          // of each link's ranges, and of those that fit
+  for (const Observation& z :
+       Reader(component, start_->mixture).without_odometry(mixture, robots, is_missing, now - missing, now)) {
+    const bool is_used = !track.aside[z.a.member].holds_at(now) && !track.aside[z.b.member].holds_at(now);
+    for (const int k : {z.a.member, z.b.member}) nearest[k] = std::min(nearest[k], z.value);
+    const bool is_clear = correct(mixture, z, is_used);
+    const auto known = track.mixture.link_numbers.find(z.link);
+    const bool was_blocked =
+        known != track.mixture.link_numbers.end() && track.mixture.best().links[known->second].is_blocked;
+    ++counts[z.link].first, counts[z.link].second += is_clear || was_blocked;
+  }
+  // A guess at unknown motion must not move the other members. Their covariance covers the withheld
+  // correction.
+  Poses poses = moments();
+  Eigen::VectorXd withheld = Eigen::VectorXd::Zero(poses.mean.size());
+  for (int k = 0; k < mixture.poses(); ++k) {
+    if (k < mixture.size() && is_missing[k]) {
+      // The correction is linear, whereas ranges bend over its length.
+      const double moved = (poses.mean - predicted.mean).segment<2>(3 * k).norm();
+      const double bend = square(moved) / std::max({2.0 * nearest[k], moved, Range::kNearest});
+      poses.covariance.diagonal().segment<2>(3 * k).array() += square(bend);
+      continue;
+    }
+    withheld.segment<3>(3 * k) = poses.mean.segment<3>(3 * k) - predicted.mean.segment<3>(3 * k);
+    withheld[3 * k + 2] = wrap(withheld[3 * k + 2]);
+    poses.mean.segment<3>(3 * k) = predicted.mean.segment<3>(3 * k);
+  }
+  poses.covariance += withheld.lazyProduct(withheld.transpose());
+  Published out{to_team(poses, mixture), {}, {}};
+  for (const auto& [link, count] : counts)
+    for (const std::int64_t k : {link[1], link[2]})
+      if (is_missing[k] && 2 * count.second < count.first) out.contradicted.push_back(static_cast<int>(k));
+  return out;
+}
+
+}  // namespace dgorl

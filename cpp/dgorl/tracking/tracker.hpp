@@ -1,0 +1,78 @@
+// The tracker, which follows a component from one checkpoint to any later time.
+#pragma once
+
+#include "dgorl/tracking/moments.hpp"
+
+namespace dgorl {
+
+// The time for which a member is set aside as faulty. Its measurements are then tested, but not used.
+struct Aside {
+  double since = INFINITY, detected = INFINITY, until = INFINITY;  // It cannot end before it was detected.
+  bool holds_at(double stamp) const { return since <= stamp && stamp < until; }
+};
+
+// Everything that the tracker knows at the time `stamp` [s].
+struct Track {
+  Mixture mixture;
+  double stamp;
+  std::vector<Aside> aside;
+  Eigen::MatrixXi jumps;  // how often the pose of each pair has jumped since the last checkpoint
+
+  // Returns the sum over the links of their squared, normalized sums of innovations since the last
+  // checkpoint, and the number of these links. Weights cannot show that all hypotheses are wrong, but this
+  // statistic can.
+  std::pair<double, double> misfit() const;
+  // Returns the sliding window of a component from `low` [s] on, with the poses and labels of the best
+  // hypothesis appended to its own.
+  Window window(Component component, double low) const;
+  // Returns the track with which the marked members and parameters continue after a checkpoint.
+  Track restarted(const std::vector<char>& members, const std::vector<char>& parameters) const;
+};
+
+// Returns a track with one hypothesis. `start` holds the members' poses, followed by the parameters that are
+// listed in `known`. Its covariance refers to right perturbations of the poses. `labeled` is a component
+// whose `left_out` holds the ranges that were blocked from `low` to `stamp` [s].
+Track start_track(Mixture empty, const Eigen::VectorXd& start, Matrix covariance,
+                  const std::vector<int>& known, const Component& labeled, double low, double stamp);
+
+// The poses of a component at one time.
+struct Published {
+  Team team;
+  // The share and the poses of each distinct mode, the likeliest first. There are none if all hypotheses
+  // agree.
+  std::vector<std::pair<double, Team>> modes;
+  // The members whose odometry is missing, and whose predicted position the ranges contradict.
+  std::vector<int> contradicted;
+};
+
+class Tracker {
+ public:
+  explicit Tracker(Track start) : start_(std::make_shared<const Track>(std::move(start))) {}
+
+  const std::shared_ptr<const Track>& start() const { return start_; }
+  // Returns the track at the time `now` [s].
+  //
+  // A member whose links suggest a fault is set aside from the fault's onset on, and the tracker runs again.
+  // Members that cannot be told apart are all set aside.
+  std::shared_ptr<const Track> run(const Component& component, double now);
+  // Returns the poses of a track at its time. The newest ranges correct those whose odometry has been missing
+  // for between `missing` and `timeout` seconds. `robots` names each member, unless a later segment has
+  // replaced it.
+  Published publish(const Track& track, const Component& component, const std::vector<std::string>& robots,
+                    double missing, double timeout) const;
+  // Frees the cache.
+  void forget() { cache_.clear(); }
+
+ private:
+  // The track after a keyframe, with the inputs that led to it. A run resumes from the last one whose inputs
+  // are unchanged, so the cache never affects a result.
+  struct Entry {
+    std::vector<double> inputs;
+    std::shared_ptr<const Track> after;
+  };
+
+  std::shared_ptr<const Track> start_;
+  std::vector<Entry> cache_;
+};
+
+}  // namespace dgorl

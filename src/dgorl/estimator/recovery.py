@@ -1,0 +1,40 @@
+"""Keeps an internal error of the estimator from ending a run. The affected robots go back to the search."""
+
+from __future__ import annotations
+
+import logging
+import os
+import traceback
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+
+from dgorl.estimator.store.segments import SegmentKey
+
+STRICT = "DGORL_STRICT"
+"""If this environment variable is 1, internal errors are raised. The tests and benchmarks set it."""
+
+_LOG = logging.getLogger("dgorl.estimator")
+_logged: set[tuple[type, str, int | None]] = set()
+
+
+class Failures:
+    """Collects the segments whose estimate an internal error has cost, during one checkpoint or update."""
+
+    def __init__(self) -> None:
+        self.segments: set[SegmentKey] = set()
+
+    @contextmanager
+    def guard(self, keys: Iterable[SegmentKey]) -> Iterator[None]:
+        """Catch any error in the work for some segments. Each line of code that fails is logged once per process."""
+        try:
+            yield
+        except Exception as error:
+            if os.environ.get(STRICT) == "1":
+                raise
+            self.segments.update(keys)
+            frame = traceback.extract_tb(error.__traceback__)[-1]
+            if (place := (type(error), frame.filename, frame.lineno)) not in _logged:
+                _logged.add(place)
+                _LOG.exception(
+                    "The estimator has failed, and searches for the affected robots again. Please report this."
+                )

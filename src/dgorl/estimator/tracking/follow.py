@@ -1,0 +1,142 @@
+"""Follows the tracks of a checkpoint to a later time, and merges the components that relative poses link."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from math import inf, nextafter
+
+from dgorl.errors import Undetermined
+from dgorl.estimator.calibration.provenance import find_provenance
+from dgorl.estimator.graph.component import Component, Link, Step, find_links
+from dgorl.estimator.graph.growth import grow
+from dgorl.estimator.graph.marginalization import optimize_and_marginalize
+from dgorl.estimator.graph.stretches import leave_out_blocked
+from dgorl.estimator.recovery import Failures
+from dgorl.estimator.sensors.left_out import LeftOut
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.tracking.handover import hand_over
+from dgorl.estimator.tracking.track import Run, Track
+
+
+@dataclass
+class Follower:
+    """Follows the ``tracks`` of the checkpoint at ``stamp`` seconds. Its updates and the next checkpoint share it.
+
+    The sliding window begins at ``low`` seconds, and ``valid_from`` is as in ``Step``.
+    """
+
+    stamp: float
+    tracks: Sequence[Track]
+    low: float
+    valid_from: Mapping[SegmentKey, float]
+    _started: tuple[object, float, Sequence[Track]] | None = field(default=None, init=False)
+    """What the tracks after the last known initial pose depend on, the time of that pose, and those tracks."""
+
+    def invalidate(self, since: float = -inf) -> None:
+        """Drop the tracks that have started from data that changed at or after ``since`` seconds."""
+        if self._started is not None and since <= self._started[1]:
+            self._started = None
+
+    def free(self) -> None:
+        """Free the caches, which only speed up further runs."""
+        self.invalidate()
+        for track in self.tracks:
+            track.free()
+
+    def run(self, step: Step, failures: Failures) -> list[Run]:
+        """Return each track at the time of ``step``. Known initial poses start their tracks at their own time."""
+        store, now, tracks = step.store, step.g, self.tracks
+        links = find_links(store, step.segments, self.stamp, now)
+        if known := [link for link in links if link.pose.prior and not _is_within(link, tracks)]:
+            inputs, stamp = (known, find_provenance(store, now)), max(link.stamp_robot for link in known)
+            if self._started is None or self._started[0] != inputs:
+                started = tracks
+                with failures.guard(link.robot for link in known):
+                    started = self._start(store, links, stamp, now, failures)
+                self._started = inputs, stamp, started
+            tracks = self._started[2]
+            links = [link for link in links if link not in known]
+        return _run_each(store, tracks, links, now, failures)
+
+    def _start(
+        self, store: MeasurementStore, links: Sequence[Link], stamp: float, now: float, failures: Failures
+    ) -> Sequence[Track]:
+        """Return the tracks with the robots whose initial poses are known by ``stamp`` seconds."""
+        after = nextafter(stamp, inf)  # Odometry covers a time only once it has begun before it.
+        components = grow(store, [track.component for track in self.tracks], self.low, after, self.valid_from)
+        tracks = list(self.tracks)
+        for component in _select_new(components, self.tracks):
+            parts = [track for track in self.tracks if not component.sequences.keys().isdisjoint(track.members)]
+            with suppress(Undetermined):  # The search then finds these robots.
+                if all(key.beacon for track in parts for key in track.component.segments):
+                    # The tracker judges even the first ranges, so the graph gets none.
+                    found = optimize_and_marginalize(store, component, inf, after, -inf).component
+                    new = [hand_over(store, found, nextafter(stamp, -inf), (), judged_at=now, variance_factor=1.0)]
+                else:
+                    ended = [run.conclude() for run in _run_each(store, parts, links, after, failures)]
+                    new = merge_linked(store, ended, self.low, after, self.valid_from, component.sequences.keys())[0]
+                tracks = [*(track for track in tracks if track not in parts), *new]
+        return tracks
+
+    def may_merge(self, step: Step, runs: Sequence[Run]) -> bool:
+        """Return whether relative poses or beacons merge any components by the time of ``step``."""
+        store, tracks = step.store, [run.track for run in runs]
+        is_open = store.configuration.beacons and not any(t.paths.keys() >= step.segments.keys() for t in tracks)
+        if not is_open and all(_is_within(each, tracks) for each in find_links(store, step.segments, self.low, step.g)):
+            return False
+        components = grow(store, [track.component for track in tracks], self.low, step.g, self.valid_from)
+        return bool(_select_new(components, tracks))
+
+
+def merge_linked(
+    store: MeasurementStore,
+    tracks: Sequence[Track],
+    low: float,
+    now: float,
+    valid_from: Mapping[SegmentKey, float],
+    among: Iterable[SegmentKey] | None = None,
+) -> tuple[list[Track], list[Component]]:
+    """Merge the tracks and single robots that relative poses or beacons link from ``low`` to ``now`` seconds.
+
+    Returns all tracks, and the robots that remain single. If given, only components with a segment ``among`` merge.
+    """
+    store = store.leaving_out(left_out_of(tracks))
+    components = grow(store, [track.component for track in tracks], low, now, valid_from)
+    merged, wanted = list(tracks), None if among is None else set(among)
+    for component in _select_new(components, tracks):
+        if wanted is None or not wanted.isdisjoint(component.segments):
+            with suppress(Undetermined):  # The parts then stay apart.
+                judged = leave_out_blocked(store, component, component.start, now)
+                found = optimize_and_marginalize(judged, component, component.start, now, -inf).component
+                merged = [track for track in merged if component.sequences.keys().isdisjoint(track.members)]
+                merged.append(hand_over(judged, replace(found, links=()), now, tracks))
+    return merged, [each for each in components if len(each.sequences) == 1]
+
+
+def left_out_of(tracks: Iterable[Track]) -> LeftOut:
+    """Return the measurements that any of the tracks has left out."""
+    return LeftOut().adding(*(track.left_out.rows for track in tracks))
+
+
+def _run_each(
+    store: MeasurementStore, tracks: Iterable[Track], links: Sequence[Link], now: float, failures: Failures
+) -> list[Run]:
+    runs = []
+    for track in tracks:
+        # Absurd measurements can make a state undetermined. The search then finds its robots again.
+        with failures.guard(track.component.segments), suppress(Undetermined):
+            runs.append(track.run(store, links, now))
+    return runs
+
+
+def _is_within(link: Link, tracks: Iterable[Track]) -> bool:
+    return any(link.reference in track.paths and link.robot in track.paths for track in tracks)
+
+
+def _select_new(components: Iterable[Component], tracks: Sequence[Track]) -> list[Component]:
+    """Return the components of several members that no track covers."""
+    merged = (each for each in components if len(each.sequences) > 1)
+    return [each for each in merged if not any(each.sequences.keys() <= track.paths.keys() for track in tracks)]

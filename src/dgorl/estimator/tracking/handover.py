@@ -1,0 +1,98 @@
+"""Starts a track from the optimized factor graph of a newly merged component.
+
+The track receives the joint Gaussian of the newest poses and the calibration, and the state of each link.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import reduce
+
+import numpy as np
+
+from dgorl import _core, se2
+from dgorl.estimator.calibration.provenance import find_provenance
+from dgorl.estimator.graph.component import Component
+from dgorl.estimator.graph.window import load_into_core
+from dgorl.estimator.sensors.models import PARAMETERS, Calibration, ParameterEvidence
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.tracking.model import TrackerModel, build_model, graph_rows, parts_of
+from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.se2 import Array
+
+
+def hand_over(
+    store: MeasurementStore,
+    component: Component,
+    stamp: float,
+    before: Sequence[Track],
+    *,
+    judged_at: float | None = None,
+    variance_factor: float = TRACKING.handover_variance_factor,
+) -> Track:
+    """Return the track of a component that was optimized with the measurements up to ``stamp`` seconds.
+
+    The tracks ``before`` pass on what they know about the calibration of its robots. ``store`` leaves out the blocked
+    ranges. The measurements up to ``judged_at`` seconds, by default ``stamp``, show whether the team is calibrated.
+    """
+    assert component.covariance is not None
+    configuration, keys, robots = store.given, component.segments, {key.robot for key in component.segments}
+    related = [each for each in before if any(robots.intersection(p.robots) for p in each.estimate.parameters)]
+    related.sort(key=lambda track: -len(track.estimate.parameters))
+    provenance, has_shadowing = find_provenance(store, stamp if judged_at is None else judged_at)
+    model = build_model(configuration, keys, provenance, store.sensors.estimated_noise, has_shadowing=has_shadowing)
+    earlier = reduce(Calibration.completed_by, (each.estimate for each in related), Calibration())
+    known = earlier.marginal([parameter for parameter in earlier.parameters if parameter in model.priors])
+
+    poses = np.array([component.sequences[key].poses[-1] for key in keys])
+    covariance, cross = variance_factor * component.covariance, np.zeros((poses.size, len(known.parameters)))
+    if component.evidence is not None:
+        moved = np.concatenate([component.moved[key][1] for key in keys])
+        learns = configuration.calibration is True
+        known, step, added, cross = _join(model, known, component.evidence, moved, learns / variance_factor)
+        poses, covariance = se2.compose(poses, se2.exp(step.reshape(-1, 3))), covariance + added
+    core = _core.Tracker(
+        model.core,
+        load_into_core(store, component),
+        [model.role_of(key, configuration) for key in keys],
+        [model.index[parameter] for parameter in known.parameters],
+        np.append(poses, known.values),
+        np.block([[covariance, cross], [cross.T, known.covariance]]),
+        stamp - TRACKING.handover_labels_s,
+        stamp,
+    )
+    first = min(component.sequences[key].first for key in keys)
+    left_out = store.sensors.left_out.since(component.start).among([store.core_of(key).number for key in keys])
+    return Track(stamp, model, core, component.sequences, first, component.priors, left_out)
+
+
+def _join(
+    model: TrackerModel, known: Calibration, evidence: ParameterEvidence, moved: Array, weight: float
+) -> tuple[Calibration, Array, Array, Array]:
+    """Combine what is ``known`` about the calibration with the graph's ``evidence``, which counts by ``weight``.
+
+    ``moved`` (3n, p) holds the derivatives of the newest poses by the graph's parameters. Returns the calibration, the
+    step (3n,) of the poses, the covariance (3n, 3n) that it adds to them, and their covariance with it.
+    """
+    has_effect = (evidence.information.diagonal() > 0.0) | moved.any(axis=0)
+    used = [part for each, flag in zip(evidence.parameters, has_effect, strict=True) if flag for part in parts_of(each)]
+    known = model.extend(known, used)
+    size = len(known.parameters)
+    # The offset of a pair also has a part of its own, which the tracker counts as the slow error of its link.
+    own = np.array([PARAMETERS[each.name].own * (len(each.robots) > 1) for each in evidence.parameters])
+    rows = np.hstack([graph_rows(evidence.parameters, known.parameters), np.diag(own)[:, own > 0]])
+    prior, mean = np.eye(rows.shape[1]), np.append(known.values, np.zeros(rows.shape[1] - size))
+    prior[:size, :size] = known.covariance
+    # Rounding and curvature can leave negative information.
+    values, axes = np.linalg.eigh(prior)
+    root = axes * np.sqrt(values.clip(0.0))
+    gains, axes = np.linalg.eigh(weight * root.T @ rows.T @ evidence.information @ rows @ root)
+    root = root @ axes / np.sqrt(1.0 + gains.clip(0.0))
+    covariance = root @ root.T
+    mean = mean - weight * covariance @ rows.T @ (
+        evidence.information @ (rows @ mean - evidence.at) + evidence.gradient
+    )
+    cross = moved @ rows @ covariance
+    joined = Calibration(known.parameters, mean[:size], covariance[:size, :size])
+    return joined, moved @ (rows @ mean - evidence.at), cross @ (moved @ rows).T, cross[:, :size]

@@ -1,0 +1,233 @@
+"""What the tracker assumes about the sensors of a component, and its calibration parameters.
+
+The tracker's parameters are those of the factor graph, with two differences. The offset of a pair is the sum of one
+offset for each robot. And the part that all robots have in common is a parameter too, the parent of each robot's own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import combinations, compress
+from math import radians, sqrt
+from typing import NamedTuple
+
+import numpy as np
+
+from dgorl import _core
+from dgorl.configuration import Configuration, supplied_names
+from dgorl.estimator.calibration.parameters import Provenance, drift_rate, expected_share
+from dgorl.estimator.calibration.shadowing import rssi_noise
+from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.sensors.models import (
+    GYRO_PARAMETERS,
+    MOTION_PARAMETERS,
+    ODOMETRY_PARAMETERS,
+    OFFSETS,
+    PARAMETERS,
+    SHARED,
+    Calibration,
+    Parameter,
+    prior_factor,
+    prior_scale,
+)
+from dgorl.estimator.sensors.noise import Noise
+from dgorl.estimator.sensors.odometry import TURN_SCALE_CORRELATION, declared_type
+from dgorl.estimator.sensors.range import RANGE_SCALE
+from dgorl.estimator.sensors.rssi import PATH_LOSS_CORRELATION, REFERENCE_POWER
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.se2 import Array
+from dgorl.sensing.kinds import KINDS, Kind, LinkModel
+
+_PAIR_OFFSETS = frozenset(name for name, of_pair in OFFSETS.values() if of_pair)
+
+_CORRELATED = {
+    "spot_turn_scale": ("turn_scale", TURN_SCALE_CORRELATION),
+    "path_loss_exponent": (REFERENCE_POWER.name, PATH_LOSS_CORRELATION),
+}
+"""The parameters whose common part is correlated with that of another, and their correlation."""
+
+
+class Prior(NamedTuple):
+    """A parameter is ``weight`` times its ``parent``, plus noise. It drifts by the variance ``drift`` per second."""
+
+    parent: Parameter | None
+    weight: float
+    variance: float
+    drift: float
+    calibrated_share: float
+    """The factor on both variances if somebody has calibrated the team."""
+
+
+@dataclass(frozen=True)
+class TrackerModel:
+    """The priors of all parameters that a track may estimate, parents first, and its model in the core."""
+
+    priors: Mapping[Parameter, Prior]
+    core: _core.TrackerModel
+    beacons: frozenset[str]
+
+    @cached_property
+    def index(self) -> Mapping[Parameter, int]:
+        """The number of each parameter in the core."""
+        return {parameter: k for k, parameter in enumerate(self.priors)}
+
+    def role_of(self, key: SegmentKey, configuration: Configuration) -> tuple[bool, list[int], list[int]]:
+        """Return whether a member is a surveyed beacon, and the numbers of its odometry parameters and offsets."""
+        offsets = [OFFSETS[kind.name].name if kind.name in OFFSETS else "" for kind in KINDS]
+        odometry, own = (
+            [self.index.get(Parameter(name, (key.robot,)), -1) for name in names]
+            for names in (ODOMETRY_PARAMETERS, offsets)
+        )
+        return configuration.beacons.get(key.robot) is not None, odometry, own
+
+    def extend(self, known: Calibration, wanted: Sequence[Parameter]) -> Calibration:
+        """Return an estimate that also holds the ``wanted`` parameters, with their prior given their parents."""
+        have, needed = set(known.parameters), set(wanted)
+        for parameter, prior in reversed(list(self.priors.items())):
+            if parameter in needed and prior.parent is not None:
+                needed.add(prior.parent)
+        new = [parameter for parameter in self.priors if parameter in needed and parameter not in have]
+        parameters, old = (*known.parameters, *new), len(known.parameters)
+        index = {parameter: k for k, parameter in enumerate(parameters)}
+        # Each row is a parameter as a linear function of the known ones and of the new ones' own noise.
+        rows, noise = np.eye(len(parameters)), np.diag([0.0] * old + [self.priors[each].variance for each in new])
+        for k, parameter in enumerate(new, old):
+            parent, weight, *_ = self.priors[parameter]
+            if parent is not None:
+                rows[k] += weight * rows[index[parent]]
+        noise[:old, :old] = known.covariance
+        return Calibration(parameters, rows[:, :old] @ known.values, rows @ noise @ rows.T)
+
+    def for_graph(self, known: Calibration, robots: Set[str]) -> Calibration:
+        """Convert the tracker's estimate to the parameters of a factor graph. All ``robots`` get theirs."""
+        names = {parameter.name for parameter in known.parameters} | set(ODOMETRY_PARAMETERS) - set(GYRO_PARAMETERS)
+        whole = self.extend(known, [p for p in self.priors if p.name in names and robots >= set(p.robots)])
+        shared = {name for each in SHARED.values() for name in each}
+        own = [p for p in whole.parameters if (p.robots and p.name not in _PAIR_OFFSETS) or p.name in shared]
+        for name in sorted(_PAIR_OFFSETS):
+            ends = sorted(p.robots[0] for p in whole.parameters if p.name == name and p.robots)
+            own += [Parameter(name, pair) for pair in combinations(ends, 2) if not self.beacons >= set(pair)]
+        parameters = tuple(sorted(own))
+        rows = graph_rows(parameters, whole.parameters)
+        covariance = rows @ whole.covariance @ rows.T
+        prior = ((rows @ self.extend(Calibration(), whole.parameters).covariance_of(whole.parameters)) * rows).sum(1)
+        released = frozenset(compress(parameters, covariance.diagonal() < prior / 4))
+        return Calibration(parameters, rows @ whole.values, (covariance + covariance.T) / 2, released)
+
+
+def parts_of(parameter: Parameter) -> list[Parameter]:
+    """Return the tracker's parameters whose sum is a parameter of the factor graph."""
+    if parameter.name in _PAIR_OFFSETS:
+        return [Parameter(parameter.name, (robot,)) for robot in parameter.robots]
+    return [parameter]
+
+
+def graph_rows(of_graph: Sequence[Parameter], of_tracker: Sequence[Parameter]) -> Array:
+    """Return the matrix that maps some of the tracker's parameters to those of a graph. Missing parts are zero."""
+    index, rows = {parameter: k for k, parameter in enumerate(of_tracker)}, np.zeros((len(of_graph), len(of_tracker)))
+    for row, parameter in zip(rows, of_graph, strict=True):
+        for part in parts_of(parameter):
+            if part in index:
+                row[index[part]] += 1.0
+    return rows
+
+
+def build_model(
+    configuration: Configuration,
+    keys: Sequence[SegmentKey],
+    provenance: Provenance,
+    noise: Mapping[str, Noise],
+    *,
+    has_shadowing: bool,
+) -> TrackerModel:
+    """Return the model for a component's members. ``noise`` holds what is known about each kind of measurement."""
+    robots = {key.robot: key.beacon for key in keys}
+    is_calibrated = configuration.calibration and sum(not b for b in robots.values()) <= GRAPH.max_joint_segments
+    priors = dict(_priors(configuration, robots, provenance)) if is_calibrated else {}
+    index = {parameter: k for k, parameter in enumerate(priors)}
+    sources = []
+    for kind in KINDS:
+        shift, gain, delay = (index.get(Parameter(name, ()), -1) for name in SHARED.get(kind.name, ("", "", "")))
+        is_paired = kind.name in OFFSETS and OFFSETS[kind.name].of_pair
+        can_be_blocked = kind.link_model(configuration) is LinkModel.BURSTS
+        guess = _guess_noise(configuration, kind, noise.get(kind.name), has_shadowing=has_shadowing)
+        sources.append((shift, gain, delay, is_paired, can_be_blocked, *guess))
+    radio, limits, learns = configuration.radio, configuration.status, configuration.calibration is True
+    lowest, highest = TRACKING.odometry_levels if learns and configuration.motion.learned_noise else (0, 0)
+    is_supplied = any(name.startswith("motion.") and "_per_" in name for name in supplied_names(configuration))
+    is_supplied |= provenance is Provenance.DECLARED
+    jump = TRACKING.jump_factor
+    core = _core.TrackerModel(
+        [(-1 if prior.parent is None else index[prior.parent], *prior[1:]) for prior in priors.values()],
+        sources,
+        (radio.rssi_at_1m_dbm, radio.path_loss_exponent),
+        learns,
+        TRACKING.calibrated_probabilities[provenance is Provenance.DECLARED] * learns,
+        (0 if is_supplied else lowest, highest),
+        (jump * limits.accuracy, jump * limits.accuracy_per_metre, jump * radians(limits.heading)),
+    )
+    return TrackerModel(priors, core, frozenset(key.robot for key in keys if key.beacon))
+
+
+def _guess_noise(
+    configuration: Configuration, kind: Kind, known: Noise | None, *, has_shadowing: bool
+) -> tuple[float, float, float, float]:
+    """Return the first guess of the white noise and its lower limit, as factors, and those of the slow variance."""
+    is_supplied = not supplied_names(configuration).isdisjoint((f"{kind.section}.sigma", f"{kind.section}.sigma_db"))
+    white, slow = 1.0, 0.0
+    if kind.name == "rssi":
+        if has_shadowing or configuration.radio.reciprocity is None:
+            fading, slow = rssi_noise(configuration, None)
+            white, is_supplied = fading / configuration.radio.sigma_db**2, False
+    elif configuration.calibration:
+        slow = {"range": TRACKING.slow_range_sigma_m, "bearing": TRACKING.slow_bearing_sigma_rad}.get(kind.name, 0) ** 2
+    least_slow = slow * (TRACKING.least_white_noise if kind.name == "rssi" else TRACKING.least_slow_error)
+    if known is not None:
+        white, slow = known.white, max(known.slow, least_slow) if slow else 0.0
+    is_fixed = is_supplied or configuration.calibration is not True
+    return white, 1.0 if is_fixed else TRACKING.least_white_noise, slow, least_slow
+
+
+def _priors(
+    configuration: Configuration, robots: Mapping[str, bool], provenance: Provenance
+) -> Iterator[tuple[Parameter, Prior]]:
+    """Yield the priors for some robots and beacons, which ``robots`` tells apart."""
+    common, surveyed = dict[str, float](), sum(configuration.beacons.get(each) is not None for each in robots)
+    for name, model in PARAMETERS.items():
+        scale, narrow = _choose_widths(name, configuration, provenance)
+        if name == RANGE_SCALE.name:
+            usual, of_calibrated = TRACKING.range_scale_factors[surveyed > 1], TRACKING.range_scale_factors[True]
+            scale *= usual
+            narrow *= (of_calibrated / usual) ** 2 if provenance is not Provenance.DECLARED else 1.0
+        # The offset of a pair has the common part of both robots, and half of its own part in each.
+        is_paired = name in _PAIR_OFFSETS
+        common[name] = sigma = scale * model.common / (1 + is_paired)
+        own, parent = scale * sqrt(model.robot**2 + model.own**2 / (1 + is_paired)), None
+        if sigma:
+            parent, (other, correlation) = Parameter(name, ()), _CORRELATED.get(name, ("", 0.0))
+            weight, variance = correlation * sigma / common.get(other, 1.0), sigma**2 * (1 - correlation**2)
+            yield parent, Prior(Parameter(other, ()) if other else None, weight, variance, 0.0, narrow)
+        for robot, is_beacon in robots.items():
+            if not own or (is_beacon and name in ODOMETRY_PARAMETERS):
+                continue
+            parameter = Parameter(name, (robot,))
+            factor, apart = prior_factor(parameter, configuration), 1.0
+            if declared_type(configuration, robot) is None:
+                factor = TRACKING.undeclared_factors.get(name, 1.0)
+                apart = TRACKING.undeclared_turn_factor if model.group == "turn_scale" else 1.0
+            drift = drift_rate(parameter, configuration)
+            yield parameter, Prior(parent, factor, (factor * apart * own) ** 2, drift, narrow)
+
+
+def _choose_widths(name: str, configuration: Configuration, provenance: Provenance) -> tuple[float, float]:
+    """Return the factor on the nominal σ of a kind of parameter, and that on its variance in a calibrated team."""
+    expected = expected_share(name, configuration, provenance)
+    wide = expected_share(name, configuration, Provenance.UNKNOWN) if configuration.calibration is True else expected
+    narrow = expected / wide
+    # Users calibrate their wheels far more often than their radios and mounts, and nobody can calibrate a turn-on bias.
+    if provenance is not Provenance.DECLARED and name in set(MOTION_PARAMETERS) - {"gyro_start_bias", "creep"}:
+        narrow = TRACKING.calibrated_share
+    return wide * prior_scale(name, configuration) * TRACKING.prior_factors.get(name, 1.0), narrow**2

@@ -1,0 +1,237 @@
+"""A track: the tracker's state of one component at one time, and the factor graph that follows from it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
+from math import floor, inf, sqrt
+
+import numpy as np
+
+from dgorl import _core
+from dgorl.estimator.expansion.guesses.reflections import find_close_passes
+from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, links_within
+from dgorl.estimator.graph.marginalization import excerpt, prior_from_covariance
+from dgorl.estimator.graph.propagation import TeamState
+from dgorl.estimator.graph.window import load_into_core, window_of
+from dgorl.estimator.optimization.problem import Solution
+from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.sensors.left_out import LeftOut
+from dgorl.estimator.sensors.models import Calibration
+from dgorl.estimator.sensors.noise import Noise
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.tracking.model import TrackerModel
+from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.se2 import Array
+from dgorl.sensing.kinds import KINDS
+
+Paths = Mapping[SegmentKey, PoseSequence]
+
+
+@dataclass(frozen=True, eq=False)
+class Track:
+    """The mixture of one component at ``stamp`` seconds, with what it has concluded about the recent past."""
+
+    stamp: float
+    model: TrackerModel
+    core: _core.Tracker
+    paths: Paths
+    """The poses that the best hypothesis had at each recent keyframe. They may begin before the sliding window."""
+    first: int
+    """The keyframe at which the sliding window begins."""
+    priors: tuple[Prior, ...]
+    """What is known at the start of the sliding window."""
+    left_out: LeftOut
+    """The measurements of the sliding window that were blocked, outliers or of a suspected robot."""
+    snapshots: tuple[Prior, ...] = ()
+    """The poses at each checkpoint within the sliding window. Each becomes the window's prior in its turn."""
+    misfit: tuple[float, float] = (0.0, 0.0)
+    """The fading χ² statistic of the innovations, and its degrees of freedom."""
+    _loaded: dict[tuple[_core.Segment, ...], _core.Component] = field(default_factory=dict, init=False, repr=False)
+
+    @cached_property
+    def component(self) -> Component:
+        """The sliding window, with the tracker's poses as its initial guess."""
+        return Component(clip(self.paths, self.first), self.priors)
+
+    @cached_property
+    def estimate(self) -> Calibration:
+        """The estimate of the tracker's own parameters that have had an effect so far."""
+        known, values, covariance = self.core.start().parameters()
+        parameters = tuple(self.model.priors)
+        return Calibration(tuple(parameters[k] for k in known), values, covariance)
+
+    @cached_property
+    def calibration(self) -> Calibration:
+        """The estimate of the parameters of a factor graph."""
+        return self.model.for_graph(self.estimate, {key.robot for key in self.members})
+
+    @property
+    def noise(self) -> dict[str, Noise]:
+        """The estimated noise of each kind of measurement that the track has used."""
+        found = (Noise(*each) for each in self.core.start().noise())
+        return {kind.name: noise for kind, noise in zip(KINDS, found, strict=True) if noise.stated > 0.0}
+
+    def run(self, store: MeasurementStore, links: Sequence[Link], now: float) -> Run:
+        """Follow the component to ``now`` seconds. ``links`` holds the relative poses since this track's time."""
+        loaded = self.load(store, links)
+        return Run(self, now, loaded, self.core.run(loaded, now))
+
+    def load(self, store: MeasurementStore, links: Sequence[Link]) -> _core.Component:
+        """Return the component in the core, with the last poses, whose residuals an estimate's graph shows."""
+        segments = tuple(map(store.core_of, self.component.segments))
+        if not links and not store.heights and segments in self._loaded:
+            return self._loaded[segments]
+        recent = Component(clip(self.paths, floor((self.stamp - OUTPUT.edge_age_s) * KEYFRAMES_PER_SECOND)))
+        loaded = load_into_core(store.leaving_out(self.left_out), replace(recent, links=links_within(recent, links)))
+        if not links:
+            self._loaded.clear()
+            self._loaded[segments] = loaded
+        return loaded
+
+    def free(self) -> None:
+        """Free the caches, which only speed up further runs."""
+        self.core.forget()
+        self._loaded.clear()
+
+    def without(self, keys: Collection[SegmentKey], *, keeps_calibration: bool = False) -> Track | None:
+        """Return the marginal without some members, or None if no two remain."""
+        kept = [key for key in self.component.segments if key not in keys]
+        if len(kept) == len(self.component.segments):
+            return self
+        if len(kept) + self.component.has_world < 2:
+            return None
+        gone = set() if keeps_calibration else {key.robot for key in keys} - {key.robot for key in kept}
+        members = [key in kept for key in self.component.segments]
+        core = self.core.start().restart(members, [gone.isdisjoint(each.robots) for each in self.model.priors])
+        priors, snapshots = (
+            excerpt(Component(self.paths, each), kept).priors for each in (self.priors, self.snapshots)
+        )
+        paths = {key: path for key, path in self.paths.items() if key not in keys}
+        return replace(self, core=core, paths=paths, priors=priors, snapshots=snapshots)
+
+    def with_window_from(self, boundary: float) -> Track | None:
+        """Return the track whose window begins at its first snapshot from ``boundary`` seconds on.
+
+        Members that have ended by then leave it. The result is None if no two remain.
+        """
+        later = [each for each in self.snapshots if each.keyframe >= boundary * KEYFRAMES_PER_SECOND]
+        if boundary <= self.component.start:
+            return replace(self, snapshots=tuple(later) if boundary > -inf else ())
+        first = later[0].keyframe if later else floor(self.stamp * KEYFRAMES_PER_SECOND)
+        oldest = min(first, floor((self.stamp - SEARCH.challenge_window_s) * KEYFRAMES_PER_SECOND))
+        track = replace(
+            self,
+            paths=clip(self.paths, oldest),
+            first=first,
+            priors=tuple(later[:1]),
+            snapshots=tuple(later[1:]),
+            left_out=self.left_out.since(first / KEYFRAMES_PER_SECOND),
+        )
+        ended = [key for key in self.component.segments if self.paths[key].last < first]
+        return track.without(ended, keeps_calibration=True)
+
+    def with_snapshot(self, store: MeasurementStore) -> Track:
+        """Return the track with its present poses among the snapshots. Its time must be that of a keyframe."""
+        snapshot = prior_from_covariance(
+            round(self.stamp * KEYFRAMES_PER_SECOND), self.members, *self.graph_state(store)
+        )
+        return replace(self, snapshots=(*self.snapshots, snapshot))
+
+    def graph_state(self, store: MeasurementStore) -> tuple[Array, Array]:
+        """Return the poses (n, 3) of the ``members`` as a factor graph defines them, and their covariance."""
+        return self.core.start().graph_state(self.load(store, ()))
+
+    @property
+    def members(self) -> tuple[SegmentKey, ...]:
+        """The segments in the order of the core, followed by the world if it is known."""
+        return self.component.segments + (WORLD_KEY,) * self.component.has_world
+
+    def recent_window(self, since: float) -> Component:
+        """Return the shortest sliding window that reaches back to ``since`` seconds, and holds every member."""
+        latest = min(since * KEYFRAMES_PER_SECOND, *(self.paths[key].last for key in self.component.segments))
+        earlier = [each for each in self.snapshots if each.keyframe <= latest]
+        return Component(clip(self.paths, earlier[-1].keyframe), (earlier[-1],)) if earlier else self.component
+
+
+@dataclass(frozen=True, eq=False)
+class Run:
+    """A track that has been followed to ``stamp`` seconds. ``loaded`` is its component in the core."""
+
+    track: Track
+    stamp: float
+    loaded: _core.Component
+    core: _core.TrackerRun
+
+    @cached_property
+    def aside(self) -> dict[SegmentKey, float]:
+        """The segments that are set aside as faulty, with the time in seconds at which each fault began."""
+        onsets = zip(self.track.component.segments, self.core.aside_since(), strict=True)
+        return {key: onset for key, onset in onsets if onset < inf}
+
+    @property
+    def jumps(self) -> dict[tuple[str, str], int]:
+        """How often the relative pose of each pair of robots has jumped during this run, if it has."""
+        names = [key.robot for key in self.track.component.segments]
+        return {(min(names[a], names[b]), max(names[a], names[b])): count for a, b, count in self.core.jumps()}
+
+    @cached_property
+    def misfit(self) -> tuple[float, float]:
+        """The fading χ² statistic of the innovations, and its degrees of freedom."""
+        (earlier, degrees), (recent, more) = self.track.misfit, self.core.misfit()
+        return TRACKING.misfit_fading * earlier + recent, TRACKING.misfit_fading * degrees + more
+
+    @property
+    def widening(self) -> float:
+        """The factor by which the innovations exceed their predicted variance, or 1 if that may be chance.
+
+        It rises continuously from the limit of chance to the maximum likelihood estimate.
+        """
+        (misfit, freedom), sigmas = self.misfit, TRACKING.widening_sigmas
+        excess = misfit / (freedom + sigmas * sqrt(2 * freedom) + sigmas**2)
+        return min(excess**2, misfit / freedom) if excess > 1.0 else 1.0
+
+    @cached_property
+    def window(self) -> _core.Window:
+        """The last seconds of the sliding window in the core, with the poses and labels of the best hypothesis."""
+        return self.core.window(self.loaded, min(self.track.stamp, self.stamp - OUTPUT.edge_age_s))
+
+    def conclude(self) -> Track:
+        """Return the track that continues from the end of this run."""
+        track, poses = self.track, self.window.poses()[2]
+        paths = {WORLD_KEY: WORLD_POSES} if track.component.has_world else {}
+        for key, (offset, first, count) in zip(track.component.segments, self.window.spans, strict=True):
+            before = track.paths[key]
+            whole = np.concatenate([before.poses[: first - before.first], poses[offset : offset + count]])
+            paths[key] = PoseSequence(before.first, np.repeat(whole[-1:], len(whole), 0) if key.beacon else whole)
+        core = self.core.restart([True] * len(track.component.segments), [True] * len(track.model.priors))
+        left_out = track.left_out.adding(self.core.left_out())
+        return replace(track, stamp=self.stamp, core=core, paths=paths, left_out=left_out, misfit=self.misfit)
+
+    def state(self, store: MeasurementStore) -> TeamState:
+        """Return the published poses, which are the moments of the mixture."""
+        track, now, window, factor = self.track, self.stamp, self.window, self.widening
+        keys = track.component.segments
+        current = [store.trajectories[key.robot].at(now) for key in keys]
+        robots = [key.robot if each and each.key == key else "" for key, each in zip(keys, current, strict=True)]
+        limits = OUTPUT.missing_odometry_s, store.configuration.status.age
+        (poses, covariance), modes, contradicted = track.core.publish(self.core, self.loaded, robots, *limits)
+        solution = Solution(window.poses()[2], 0.0, 0, "tracked", covariance[: 3 * len(keys), : 3 * len(keys)])
+        make_window = partial(window_of, store, Component(track.component.sequences), window)
+        state = TeamState(now, track.members, poses, factor * covariance, window, solution, make_window, factor)
+        if modes:
+            layout = dict(zip(keys, window.spans, strict=True))
+            passes = find_close_passes(layout, solution.poses, window.base)
+            parts = tuple((p, replace(state, poses=at, covariance=factor * spread)) for p, (at, spread) in modes)
+            state = replace(state, modes=parts, close_pass=passes[0].pair if passes else None)
+        return replace(state, contradicted=frozenset(robots[k] for k in contradicted)) if contradicted else state
+
+
+def clip(paths: Paths, first: int) -> Paths:
+    """Return the poses from the keyframe ``first`` on, and at least the newest of each member."""
+    skips = ((key, s, min(max(first - s.first, 0), len(s.poses) - 1)) for key, s in paths.items())
+    return {key: PoseSequence(s.first + skip, s.poses[skip:]) for key, s, skip in skips}

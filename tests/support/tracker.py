@@ -1,0 +1,41 @@
+"""Small inputs for the core's tracker."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from dgorl import Configuration, Odometry, Range, _core
+from dgorl.estimator.store.store import MeasurementStore
+
+UNCORRECTED = np.stack([np.zeros((3, 3)), np.ones((3, 3))])
+NO_PARAMETERS = (False, [-1] * 13, [-1])
+
+
+def component_of(measurements, kind="range", *, kernel=_core.NONE, has_world=False, first=0, count=1):
+    """Return the component of the robots "a" and "b", with one table of measurements."""
+    store = MeasurementStore(Configuration())
+    store.extend(measurements)
+    store.accept(60.0, checkpoint_due=True)
+    component = _core.Component(has_world, store.motion, (-40.0, 3.0))
+    for segment, y in zip(store.segments, (0.0, 3.0), strict=True):
+        component.add_member(segment.core, first, np.tile([0.0, y, 0.0], (count, 1)), False, None, (1.0, 1.0, 1.0), [])
+    component.add_measurements(store.tables[kind].core, kind, 1.0, kernel, 1.0, 1.0, UNCORRECTED)
+    return component
+
+
+def side_by_side(more=(), **options):
+    """Return two robots that drive for 2 s. They start 3 m apart, but a precise range says 3.1 m."""
+    odometry = [Odometry(name, 0.0, 2.0, 0.5, 0.0) for name in "ab"]
+    return component_of([*odometry, Range("a", "b", 2.0, 3.1, 1e-3), *more], **options)
+
+
+def model_of(priors=(), shared=(-1, -1, -1), sources=1):
+    """Return a model with white noise of the stated size, and no other discrete choices than outliers."""
+    source = (*shared, True, False, 1.0, 1.0, 0.0, 0.0)
+    return _core.TrackerModel(list(priors), [source] * sources, (-40.0, 3.0), True, 0.0, (0, 0), (1.0, 0.15, 0.2))
+
+
+def start_tracker(component, covariance=None, model=None, role=NO_PARAMETERS):
+    """Return a tracker without parameters, whose robots start at (0, 0) and (0, 3)."""
+    covariance = np.diag([0.0, 0.0, 0.0, 1e-4, 0.04, 1e-4]) if covariance is None else covariance
+    return _core.Tracker(model or model_of(), component, [role] * 2, [], [0, 0, 0, 0, 3, 0], covariance, 0.0, 0.0)

@@ -1,0 +1,42 @@
+"""An internal error costs the poses of the affected robots for a while, but never ends a run."""
+
+from __future__ import annotations
+
+import pytest
+
+from dgorl import Localizer, ReasonCode, Scenario, Status, simulate
+from dgorl.estimator import recovery
+from dgorl.estimator.tracking.track import Track
+from dgorl.replay import known_starts
+
+
+@pytest.fixture
+def failing(monkeypatch):
+    """Return a localizer whose tracker fails between 12 s and 16 s."""
+    run = Track.run
+
+    def fail(track, store, links, now):
+        return 1 / 0 if 12.0 <= now <= 16.0 else run(track, store, links, now)
+
+    monkeypatch.setattr(Track, "run", fail)
+    log = simulate(Scenario(robots=3, area=10.0, steps=100, sensors=("range",), odometry_noise=0.3, seed=1))
+    localizer = Localizer("r1", log.settings({}))
+    for measurement in (*known_starts(log), *log.measurements):
+        localizer.add(measurement)
+    return localizer
+
+
+def test_an_internal_error_is_reported_and_logged_once_and_the_team_recovers(failing, monkeypatch, caplog):
+    monkeypatch.delenv(recovery.STRICT)
+    monkeypatch.setattr(recovery, "_logged", set())
+    assert failing.update(11.0)["r2"].status is Status.TRACKED
+    for now in (12.5, 14.0):
+        peer = failing.update(now)["r2"]
+        assert (peer.pose, peer.reason_code) == (None, ReasonCode.INTERNAL_ERROR)
+    assert failing.update(50.0)["r2"].status is Status.TRACKED
+    assert [record.exc_info[0] for record in caplog.records] == [ZeroDivisionError]
+
+
+def test_tests_and_benchmarks_still_fail(failing):
+    with pytest.raises(ZeroDivisionError):
+        failing.update(12.5)

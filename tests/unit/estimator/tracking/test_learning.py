@@ -1,0 +1,51 @@
+"""The tracker estimates the noise of ranges, and keeps both sides of a pass that the data cannot tell apart."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from dgorl import Localizer, Odometry, Range, ReasonCode, RelativePose, Scenario, Status, Team, simulate
+from dgorl.replay import known_starts
+
+TEAM = Scenario(robots=4, area=12.0, steps=240, period=0.25, sensors=("range",), odometry_noise=0.3, seed=1)
+
+
+def range_noise(log):
+    team = Team(log.settings({}))
+    for measurement in (*known_starts(log), *log.measurements):
+        team.add(measurement)
+    team.update(57.0)
+    return team.checkpoint.noise["range"]
+
+
+@pytest.mark.parametrize("times", [1.0, 3.0])
+def test_the_white_noise_is_found_whatever_the_ranges_state(times):
+    log = simulate(TEAM)
+    stated = (replace(m, sigma=m.sigma / times) if isinstance(m, Range) else m for m in log.measurements)
+    assert np.sqrt(range_noise(replace(log, measurements=tuple(stated))).white) == pytest.approx(times, rel=0.15)
+
+
+def test_a_slow_error_is_told_from_white_noise():
+    clean, slow = (range_noise(simulate(replace(TEAM, range_slow_sigma=sigma))) for sigma in (0.0, 0.15))
+    assert np.sqrt(clean.slow) < 0.05
+    assert np.sqrt(slow.slow) == pytest.approx(0.15, rel=0.4)
+    assert np.sqrt(slow.white / clean.white) == pytest.approx(1.0, abs=0.15)
+
+
+@pytest.mark.parametrize("side", [-2.0, 2.0])
+def test_a_straight_pass_on_an_unknown_side_is_ambiguous(side):
+    """The known pose leaves the side open, and the ranges of both sides are equal."""
+    rng, localizer = np.random.default_rng(0), Localizer("a")
+    localizer.add(RelativePose("a", "b", 0.0, 20.0, 0.0, np.pi, (0.01, 0.0, 0.0, 4.0, 0.0, 1e-4), prior=True))
+    for k in range(230):
+        for robot in "ab":
+            localizer.add(Odometry(robot, k / 10, (k + 1) / 10, 0.5, 0.0))
+        localizer.add(Range("a", "b", k / 10, np.hypot(20.0 - k / 10, side) + rng.normal(0.0, 0.05), 0.05))
+    peer = localizer.update(22.0)["b"]
+    assert (peer.status, peer.reason_code) == (Status.AMBIGUOUS, ReasonCode.CLOSE_PASS)
+    assert peer.reason == "a and b have passed each other, and the side is not known yet"
+    for y in (-2.0, 2.0):
+        assert sum(h.probability for h in peer.hypotheses if np.hypot(h.pose[0] + 2.0, h.pose[1] - y) < 1.0) > 0.1
