@@ -129,10 +129,12 @@ def describe_late_ranges(rows: Iterable[Mapping[str, Any]]) -> list[tuple[str, s
     Late ranges and early odometry have nearly the same effect, so only the sum of the two delays is known well.
     """
     values: dict[str, list[float]] = {}
+    sigma = 0.0
     for row in rows:
         values.setdefault(row["parameter"], []).append(row["value"])
+        sigma = row["sigma"] if row["parameter"] == "range_delay" else sigma
     delay = sum(median(values.get(name, [0.0])) for name in ("range_delay", "lag"))
-    if "range_delay" not in values or delay <= MAX_UNREPORTED_DELAY_S:
+    if "range_delay" not in values or delay - sigma <= MAX_UNREPORTED_DELAY_S:
         return []
     advice = "if the radio's library smooths them, turn its filter off; if the odometry is a command, set motion.lag"
     return [(f"the ranges lag the odometry by {delay:.1f} s or more", advice)]

@@ -33,4 +33,5 @@ class LeftOut:
 
     def among(self, numbers: Sequence[int]) -> LeftOut:
         """Return the measurements between the segments with these numbers."""
-        return LeftOut(self.rows[np.isin(self.rows[:, 2:4], [-1, *numbers]).all(axis=1)])
+        # `np.isin` would load a large part of NumPy.
+        return LeftOut(self.rows[(self.rows[:, 2:4, None] == [-1, *numbers]).any(axis=2).all(axis=1)])
