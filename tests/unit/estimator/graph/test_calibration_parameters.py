@@ -75,8 +75,9 @@ def test_gradient_and_information_match_finite_differences(
         )
         if sensors == ("rssi",) and parameter.name in MOUNTING_PARAMETERS:
             continue  # RSSI constrains these so weakly that the curvature of the residuals dominates.
+        # Gauss–Newton leaves out that curvature. With RSSI it is up to a quarter, depending on the tracker's prior.
         assert evidence.information[column, column] == pytest.approx(
-            curvature, rel=0.9 if is_approximate else 0.15, abs=1e-5
+            curvature, rel=0.9 if is_approximate else 0.25 if sensors == ("rssi",) else 0.15, abs=1e-5
         )
 
 
