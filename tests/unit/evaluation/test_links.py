@@ -54,14 +54,16 @@ def test_healthy_and_rarely_measured_links_are_not_reported() -> None:
 
 
 def test_link_statistics_match_the_simulated_errors() -> None:
-    """NLOS makes 30 % of the ranges too long, so the reported error is positive."""
+    """NLOS makes 30 % of the ranges too long, so they are counted as such, or their reported error is positive."""
     log = simulate(Scenario(robots=3, steps=160, sensors=("range",), nlos=0.3, seed=3))
     configuration = merge(Configuration(), log.configuration, "the log")
-    rows = links(collect(replay(log, configuration, initial="known", egos=["r1"]), log.truth).readings)
+    records = collect(replay(log, configuration, initial="known", egos=["r1"]), log.truth)
+    rows = links(records.readings, records.left_out)
     assert len(rows) == 3
-    # The link model leaves out most of them, so fewer and smaller outliers remain than were simulated.
-    assert np.mean([row["unfit_error"] for row in rows if row["unfit"]]) > 0.5
+    # The tracker may leave out all of them, so that no outlier remains.
     for row in rows:
+        assert row["nlos"] > 0.1 * row["readings"]
+        assert not row["unfit"] or row["unfit_error"] > 0.5
         assert row["unfit"] < 0.4
         assert row["readings"] > 40
 
