@@ -37,7 +37,15 @@ from dgorl.estimator.output.view import View
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.subset import restrict_store
-from dgorl.estimator.times import DELAY, LATE, checkpoint_due, checkpoint_settled, checkpoints_from, measurements_from
+from dgorl.estimator.times import (
+    DELAY,
+    LATE,
+    checkpoint_due,
+    checkpoint_kept,
+    checkpoint_settled,
+    checkpoints_from,
+    measurements_from,
+)
 from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Measurement, RelativePose
 from dgorl.motion.corrections import Corrector, warn_of_unknown_names
 from dgorl.motion.faults import SensorFault
@@ -133,7 +141,7 @@ class Team:
 
         A restart, a partition or late data can leave many to compute. This lets the caller do other work in between.
         """
-        g, settled = checkpoint_due(now), self._settled(now)
+        g, settled = checkpoint_due(now), checkpoint_kept(self._settled(now))
         self._collect(now)
         if g > self._last_checkpoint and self._cache.towards(settled).stamp < settled:
             return True
@@ -294,7 +302,8 @@ class Team:
     def _receive(self, now: float, g: float) -> None:
         due, history = g > self._last_checkpoint, self.configuration.history
         for team in self._sharing if due else ():
-            team._cache.checkpoint(self._settled(now))  # after a pause, this needs data that is dropped below
+            # After a pause, this needs data that is dropped below.
+            team._cache.checkpoint(checkpoint_kept(self._settled(now)))
         since = self.history.accept(now, checkpoint_due=due)
         looked_back = np.inf if (window := self.configuration.window) == "all" else max(history, float(window))
         before = measurements_from(now, history, looked_back)

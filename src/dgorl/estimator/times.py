@@ -58,10 +58,14 @@ def checkpoint_settled(now: float, history: float) -> float:
     return (ceil((now - history) / CHECKPOINT_INTERVAL) - 1) * CHECKPOINT_INTERVAL
 
 
+def checkpoint_kept(stamp: float) -> float:
+    """Return the time of the last checkpoint up to ``stamp`` seconds that stays in the cache when it is old."""
+    return stamp - stamp % OLD_CHECKPOINT_INTERVAL
+
+
 def checkpoints_from(now: float, history: float) -> float:
     """Return the time before which stored optimizations can be dropped, if data is at most ``history`` s late."""
-    oldest = now - history - RETENTION_MARGIN_S - CHECKPOINT_INTERVAL
-    return oldest - oldest % OLD_CHECKPOINT_INTERVAL
+    return checkpoint_kept(now - history - RETENTION_MARGIN_S - CHECKPOINT_INTERVAL)
 
 
 def measurements_from(now: float, history: float, looked_back: float) -> float:
