@@ -36,13 +36,23 @@ def count_jumps(
     past pose is revised by more than the status ``limits``, which only a change of hypothesis does.
     """
     earlier, counted, result = list(before), set[Pair](), dict(counts)
-    for component in after:
+    for component in _without_replaced(list(after)):
         continued = {pair for old in earlier for pair in _continued(old, component, limits)}
         names = sorted({key.robot for key in component.sequences})
         for pair in set(combinations(names, 2)) - counted:
             result[pair] = counts[pair] + (pair not in continued) if pair in counts else 0
             counted.add(pair)
     return result
+
+
+def _without_replaced(components: Sequence[Component]) -> list[Component]:
+    """Return the poses of each robot's newest segment. An older one stays in its window, but continues no pose."""
+    keys = sorted((key for each in components for key in each.sequences), key=lambda key: key.begin)
+    newest = {key.robot: key for key in keys}
+    return [
+        Component({key: poses for key, poses in each.sequences.items() if key.beacon or newest[key.robot] == key})
+        for each in components
+    ]
 
 
 def _continued(old: Component, new: Component, limits: StatusLimits) -> list[Pair]:
