@@ -306,3 +306,9 @@ def test_run_writes_the_team_frame(tmp_path: Path) -> None:
     truth = dgorl.open(tmp_path / "log").truth
     assert [(row["robot"], row["frame"]) for row in rows[-2:]] == [("r1", "world"), ("r2", "world")]
     assert [float(rows[-1][key]) for key in ("t", "x", "y")] == pytest.approx(truth["r2"][-1, :3], abs=0.5)
+
+
+@pytest.mark.parametrize("initial", ["known", "unknown"])
+def test_the_status_names_the_robots_own_missing_odometry(initial) -> None:
+    ticks = localize(without(team_log(30), "r2", 25.0, inf), initial=initial, egos=["r2"])
+    assert {tick.estimates["r2"].team_frame_status for tick in ticks if tick.stamp >= 28.0} == {"own_odometry_late"}

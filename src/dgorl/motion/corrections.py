@@ -31,14 +31,17 @@ def corrected_names(configuration: Configuration) -> list[str]:
 
 
 def warn_of_unknown_names(configuration: Configuration, robots: Iterable[str]) -> None:
-    """Warn the caller's caller if a correction names neither one of the team's ``robots`` nor a beacon.
+    """Warn the caller's caller if a setting names neither one of the team's ``robots`` nor a beacon.
 
     It is no error, because one configuration may serve several teams.
     """
     known = sorted({*robots, *configuration.beacons})
-    for name in corrected_names(configuration):
+    named = [("corrections", name) for name in corrected_names(configuration)]
+    for setting in ("antennas", "odometry", "devices"):
+        named += [(setting, name) for name in getattr(configuration, setting) if name != "default"]
+    for setting, name in named:
         if name not in known:
-            what = f"`corrections` names {quoted(name)}, but the team's names are {brief(', '.join(known))}"
+            what = f"`{setting}` names {quoted(name)}, but the team's names are {brief(', '.join(known))}"
             warn(what + (nearest(name, known) or "; correct the name, or remove the entry"), stacklevel=3)
 
 

@@ -124,3 +124,10 @@ def test_a_correction_for_an_unknown_robot_gives_a_warning() -> None:
     assert caught[0].filename == __file__
     with pytest.warns(UserWarning, match="`corrections` names .R2."):
         dgorl.localize(dgorl.simulate(dgorl.Scenario(robots=2, steps=2)), settings)
+
+
+@pytest.mark.parametrize(("setting", "value"), [("antennas", (0.2, 0.0, 0.0)), ("odometry", "ackermann")])
+def test_equipment_of_an_unknown_robot_gives_a_warning(setting, value) -> None:
+    settings = dgorl.Configuration(**{setting: {"default": value, "R2": value}})
+    with pytest.warns(UserWarning, match=f"`{setting}` names .R2."):
+        dgorl.Localizer("r1", settings, robots=["r1", "r2"])

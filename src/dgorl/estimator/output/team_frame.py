@@ -22,7 +22,7 @@ import numpy as np
 
 from dgorl import _core, se2
 from dgorl.configuration import Configuration, StatusLimits
-from dgorl.estimate import Estimate, PeerEstimate, Status, TeamFrameStatus, TeamPose
+from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status, TeamFrameStatus, TeamPose
 from dgorl.estimator.graph.propagation import rotate_covariance
 from dgorl.estimator.output.chain import Step, compose_steps
 from dgorl.estimator.output.dead_reckoning import is_missing, move_covariance
@@ -127,7 +127,7 @@ class TeamFrame:
             if segment is None or is_missing(segment, now):
                 continue
             if name not in estimate or estimate[name].status not in (Status.TRACKED, Status.POSITION):
-                status = TeamFrameStatus.NOT_LOCATED
+                status = TeamFrameStatus.OWN_ODOMETRY_LATE if is_missing(own, now) else TeamFrameStatus.NOT_LOCATED
             elif carrier := self.carrier(store, team, segment, now):
                 return partial(_through, finish, carrier, estimate[name])
         return status
@@ -270,7 +270,8 @@ def _through(
 ) -> TeamPose | TeamFrameStatus:
     """Return the ego's pose in the team frame from its estimate ``seen`` of a robot, or the world, that has one."""
     if seen.status not in (Status.TRACKED, Status.POSITION):
-        return TeamFrameStatus.NOT_LOCATED
+        is_late = seen.reason_code is ReasonCode.OWN_ODOMETRY_LATE
+        return TeamFrameStatus.OWN_ODOMETRY_LATE if is_late else TeamFrameStatus.NOT_LOCATED
     uncertain_start = [Step(_ORIGIN, carrier.tangent)] if np.abs(carrier.tangent).max() > 1e-12 else []
     return finish(carrier.pose, [*uncertain_start, step_from(seen, carrier.predicted)])
 
