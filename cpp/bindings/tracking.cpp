@@ -16,7 +16,7 @@ namespace dgorl::bindings {
 namespace {
 
 using Prior = std::tuple<int, double, double, double, double>;
-using Sensor = std::tuple<int, int, int, bool, bool, double, double, double, double>;
+using Sensor = std::tuple<int, int, int, bool, bool, double, double, double, double, double>;
 using Role = std::tuple<bool, std::array<int, OdometryCalibration::kSize>, std::vector<int>>;
 
 struct Model {
@@ -37,20 +37,20 @@ bool is_parameter(int index, std::size_t count) {
 
 void make_model(Model* self, const std::vector<Prior>& priors, const std::vector<Sensor>& sources,
                 std::array<double, 2> radio, bool learns, double calibrated, std::array<int, 2> levels,
-                std::array<double, 3> jump) {
-  TrackerModel model{{},        {},        radio[0], radio[1], learns, calibrated,
-                     levels[0], levels[1], jump[0],  jump[1],  jump[2]};
+                std::array<double, 3> jump, double wrong_scale) {
+  TrackerModel model{{},        {},        radio[0], radio[1], learns,  calibrated,
+                     levels[0], levels[1], jump[0],  jump[1],  jump[2], wrong_scale};
   require(calibrated >= 0.0 && calibrated < 1.0, "calibrated: must be a probability below 1");
   for (const auto& [parent, weight, variance, drift, share] : priors) {
     require(is_parameter(parent, model.parameters.size()), "priors: a parent must come before its children");
     model.parameters.push_back({parent, weight, variance, drift, share});
   }
-  for (const auto& [shift, gain, delay, has_pair_offsets, can_be_blocked, white, least, slow, least_slow] :
-       sources) {
+  for (const auto& [shift, gain, delay, has_pair_offsets, can_be_blocked, white, least, slow, least_slow,
+                    offset] : sources) {
     for (const int index : {shift, gain, delay})
       require(is_parameter(index, priors.size()), "sources: index out of range");
     model.sources.push_back(
-        {shift, gain, delay, has_pair_offsets, can_be_blocked, white, least, slow, least_slow});
+        {shift, gain, delay, has_pair_offsets, can_be_blocked, white, least, slow, least_slow, offset});
   }
   new (self) Model{std::make_shared<const TrackerModel>(std::move(model))};
 }
@@ -191,7 +191,7 @@ void bind_tracking(nb::module_& m) {
   m.def("find_faults", &faults_of, "residuals"_a, "members"_a);
   nb::class_<Model>(m, "TrackerModel")
       .def("__init__", &make_model, "priors"_a, "sources"_a, "radio"_a, "learns"_a, "calibrated"_a,
-           "levels"_a, "jump"_a);
+           "levels"_a, "jump"_a, "wrong_scale"_a = 0.0);
   nb::class_<Run>(m, "TrackerRun")
       .def("graph_state", &graph_state, "component"_a)
       .def(

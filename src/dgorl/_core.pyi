@@ -687,22 +687,24 @@ class TrackerModel:
 
     For each table, ``sources`` holds the parameters of its shift, gain and delay; whether both ends have an offset;
     whether it can be blocked; the first guess and the lower limit of the white noise, as factors on the stated
-    variance; and the same two for the variance of its slow error.
+    variance; the same two for the variance of its slow error; and the variance of a link's own offset.
 
     ``radio`` is the configured path-loss model. Unless the tracker ``learns``, parameters only widen its covariance.
     ``levels`` limits the odometry noise to these powers of two. A relative pose jumps if it changes by more than
-    ``jump``, which is in meters, in meters per meter of distance and in radians.
+    ``jump``, which is in meters, in meters per meter of distance and in radians. ``wrong_scale`` is the probability
+    that the ranges are at fault if the wheels of all robots disagree with them.
     """
 
     def __init__(
         self,
         priors: Sequence[tuple[int, float, float, float, float]],
-        sources: Sequence[tuple[int, int, int, bool, bool, float, float, float, float]],
+        sources: Sequence[tuple[int, int, int, bool, bool, float, float, float, float, float]],
         radio: tuple[float, float],
         learns: bool,
         calibrated: float,
         levels: tuple[int, int],
         jump: tuple[float, float, float],
+        wrong_scale: float = 0.0,
     ) -> None: ...
 
 _Team = tuple[_Array, _Array]

@@ -56,7 +56,6 @@ def test_an_nlos_burst_that_the_link_model_misses_is_not_blamed_on_odometry():
         assert record.located[record.t > 0].all()
 
 
-@pytest.mark.xfail(strict=True, reason="known fault: with RSSI alone, estimating the turn scales adds to the error")
 def test_calibration_costs_no_accuracy_if_the_log_declares_its_sensors():
     log = simulate(Scenario(steps=300, seed=2))
     without, calibrated = (

@@ -100,14 +100,7 @@ def test_an_antenna_behind_the_axle_is_not_mistaken_for_a_lag() -> None:
     assert_located_consistently(team(lever_arm=-0.2, speed_amplitude=0.0), min_coverage=0.85)
 
 
-TYPE_TOO_GOOD = pytest.mark.xfail(
-    strict=True, reason="known fault: these wheels pass for `visual_inertial`, and 81 % of the ellipses hold the truth"
-)
-
-
-@pytest.mark.parametrize(
-    ("scale", "seconds"), [(1.04, 90), pytest.param(1.0, 1500, marks=[pytest.mark.slow, TYPE_TOO_GOOD])]
-)
+@pytest.mark.parametrize(("scale", "seconds"), [(1.04, 90), *slow((1.0, 1500))])
 def test_surveyed_beacons_determine_the_range_scale(scale: float, seconds: int) -> None:
     records = assert_located_consistently(team(range_scale=scale, beacons=BEACONS, seconds=seconds), beacons=BEACONS)
     assert estimated_value(records, "range_scale") == pytest.approx(scale, abs=0.01)
@@ -126,9 +119,6 @@ def test_covariance_covers_gyro_drift_while_all_robots_are_stationary() -> None:
     assert_located_consistently(team(yaw_rate_bias=0.004, stop=90.0, seconds=190))
 
 
-@pytest.mark.xfail(
-    strict=True, reason="known fault: without surveyed beacons, the wheels take the blame for the ranges' scale"
-)
 def test_covariance_covers_a_range_scale_error() -> None:
     assert_located_consistently(team(range_scale=0.93), min_coverage=0.75)  # it shows only after a few checkpoints
 

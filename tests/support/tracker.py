@@ -31,7 +31,7 @@ def side_by_side(more=(), **options):
 
 def model_of(priors=(), shared=(-1, -1, -1), sources=1):
     """Return a model with white noise of the stated size, and no other discrete choices than outliers."""
-    source = (*shared, True, False, 1.0, 1.0, 0.0, 0.0)
+    source = (*shared, True, False, 1.0, 1.0, 0.0, 0.0, 0.0)
     return _core.TrackerModel(list(priors), [source] * sources, (-40.0, 3.0), True, 0.0, (0, 0), (1.0, 0.15, 0.2))
 
 

@@ -39,10 +39,13 @@ constexpr double kFreedom = 12.0;  // Other innovations have Student's distribut
 // Without a state of its own, a slow error counts as white noise that this many measurements share at most.
 constexpr double kLongestRun = 20.0;
 
-double log_student(double x, double variance) {
+// The share `gaussian` of the variance has no heavy tails, which limits the density.
+double log_student(double x, double variance, double gaussian = 0.0) {
   static const double scale =
       std::lgamma(0.5 * (kFreedom + 1.0)) - std::lgamma(0.5 * kFreedom) - 0.5 * std::log(kFreedom * kPi);
-  return scale - 0.5 * std::log(variance) - 0.5 * (kFreedom + 1.0) * std::log1p(x * x / variance / kFreedom);
+  const double squared = x * x / variance;
+  return scale - 0.5 * std::log(variance) -
+         0.5 * std::max((kFreedom + 1.0) * std::log1p(squared / kFreedom), gaussian * squared);
 }
 
 double log_cauchy(double x, double scale) { return -std::log(kPi * scale * (1.0 + square(x / scale))); }
@@ -137,8 +140,14 @@ class Correction {
       age_link(h);
       Parent& parent =
           parents_.emplace_back(Parent{expect(mixture, h, z), std::vector<double>(h.gaussian.size())});
+      const int offset = mixture.links[number_].offset;
+      parent.expected.residual -= h.gaussian.value(offset), parent.expected.row.add(offset, 1.0);
       h.gaussian.times(parent.expected.row, parent.gain.data());
       parent.of_poses = std::max(parent.expected.row.dot(parent.gain.data()), 0.0);
+      const LinearForm& offsets = parent.expected.offsets;
+      if (z.type == FactorType::kRange)
+        parent.of_offsets =
+            square(offsets.dot(parent.gain.data())) / std::max(h.gaussian.variance(offsets), 1e-12);
       test_link(h, parent);
     }
   }
@@ -161,6 +170,9 @@ class Correction {
     Expectation expected;
     std::vector<double> gain;           // P h', without the link's error
     double of_poses = 0.0, unit = 1.0;  // h P h', and the standard deviation in which the fault test counts
+    // The part of h P h' that the radios' offsets explain. Their prior already covers uncalibrated radios.
+    // With heavy tails, they would also explain a pose that is wrong by meters.
+    double of_offsets = 0.0;
   };
 
   // Returns the variance of the white noise of a clear or a blocked measurement.
@@ -206,7 +218,8 @@ class Correction {
     b.innovation = parent.expected.residual - b.error;
     b.variance = std::max(parent.of_poses + 2.0 * shared + b.error_variance, 0.0) + b.noise +
                  z_.added_variance + parent.expected.second_order;
-    b.weight += std::log(std::max(probability, 1e-12)) + log_student(b.innovation, b.variance);
+    b.weight += std::log(std::max(probability, 1e-12)) +
+                log_student(b.innovation, b.variance, parent.of_offsets / b.variance);
     if (!b.is_blocked) return b;
     const double gain = (shared + b.error_variance) / b.variance;
     b.weight +=
@@ -251,6 +264,13 @@ class Correction {
     out.push_back(weigh(continues, stays, state_ == kNoState ? 0.0 : parents_[k].gain[state_]));
   }
 
+  // Wrong poses drift with time, so an innovation counts by the time that it covers. Measurements that a
+  // driver delivers in one batch share the error of their timestamps, and count about as one.
+  void count_innovation(LinkBelief& link, double normalized, double sigma) const {
+    const double weight = std::min(gap_, 1.0 / kKeyframesPerSecond);
+    link.innovations += weight * normalized, link.spread += square(weight * sigma);
+  }
+
   void follow(Hypothesis& h, const Branch& b) const {
     SourceBelief& belief = h.sources[z_.source];
     LinkBelief& link = h.links[number_];
@@ -261,16 +281,14 @@ class Correction {
     if (b.kind == Branch::kOutlier) {
       // Outliers of random sign add their variance, so that only a lasting error counts as a misfit.
       belief.outliers += 1.0;
-      link.innovations += std::copysign(kClipping, parents_[b.parent].expected.residual);
-      link.spread += square(kClipping);
+      count_innovation(link, std::copysign(kClipping, parents_[b.parent].expected.residual), kClipping);
       return;
     }
     if (b.kind == Branch::kBegins) {
       set_error(h, 0.0, b.error_variance);
       (state_ == kNoState ? link.error : h.gaussian[state_]) = b.error;
     } else {
-      link.innovations += std::clamp(b.innovation / std::sqrt(b.variance), -kClipping, kClipping);
-      link.spread += 1.0;
+      count_innovation(link, std::clamp(b.innovation / std::sqrt(b.variance), -kClipping, kClipping), 1.0);
     }
     update(h, b);
     learn(h, b);

@@ -13,6 +13,8 @@ constexpr std::pair<int, std::size_t> kBudgets[] = {{3, 32}, {4, 24}, {6, 16}, {
 constexpr std::size_t kLeastBudget = 2;
 // In a larger team, and beyond this number of links, a link's error is estimated apart from the poses.
 constexpr int kMaxRobotsWithLinkStates = 12, kMaxLinkStates = 72;
+// Among more members, the constant errors of the links average out, and their states would be costly.
+constexpr int kMaxMembersWithLinkOffsets = 8;
 // The published odds are raised to this power, because the models behind them are not exact.
 constexpr double kTempering = 0.5;
 // A hypothesis with different poses is preferred by this many nats per unit of log(1 + squared distance).
@@ -166,9 +168,12 @@ int Mixture::find_link(const LinkKey& key) {
                            return link.state != kNoState;
                          }) < kMaxLinkStates;
   links.push_back({key, has_state ? best().gaussian.size() : kNoState});
+  const double offset =
+      has_state && size() <= kMaxMembersWithLinkOffsets ? model->sources[source].link_offset : 0.0;
   for (Hypothesis& h : hypotheses) {
     h.links.emplace_back();
     if (has_state) h.gaussian.append(kNoState, 0.0, 0.0);
+    if (offset > 0.0) links.back().offset = h.gaussian.append(kNoState, 0.0, offset);
   }
   return entry->second;
 }
@@ -276,6 +281,7 @@ Mixture Mixture::select(const std::vector<char>& of_members, std::vector<char> o
     TrackedLink link = links[k];
     if (!(of_links[k] &= of_members[link.key[1]] & of_members[link.key[2]])) continue;
     link.key[1] = numbers[link.key[1]], link.key[2] = numbers[link.key[2]], link.state = keep(link.state);
+    link.offset = keep(link.offset);
     out.link_numbers[link.key] = static_cast<int>(out.links.size());
     out.links.push_back(link);
   }

@@ -30,7 +30,8 @@ struct SourceModel {
   // The first guess of the white noise and its lower limit, as factors on a measurement's own variance.
   double white, least_white;
   double slow,
-      least_slow;  // the same for the variance of a link's slow error, which is zero if there is none
+      least_slow;      // the same for the variance of a link's slow error, which is zero if there is none
+  double link_offset;  // the variance of a link's constant error, beyond the offsets of its members
 };
 
 // What the tracker assumes about the sensors.
@@ -44,6 +45,8 @@ struct TrackerModel {
   int lowest_level, highest_level;  // see Hypothesis::levels
   // A relative pose jumps if it changes by more than these [m, m/m, rad].
   double jump_distance, jump_per_metre, jump_angle;
+  // The probability that the ranges have the wrong scale if the wheels of all robots disagree with them.
+  double wrong_scale_probability;
 };
 
 // What all hypotheses know about one member.
@@ -58,6 +61,7 @@ struct TrackedMember {
 struct TrackedLink {
   LinkKey key;
   int state;                 // of its error; in a large team it is kNoState, and LinkBelief holds the error
+  int offset = kNoState;     // the state of its constant error
   double stamp = -INFINITY;  // of its last measurement [s]
   double sigma = 0.0, height = 0.0;  // of that measurement
 };
@@ -67,7 +71,7 @@ struct TrackedLink {
 struct LinkBelief {
   bool is_blocked = false;
   double error = 0.0, variance = 0.0;  // see TrackedLink::state
-  // The sum of its normalized innovations since the last checkpoint, and the variance of that sum.
+  // The weighted sum of its normalized innovations since the last checkpoint, and the variance of that sum.
   double innovations = 0.0, spread = 0.0;
   LinkTest test = {};
 };

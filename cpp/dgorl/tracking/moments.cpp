@@ -6,6 +6,28 @@
 #include "dgorl/tracking/observation.hpp"
 
 namespace dgorl {
+namespace {
+
+// A smaller team with too long ranges gives the same measurements as wheels that all report too little. No
+// weight would ever decide between such branches, so only the second moment of the other one is added.
+void add_scale_ambiguity(const Mixture& mixture, const Hypothesis& h, Poses& poses) {
+  const auto is_range = [](const TrackedLink& link) { return link.sigma > 0.0; };
+  if (std::none_of(mixture.links.begin(), mixture.links.end(), is_range)) return;
+  Vector2 center = Vector2::Zero();
+  double scales = 0.0, count = 0.0;
+  for (int k = 0; k < mixture.size(); ++k) {
+    const int state = mixture.state_of(mixture.members[k].odometry[OdometryCalibration::kForward]);
+    scales += h.gaussian.value(state), count += state != kNoState;
+    center += poses.mean.segment<2>(3 * k) / mixture.size();
+  }
+  if (count == 0.0) return;
+  Eigen::VectorXd change = Eigen::VectorXd::Zero(poses.mean.size());
+  for (int k = 0; k < mixture.size(); ++k)
+    change.segment<2>(3 * k) = scales / count * (poses.mean.segment<2>(3 * k) - center);
+  poses.covariance += mixture.model->wrong_scale_probability * change.lazyProduct(change.transpose());
+}
+
+}  // namespace
 
 std::vector<Pose> mean_poses(const Mixture& mixture) {
   const std::vector<double> shares = mixture.shares();
@@ -22,7 +44,8 @@ std::vector<Pose> mean_poses(const Mixture& mixture) {
   return out;
 }
 
-std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, double now, bool has_lag) {
+std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, double now,
+                            bool is_published) {
   const int count = mixture.poses();
   std::vector<SensorPlace> places;
   std::vector<UncertainMotion> forecasts(count);
@@ -34,7 +57,7 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
     const double reached = mixture.members[k].stamp, lag = mixture.calibration_of(mixture.best(), k).lag;
     if (reached < now) forecasts[k] = segment.predict(now, component.motion);
     sources[k] = segment.turn_source(segment.uses_gyro(reached), reached);
-    if (!has_lag) continue;
+    if (!is_published) continue;
     place.twist = segment.recent_twist(reached, std::clamp(lag, 0.1, 1.0 / kKeyframesPerSecond));
     place.turn_scale = OdometryCalibration::turn_scale_of(place.twist, segment.uses_gyro(reached));
   }
@@ -64,6 +87,7 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
     for (int i = 0; i < 3 * count; ++i)
       for (int j = 0; j <= i; ++j)
         poses.covariance(j, i) = poses.covariance(i, j) += h.gaussian.covariance(rows[i], rows[j]);
+    if (is_published) add_scale_ambiguity(mixture, h, poses);
     out.push_back(std::move(poses));
   }
   return out;

@@ -10,12 +10,14 @@ namespace dgorl {
 std::vector<Pose> mean_poses(const Mixture& mixture);
 
 // Returns each hypothesis's poses at the time `now` [s] in the mixture's frame, predicted where odometry is
-// late. Without the `lag`, they are the poses that the odometry refers to, as in a factor graph.
+// late. Unless the result `is_published`, it is that of a factor graph: without the lag, and in the scale of
+// the ranges.
 struct Poses {
   Eigen::VectorXd mean;  // x, y and heading of each member, and then of the world
   Matrix covariance;
 };
-std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, double now, bool has_lag);
+std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, double now,
+                            bool is_published);
 
 // Returns the moments of some poses with these shares.
 Poses mix(const std::vector<Poses>& parts, const std::vector<double>& shares);

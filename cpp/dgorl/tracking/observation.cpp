@@ -123,7 +123,7 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
   const int of_b = source.has_pair_offsets ? mixture.members[z.b.member].offsets[z.source] : kNoParameter;
   for (const int parameter : {source.shift, mixture.members[z.a.member].offsets[z.source], of_b}) {
     e.residual -= h.gaussian.value(mixture.state_of(parameter));
-    e.row.add(mixture.state_of(parameter), 1.0);
+    e.row.add(mixture.state_of(parameter), 1.0), e.offsets.add(mixture.state_of(parameter), 1.0);
   }
   if (z.type == FactorType::kBearing) e.residual = wrap(e.residual);
   return e;

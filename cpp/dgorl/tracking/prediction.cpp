@@ -80,7 +80,9 @@ void add_drift(const Mixture& mixture, Hypothesis& h, int member, const Odometry
     h.gaussian.add_covariance(state, state, factor * step.duration * h.share_of(prior) * prior.drift);
   };
   // Loads and floors change the scales only while a robot drives, and more so if its odometry is poor.
-  const Vector3 of_scales = step.delta.isZero(1e-9) ? Vector3(0.0, 0.0, 0.0) : h.noise_factors().cwiseAbs2();
+  // Little noise from step to step does not make them more stable.
+  const Vector3 of_scales =
+      step.delta.isZero(1e-9) ? Vector3(0.0, 0.0, 0.0) : h.noise_factors().cwiseMax(1.0).cwiseAbs2();
   for (int k = 0; k < Calibration::kSize; ++k)
     drift(mixture.members[member].odometry[k], k >= Calibration::kGyroScale ? 1.0
                                                : k == Calibration::kForward ? of_scales.x()

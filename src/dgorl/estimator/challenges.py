@@ -17,6 +17,7 @@ from dgorl.estimator.graph.stretches import RANGES
 from dgorl.estimator.health.state import Health, HealthState
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.recovery import Failures
+from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
@@ -89,7 +90,9 @@ def _replace_solution(checkpoint: Checkpoint, track: Track, found: Contradiction
     apart = frozenset(track.component.segments) if is_whole else found.displaced
     if not apart:
         return checkpoint
-    kept = track.without(apart)
+    # The radios share a part of their offset, so a wrong distance has distorted all of them.
+    kept, known = track.without_parameters(OFFSET.name).without(apart), checkpoint.calibration
+    known = known.marginal([each for each in known.parameters if each.name != OFFSET.name])
     tracks = tuple(filter(None, (kept if each is track else each for each in checkpoint.tracks)))
     outdated = [each for each in checkpoint.hypothesis_sets if not apart.isdisjoint(each.segments)]
     sets = [each for each in checkpoint.hypothesis_sets if apart.isdisjoint(each.segments)]
@@ -102,5 +105,5 @@ def _replace_solution(checkpoint: Checkpoint, track: Track, found: Contradiction
         health=Health({key: each for key, each in checkpoint.health.conditions.items() if key not in cleared}),
         displaced=checkpoint.displaced | found.displaced,
         odometry={robot: noise for robot, noise in checkpoint.odometry.items() if robot not in robots},
-        calibration=checkpoint.calibration if tracks else without_own(checkpoint.calibration),
+        calibration=known if tracks else without_own(known),
     )

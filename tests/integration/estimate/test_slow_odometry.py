@@ -106,7 +106,6 @@ def test_an_agent_dates_its_reports_and_its_journal_repeats_them(tmp_path: Path,
 
 
 @pytest.mark.long
-@pytest.mark.xfail(strict=True, reason="known fault: these ranges cause `model_mismatch`, and only 59 % are located")
 def test_real_robots_with_odometry_at_1_hz_are_located(tmp_path: Path) -> None:
     shutil.unpack_archive(recording("archives/4robots_data_01.tar.xz"), tmp_path, filter="data")
     ticks = dgorl.localize(dgorl.open(tmp_path / "4robots_data_01"), egos=["t1"])

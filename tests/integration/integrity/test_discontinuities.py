@@ -70,12 +70,12 @@ def test_kidnapped_robot_is_detected_at_the_next_checkpoint(at, seed):
     ("area", "at", "meters", "seed"),
     [(12.0, 60.0, 6.0, 213), *slow(*((12.0, 60.0, 6.0, k) for k in (205, 208, 209, 61, 116)))],
 )
-def test_kidnapped_robot_in_a_team_of_two_is_not_located_at_its_old_pose(area, at, meters, seed):
+@pytest.mark.parametrize("is_calibrated", [False, True])
+def test_kidnapped_robot_in_a_team_of_two_is_not_located_at_its_old_pose(area, at, meters, seed, is_calibrated):
     """With a single link, the error can spread over the whole trajectory so that no odometry step is an outlier."""
     log = simulate(Scenario(robots=2, area=area, steps=round(2 * at + 120), sensors=("range",), seed=seed,
                             teleport=f"r2@{at:g}:{meters:g}"))  # fmt: skip
-    # No calibration is supplied. With one, this pair is located often enough to be wrong at times, a known limit.
-    estimates = estimates_of(replace(log, configuration={}), update_times(1.0, at + 58))
+    estimates = estimates_of(log if is_calibrated else replace(log, configuration={}), update_times(1.0, at + 58))
     errors = [position_error(log, e, "r2") for e in estimates if e.stamp > at + 11 and e["r2"].status in LOCATED]
     assert not [error for error in errors if error[0] > max(2.0, 5 * error[2])]
 

@@ -6,7 +6,7 @@ offset for each robot. And the part that all robots have in common is a paramete
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import combinations, compress
@@ -17,7 +17,7 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.configuration import Configuration, supplied_names
-from dgorl.estimator.calibration.parameters import Provenance, drift_rate, expected_share
+from dgorl.estimator.calibration.parameters import DECLARED_SHARE, Provenance, drift_rate, expected_share
 from dgorl.estimator.calibration.shadowing import rssi_noise
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.sensors.models import (
@@ -154,12 +154,14 @@ def build_model(
         is_paired = kind.name in OFFSETS and OFFSETS[kind.name].of_pair
         can_be_blocked = kind.link_model(configuration) is LinkModel.BURSTS
         guess = _guess_noise(configuration, kind, noise.get(kind.name), has_shadowing=has_shadowing)
-        sources.append((shift, gain, delay, is_paired, can_be_blocked, *guess))
+        offset = _link_offset_sigma(configuration, kind, provenance) ** 2
+        sources.append((shift, gain, delay, is_paired, can_be_blocked, *guess, offset))
     radio, limits, learns = configuration.radio, configuration.status, configuration.calibration is True
     lowest, highest = TRACKING.odometry_levels if learns and configuration.motion.learned_noise else (0, 0)
     is_supplied = any(name.startswith("motion.") and "_per_" in name for name in supplied_names(configuration))
     is_supplied |= provenance is Provenance.DECLARED
     jump = TRACKING.jump_factor
+    has_scale = _has_surveyed_baseline(configuration, robots) or "ranging.scale" in supplied_names(configuration)
     core = _core.TrackerModel(
         [(-1 if prior.parent is None else index[prior.parent], *prior[1:]) for prior in priors.values()],
         sources,
@@ -168,8 +170,21 @@ def build_model(
         TRACKING.calibrated_probabilities[provenance is Provenance.DECLARED] * learns,
         (0 if is_supplied else lowest, highest),
         (jump * limits.accuracy, jump * limits.accuracy_per_metre, jump * radians(limits.heading)),
+        0.0 if has_scale else TRACKING.wrong_scale_probability,
     )
     return TrackerModel(priors, core, frozenset(key.robot for key in keys if key.beacon))
+
+
+def _has_surveyed_baseline(configuration: Configuration, names: Iterable[str]) -> bool:
+    return sum(configuration.beacons.get(name) is not None for name in names) > 1
+
+
+def _link_offset_sigma(configuration: Configuration, kind: Kind, provenance: Provenance) -> float:
+    """Return the σ of the part of a range's offset that neither radio explains. In RSSI, shadowing covers that part."""
+    if kind.name != "range" or configuration.calibration is not True or provenance is Provenance.DECLARED:
+        return 0.0
+    name = OFFSETS[kind.name].name
+    return PARAMETERS[name].own * prior_scale(name, configuration)
 
 
 def _guess_noise(
@@ -195,11 +210,11 @@ def _priors(
     configuration: Configuration, robots: Mapping[str, bool], provenance: Provenance
 ) -> Iterator[tuple[Parameter, Prior]]:
     """Yield the priors for some robots and beacons, which ``robots`` tells apart."""
-    common, surveyed = dict[str, float](), sum(configuration.beacons.get(each) is not None for each in robots)
+    common, has_baseline = dict[str, float](), _has_surveyed_baseline(configuration, robots)
     for name, model in PARAMETERS.items():
         scale, narrow = _choose_widths(name, configuration, provenance)
         if name == RANGE_SCALE.name:
-            usual, of_calibrated = TRACKING.range_scale_factors[surveyed > 1], TRACKING.range_scale_factors[True]
+            usual, of_calibrated = TRACKING.range_scale_factors[has_baseline], TRACKING.range_scale_factors[True]
             scale *= usual
             narrow *= (of_calibrated / usual) ** 2 if provenance is not Provenance.DECLARED else 1.0
         # The offset of a pair has the common part of both robots, and half of its own part in each.
@@ -228,6 +243,9 @@ def _choose_widths(name: str, configuration: Configuration, provenance: Provenan
     wide = expected_share(name, configuration, Provenance.UNKNOWN) if configuration.calibration is True else expected
     narrow = expected / wide
     # Users calibrate their wheels far more often than their radios and mounts, and nobody can calibrate a turn-on bias.
-    if provenance is not Provenance.DECLARED and name in set(MOTION_PARAMETERS) - {"gyro_start_bias", "creep"}:
-        narrow = TRACKING.calibrated_share
+    if name not in ("gyro_start_bias", "creep"):
+        if provenance is Provenance.DECLARED:  # The other hypothesis stands for a declaration that is wrong.
+            narrow = DECLARED_SHARE / wide
+        elif name in MOTION_PARAMETERS:
+            narrow = TRACKING.calibrated_share
     return wide * prior_scale(name, configuration) * TRACKING.prior_factors.get(name, 1.0), narrow**2

@@ -114,6 +114,11 @@ class Track:
         paths = {key: path for key, path in self.paths.items() if key not in keys}
         return replace(self, core=core, paths=paths, priors=priors, snapshots=snapshots)
 
+    def without_parameters(self, name: str) -> Track:
+        """Return the track in which the calibration parameters of this name start from their prior again."""
+        members, parameters = [True] * len(self.component.segments), [each.name != name for each in self.model.priors]
+        return replace(self, core=self.core.start().restart(members, parameters))
+
     def with_window_from(self, boundary: float) -> Track | None:
         """Return the track whose window begins at its first snapshot from ``boundary`` seconds on.
 

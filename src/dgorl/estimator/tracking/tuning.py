@@ -27,12 +27,19 @@ class TrackingTuning:
     calibrated_share: float = 0.15
     """The odometry errors of a calibrated team have this share of their usual standard deviation."""
     prior_factors: Mapping[str, float] = field(
-        default_factory=lambda: {"gyro_bias": 0.3, "lag": 1.3, "lever_arm": 0.7, "lever_arm_left": 0.7}
+        default_factory=lambda: {
+            "gyro_bias": 0.3,
+            "lag": 1.3,
+            "lever_arm": 0.7,
+            "lever_arm_left": 0.7,
+            "range_bias": 0.55,
+        }
     )
     """Factors on the σ of priors with long tails, for which one Gaussian must stand.
 
-    With its full variance, the slow errors of real ranges would pass for a gyro bias or a lever arm. A lag is wider,
-    because ranges cannot tell it from their own delay, and one of the two usually has all of the error.
+    With its full variance, the slow errors of real ranges would pass for a gyro bias or a lever arm, and a wrong
+    pose for a range offset. A lag is wider, because ranges cannot tell it from their own delay, and one of the two
+    usually has all of the error.
     """
     undeclared_factors: Mapping[str, float] = field(
         default_factory=lambda: {"yaw_rate_bias": 0.4, "curvature": 0.5, "turn_asymmetry": 0.7}
@@ -46,6 +53,8 @@ class TrackingTuning:
     Without them, a wider prior only lets the ranges take the blame for an error that all wheels share. Calibrated
     wheels can observe it too, so a calibrated team has the wide prior.
     """
+    wrong_scale_probability: float = 1 / 3
+    """The probability that the ranges are at fault if all wheels disagree with them, and nothing else gives a scale."""
 
     handover_variance_factor: float = 2.0
     """A factor graph ignores slow errors, so its covariance is multiplied by this factor when a track starts."""
