@@ -75,7 +75,8 @@ def _join(
     ``moved`` (3n, p) holds the derivatives of the newest poses by the graph's parameters. Returns the calibration, the
     step (3n,) of the poses, the covariance (3n, 3n) that it adds to them, and their covariance with it.
     """
-    has_effect = (evidence.information.diagonal() > 0.0) | moved.any(axis=0)
+    # Rounding errors must not decide which parameters get a state.
+    has_effect = np.maximum(evidence.information.diagonal(), np.abs(moved).max(axis=0)) > 1e-9
     used = [part for each, flag in zip(evidence.parameters, has_effect, strict=True) if flag for part in parts_of(each)]
     known = model.extend(known, used)
     size = len(known.parameters)

@@ -233,6 +233,8 @@ def _priors(
             if declared_type(configuration, robot) is None:
                 factor = TRACKING.undeclared_factors.get(name, 1.0)
                 apart = TRACKING.undeclared_turn_factor if model.group == "turn_scale" else 1.0
+            elif model.group == "turn_scale":
+                factor *= TRACKING.declared_turn_factor
             drift = drift_rate(parameter, configuration)
             yield parameter, Prior(parent, factor, (factor * apart * own) ** 2, drift, narrow)
 

@@ -47,6 +47,8 @@ class TrackingTuning:
     """The same for odometry without a declared type. A type has factors of its own."""
     undeclared_turn_factor: float = 2.5
     """The factor on the σ of a robot's own turn scales without a declared type, because robots may then differ."""
+    declared_turn_factor: float = 0.87
+    """The factor on the σ of turn scales with a declared type, which removes their tail for unknown skid steering."""
     range_scale_factors: tuple[float, float] = (0.1, 1.5)
     """The factor on the prior σ of the range scale without and with two surveyed beacons, which alone can observe it.
 
