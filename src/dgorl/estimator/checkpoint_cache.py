@@ -25,6 +25,8 @@ class CheckpointCache:
     def __init__(self, store: MeasurementStore, ego: str | None = None) -> None:
         self._store, self._ego = store, ego
         self._checkpoints: dict[float, Checkpoint] = {}
+        self._neighborhoods: dict[float, Checkpoint] = {}
+        """Only the ``members`` of the old checkpoints that are not kept. They show whom late data can affect."""
         self._earliest = inf
 
     def invalidate(self, since: float) -> None:
@@ -41,10 +43,11 @@ class CheckpointCache:
         ):
             from dgorl.estimator.neighborhood import find_first_outdated  # Only large teams load this module.
 
-            checkpoints = [checkpoint for _, checkpoint in sorted(self._checkpoints.items())]
+            checkpoints = [checkpoint for _, checkpoint in sorted((self._neighborhoods | self._checkpoints).items())]
             since = find_first_outdated(checkpoints, self._store, self._ego, since)
         self._earliest = min(self._earliest, since)
         self._checkpoints = {g: checkpoint for g, checkpoint in self._checkpoints.items() if g < since}
+        self._neighborhoods = {g: each for g, each in self._neighborhoods.items() if g < since}
 
     def forget(self, before: float) -> None:
         """Discard the checkpoints before this time in seconds, which later measurements must not need.
@@ -55,6 +58,11 @@ class CheckpointCache:
         recent = max(kept, default=-inf) - step
         self._checkpoints = {
             g: each for g, each in kept.items() if g >= recent or g % step == 0.0 or g - g % step not in kept
+        }
+        self._neighborhoods = {
+            g: Checkpoint(g, members=each.members)
+            for g, each in (self._neighborhoods | kept).items()
+            if g >= before and g not in self._checkpoints and each.members is not None
         }
         self._earliest = max(self._earliest, before)
 
