@@ -15,7 +15,9 @@ constexpr double kSlowTime = 2.0;
 // ones.
 constexpr double kWhiteWorth = 30.0;
 constexpr double kSlowWorth = 3.0, kBlockedWorth = 10.0;
-constexpr double kMemory = 200.0;      // The statistics of the noise fade within this time [s].
+constexpr double kGuessFactor =
+    4.0;                           // The guess of a slow variance counts as at most this times the estimate.
+constexpr double kMemory = 200.0;  // The statistics of the noise fade within this time [s].
 constexpr double kLevelMemory = 10.0;  // A level of the odometry noise becomes usual within this time [s].
 constexpr double kClipping = 4.0;      // An innovation counts with at most this many standard deviations.
 // The first guess of the rates at which links become blocked and clear: half a change in this time [s].
@@ -358,7 +360,10 @@ double white_noise(const SourceModel& model, const SourceBelief& belief) {
 }
 
 double slow_variance(const SourceModel& model, const SourceBelief& belief) {
-  return std::max(belief.slow.variance(model.slow, kSlowWorth), model.least_slow);
+  // The guess is uncertain by a factor, so one that proves far too large must not keep adding its whole size.
+  const double first = std::max(belief.slow.variance(model.slow, kSlowWorth), model.least_slow);
+  const double guess = std::min(model.slow, kGuessFactor * first);
+  return std::max(belief.slow.variance(guess, kSlowWorth), model.least_slow);
 }
 
 bool correct(Mixture& mixture, const Observation& z, bool is_used) {
