@@ -75,10 +75,10 @@ def summary(folder: Path) -> dict:
     return json.loads((folder / "summary.json").read_text(encoding="utf-8"))
 
 
-def test_belief_propagation_matches_the_centralized_estimate(
-    dgorl: Dgorl, small: Path, results: Path, tmp_path: Path
-) -> None:
-    centralized, distributed = results, tmp_path / "together"
+def test_belief_propagation_matches_the_centralized_estimate(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
+    """Both runs publish the optimum of the graph, whereas the default is the tracker's mean."""
+    centralized, distributed = tmp_path / "alone", tmp_path / "together"
+    dgorl("run", small, "--initial", "known", "--estimator", "dgorl-graph", "--out", centralized, "--no-report")
     done = dgorl("run", small, "--initial", "known", "--distribution", "gbp", "--out", distributed, "--no-report")
     distribution = summary(distributed)["distribution"]
     assert "distribution" not in summary(centralized)

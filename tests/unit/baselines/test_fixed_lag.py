@@ -123,7 +123,7 @@ class TestSameOptimum:
     @pytest.mark.parametrize("sensors", [("range",), ("rssi",)])
     def test_default_settings_and_a_short_window_match_approximately(self, sensors: tuple[str, ...]) -> None:
         log = simulated_log(sensors=sensors, steps=40)
-        configuration = configured(log, window=10)
+        configuration = configured(log, window=10, optimize="every_update")
         assert np.all(differences(log, Team(configuration), FixedLagTeam(configuration)) < (0.2, 0.01, 0.05))
 
 

@@ -118,7 +118,8 @@ def team_state(store: MeasurementStore, component: Component, low: float, now: f
 def _optimize_for_update(configuration: Configuration, window: Window, select: Indices) -> Solution:
     """Optimize a window locally or, if configured, with a distributed solver in which each robot holds its part."""
     if configuration.distribution == "gossip":
-        return optimize_window(configuration, window, select, GRAPH.update_tolerance)
+        # The initial guess is the tracker's path, which no earlier optimization has refined.
+        return optimize_window(configuration, window, select, GRAPH.checkpoint_tolerance)
     # This is loaded only for distributed solvers.
     from dgorl.estimator.optimization.distributed.solver import solve_distributed
 

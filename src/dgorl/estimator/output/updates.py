@@ -111,13 +111,18 @@ class Updates:
 
 
 def _optimize(step: Step, run: Run, tracked: TeamState) -> TeamState:
-    """Return the optimum of a track's last seconds, with the tracker's covariance widened by their difference."""
+    """Return the optimum of a track's last seconds, or the ``tracked`` state if there is none."""
     track = run.conclude()
     component = with_links(step, track.recent_window(run.track.stamp - TRACKING.graph_update_s))
     try:
         optimum = team_state(step.store.leaving_out(track.left_out), component, component.start, step.g)
     except Undetermined:  # The tracker's poses are then the only ones.
         return tracked
+    return _widen(optimum, tracked)
+
+
+def _widen(optimum: TeamState, tracked: TeamState) -> TeamState:
+    """Give an optimum the tracker's doubts, and its covariance widened by the difference of their poses."""
     deviation = se2.between(optimum.poses, tracked.poses).ravel()
     covariance = tracked.covariance + np.outer(deviation, deviation)
     return replace(
