@@ -41,7 +41,7 @@ COMMANDS_INTRODUCTION = """\
 
 | Exit code | Meaning |
 |---|---|
-| 0 | The command succeeded. |
+| 0 | The command succeeded. Peers may still be unlocated, also after a logged `internal_error`. |
 | 1 | The command failed. The error message gives the cause. |
 | 2 | The command line is invalid. |
 | 130 | The command was interrupted with Ctrl-C. |

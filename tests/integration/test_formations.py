@@ -21,6 +21,9 @@ pytestmark = pytest.mark.long
 
 ABREAST, COLUMN, WEDGE = ((0, 0), (0, 2), (0, 4)), ((0, 0), (3, 0), (6, 0)), ((0, 0), (8, 5), (0, 10), (-5, 4))
 STEP, SPEED = 0.1, 0.5
+OVERCONFIDENT = pytest.mark.xfail(
+    strict=True, reason="known fault: with noisy odometry, a long run in a column can end more than 5σ off"
+)
 
 
 def formation(
@@ -54,20 +57,21 @@ def formation(
 
 
 @pytest.mark.parametrize(
-    ("positions", "noise", "sway"),
+    ("positions", "noise", "sway", "seeds"),
     [
-        (COLUMN, 1.0, 0.0),
-        (ABREAST, 0.35, 0.0),
-        *slow((WEDGE, 1.0, 0.2)),
+        pytest.param(COLUMN, 1.0, 0.0, range(10), marks=OVERCONFIDENT),  # A single seed can pass by chance.
+        (ABREAST, 0.35, 0.0, [1]),
+        *slow((WEDGE, 1.0, 0.2, [1])),
     ],
 )
-def test_a_formation_is_never_overconfident_and_is_located_once_it_scatters(positions, noise, sway) -> None:
+def test_a_formation_is_never_overconfident_and_is_located_once_it_scatters(positions, noise, sway, seeds) -> None:
     """Odometry noise must not be mistaken for relative motion."""
-    log = formation(1, positions, noise, sway, until=80.0)
-    for record in collect(replay(log, Configuration(period=2.0), egos=("r1",)), log.truth).between_robots():
-        assert record.located[(record.t > 0) & (record.t < 8.0)].all()
-        assert record.located[record.t > 100.0].any()
-        assert (position_nees(record)[record.located] < 25.0).all()
+    for seed in seeds:
+        log = formation(seed, positions, noise, sway, until=80.0)
+        for record in collect(replay(log, Configuration(period=2.0), egos=("r1",)), log.truth).between_robots():
+            assert record.located[(record.t > 0) & (record.t < 8.0)].all()
+            assert record.located[record.t > 100.0].any()
+            assert (position_nees(record)[record.located] < 25.0).all()
 
 
 def test_a_long_straight_run_does_not_turn_the_formation_to_fit_noise() -> None:

@@ -230,7 +230,9 @@ def test_a_robot_that_missed_the_initial_poses_gets_the_world_from_a_peer(tmp_pa
         reports = list(with_downtime(team, tmp_path / "later", "r3", 0.0, 45.0, 75.0))
     assert not any("world" in report.peers for report in reports if report.robot == "r3")
     poses = reported(reports)
-    assert len(poses["r3"]) > 20
+    # The world has drifted to the status limits by then, so chance decides whether the pose counts as `uncertain`.
+    assert sum(each.robot == "r3" and each.team_frame_status in ("valid", "uncertain") for each in reports) > 30
+    assert len(poses["r3"]) > 10
     assert {each.frame for each in poses["r3"].values()} == {"world"}
     assert errors(log, poses, "r3", None)[1] < 8.0
     assert errors(log, poses, "r3")[0] < 0.3
