@@ -8,6 +8,7 @@ import traceback
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
+from dgorl.errors import ConfigurationError, MissingExtraError
 from dgorl.estimator.store.segments import SegmentKey
 
 STRICT = "DGORL_STRICT"
@@ -25,9 +26,11 @@ class Failures:
 
     @contextmanager
     def guard(self, keys: Iterable[SegmentKey]) -> Iterator[None]:
-        """Catch any error in the work for some segments. Each line of code that fails is logged once per process."""
+        """Catch an internal error in the work for some segments. Each line that fails is logged once per process."""
         try:
             yield
+        except (ConfigurationError, MissingExtraError):  # Only the user can fix these, and no search would help.
+            raise
         except Exception as error:
             if os.environ.get(STRICT) == "1":
                 raise

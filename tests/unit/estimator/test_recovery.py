@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import sys
+
 import pytest
 
-from dgorl import Localizer, ReasonCode, Scenario, Status, simulate
+from dgorl import Localizer, ReasonCode, Scenario, Status, localize, simulate
+from dgorl.errors import MissingExtraError
 from dgorl.estimator import recovery
 from dgorl.estimator.tracking.track import Track
 from dgorl.replay import known_starts
@@ -40,3 +43,10 @@ def test_an_internal_error_is_reported_and_logged_once_and_the_team_recovers(fai
 def test_tests_and_benchmarks_still_fail(failing):
     with pytest.raises(ZeroDivisionError):
         failing.update(12.5)
+
+
+def test_a_missing_solver_is_no_internal_error(monkeypatch):
+    monkeypatch.delenv(recovery.STRICT)
+    monkeypatch.setitem(sys.modules, "gtsam", None)
+    with pytest.raises(MissingExtraError, match="gtsam"):
+        list(localize(simulate(Scenario(robots=2, steps=4)), {"solver": "gtsam"}, initial="known"))
