@@ -12,6 +12,7 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.configuration import Configuration, merge
 from dgorl.estimator.optimization.problem import Indices, Problem
+from dgorl.estimator.times import checkpoint_due
 from dgorl.localizer import Team
 from dgorl.measurements import known_at
 from dgorl.replay import known_starts
@@ -65,7 +66,7 @@ def team_graphs(count: int, seed: int, sensor: Sensor, shape: Shape) -> Iterator
 def solver_graphs(seed: int, sensor: Sensor, shape: Shape = PAPER) -> tuple[SolverGraph, ...]:
     """Return one simulated team's factor graph twice, with different initial guesses.
 
-    The "tracking" guess is the previous solution extended by odometry, as in normal operation. The "dead reckoning"
+    The "tracking" guess is the optimum at the last checkpoint, extended by odometry. The "dead reckoning"
     guess uses only the initial poses and odometry. Robust kernels and calibration are off, so that all solvers have the
     same factors.
     """
@@ -89,6 +90,7 @@ def solver_graphs(seed: int, sensor: Sensor, shape: Shape = PAPER) -> tuple[Solv
         together = len({group[name] for name in robots_of(measurement) if name in group}) == 1
         if known_at(measurement) <= now and together:
             team.add(measurement)
+    earlier = team.update(checkpoint_due(now)).merged
     window = team.update(now).merged[0].window
     newest = np.array([offset + count - 1 for offset, _, count in window.layout.values()], dtype=np.int64)
     reckoned = np.array(window.problem.initial)
@@ -98,8 +100,14 @@ def solver_graphs(seed: int, sensor: Sensor, shape: Shape = PAPER) -> tuple[Solv
         row = int(np.flatnonzero(known.j == offset)[0])
         start = se2.compose(reckoned[known.i[row]], known.delta[row])
         reckoned[offset : offset + count] = _core.chain(start, _motion(window.problem, offset, count))
+    extended = reckoned.copy()
+    for state in earlier:
+        for key, (begin, _, solved) in state.window.layout.items():
+            (offset, _, count), poses = window.layout[key], state.solution.poses[begin : begin + solved]
+            rest = _core.chain(poses[-1], _motion(window.problem, offset, count)[solved - 1 :])
+            extended[offset : offset + count] = np.concatenate([poses[:-1], rest])
     return (
-        SolverGraph(seed, sensor, "tracking", window.problem, newest),
+        SolverGraph(seed, sensor, "tracking", replace(window.problem, initial=extended), newest),
         SolverGraph(seed, sensor, "dead reckoning", replace(window.problem, initial=reckoned), newest),
     )
 
