@@ -7,7 +7,7 @@ namespace {
 
 // A change to more or to less odometry noise costs this many nats. Too little noise does more harm.
 constexpr double kRaisingCost = 1.5;
-constexpr double kLoweringCost = 3.0;
+constexpr double kLoweringCost = 5.0;
 // More noise than the user has supplied costs this much more. Such noise is the lowest level.
 constexpr double kSuppliedCost = 3.0;
 constexpr double kSplitMargin = 5.0;     // Hypotheses that are further behind the best [nats] are not split.
