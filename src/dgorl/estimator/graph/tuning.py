@@ -10,9 +10,9 @@ class GraphTuning:
     """Values that are the same for every team. Settings that users choose are in ``Configuration``."""
 
     checkpoint_tolerance: float = 1e-6
-    """The optimization at a checkpoint ends when its step is below this size, in meters and radians."""
+    """A merge or a published graph is optimized until its step is below this size, in meters and radians."""
     update_tolerance: float = 1e-2
-    """The optimization for an update ends when its step is below this size, in meters and radians.
+    """A quick optimization of a hypothesis ends when its step is below this size, in meters and radians.
 
     Convergence is quadratic, so the remaining error is much smaller. No checkpoint starts from this result.
     """

@@ -47,7 +47,7 @@ class OdometryModel:
     """What is typical of one odometry type.
 
     ``motion`` replaces the defaults of the ``motion`` settings. ``prior_factors`` multiply the prior standard
-    deviations of the effects that this type lacks. A type says nothing about a scale, so it narrows none.
+    deviations of the effects that this type lacks. Only the tracker also narrows its turn scales.
     """
 
     motion: Mapping[str, float] = field(default_factory=dict)

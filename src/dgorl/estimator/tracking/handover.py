@@ -80,7 +80,7 @@ def _join(
     used = [part for each, flag in zip(evidence.parameters, has_effect, strict=True) if flag for part in parts_of(each)]
     known = model.extend(known, used)
     size = len(known.parameters)
-    # The offset of a pair also has a part of its own, which the tracker counts as the slow error of its link.
+    # The offset of a pair also has a part of its own, which is not handed over. Its link estimates it anew.
     own = np.array([PARAMETERS[each.name].own * (len(each.robots) > 1) for each in evidence.parameters])
     rows = np.hstack([graph_rows(evidence.parameters, known.parameters), np.diag(own)[:, own > 0]])
     prior, mean = np.eye(rows.shape[1]), np.append(known.values, np.zeros(rows.shape[1] - size))
