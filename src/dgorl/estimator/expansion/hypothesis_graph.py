@@ -82,8 +82,7 @@ class HypothesisGraph:
 
     @cached_property
     def _border(self) -> _core.Border | None:
-        own = self.calibration
-        return None if own is None else own.border(self.window.problem, own.values_of(Calibration()), own.information)
+        return None if self.calibration is None else self.calibration.border(self.window.problem)
 
     @cached_property
     def graph(self) -> _core.Graph:
