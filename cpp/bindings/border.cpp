@@ -87,6 +87,14 @@ nb::tuple evidence_of(Border& border, nb::handle poses, nb::handle values, nb::h
                         to_numpy(std::move(considered), shape));
 }
 
+nb::tuple eliminate(Border& border, nb::handle poses, nb::handle select) {
+  const Layout& layout = border.graph().layout();
+  const std::vector<Pose> x = border.graph().poses(RowArgument<3>("poses", poses, layout.poses()), "poses");
+  border.set(Vector::Zero(border.size()));
+  const auto found = border.eliminate(x.data(), checked_selection(layout, IndexArgument("select", select)));
+  return nb::make_tuple(to_numpy(found.information), to_numpy(found.gradient), to_numpy(found.sensitivity));
+}
+
 }  // namespace
 
 void bind_border(nb::module_& m) {
@@ -95,6 +103,7 @@ void bind_border(nb::module_& m) {
       .def("add", &add, "group"_a, "parameters"_a, "derivatives"_a)
       .def("optimize", &optimize, "initial"_a, "values"_a, "is_free"_a, "max_iterations"_a,
            "step_tolerance"_a)
+      .def("eliminate", &eliminate, "poses"_a, "select"_a)
       .def("evidence", &evidence_of, "poses"_a, "values"_a, "select"_a, "soft"_a, "information"_a);
 }
 

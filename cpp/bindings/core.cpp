@@ -8,6 +8,7 @@
 #include "dgorl/motion/motion.hpp"
 #include "dgorl/solver/covariance.hpp"
 #include "dgorl/solver/evidence.hpp"
+#include "dgorl/solver/marginalize.hpp"
 #include "dgorl/solver/optimize.hpp"
 
 using namespace nb::literals;
@@ -182,10 +183,11 @@ nb::tuple evidence_of(const Graph& graph, nb::handle poses, nb::handle select, n
                         to_numpy(std::move(covariances), {batch, m, m}));
 }
 
-nb::tuple log_dets(const Graph& graph, nb::handle poses, std::int64_t slot) {
-  const RowArgument<3> at("poses", poses, graph.layout().poses());
-  const auto [whole, before] = log_determinants(graph, graph.poses(at, "poses").data(), slot);
-  return nb::make_tuple(whole, before);
+nb::tuple marginal_of(const Graph& graph, nb::handle poses, std::int64_t slot) {
+  const std::vector<Pose> x = graph.poses(RowArgument<3>("poses", poses, graph.layout().poses()), "poses");
+  const Marginal found = marginalize(graph, x.data(), std::min(slot, kNoSlot - 1));  // Beacons always stay.
+  return nb::make_tuple(to_numpy(std::vector<std::int64_t>(found.kept.begin(), found.kept.end())),
+                        to_numpy(found.information), to_numpy(found.gradient));
 }
 
 nb::list residuals(const Graph& graph, nb::handle poses) {
@@ -221,7 +223,6 @@ void bind_window(nb::module_& m);
 void bind_tracking(nb::module_& m);
 void bind_candidates(nb::module_& m);
 void bind_poses(nb::module_& m);
-void bind_calibration(nb::module_& m, nb::class_<Graph>& graph);
 void bind_segments(nb::module_& m);
 void bind_border(nb::module_& m);
 
@@ -270,7 +271,7 @@ void bind(nb::module_& m) {
       .def("cost", &cost, "poses"_a)
       .def("costs", &costs, "poses"_a)
       .def("evidence", &evidence_of, "poses"_a, "select"_a, "soft"_a, "information"_a)
-      .def("log_dets", &log_dets, "poses"_a, "slot"_a)
+      .def("marginalize", &marginal_of, "poses"_a, "slot"_a)
       .def("residuals", &residuals, "poses"_a)
       .def("derivatives", &derivatives, "poses"_a, "group"_a)
       .def("covariance", &covariance, "poses"_a, "select"_a)
@@ -283,7 +284,6 @@ void bind(nb::module_& m) {
   bind_segments(m);
   bind_store(m);
   bind_window(m);
-  bind_calibration(m, graph);
   bind_border(m);
   bind_tracking(m);
   m.def("chain", &chain_poses, "start"_a, "deltas"_a);

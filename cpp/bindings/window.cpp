@@ -6,9 +6,9 @@
 
 #include "arguments.hpp"
 #include "builder.hpp"
-#include "dgorl/calibration/derivatives.hpp"
 #include "dgorl/window/close_passes.hpp"
 #include "dgorl/window/directions.hpp"
+#include "dgorl/window/motion_derivatives.hpp"
 #include "dgorl/window/update.hpp"
 
 using namespace nb::literals;
@@ -113,8 +113,7 @@ nb::tuple reported(const Window& window, std::size_t source) {
 nb::object motion_derivatives_of(const Window& window) {
   std::vector<double> out;
   for (std::size_t k = 0; k < window.from.size(); ++k) {
-    MotionDerivatives by = -denoised_motion_derivatives(window, window.from[k], Vector3::Zero());
-    by.topRows<2>() = Pose(window.delta[k].data()).rotation() * by.topRows<2>();
+    const MotionDerivatives by = motion_derivatives(window, window.from[k]);
     out.insert(out.end(), by.data(), by.data() + by.size());
   }
   return to_numpy(std::move(out), {window.from.size(), OdometryCalibration::kLag, 3});
@@ -153,23 +152,16 @@ nb::tuple bodies(const Window& window, std::size_t source) {
                         nb::make_tuple(to_numpy(r.b.body), to_numpy(r.b.twist)));
 }
 
-// Adds calibration uncertainty to `covariance`. `considered` is None, or a pair of keyframes and their
-// covariance.
-void add_considered(const Window& window, const std::vector<Pose>& poses, nb::handle considered, double now,
-                    Matrix& covariance) {
-  if (considered.is_none()) return;
-  const auto n = static_cast<nb::ssize_t>(window.spans.size());
-  const Argument<std::int64_t> keyframes("considered.keyframes", considered[0], {n});
-  const Argument<double> given("considered.covariance", considered[1], {4 * n, 4 * n});
-  covariance += consider_covariance(window, poses, {keyframes.data(), n}, {given.data(), 4 * n, 4 * n}, now);
-}
-
 nb::tuple propagate_window(const Window& window, nb::handle optimum, nb::handle newest, nb::handle considered,
                            nb::handle external, double now) {
   const std::vector<Pose> poses =
       to_poses(RowArgument<3>("poses", optimum, static_cast<nb::ssize_t>(window.initial.size())));
   Matrix covariance = joint_covariance(newest, static_cast<nb::ssize_t>(window.spans.size()));
-  add_considered(window, poses, considered, now, covariance);
+  if (!considered.is_none()) {
+    const auto n = static_cast<nb::ssize_t>(window.spans.size());
+    const Argument<std::int64_t> keyframes("considered.keyframes", considered[0], {n});
+    covariance += move_to_newest(window, poses, {keyframes.data(), n}, joint_covariance(considered[1], n));
+  }
   if (!external.is_none())
     subtract_absorbed_noise(window, poses, IndexArgument("external", external), covariance);
   const Team team = propagate_team(window, poses, covariance, now);

@@ -215,11 +215,6 @@ class Graph:
         ``information`` (k, 3) to the poses with the indices ``soft`` (k,). Raises Undetermined if a pose is
         unconstrained even with Π.
         """
-    def log_dets(self, poses: ArrayLike, slot: int) -> tuple[float, float]:
-        """Return the log determinants of the whole Hessian and of its block for the poses before time slot ``slot``.
-
-        The graph is linearized at ``poses`` (N, 3). Raises Undetermined if the graph does not constrain every pose.
-        """
     def residuals(self, poses: ArrayLike) -> list[tuple[str, _Array]]:
         """Return the factor type and the whitened residuals, without kernels, for each ``add_*`` call in order.
 
@@ -245,24 +240,11 @@ class Graph:
         The poses of a pair must be in the same or adjacent slots, so that one pass over the slots serves all pairs.
         Raises ValueError for pairs that are farther apart, and Undetermined if the graph does not constrain every pose.
         """
-    def eliminate(
-        self,
-        poses: ArrayLike,
-        slot: int | None,
-        select: ArrayLike = (),
-        parameters: WindowParameters | None = None,
-        step_tolerance: float | None = None,
-        max_iterations: int = 50,
-    ) -> Eliminated:
-        """Marginalize the free poses before ``slot``, and then the rest unless ``select`` (m,) is empty.
+    def marginalize(self, poses: ArrayLike, slot: int) -> tuple[_Indices, _Array, _Array]:
+        """Marginalize the free poses before ``slot``, with the factors and robust weights linearized at ``poses``.
 
-        With a ``step_tolerance``, the ``poses`` (N, 3) are optimized first. The factors are linearized with their
-        robust weights held constant. Raises Undetermined if a pose before ``slot`` is not constrained.
-        """
-    def sensitivities(self, poses: ArrayLike, parameters: WindowParameters) -> _Array:
-        """Return the derivatives −H⁻¹S (N, 3, p) of the optimal poses by the calibration parameters.
-
-        Raises Undetermined if the graph does not constrain every pose.
+        Returns the k free poses that share a factor with them, and their information (3k, 3k) and gradient (3k,).
+        Raises Undetermined if a pose before ``slot`` is not constrained.
         """
     def sum_variances(
         self, poses: ArrayLike, ends: ArrayLike, jacobians: ArrayLike, sums: ArrayLike, count: int
@@ -595,8 +577,8 @@ class Border:
     def add(self, group: int, parameters: ArrayLike, derivatives: ArrayLike) -> None:
         """Let each of a group's M factors depend on k ``parameters`` (M, k), where the index p means none.
 
-        The ``derivatives`` (M, k, 5) of odometry are those of its motion, followed by two zeros. Those of a range or a
-        bearing are those of its two points (x, y) and of its measured value.
+        The ``derivatives`` (M, k, 5) of odometry are those of its motion, followed by two zeros. Those of a
+        measurement are those of its two points (x, y) and of its measured value.
         """
     def optimize(
         self, initial: ArrayLike, values: ArrayLike, is_free: bool, max_iterations: int, step_tolerance: float
@@ -612,71 +594,12 @@ class Border:
 
         The third result is the part (B, 3m, 3m) of the covariance that their uncertainty causes.
         """
+    def eliminate(self, poses: ArrayLike, select: ArrayLike) -> tuple[_Array, _Array, _Array]:
+        """Return the information (p, p) and gradient (p,) of the parameters at zero, if the ``poses`` follow them.
 
-@final
-class ParameterRoles:
-    """The index of each of ``count`` calibration parameters by its role. The index ``count`` means that there is none.
-
-    ``odometry`` has the shape (n, 13) for a component of n members. For each table, ``sources`` holds the offset of
-    each pair of members (n, n), and the offset, gain and delay that all pairs share (3,).
-    """
-
-    def __init__(self, count: int, odometry: ArrayLike, sources: Iterable[tuple[ArrayLike, ArrayLike]]) -> None: ...
-
-@final
-class WindowParameters:
-    """The calibration parameters of a window, for a graph that begins with its odometry and its measurements.
-
-    For each prior of that graph, ``priors`` holds the indices (q,) of its parameters, their rows (q, 3m + q) of its
-    information, and their gradient (q,). ``has_scale`` says that known distances observe the scale of the ranges.
-    """
-
-    def __init__(
-        self,
-        window: Window,
-        roles: ParameterRoles,
-        priors: Iterable[tuple[ArrayLike, ArrayLike, ArrayLike]],
-        has_scale: bool,
-    ) -> None: ...
-
-@final
-class Eliminated:
-    """The results of :meth:`Graph.eliminate`.
-
-    H = LLᵀ, S and K are the Hessian blocks of the poses, of the poses and p parameters, and of the parameters. These
-    keep the information K − YᵀY, where Y = L⁻¹S. That product is left to NumPy, which computes it faster.
-    """
-
-    @property
-    def poses(self) -> _Array:
-        """The linearization point (N, 3)."""
-    @property
-    def cost(self) -> float | None:
-        """The cost there, if the poses were optimized."""
-    @property
-    def prior(self) -> tuple[_Indices, _Array, _Array]:
-        """The k free poses that share a factor with a marginalized one, and their information and gradient (3k + p,).
-
-        The parameters come last. Their block of the information is K of those factors.
+        The third result holds the derivatives (3m, p) of the selected poses (m,). Raises Undetermined if the graph
+        does not constrain every pose.
         """
-    @property
-    def old(self) -> list[slice]:
-        """The rows of Y that belong to the marginalized poses."""
-    @property
-    def covariance(self) -> _Array | None:
-        """The joint covariance (3m, 3m) of the selected poses, or None if there are none or a pose is unconstrained."""
-    @property
-    def sensitivity(self) -> _Array:
-        """The derivatives −H⁻¹S (3m, p) of the selected poses by the parameters."""
-    @property
-    def information(self) -> _Array:
-        """K (p, p)."""
-    @property
-    def gradient(self) -> _Array:
-        """The gradient (p,) of the parameters, after a Gauss–Newton step of the poses."""
-    @property
-    def whitened(self) -> _Array:
-        """Y, with one row for each variable and one column for each parameter."""
 
 @final
 class TrackerModel:

@@ -135,11 +135,10 @@ void BlockCholesky::forward_block(RightHandSides& x, int block, int at, int bord
                p.size);
 }
 
-void BlockCholesky::forward(RightHandSides& x, std::int64_t end, std::int64_t begin) const {
+void BlockCholesky::forward(RightHandSides& x, std::int64_t end) const {
   const int border = layout_.has_border() ? layout_.border().start : 0;
   for (int b = 0; b < layout_.blocks(); ++b)
-    if (const Panel& p = layout_.panel(b); p.before(end) && !p.before(begin))
-      forward_block(x, b, p.start, border);
+    if (const Panel& p = layout_.panel(b); p.before(end)) forward_block(x, b, p.start, border);
 }
 
 void BlockCholesky::solve(Vector& x) const { substitute(layout_, values_.data(), x.data()); }

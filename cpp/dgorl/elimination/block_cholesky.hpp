@@ -28,9 +28,9 @@ class BlockCholesky {
   // success, or the index of a pose that is undetermined.
   int factorize(const Buffer& hessian, double damping, std::int64_t slot = kNoSlot);
 
-  // Applies the forward substitution x <- L^-1 x for the blocks from the slot `begin` to before `end`, and
-  // updates the following blocks.
-  void forward(RightHandSides& x, std::int64_t end = kNoSlot, std::int64_t begin = kAllSlots) const;
+  // Applies the forward substitution x <- L^-1 x for the blocks before the slot `end`, and updates the
+  // others.
+  void forward(RightHandSides& x, std::int64_t end = kNoSlot) const;
   // Applies the forward substitution for one block. Its variables start at column `at` of x and are followed
   // by those of the next block. The border's variables start at column `border`.
   void forward_block(RightHandSides& x, int block, int at, int border) const;

@@ -102,20 +102,6 @@ void linearize_group(const Prior& prior, const Pose* poses, Weighting weighting,
     prior.linearize(poses, weighting == Weighting::kNewton, normal);
 }
 
-// Returns a copy of a group without the factors between poses i and j for which `is_left_out(i, j)` is true.
-template <class Factor>
-Group<Factor> without(const Group<Factor>& group, const std::function<bool(int, int)>& is_left_out) {
-  Group<Factor> out{{}, {}, group.kernel};
-  out.factors.reserve(group.factors.size());
-  out.edges.reserve(group.edges.size());
-  for (std::size_t k = 0; k < group.factors.size(); ++k) {
-    if (is_left_out(group.edges[k].i, group.edges[k].j)) continue;
-    out.factors.push_back(group.factors[k]);
-    out.edges.push_back(group.edges[k]);
-  }
-  return out;
-}
-
 template <class Factor>
 Residuals group_residuals(const Group<Factor>& group, const Pose* poses) {
   Residuals out{Factor::kName, Matrix(group.factors.size(), Factor::kDim)};
@@ -200,21 +186,6 @@ void Graph::linearize(const Pose* poses, Weighting weighting, NormalEquations& n
     std::visit([&](const auto& group) { linearize_group(group, poses, weighting, slot, normal); }, any);
   normal.gather_gradient();
   if (slot == kNoSlot) add_beacon_headings(normal);
-}
-
-void Graph::linearize_without_distances(const Pose* poses, const std::function<bool(int, int)>& is_left_out,
-                                        NormalEquations& normal) const {
-  const auto add = [&](const auto& group) {
-    using Type = std::decay_t<decltype(group)>;
-    if constexpr (std::is_same_v<Type, Group<Range>> || std::is_same_v<Type, Group<Rssi>>)
-      linearize_group(without(group, is_left_out), poses, Weighting::kIrls, kNoSlot, normal);
-    else
-      linearize_group(group, poses, Weighting::kIrls, kNoSlot, normal);
-  };
-  normal.set_zero();
-  for (const AnyGroup& any : groups_) std::visit(add, any);
-  normal.gather_gradient();
-  add_beacon_headings(normal);
 }
 
 void Graph::add_beacon_headings(NormalEquations& normal) const {

@@ -2,7 +2,6 @@
 // belongs to a time slot, which is usually its keyframe.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <variant>
@@ -73,11 +72,6 @@ class Graph {
   // cost of those between fixed poses.
   void linearize(const Pose* poses, Weighting weighting, NormalEquations& normal,
                  std::int64_t slot = kNoSlot) const;
-
-  // Linearizes all factors with their robust weights, except the ranges and RSSI between poses i and j for
-  // which `is_left_out(i, j)` is true.
-  void linearize_without_distances(const Pose* poses, const std::function<bool(int, int)>& is_left_out,
-                                   NormalEquations& normal) const;
 
   // Returns, in ascending order, the free poses in or after `slot` that share a factor with an earlier pose.
   // A beacon is represented by its pose in `slot`.

@@ -16,7 +16,6 @@ namespace dgorl {
 
 constexpr int kNoBlock = std::numeric_limits<int>::max();
 constexpr std::int64_t kNoSlot = std::numeric_limits<std::int64_t>::max();
-constexpr std::int64_t kAllSlots = std::numeric_limits<std::int64_t>::min();  // No slot is before it.
 
 // The location of a 3x3 block in the Cholesky factor. A negative offset means that it is not stored, because
 // a pose is fixed or the two poses are not connected.

@@ -62,18 +62,6 @@ Matrix Prior::residual(const Pose* poses) const {
   return out;
 }
 
-std::vector<Prior::Derivatives> Prior::derivatives(const Pose* poses) const {
-  std::vector<Derivatives> out;
-  for (std::size_t k = 0; k < members_.size(); ++k) {
-    Derivatives both{{{members_[k], Matrix3::Identity()}, {reference_, -Matrix3::Identity()}}};
-    differentiate(reference_ >= 0 ? poses[reference_] : Pose(), poses[members_[k]], both[0].second,
-                  both[1].second);
-    for (auto& each : both) each.second.topRows<2>().applyOnTheLeft(relative_[k].rotation().transpose());
-    out.push_back(both);
-  }
-  return out;
-}
-
 double Prior::cost(const Pose* poses) const {
   auto workspace = scratch(gradient_.size());
   auto d = workspace.col(0), product = workspace.col(1);

@@ -1,7 +1,6 @@
 // A dense marginalization prior on several poses, called its members, relative to a reference pose.
 #pragma once
 
-#include <array>
 #include <vector>
 
 #include "dgorl/graph/normal_equations.hpp"
@@ -23,10 +22,6 @@ class Prior {
   void linearize(const Pose* poses, bool newton, NormalEquations& normal) const;
   // Returns delta as defined above, not the internal form, with one row per member.
   Matrix residual(const Pose* poses) const;
-  // For one member, the derivatives of its row of `residual` by its own pose and by the reference, each with
-  // the index of that pose.
-  using Derivatives = std::array<std::pair<int, Matrix3>, 2>;
-  std::vector<Derivatives> derivatives(const Pose* poses) const;
   std::int64_t first_slot() const { return first_slot_; }
   const std::vector<int>& variables() const { return variables_; }
 

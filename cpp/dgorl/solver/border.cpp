@@ -1,6 +1,6 @@
 #include "dgorl/solver/border.hpp"
 
-#include <stdexcept>
+#include "dgorl/solver/covariance.hpp"
 
 namespace dgorl {
 namespace {
@@ -9,10 +9,12 @@ using Change = Border::Change;
 
 Change get(const RelativePose& f) { return {f.target.x(), f.target.y(), f.angle, 0.0, 0.0}; }
 Change get(const Range& f) { return {f.at_i.x(), f.at_i.y(), f.at_j.x(), f.at_j.y(), f.range}; }
+Change get(const Rssi& f) { return {f.at_i.x(), f.at_i.y(), f.at_j.x(), f.at_j.y(), f.excess}; }
 Change get(const Bearing& f) { return {f.at_i.x(), f.at_i.y(), f.at_j.x(), f.at_j.y(), f.angle}; }
 
 void put(const Change& c, RelativePose& f) { f.target = c.head<2>(), f.angle = c[2]; }
 void put(const Change& c, Range& f) { f.at_i = c.head<2>(), f.at_j = c.segment<2>(2), f.range = c[4]; }
+void put(const Change& c, Rssi& f) { f.at_i = c.head<2>(), f.at_j = c.segment<2>(2), f.excess = c[4]; }
 void put(const Change& c, Bearing& f) { f.at_i = c.head<2>(), f.at_j = c.segment<2>(2), f.angle = c[4]; }
 
 // Returns by how much a change moves one residual of a factor, whose derivatives by the poses are `row`.
@@ -21,15 +23,17 @@ double effect(const RelativePose& f, int axis, const Row&, const Change& c) {
 }
 template <class Factor>
 double effect(const Factor& f, int, const Row& row, const Change& c) {
-  return row.i[0] * c[0] + row.i[1] * c[1] + row.j[0] * c[2] + row.j[1] * c[3] - f.weight * c[4];
+  const double by_value = std::is_same_v<Factor, Rssi> ? f.weight : -f.weight;
+  return row.i[0] * c[0] + row.i[1] * c[1] + row.j[0] * c[2] + row.j[1] * c[3] + by_value * c[4];
 }
 
 template <class Action>
 void visit(AnyGroup& any, const Action& action) {
   if (auto* odometry = std::get_if<Group<RelativePose>>(&any)) return action(*odometry);
   if (auto* ranges = std::get_if<Group<Range>>(&any)) return action(*ranges);
+  if (auto* rssi = std::get_if<Group<Rssi>>(&any)) return action(*rssi);
   if (auto* bearings = std::get_if<Group<Bearing>>(&any)) return action(*bearings);
-  throw std::invalid_argument("group: must hold odometry, ranges or bearings");
+  throw std::invalid_argument("group: must not be a prior");
 }
 
 }  // namespace
@@ -122,11 +126,30 @@ Border::Reduced Border::reduce(const Pose* poses, Weighting weighting, const Blo
   for (const Effects& effects : effects_)
     visit(graph_.groups()[effects.group],
           [&](const auto& group) { accumulate(group, effects, poses, weighting, out, half); });
-  Matrix information = information_ + half + half.transpose();
-  information.diagonal() *= 1.0 + damping;
+  out.information = information_ + half + half.transpose();
+  out.information.diagonal() *= 1.0 + damping;
   out.whitened = out.coupling;
   cholesky.forward(out.whitened);
-  out.information.compute(information - square(out.whitened, variables));
+  out.information -= square(out.whitened, variables);
+  return out;
+}
+
+Border::Quadratic Border::eliminate(const Pose* poses, const std::vector<int>& select) const {
+  const Layout& layout = graph_.layout();
+  NormalEquations normal(layout);
+  graph_.linearize(poses, Weighting::kIrls, normal);
+  BlockCholesky cholesky(layout);
+  if (const int failed = cholesky.factorize(normal.hessian, 0.0); failed >= 0) throw_undetermined(failed);
+  const Reduced reduced = reduce(poses, Weighting::kIrls, cholesky, 0.0);
+  Quadratic out{reduced.information, reduced.gradient, Matrix::Zero(3 * select.size(), size())};
+  for (int p = 0; p < size(); ++p) {
+    Vector moved = -reduced.coupling.matrix().row(p).transpose();
+    cholesky.solve(moved);
+    out.gradient[p] += moved.dot(normal.gradient);
+    for (std::size_t k = 0; k < select.size(); ++k)
+      if (!layout.fixed(select[k]))
+        out.sensitivity.block<3, 1>(3 * k, p) = moved.segment<3>(layout.start(select[k]));
+  }
   return out;
 }
 

@@ -13,7 +13,7 @@ namespace dgorl {
 class Border {
  public:
   // A change of one factor. For odometry it is that of the motion (x, y, theta), followed by two zeros. For a
-  // range or a bearing it is that of the two points (x, y) and of the measured value.
+  // measurement it is that of the two points (x, y) and of the measured value.
   static constexpr int kChange = 5;
   using Change = Eigen::Matrix<double, kChange, 1>;
 
@@ -35,10 +35,19 @@ class Border {
   struct Reduced {
     RightHandSides coupling, whitened;  // S' and (L^-1 S)'
     Vector gradient;                    // by the parameters, with the poses held constant
-    Eigen::LLT<Matrix> information;     // K + damping diag(K) - S' H^-1 S
+    Matrix information;                 // K + damping diag(K) - S' H^-1 S
   };
   // Linearizes at `poses` and at the values that were set last. `cholesky` holds L.
   Reduced reduce(const Pose* poses, Weighting weighting, const BlockCholesky& cholesky, double damping) const;
+
+  // The cost as a quadratic function of the parameters, which the poses follow to their optimum.
+  struct Quadratic {
+    Matrix information;
+    Vector gradient;
+    Matrix sensitivity;  // -H^-1 S (3m x p), the derivatives of the m selected poses
+  };
+  // Linearizes like `reduce`. Throws Undetermined if a pose is unconstrained.
+  Quadratic eliminate(const Pose* poses, const std::vector<int>& select) const;
 
  private:
   struct Term {

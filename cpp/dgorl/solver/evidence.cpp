@@ -23,29 +23,12 @@ Evidence evidence(const Graph& graph, const Pose* poses, const std::vector<int>&
     out.log_determinant += 2.0 * cholesky.diagonal(b).diagonal().array().log().sum();
   if (border == nullptr) return out;
   const Border::Reduced reduced = border->reduce(poses, Weighting::kIrls, cholesky, 0.0);
-  if (reduced.information.info() != Eigen::Success)
-    throw Undetermined("the graph leaves a parameter undetermined");
-  const Matrix root =
-      reduced.information.matrixL().solve(selection.sensitivity(reduced.whitened).transpose());
+  const Eigen::LLT<Matrix> information(reduced.information);
+  if (information.info() != Eigen::Success) throw Undetermined("the graph leaves a parameter undetermined");
+  const Matrix root = information.matrixL().solve(selection.sensitivity(reduced.whitened).transpose());
   out.considered = root.transpose() * root;
   out.covariance += out.considered;
-  out.log_determinant += 2.0 * reduced.information.matrixLLT().diagonal().array().log().sum();
-  return out;
-}
-
-std::array<double, 2> log_determinants(const Graph& graph, const Pose* poses, std::int64_t slot) {
-  const Layout& layout = graph.layout();
-  NormalEquations normal(layout);
-  graph.linearize(poses, Weighting::kIrls, normal);
-  BlockCholesky cholesky(layout);
-  if (const int failed = cholesky.factorize(normal.hessian, 0.0); failed >= 0) throw_undetermined(failed);
-  std::array<double, 2> out{};
-  // The Cholesky factor of the oldest slots is the leading part of the whole factor.
-  for (int b = 0; b < layout.blocks(); ++b) {
-    const double part = 2.0 * cholesky.diagonal(b).diagonal().array().log().sum();
-    out[0] += part;
-    if (layout.panel(b).slot < slot) out[1] += part;
-  }
+  out.log_determinant += 2.0 * information.matrixLLT().diagonal().array().log().sum();
   return out;
 }
 

@@ -1,7 +1,6 @@
 // The Laplace approximation of the posterior mass around an optimum.
 #pragma once
 
-#include <array>
 #include <vector>
 
 #include "dgorl/solver/border.hpp"
@@ -19,8 +18,5 @@ struct Evidence {
 // parameters of the graph's `border`, if it is given, count among the variables of H.
 Evidence evidence(const Graph& graph, const Pose* poses, const std::vector<int>& select,
                   const std::vector<int>& soft, const Rows<3>& pi, const Border* border = nullptr);
-
-// Returns the log determinants of H and of its block before `slot`. Throws Undetermined if H is singular.
-std::array<double, 2> log_determinants(const Graph& graph, const Pose* poses, std::int64_t slot);
 
 }  // namespace dgorl

@@ -4,7 +4,7 @@
 
 namespace dgorl {
 
-Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, RightHandSides& coupling) {
+Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot) {
   const Layout& layout = graph.layout();
 
   // Linearize only the factors that involve an eliminated pose. A partial Cholesky factorization then leaves
@@ -14,29 +14,18 @@ Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, R
   BlockCholesky cholesky(layout);
   const int failed = cholesky.factorize(normal.hessian, 0.0, slot);
   if (failed >= 0) throw_undetermined(failed);
-  const int p = coupling.count();
   RightHandSides gradient(1, layout.variables());
   gradient.matrix() = normal.gradient.transpose();
   cholesky.forward(gradient, slot);
-  cholesky.forward(coupling, slot);
 
   Marginal out;
   out.kept = graph.touched(slot);
   const Eigen::Index k = static_cast<Eigen::Index>(out.kept.size());
-  out.information.setZero(3 * k + p, 3 * k + p);
-  out.gradient.resize(3 * k + p);
-  // The calibration parameters s get -H_so H_oo^-1 g_o from the eliminated poses o.
-  RightHandSides own_gradient(p, 1);
-  for (int b = 0; b < layout.blocks(); ++b)
-    if (const Panel& panel = layout.panel(b); panel.before(slot))
-      own_gradient.subtract_inner(coupling, panel.start, gradient, panel.start, panel.size);
-  out.gradient.tail(p) = own_gradient.matrix();
+  out.information.resize(3 * k, 3 * k), out.gradient.resize(3 * k);
   // Copy the reduced information and gradient of the kept poses.
   for (Eigen::Index a = 0; a < k; ++a) {
     const int start = layout.start(out.kept[a]);
     out.gradient.segment<3>(3 * a) = gradient.matrix().middleCols<3>(start).transpose();
-    out.information.block(3 * k, 3 * a, p, 3) = coupling.matrix().middleCols<3>(start);
-    out.information.block(3 * a, 3 * k, 3, p) = coupling.matrix().middleCols<3>(start).transpose();
     for (Eigen::Index b = 0; b <= a; ++b) {
       int row = out.kept[a];
       Matrix3 m = cholesky.rest(layout.locate(out.kept[a], out.kept[b], &row));

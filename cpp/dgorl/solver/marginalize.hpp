@@ -13,10 +13,8 @@ struct Marginal {
   Vector gradient;  // with respect to the right perturbations of the kept poses
 };
 
-// Marginalizes the poses before `slot`, which must be below kNoSlot. `coupling` (p x variables) is the
-// Hessian block between p calibration parameters and the poses, from the factors that involve an eliminated
-// pose. The forward substitution is applied to it. The parameters come last in the result. Their block of the
-// information is zero, and their gradient holds only the Schur complement's correction.
-Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot, RightHandSides& coupling);
+// Marginalizes the poses before `slot`, which must be below kNoSlot. Throws Undetermined if one of them is
+// unconstrained.
+Marginal marginalize(const Graph& graph, const Pose* poses, std::int64_t slot);
 
 }  // namespace dgorl

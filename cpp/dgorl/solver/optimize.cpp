@@ -79,10 +79,11 @@ Optimizer::Optimizer(Border& border, Vector values) : Optimizer(border.graph()) 
 bool Optimizer::step_border(const std::vector<Pose>& poses, double damping) {
   border_->set(values_);
   const Border::Reduced reduced = border_->reduce(poses.data(), weighting_, cholesky_, damping);
-  if (reduced.information.info() != Eigen::Success) return false;
+  const Eigen::LLT<Matrix> information(reduced.information);
+  if (information.info() != Eigen::Success) return false;
   Vector alone = step_;
   cholesky_.solve(alone);
-  const Vector step = reduced.information.solve(reduced.gradient - reduced.coupling.matrix() * alone);
+  const Vector step = information.solve(reduced.gradient - reduced.coupling.matrix() * alone);
   step_ -= reduced.coupling.matrix().transpose() * step;
   trial_values_ = values_ - step;
   predicted_ = reduced.gradient.dot(step);

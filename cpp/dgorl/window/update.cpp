@@ -16,24 +16,15 @@ Matrix3 transfer_matrix(const Pose& from, const Pose& to) {
 
 }  // namespace
 
-Matrix consider_covariance(const Window& window, const std::vector<Pose>& poses, const Indices& keyframes,
-                           const Square& considered, double now) {
-  const auto n = static_cast<Eigen::Index>(window.spans.size());
-  std::vector<Eigen::Matrix<double, 3, 4>> jacobian(n);
-  Matrix out(3 * n, 3 * n);
-  for (Eigen::Index a = 0; a < n; ++a) {
-    const Segment& segment = *window.component->members[a].segment;
-    jacobian[a].leftCols<3>() =
-        transfer_matrix(poses[window.index(a, keyframes[a])], poses[window.spans[a].newest()]);
-    // A longer delay moves the pose backward along its twist.
-    jacobian[a].col(3) = -segment.recent_twist(std::max(segment.covered_until(now), segment.begin));
-    for (Eigen::Index b = 0; b <= a; ++b) {
-      const Matrix3 block = jacobian[a] * considered.block<4, 4>(4 * a, 4 * b) * jacobian[b].transpose();
-      out.block<3, 3>(3 * a, 3 * b) = block;
-      out.block<3, 3>(3 * b, 3 * a) = block.transpose();
-    }
+Matrix move_to_newest(const Window& window, const std::vector<Pose>& poses, const Indices& keyframes,
+                      const Matrix& covariance) {
+  std::vector<UncertainMotion> motions(window.spans.size());
+  for (std::size_t k = 0; k < motions.size(); ++k) {
+    const Pose &from = poses[window.index(k, keyframes[k])], &to = poses[window.spans[k].newest()];
+    const Vector2 shift = from.unrotate(to.position() - from.position());
+    motions[k].delta = {shift.x(), shift.y(), to.theta - from.theta};
   }
-  return out;
+  return propagate_covariance(covariance, motions);
 }
 
 void subtract_absorbed_noise(const Window& window, const std::vector<Pose>& poses, const Indices& external,

@@ -5,11 +5,10 @@
 
 namespace dgorl {
 
-// Returns the covariance (3n x 3n) that calibration uncertainty adds to the members' newest poses.
-// `considered` (4n x 4n) is the covariance that calibration uncertainty causes in four variables per member:
-// its pose at the given keyframe, and its odometry delay.
-Matrix consider_covariance(const Window& window, const std::vector<Pose>& poses, const Indices& keyframes,
-                           const Square& considered, double now);
+// Moves the joint covariance of each member's pose at one of the `keyframes` to its newest pose, without
+// noise.
+Matrix move_to_newest(const Window& window, const std::vector<Pose>& poses, const Indices& keyframes,
+                      const Matrix& covariance);
 
 // Removes odometry noise that the covariance of the newest poses would count twice. A measurement is attached
 // to the preceding keyframe, so that pose already absorbs the odometry error up to the measurement time. This

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from dgorl.configuration import Configuration
 from dgorl.estimate import TeamFormation
-from dgorl.estimator.calibration.shadowing import Shadowing, rssi_noise
+from dgorl.estimator.calibration.priors import typical_rssi_noise
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.graph.component import Component, Group
 from dgorl.estimator.health.state import Health
@@ -51,8 +51,8 @@ class Checkpoint:
     """The estimated calibration parameters of the sensors."""
     members: frozenset[str] | None = None
     """The robots and beacons in the estimated neighborhood, or None if the whole team is estimated."""
-    shadowing: Shadowing | None = None
-    """The search's evidence on the RSSI noise, or None if that is configured or there is no evidence yet."""
+    has_shadowing: bool = False
+    """Whether RSSI has shadowing, even if its noise is declared (see ``find_provenance``)."""
     jumps: Mapping[tuple[str, str], int] = field(default_factory=dict)
     """For each pair of robots, how often its relative pose has changed discontinuously (see ``count_jumps``)."""
     challenges: Mapping[Group, Challenged] = field(default_factory=dict)
@@ -96,8 +96,8 @@ class Checkpoint:
             rssi, share = self.noise.get("rssi"), 0.0
             if rssi is not None:
                 factors["rssi",], share = rssi.total, 1.0 - rssi.white / rssi.total
-            elif configuration.radio.reciprocity is None:
-                fading, shadowing = rssi_noise(configuration, None)
+            elif self.has_shadowing or configuration.radio.reciprocity is None:
+                fading, shadowing = typical_rssi_noise(configuration)
                 factors["rssi",] = (fading + shadowing) / configuration.radio.sigma_db**2
                 share = shadowing / (fading + shadowing)
             odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}

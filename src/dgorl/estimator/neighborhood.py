@@ -11,14 +11,10 @@ from dataclasses import replace
 from itertools import pairwise
 from math import inf
 
-import numpy as np
-
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.formation.neighborhood import choose_neighborhood, find_present
-from dgorl.estimator.graph.component import Component, Prior
 from dgorl.estimator.graph.marginalization import excerpt
-from dgorl.estimator.sensors.models import prior_covariance
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.subset import restrict_store
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
@@ -101,44 +97,10 @@ def restrict_checkpoint(checkpoint: Checkpoint, members: frozenset[str]) -> Chec
     )
 
 
-def _restrict_component(component: Component, members: Collection[str]) -> Component:
-    """Return a component with those that are not named in ``members`` marginalized out."""
-    keys = [key for key in component.segments if key.robot in members]
-    if len(keys) == len(component.segments):
-        return component
-    found = excerpt(component, keys)
-    return replace(found, priors=tuple(_marginalize_outside_parameters(prior, members) for prior in found.priors))
-
-
 def _restrict_hypothesis_set(hypothesis_set: HypothesisSet, members: Collection[str]) -> HypothesisSet:
     """Return the same hypotheses, restricted to the robots in the neighborhood."""
     if all(key.robot in members for key in hypothesis_set.segments):
         return hypothesis_set
-    left = (
-        replace(known, component=_restrict_component(known.component, members)) for known in hypothesis_set.hypotheses
-    )
+    keys = [key for key in hypothesis_set.segments if key.robot in members]
+    left = (replace(known, component=excerpt(known.component, keys)) for known in hypothesis_set.hypotheses)
     return replace(hypothesis_set, hypotheses=tuple(left))
-
-
-def _marginalize_outside_parameters(prior: Prior, members: Collection[str]) -> Prior:
-    """Marginalize the calibration parameters of robots outside the neighborhood out of a prior.
-
-    Each parameter gets its initial prior variance. Its correlation with the remaining parameters is ignored, which
-    loses some information but adds no false information.
-    """
-    leaving = np.array([not set(parameter.robots) <= set(members) for parameter in prior.parameters], dtype=bool)
-    if not leaving.any():
-        return prior
-    gone = np.append(np.zeros(3 * len(prior.members), bool), leaving)
-    of_others = [parameter for parameter, leaves in zip(prior.parameters, leaving, strict=True) if leaves]
-    known = 1.0 / np.diag(prior_covariance(of_others))
-    own = prior.information[np.ix_(gone, gone)] + np.diag(known)
-    factor = np.linalg.solve(own, prior.information[np.ix_(gone, ~gone)]).T
-    information = prior.information[np.ix_(~gone, ~gone)] - factor @ prior.information[np.ix_(gone, ~gone)]
-    return replace(
-        prior,
-        information=(information + information.T) / 2,
-        gradient=prior.gradient[~gone] - factor @ (prior.gradient[gone] + known * prior.at[leaving]),
-        parameters=tuple(p for p, leaves in zip(prior.parameters, leaving, strict=True) if not leaves),
-        at=prior.at[~leaving],
-    )

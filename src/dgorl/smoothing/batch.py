@@ -15,22 +15,23 @@ import numpy as np
 
 from dgorl.configuration import Configuration
 from dgorl.errors import Undetermined
-from dgorl.estimator.calibration.joint import WindowParameters, eliminate, find_parameters
-from dgorl.estimator.calibration.parameters import Provenance, estimate_parameters
+from dgorl.estimator.calibration.likelihood import find_evidence
+from dgorl.estimator.calibration.priors import Provenance
 from dgorl.estimator.calibration.tuning import CALIBRATION
-from dgorl.estimator.formation.relative_motion import formation_labels
-from dgorl.estimator.graph.constrained import Linearization, constrain
-from dgorl.estimator.sensors.models import Calibration, Sensors, Source, hold_odometry_parameters
+from dgorl.estimator.optimization.problem import Indices
+from dgorl.estimator.sensors.models import Calibration, ParameterEvidence, Sensors, Source
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.runtime.blas import one_blas_thread
+from dgorl.smoothing.calibration import estimate_parameters, hold_odometry_parameters
 from dgorl.smoothing.causal import Paths
+from dgorl.smoothing.constrained import Linearization, constrain
 from dgorl.smoothing.graph import Fit, Graph, GraphBuilder
 from dgorl.smoothing.noise import Level, collect_evidence, current_level, estimate_levels, with_levels
 from dgorl.smoothing.tuning import SMOOTHING
 
 
 class Priors(NamedTuple):
-    """What the calibration is expected to be: the settings without overruled odometry types, and their provenance.
+    """What the calibration is expected to be: the settings, and their provenance.
 
     ``sensors`` holds the calibration and the noise levels of the replay.
     """
@@ -48,7 +49,10 @@ class Solution:
     graph: Graph
     fit: Fit
     linear: Linearization
-    parameters: WindowParameters | None
+
+    def find_evidence(self, select: Indices) -> ParameterEvidence | None:
+        """Return the likelihood of the calibration, with the derivatives of the poses ``select`` (m,)."""
+        return find_evidence(self.graph.store, *self.linear, select)
 
     @property
     def paths(self) -> Paths:
@@ -82,7 +86,9 @@ def optimize_batch(
         if is_final or not rounds_left or not solutions or not configuration.calibration:
             break
         guesses = [(solution.builder, solution.paths) for solution in solutions]
-        calibration = _calibrate(solutions, priors) or sensors.calibration
+        calibration = sensors.calibration
+        with suppress(Undetermined):  # The calibration then stays as it is.
+            calibration = _calibrate(solutions, priors) or calibration
         if configuration.calibration is True:
             found = [e for each in solutions for e in collect_evidence(configuration, each.fit, each.graph.is_trusted)]
             levels = estimate_levels(configuration, found, sensors, priors.sensors)
@@ -95,15 +101,13 @@ def _solve(store: MeasurementStore, builder: GraphBuilder, paths: Paths, levels:
     spreads = (sqrt(level.white / level.variance) for source, level in levels.items() if source[0] == "range")
     graph = replace(builder.build(store, paths), spread=next(spreads, 1.0))
     fit = graph.fit(is_rough=not levels)
-    labels = formation_labels(fit.window, fit.window.problem.initial)
-    poses, linear = constrain(Linearization(fit.window, graph.priors, fit.poses), labels, None)
-    parameters = find_parameters(store, linear.window, linear.priors)
-    return Solution(builder, graph, fit._replace(poses=poses), linear, parameters)
+    poses, linear = constrain(fit.window, fit.poses)
+    return Solution(builder, graph, fit._replace(poses=poses), linear)
 
 
 def _calibrate(solutions: Sequence[Solution], priors: Priors) -> Calibration | None:
     """Return the calibration after one Gauss–Newton step, or None if the groups say nothing about it."""
-    evidence = [eliminate(each.linear.window, each.linear.poses, None, each.parameters).evidence for each in solutions]
+    evidence = [each.find_evidence(np.zeros(0, np.int64)) for each in solutions]
     members = (len(each.graph.rows) + each.builder.group.has_world for each in solutions)
     known = [
         each if count >= CALIBRATION.min_members_for_odometry else hold_odometry_parameters(each)

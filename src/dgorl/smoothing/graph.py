@@ -54,7 +54,6 @@ class Graph:
 
     store: MeasurementStore
     window: Window
-    priors: tuple[Prior, ...]
     rows: Mapping[Piece, slice]
     first: Mapping[Piece, int]
     spread: float = 1.0
@@ -109,7 +108,7 @@ class Graph:
         The ranges count with their likelihood under the link model, so that calling a range NLOS has its price.
         """
         cost = native.graph(self._with_link_model(fit.poses, 0.0)).cost(fit.poses)
-        return -cost - native.graph(fit.window.problem).log_dets(fit.poses, 0)[0] / 2
+        return -cost - native.log_determinant(fit.window.problem, fit.poses) / 2
 
     @cached_property
     def _is_among_pieces(self) -> tuple[Mask, ...]:
@@ -167,7 +166,7 @@ class GraphBuilder:
         window = assemble(store, Component(sequences, priors, links), low, limit, None)
         starts = {piece: window.index(piece.key, s.first) for piece, s in paths.items()}
         rows = {piece: slice(start, start + len(paths[piece].poses)) for piece, start in starts.items()}
-        return Graph(store, window, priors, rows, {piece: s.first for piece, s in paths.items()})
+        return Graph(store, window, rows, {piece: s.first for piece, s in paths.items()})
 
 
 def _stamp(link: Link) -> float:

@@ -78,9 +78,8 @@ class RelativePoses:
         self._parameters: tuple[Parameter, ...] = ()
         self._moved = np.zeros((len(solution.fit.poses), 3, 0))
         """The derivative (N, 3, p) of every pose by the calibration parameters."""
-        if solution.parameters is not None:
-            self._parameters, (linear, _, poses) = solution.parameters.roles.parameters, solution.linear
-            self._moved = native.graph(linear.problem).sensitivities(poses, solution.parameters.core)
+        if (evidence := solution.find_evidence(np.arange(len(solution.fit.poses)))) is not None:
+            self._parameters, self._moved = evidence.parameters, evidence.moved.reshape(len(self._moved), 3, -1)
 
     def _sample(self, piece: Piece, segment: Segment, stamps: Array) -> Samples:
         start = int(np.searchsorted(stamps, max(piece.first / KEYFRAMES_PER_SECOND, piece.key.begin)))
@@ -106,7 +105,7 @@ class RelativePoses:
         }
         if not common:
             return
-        window, _, poses = self._solution.linear
+        window, poses = self._solution.linear
         first = np.concatenate([a.rows for a, _ in common.values()])
         second = np.concatenate([(a if peer == WORLD_PIECE else b).rows for peer, (a, b) in common.items()])
         joint = native.pair_covariances(window.problem, poses, first, second)

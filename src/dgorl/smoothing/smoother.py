@@ -17,8 +17,7 @@ from dgorl import se2
 from dgorl.configuration import Configuration
 from dgorl.errors import ConfigurationError, DgorlError, Undetermined, expect
 from dgorl.estimate import Estimate, LearnedParameter, PeerEstimate, ReasonCode, Status, TeamCalibration
-from dgorl.estimator.calibration.parameters import Provenance
-from dgorl.estimator.calibration.provenance import find_provenance
+from dgorl.estimator.calibration.priors import Provenance, find_provenance
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.graph.component import single_component
 from dgorl.estimator.output.calibration import calibration_of

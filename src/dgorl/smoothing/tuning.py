@@ -19,11 +19,33 @@ class SmoothingTuning:
     """The position σ of the priors that keep unconstrained poses determined. Their heading σ is π."""
     tolerance: float = 1e-4
     """An optimization of the poses ends when its step is below this size, in meters and radians."""
+    constrained_tolerance: float = 0.03
+    """The estimate of a formation has converged when its step is below this size, in meters and radians."""
+    max_constrained_iterations: int = 8
+    """The iteration limit for the estimate of a formation, which usually converges in two or three steps."""
 
     max_rounds: int = 12
     """The limit on the rounds that alternate between the poses and the calibration with the noise levels."""
     converged_sigmas: float = 0.3
     """The calibration and noise levels have converged when none changes by this many standard deviations."""
+    max_value_sigmas: float = 10.0
+    """The limit of a parameter, in prior standard deviations.
+
+    A first solution far from its optimum suggests absurd values.
+    """
+    max_step_sigmas: float = 1.0
+    """The limit of a parameter's change per round, in prior standard deviations."""
+    max_information: float = 1e8
+    """The limit of the information matrix, in units of the prior. It keeps rounding errors small."""
+    max_information_vector: float = 1e3
+    """The limit of the information vector, in units of the prior. It keeps rounding errors small."""
+    range_scale_share: float = 0.6
+    """The share of the team's mean odometry speed error that is counted as uncertainty of the range scale.
+
+    If the odometry of all robots disagrees with the ranges, the ranges may be the ones that are wrong.
+    """
+    mixture_passes: int = 2
+    """The number of passes over the groups of parameters when their mixture prior is approximated."""
 
     noise_block_s: float = 15.0
     """The variance is estimated from sums of residuals over this time, which reveals correlated errors.

@@ -9,9 +9,8 @@ import pytest
 
 from dgorl import PeerEstimate
 from dgorl.configuration import Configuration, merge
-from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.growth import grow
-from dgorl.estimator.graph.marginalization import marginalize, split_poses
+from dgorl.estimator.graph.marginalization import marginalize
 from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.optimization import native
 from dgorl.estimator.output import updates
@@ -49,7 +48,7 @@ def test_gauss_newton_step_of_the_window_equals_that_of_the_full_problem(world, 
     assert component.has_world == world
     # Linearize away from the optimum, so that the gradients are not zero.
     poses = full.problem.initial + np.where(full.problem.fixed[:, None], 0.0, 0.05)
-    marginalized = Component(split_poses(full, poses, pin), marginalize(full, component.priors, poses, pin))
+    marginalized = marginalize(full, component.priors, poses, pin)
     assert (marginalized.priors[0].reference.robot == WORLD) == world
     window = assemble(store, marginalized, boundary, now, pin)
     expected = native.graph(full.problem).gauss_newton_step(poses)

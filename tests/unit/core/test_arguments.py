@@ -179,7 +179,7 @@ CALLS: dict[str, tuple[Callable[[_core.Graph, Array], Any], str]] = {
     "cost": (lambda g, x: g.cost(x), "poses"),
     "residuals": (lambda g, x: g.residuals(x), "poses"),
     "covariance": (lambda g, x: g.covariance(x, [0]), "poses"),
-    "eliminate": (lambda g, x: g.eliminate(x, 4), "poses"),
+    "marginalize": (lambda g, x: g.marginalize(x, 4), "poses"),
     "gauss_newton_step": (lambda g, x: g.gauss_newton_step(x), "poses"),
     "hessian": (lambda g, x: g.hessian(x), "poses"),
 }

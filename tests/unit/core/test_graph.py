@@ -243,7 +243,7 @@ def test_marginal_is_the_schur_complement(gauge: str, seed: int) -> None:
     slot = 13  # of 7, 9, 11, 13, 15
     slots = twin.slots
     gone = np.flatnonzero((slots < slot) & ~twin.reference.fixed)
-    kept, information, gradient = twin.core.eliminate(twin.poses, slot).prior
+    kept, information, gradient = twin.core.marginalize(twin.poses, slot)
 
     factors = [f for f in twin.reference.factors if set(f.poses) & set(gone)]
     h, g = twin.reference.all_normal_equations(twin.poses, factors)
@@ -264,7 +264,7 @@ def test_a_window_with_its_prior_gives_the_same_step_as_the_full_graph(gauge: st
     """With a common linearization point, the remaining poses get the same Gauss–Newton step."""
     full = team(np.random.default_rng(seed), gauge=gauge)
     slot, slots, at = 11, full.slots, full.poses
-    kept, information, gradient = full.core.eliminate(at, slot).prior
+    kept, information, gradient = full.core.marginalize(at, slot)
 
     live = np.flatnonzero((slots >= slot) | full.reference.fixed)
     hessian, slope = full.core.hessian(at)

@@ -108,7 +108,7 @@ def test_solutions_match_dense_algebra(robots: int, beacons: int) -> None:
     np.add.at(columns, (pairs, sums[:, None]), jacobians)
     variances = graph.sum_variances(t.poses, np.column_stack([i, j]), jacobians, sums, 2)
     np.testing.assert_allclose(variances, np.diag(columns.T @ full @ columns), rtol=1e-7)
-    everything = graph.eliminate(t.poses, 2, np.arange(len(t.poses))).covariance
+    everything = graph.covariance(t.poses, np.arange(len(t.poses)))
     np.testing.assert_allclose(everything, full, atol=1e-9 * full.max())
 
 
@@ -117,7 +117,7 @@ def test_marginalization_preserves_the_covariance(robots: int, beacons: int) -> 
     t = team(robots, beacons)
     whole, later = t.graph(), t.graph(first=2)
     t.add_prior_to(whole)
-    kept, information, gradient = whole.eliminate(t.poses, 2).prior
+    kept, information, gradient = whole.marginalize(t.poses, 2)
     assert set(kept.tolist()) == {t.pose(body, 2) for body in range(robots + beacons)}
     later.add_prior(-1, kept, t.poses[kept], information, gradient)
     newest = np.array([t.pose(body, SLOTS - 1) for body in range(robots + beacons)])

@@ -1,7 +1,6 @@
-"""Online estimation of sensor parameters and noise.
+"""The calibration and the noise with which factor graphs are built. Once robots are merged, both are the tracker's.
 
-``update`` runs at every checkpoint. ``joint`` extracts the likelihood of the
-parameters, called their evidence, from a sliding window, and ``parameters`` combines it with their priors whenever
-``screening`` finds that it has changed. ``noise`` and ``shadowing`` estimate noise levels, and ``path_loss``
-initializes the path-loss model among beacons.
+``priors`` holds what is expected of the sensors. ``effects`` makes their parameters variables of a graph, and
+``likelihood`` gives what a graph shows about them. ``update`` runs at every checkpoint. For the search, it estimates
+the path-loss model, which ``path_loss`` initializes among beacons, and the ``scatter`` of the measurements.
 """

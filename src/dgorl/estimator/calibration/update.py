@@ -1,32 +1,35 @@
 """The calibration of a checkpoint, with which factor graphs are built.
 
 It is the tracker's. Before robots are merged, their hypotheses estimate what the search cannot do without: the
-parameters that all hypotheses share, such as the lag and the path-loss model, and noise that far exceeds the stated.
+path-loss model, and noise that far exceeds the stated.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from functools import reduce
+from itertools import compress
 from math import log, sqrt
 
 import numpy as np
 
-from dgorl.estimator.calibration.parameters import Provenance, estimate_parameters
+from dgorl.errors import Undetermined
+from dgorl.estimator.calibration.likelihood import find_evidence
 from dgorl.estimator.calibration.path_loss import initial_path_loss
-from dgorl.estimator.calibration.provenance import find_provenance
+from dgorl.estimator.calibration.priors import expected_covariance, find_provenance, typical_rssi_noise
 from dgorl.estimator.calibration.scatter import measure_scatter
-from dgorl.estimator.calibration.shadowing import estimate_shadowing, rssi_noise
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.hypotheses import Hypothesis
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Step, with_links
+from dgorl.estimator.graph.stretches import without_redundant_rssi
 from dgorl.estimator.graph.window import Window, assemble
-from dgorl.estimator.sensors.models import Calibration, ParameterEvidence, supplied_groups
+from dgorl.estimator.sensors.models import Calibration, ParameterEvidence, prior_covariance, supplied_groups
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
-from dgorl.estimator.sensors.rssi import REFERENCE_POWER
+from dgorl.estimator.sensors.rssi import EXPONENT, LEAST_EXPONENT, REFERENCE_POWER
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking.track import Track
 
@@ -34,14 +37,17 @@ from dgorl.estimator.tracking.track import Track
 def calibrate(checkpoint: Checkpoint, store: MeasurementStore, *, searches: bool = True) -> Checkpoint:
     """Return a checkpoint with the calibration and noise of its tracks, and if it ``searches``, of its hypotheses."""
     configuration = store.given
+    if len(store.tables["rssi"]):
+        checkpoint = replace(checkpoint, has_shadowing=find_provenance(store, checkpoint.stamp)[1])
     if not configuration.calibration:
         return checkpoint
     tracks = [track for track in checkpoint.tracks if not all(key.beacon for key in track.component.segments)]
     tracks.sort(key=lambda track: -len(track.members))
     tracked = reduce(Calibration.completed_by, (track.calibration for track in tracks), Calibration())
     earlier = checkpoint.calibration
-    if searches and (not tracks or (len(store.tables["rssi"]) and REFERENCE_POWER not in tracked.parameters)):
-        earlier = _estimate_in_search(checkpoint, store, has_track=bool(tracks)) or earlier
+    if searches and len(store.tables["rssi"]) and REFERENCE_POWER not in tracked.parameters:
+        evidence = _find_path_loss_evidence(checkpoint, store, has_track=bool(tracks))
+        earlier = earlier if evidence is None else _estimate_path_loss(evidence, store, checkpoint.stamp)
     if tracks:
         earlier = earlier.marginal([parameter for parameter in earlier.parameters if not parameter.robots])
     checkpoint = replace(checkpoint, calibration=tracked.completed_by(earlier))
@@ -49,10 +55,9 @@ def calibrate(checkpoint: Checkpoint, store: MeasurementStore, *, searches: bool
         return checkpoint
     noise = {kind: each for track in reversed(tracks) for kind, each in track.noise.items()}
     odometry = {robot: each for track in tracks for robot, each in _odometry_noise(track)}
-    if searches:
-        checkpoint = _with_noise_of_search(checkpoint, store)
+    searched = {**checkpoint.noise, **(_find_scatter(checkpoint, store) if searches else {})}
     learned = {kind: each for kind, each in noise.items() if each.samples >= CALIBRATION.min_scatter_differences}
-    return replace(checkpoint, noise={**noise, **checkpoint.noise, **learned}, odometry=odometry)
+    return replace(checkpoint, noise={**noise, **searched, **learned}, odometry=odometry)
 
 
 def _odometry_noise(track: Track) -> Iterator[tuple[str, OdometryNoise]]:
@@ -62,46 +67,51 @@ def _odometry_noise(track: Track) -> Iterator[tuple[str, OdometryNoise]]:
     return ((key.robot, noise) for key in track.component.segments if not key.beacon)
 
 
-def _estimate_in_search(checkpoint: Checkpoint, store: MeasurementStore, *, has_track: bool) -> Calibration | None:
-    """Return the calibration that the likely hypotheses show, or None if they show none.
+def _find_path_loss_evidence(
+    checkpoint: Checkpoint, store: MeasurementStore, *, has_track: bool
+) -> ParameterEvidence | None:
+    """Return what surveyed beacons, or else the largest likely hypothesis, show about the path-loss model.
 
     Two robots may have converged to the mirror image of the truth, so they are not used. Neither are faulty robots.
     """
-    configuration, provenance = store.given, find_provenance(store, checkpoint.stamp)[0]
-    evidence: list[ParameterEvidence | None] = []
-    if not has_track and "path_loss" not in supplied_groups(configuration) and len(store.tables["rssi"]):
-        radio = configuration.radio
-        sigma = sqrt(rssi_noise(configuration, checkpoint.shadowing).shadowing + CALIBRATION.pair_offset_db**2)
-        evidence = [initial_path_loss(store, (radio.rssi_at_1m_dbm, radio.path_loss_exponent), checkpoint.stamp, sigma)]
-    if not any(evidence) and (provenance is Provenance.UNKNOWN or not store.is_path_loss_known):
-        unreliable = checkpoint.health.valid_from.keys()
-        sets = (each for each in checkpoint.hypothesis_sets if not (each.segments & unreliable or each.misfits.unfit))
-        evidence = [
-            best.recent.evidence
-            for best in (each.hypotheses[0] for each in sets)
-            if best.probability >= SEARCH.calibration_probability
-            and len(best.recent.sequences) >= CALIBRATION.min_members_for_odometry
-        ]
-    known = [each for each in evidence if each is not None]
-    return estimate_parameters(known, configuration, provenance) if known else None
+    configuration, radio, now = store.given, store.given.radio, checkpoint.stamp
+    if not has_track and "path_loss" not in supplied_groups(configuration):
+        sigma = sqrt(typical_rssi_noise(configuration)[1] + CALIBRATION.pair_offset_db**2)
+        if found := initial_path_loss(store, (radio.rssi_at_1m_dbm, radio.path_loss_exponent), now, sigma):
+            return found
+    for each in sorted(checkpoint.hypothesis_sets, key=lambda each: -len(each.segments)):
+        best, is_faulty = each.hypotheses[0], each.segments & checkpoint.health.valid_from.keys() or each.misfits.unfit
+        is_likely = best.probability >= SEARCH.calibration_probability and each.is_compact
+        if is_likely and not is_faulty and len(best.component.sequences) >= CALIBRATION.min_members_for_odometry:
+            window = without_redundant_rssi(_window(store, best, now))
+            with suppress(Undetermined):
+                found = find_evidence(best.applied_to(store), window, window.problem.initial, np.zeros(0, np.int64))
+            if found and REFERENCE_POWER in found.parameters:
+                return found
+    return None
 
 
-def _with_noise_of_search(checkpoint: Checkpoint, store: MeasurementStore) -> Checkpoint:
-    """Return a checkpoint with the noise that the residuals of the best hypotheses show.
+def _estimate_path_loss(evidence: ParameterEvidence, store: MeasurementStore, now: float) -> Calibration:
+    """Return the posterior of the path-loss model, which moves by at most its prior σ at each checkpoint."""
+    configuration, both = store.given, (REFERENCE_POWER, EXPONENT)
+    prior = expected_covariance(evidence.parameters, configuration, find_provenance(store, now)[0])
+    if configuration.calibration is not True:
+        return Calibration(evidence.parameters, 0.0 * evidence.at, prior).marginal(both)
+    mean, covariance = evidence.posterior(np.eye(len(prior)), np.zeros(len(prior)), prior)
+    rows, sigma = list(map(evidence.parameters.index, both)), np.sqrt(prior_covariance(both, configuration).diagonal())
+    values = np.clip(mean[rows], evidence.at[rows] - sigma, evidence.at[rows] + sigma)
+    values[1] = max(values[1], LEAST_EXPONENT - configuration.radio.path_loss_exponent)
+    covariance = covariance[np.ix_(rows, rows)] + np.outer(mean[rows] - values, mean[rows] - values)
+    return Calibration(both, values, covariance, frozenset(compress(both, covariance.diagonal() < sigma**2 / 4)))
 
-    If all ranges are noisier than stated, no robot would otherwise ever be located.
-    """
-    noise, shadowing, now = dict(checkpoint.noise), checkpoint.shadowing, checkpoint.stamp
-    sets = checkpoint.hypothesis_sets
-    for each in sets:
+
+def _find_scatter(checkpoint: Checkpoint, store: MeasurementStore) -> dict[str, Noise]:
+    """Return the noise of hypotheses that do not fit. If all ranges are noisier than stated, none ever would."""
+    noise: dict[str, Noise] = {}
+    for each in checkpoint.hypothesis_sets:
         if each.misfits.unfit and len(each.segments) >= CALIBRATION.min_members_for_odometry:
-            noise |= measure_scatter(_window(store, each.hypotheses[0], now), store.sensors)
-    if sets and find_provenance(store, now)[1]:
-        shadowing = estimate_shadowing((_window(store, each.hypotheses[0], now) for each in sets), now, shadowing)
-        if shadowing is not None:
-            (fading, slow), stated = rssi_noise(store.given, shadowing), store.given.radio.sigma_db**2
-            noise["rssi"] = Noise(fading / stated, slow, stated, shadowing.freedom)
-    return replace(checkpoint, noise=noise, shadowing=shadowing)
+            noise |= measure_scatter(_window(store, each.hypotheses[0], checkpoint.stamp), store.sensors)
+    return noise
 
 
 def _window(store: MeasurementStore, hypothesis: Hypothesis, g: float) -> Window:

@@ -13,7 +13,6 @@ from math import floor
 import numpy as np
 
 from dgorl.estimate import ReasonCode
-from dgorl.estimator.calibration.joint import eliminate, find_parameters, with_evidence
 from dgorl.estimator.expansion.agreement import (
     agreement,
     has_same_position,
@@ -48,7 +47,7 @@ from dgorl.estimator.expansion.straight import explain_ambiguity, find_curved_pa
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.relative_motion import Connectivity, find_connectivity
 from dgorl.estimator.graph.component import Component, Group, Step, with_links
-from dgorl.estimator.graph.marginalization import replace_priors, split_poses
+from dgorl.estimator.graph.marginalization import marginalize, split_poses
 from dgorl.estimator.graph.propagation import ConsiderCovariance
 from dgorl.estimator.graph.stretches import ignoring, without_blocked
 from dgorl.estimator.graph.tuning import GRAPH
@@ -108,9 +107,7 @@ def expand(
     # Wherever two robots passed close to each other, try the flipped solution as another initial guess.
     other = flipped_guesses(graph, optima.poses[0], close_passes_in(graph.window, optima.poses[0], base))
     optima = distinct(concatenate_optima(optima, graph.optimize(other, optima.values[0]))) if len(other) else optima
-    found = build_hypothesis_set(
-        step, graph, optima, union, base, before, collect_evidence=not (part and store.is_path_loss_known)
-    )
+    found = build_hypothesis_set(step, graph, optima, union, base, before)
     if before is None or not (before.misfits.blamed and found.misfits.blamed):
         return found
     culprit = _find_culprit(step, graph, shapes.poses)
@@ -194,25 +191,18 @@ def build_hypothesis_set(
     union: Component,
     base: int,
     before: HypothesisSet | None,
-    *,
-    collect_evidence: bool = True,
 ) -> HypothesisSet:
     """Turn the local optima of ``graph``, ordered best first, into pose hypotheses with probabilities.
 
     The graph begins at the keyframe ``base`` and was built from the trajectories in ``union``. ``before`` is the result
-    of 5 s earlier, if there was one. If ``collect_evidence`` is true, a likely hypothesis contributes to the sensor
-    calibration.
+    of 5 s earlier, if there was one.
     """
     probability = probabilities(optima.mass)
     # Updates optimize only the last seconds, so everything older is marginalized into a prior.
     newest = max(begin + count - 1 for _, begin, count in graph.window.layout.values())
     pin = min(floor(step.g * KEYFRAMES_PER_SECOND), newest) - SEARCH.update_keyframes
-    collect_evidence = collect_evidence and (step.store.is_path_loss_known or is_compact(optima))
     hypotheses = [
-        _build_hypothesis(
-            step, graph, optima[[b]], union, pin, p, collect_evidence and p >= SEARCH.calibration_probability
-        )
-        for b, p in enumerate(probability.tolist())
+        _build_hypothesis(step, graph, optima[[b]], union, pin, p) for b, p in enumerate(probability.tolist())
     ]
     window = graph.window_at(optima.values[0])
     motion, groups = explain_ambiguity(step, graph, optima.poses[0]), find_connectivity(graph.window, optima.poses[0])
@@ -229,7 +219,9 @@ def build_hypothesis_set(
             window, optima.poses[0], step.g, graph.bodies, misfits if before is None else before.misfits
         )
     first_checkpoint = step.index if before is None else before.first_checkpoint
-    return HypothesisSet(base, graph.bodies, tuple(hypotheses), agreed, motion, misfits, first_checkpoint)
+    return HypothesisSet(
+        base, graph.bodies, tuple(hypotheses), agreed, motion, misfits, first_checkpoint, is_compact=is_compact(optima)
+    )
 
 
 def _count_confirmations(before: HypothesisSet | None, best: Component, pair: tuple[SegmentKey, SegmentKey]) -> int:
@@ -296,26 +288,17 @@ def _make_beacon_flip_test(
 
 
 def _build_hypothesis(
-    step: Step, graph: HypothesisGraph, optimum: Optima, union: Component, pin: int, probability: float, likely: bool
+    step: Step, graph: HypothesisGraph, optimum: Optima, union: Component, pin: int, probability: float
 ) -> Hypothesis:
-    """Return the hypothesis of one optimum. Its poses before the keyframe ``pin`` are marginalized for the updates.
-
-    If ``likely`` is true, it also carries evidence for the shared calibration.
-    """
+    """Return the hypothesis of one optimum. Its poses before the keyframe ``pin`` are marginalized for the updates."""
     poses, values, mass = optimum.poses[0], optimum.values[0], float(optimum.mass[0])
     calibration = None if graph.calibration is None else graph.calibration.calibration_at(values)
     store, window = with_own_calibration(step.store, calibration), without_blocked(graph.window_at(values), poses)
-    recent = whole = Component(split_poses(window, poses, None), union.priors)
-    parameters = find_parameters(store, window, whole.priors) if likely else None
-    found = eliminate(window, poses, pin, parameters, is_complete=parameters is not None)
-    if found.marginal is not None:
-        priors = replace_priors(window, whole.priors, poses, pin, found.marginal)
-        recent = Component(split_poses(window, poses, pin), priors)
-    recent, considered = with_evidence(recent, window, found), None
+    whole = Component(split_poses(window, poses, None), union.priors)
+    recent, considered = marginalize(window, whole.priors, poses, pin), None
     if calibration is not None:
-        n, keyframes = len(whole.segments), np.array([whole.sequences[key].last for key in whole.segments])
-        padded = np.pad(optimum.considered[0].reshape(n, 3, n, 3), ((0, 0), (0, 1), (0, 0), (0, 1)))
-        considered = ConsiderCovariance(keyframes, padded.reshape(4 * n, 4 * n))
+        keyframes = np.array([whole.sequences[key].last for key in whole.segments])
+        considered = ConsiderCovariance(keyframes, optimum.considered[0])
     recent_mass = mass if probability == 1.0 else _mass(replace(step, store=store), graph.bodies, recent)
     return Hypothesis(whole, mass, probability, recent, recent_mass, calibration, considered)
 

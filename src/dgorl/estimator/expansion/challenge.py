@@ -86,7 +86,7 @@ def challenge(
     price = SEARCH.contradiction_nats * (min(len(displaced), len(keys) - 1) if component.has_world else 1)
     if not is_given_up and (not displaced or gain < price):
         return None
-    hypothesis_set = build_hypothesis_set(step, graph, optima, union, base, None, collect_evidence=False)
+    hypothesis_set = build_hypothesis_set(step, graph, optima, union, base, None)
     if hypothesis_set.misfits.blamed and not is_given_up:  # No solution explains the data, so a robot is faulty.
         return None
     same = {(keys[a], keys[b]) for a, b in np.argwhere(agrees).tolist()}

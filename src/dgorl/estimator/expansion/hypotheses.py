@@ -67,7 +67,8 @@ class HypothesisSet:
     """The index of the checkpoint at which the set was formed."""
     needed: int = SEARCH.confirmations
     """The number of consecutive checkpoints at which a relative pose must be certain before it is accepted."""
-
+    is_compact: bool = False
+    """Whether the best hypothesis is narrow enough for a Gaussian approximation of all positions."""
     is_idle: bool = False
     """Whether the search was skipped because no robot has moved."""
 

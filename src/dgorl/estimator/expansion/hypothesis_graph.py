@@ -82,7 +82,8 @@ class HypothesisGraph:
 
     @cached_property
     def _border(self) -> _core.Border | None:
-        return None if self.calibration is None else self.calibration.border(self.window.problem)
+        own = self.calibration
+        return None if own is None else own.border(self.window.problem, own.values_of(Calibration()), own.information)
 
     @cached_property
     def graph(self) -> _core.Graph:

@@ -7,12 +7,11 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.calibration.joint import find_parameters
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet, probabilities
 from dgorl.estimator.expansion.hypothesis_graph import hypothesis_graph_of
 from dgorl.estimator.graph.component import Component, Group, PoseSequence, Step, extend, restrict, with_links
 from dgorl.estimator.graph.marginalization import excerpt, marginalize
-from dgorl.estimator.graph.propagation import TeamState, consider_covariance, propagate_team
+from dgorl.estimator.graph.propagation import TeamState, propagate_team
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.optimization.problem import Solution
@@ -40,8 +39,7 @@ def propagate_hypotheses(
         if len(inside.sequences) > 1:
             inside = with_links(step, inside)
             window = assemble(step.store, inside, inside.start, step.g, base)
-            parameters = find_parameters(step.store, window, inside.priors)
-            priors += marginalize(window, inside.priors, window.problem.initial, base, parameters)
+            priors += marginalize(window, inside.priors, window.problem.initial, base).priors
     return [Component(_from_keyframe(component, base), tuple(priors)) for component in components]
 
 
@@ -94,6 +92,5 @@ def _propagate_to_now(step: Step, hypothesis_set: HypothesisSet, hypothesis: Hyp
     optima = graph.optimize(graph.start(component)[None], None, GRAPH.update_tolerance)
     solution = Solution(optima.poses[0], float(optima.cost[0]), 0, "converged", optima.covariance[0])
     mass = hypothesis.mass + float(optima.mass[0]) - hypothesis.recent_mass
-    is_complete = recent.segments == hypothesis.component.segments
-    considered = (is_complete and hypothesis.considered) or consider_covariance(step.store, recent)
+    considered = hypothesis.considered if recent.segments == hypothesis.component.segments else None
     return mass, propagate_team(graph.window, step.g, solution, considered, held=True)

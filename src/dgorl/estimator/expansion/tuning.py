@@ -109,7 +109,7 @@ class SearchTuning:
     tie_margin: float = 0.02
     """A new optimum replaces a known duplicate only if its log probability mass is higher by this much."""
     calibration_probability: float = 0.9
-    """A hypothesis with at least this probability contributes to the sensor calibration."""
+    """A hypothesis with at least this probability can estimate the path-loss model."""
 
     update_keyframes: int = 20
     """Updates optimize only this many of the newest keyframes of a hypothesis. The older ones become a prior."""

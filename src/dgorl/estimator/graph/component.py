@@ -15,7 +15,7 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.sensors.models import Parameter, ParameterEvidence, with_gyro_turn
+from dgorl.estimator.sensors.models import ParameterEvidence, with_gyro_turn
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey, odometry
 from dgorl.estimator.store.selection import pose_order, sample
 from dgorl.estimator.store.store import MeasurementStore
@@ -83,9 +83,8 @@ class PoseSequence(NamedTuple):
 class Prior:
     """A marginalization prior on the poses of m robots at ``keyframe``, relative to the robot ``reference``.
 
-    ``relative`` (m, 3) holds the relative poses at which the prior was linearized. ``information`` (3m + p, 3m + p) and
-    ``gradient`` (3m + p,) define its quadratic cost. They refer to right perturbations of the poses, in meters and
-    radians, followed by p calibration parameters whose linearization point is ``at`` (p,).
+    ``relative`` (m, 3) holds the relative poses at which the prior was linearized. ``information`` (3m, 3m) and
+    ``gradient`` (3m,) define its quadratic cost in their right perturbations, in meters and radians.
     """
 
     keyframe: int
@@ -94,8 +93,6 @@ class Prior:
     relative: Array
     information: Array
     gradient: Array
-    parameters: tuple[Parameter, ...] = ()
-    at: Array = field(default_factory=lambda: np.zeros(0))
 
 
 @dataclass(frozen=True)
@@ -105,17 +102,13 @@ class Component:
     The members are these segments in sorted order, followed by the world frame if it is known. ``sequences`` holds
     their poses, all in the component's own frame. ``priors`` summarize the marginalized past, and ``links`` are the
     relative poses measured within the sliding window.
-
-    ``evidence`` is the information about the calibration parameters from the last checkpoint. For each segment,
-    ``moved`` holds its newest keyframe at that optimization and the derivative −H⁻¹S (3, p) of that pose with respect
-    to the parameters.
     """
 
     sequences: Mapping[SegmentKey, PoseSequence]
     priors: tuple[Prior, ...] = ()
     links: tuple[Link, ...] = ()
     evidence: ParameterEvidence | None = None
-    moved: Mapping[SegmentKey, tuple[int, Array]] = field(default_factory=dict)
+    """The likelihood of the calibration parameters, with the derivatives of the newest poses, after a merge."""
     covariance: Array | None = None
     """The joint covariance (3n, 3n) of the newest poses, if the component has not changed since its optimization."""
 
@@ -161,7 +154,7 @@ def extend(component: Component, segments: Mapping[SegmentKey, Segment], limit: 
             sequence, steps, delta = sequences[key], delta[: newest - last], delta[newest - last :]
             more = _core.chain(sequence.poses[-1], steps)
             sequences[key] = PoseSequence(sequence.first, np.concatenate([sequence.poses, more[1:]]))
-    return replace(component, sequences=sequences, links=(), covariance=None)
+    return replace(component, sequences=sequences, links=(), evidence=None, covariance=None)
 
 
 def single_component(segment: Segment, low: float, limit: float) -> Component:

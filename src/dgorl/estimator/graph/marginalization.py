@@ -9,13 +9,11 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.configuration import Configuration, Limits
-from dgorl.errors import Undetermined
-from dgorl.estimator.calibration.joint import Marginal, WindowParameters, eliminate, find_parameters, with_evidence
-from dgorl.estimator.formation.relative_motion import formation_labels
+from dgorl.estimator.calibration.likelihood import find_evidence
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence, Prior
-from dgorl.estimator.graph.constrained import Linearization, constrain
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
+from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Solution
 from dgorl.estimator.optimization.solver import solve
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
@@ -41,12 +39,11 @@ def optimize_window(configuration: Configuration, window: Window, select: Indice
 
 @dataclass(frozen=True)
 class OptimizedComponent:
-    """A component after its optimization, with the sliding window, the optimal poses (N, 3) and the cost."""
+    """A component after its optimization, with the sliding window and its optimal poses (N, 3)."""
 
     component: Component
     window: Window
     poses: Array
-    cost: float
 
 
 def optimize_and_marginalize(
@@ -58,23 +55,19 @@ def optimize_and_marginalize(
     """
     pin = None if boundary == -np.inf else int(boundary * KEYFRAMES_PER_SECOND)
     window = assemble(store, component, low, g, pin)
-    configuration, linear = store.configuration, Linearization(window, component.priors, window.problem.initial)
-    labels = formation_labels(window, linear.poses)
-    if labels is None and configuration.solver == "native" and configuration.limits == Limits():
-        parameters = find_parameters(store, window, linear.priors)
-        found = eliminate(window, linear.poses, pin, parameters, tolerance=GRAPH.checkpoint_tolerance)
-        poses, optimum, cost = found.poses, found.poses, found.cost
-    else:
-        solution = optimize_window(configuration, window, np.zeros(0, np.int64), GRAPH.checkpoint_tolerance)
-        optimum, cost = solution.poses, solution.cost
-        poses, linear = constrain(linear._replace(poses=optimum), labels, pin)
-        found = eliminate(linear.window, linear.poses, pin, find_parameters(store, linear.window, linear.priors))
-    if found.covariance is None or cost is None:
-        raise Undetermined("the graph leaves a pose undetermined: fix a pose of its component or add factors")
+    solution = optimize_window(store.configuration, window, window.newest, GRAPH.checkpoint_tolerance)
+    poses, evidence = solution.poses, find_evidence(store, window, solution.poses, window.newest)
     stays = np.repeat([pin is None or first + count > pin for _, first, count in window.layout.values()], 3)
-    priors = replace_priors(linear.window, component.priors, found.poses, pin, found.marginal)
-    result = Component(split_poses(window, poses, pin), priors, covariance=found.covariance[stays][:, stays])
-    return OptimizedComponent(with_evidence(result, linear.window, found), window, optimum, cost)
+    if evidence is not None:
+        moved = evidence.moved
+        if window.world is None:  # The gauge is a driver's newest pose, so that these derivatives stay small.
+            driver = next((k for k, key in enumerate(window.layout) if window.has_moved(key)), 0)
+            rigid = se2.adjoint(se2.between(poses[window.newest], poses[window.newest[driver]])).reshape(-1, 3)
+            moved = moved - rigid @ moved[3 * driver : 3 * driver + 3]
+        evidence = evidence._replace(moved=moved[stays])
+    result = marginalize(window, component.priors, poses, pin)
+    covariance = solution.covariance[stays][:, stays]
+    return OptimizedComponent(replace(result, evidence=evidence, covariance=covariance), window, poses)
 
 
 def split_poses(window: Window, poses: Array, first: int | None) -> Mapping[SegmentKey, PoseSequence]:
@@ -89,27 +82,19 @@ def split_poses(window: Window, poses: Array, first: int | None) -> Mapping[Segm
     return found
 
 
-def marginalize(
-    window: Window, priors: Sequence[Prior], poses: Array, boundary: int, parameters: WindowParameters | None = None
-) -> tuple[Prior, ...]:
-    """Marginalize the poses before the keyframe ``boundary``, and return the priors that replace them.
+def marginalize(window: Window, priors: Sequence[Prior], poses: Array, boundary: int | None) -> Component:
+    """Return the optimal ``poses`` (N, 3) of a window from the keyframe ``boundary`` on, with a prior for the others.
 
-    ``poses`` (N, 3) is the optimum of the window. Raises Undetermined if a pose before the boundary is undetermined.
+    Raises Undetermined if a pose before the boundary is undetermined.
     """
-    found = eliminate(window, poses, boundary, parameters, is_complete=False)
-    return replace_priors(window, priors, poses, boundary, found.marginal)
+    if boundary is None or boundary <= window.base:
+        return Component(split_poses(window, poses, None), tuple(priors))
+    return Component(split_poses(window, poses, boundary), _replace_priors(window, priors, poses, boundary))
 
 
-def replace_priors(
-    window: Window, priors: Sequence[Prior], poses: Array, boundary: int | None, marginal: Marginal | None
-) -> tuple[Prior, ...]:
-    """Return a window's priors after ``marginal`` has replaced its poses before the keyframe ``boundary``.
-
-    The new prior is relative to the world, or else to a robot that has a pose at the boundary. ``priors`` are the
-    current priors, of which those on later poses are kept.
-    """
-    if marginal is None or boundary is None:
-        return tuple(priors)
+def _replace_priors(window: Window, priors: Sequence[Prior], poses: Array, boundary: int) -> tuple[Prior, ...]:
+    """Return the prior that replaces the poses before the keyframe ``boundary``, and the ``priors`` on later ones."""
+    kept, information, gradient = native.graph(window.problem).marginalize(poses, boundary - window.base)
     at_boundary = {
         window.index(key, boundary): key
         for key, (_, first, count) in window.layout.items()
@@ -123,9 +108,8 @@ def replace_priors(
     # A fixed pose has no rows in the marginal, so it must be the reference.
     pose = min(at_boundary, key=lambda pose: (not window.problem.fixed[pose], pose))
     reference, key = (pose, at_boundary[pose]) if window.world is None else (window.world, WORLD_KEY)
-    kept, information, gradient = marginal[:3]
     if not (is_member := kept != reference).all():  # The reference cannot move relative to itself.
-        rows = np.append(is_member.repeat(3), np.ones(len(marginal.at), bool)).nonzero()[0]
+        rows = is_member.repeat(3).nonzero()[0]
         information, gradient = information.take(rows, 0).take(rows, 1), gradient[rows]
     members = kept[is_member]
     relative = se2.between(poses[reference], poses[members])
@@ -137,7 +121,7 @@ def replace_priors(
     # A beacon has one pose for all keyframes, so it appears in the prior even if its segment has ended.
     ended = {offset: member for member, (offset, _, _) in window.layout.items() if member.beacon}
     keys = tuple(names.get(int(member)) or ended[int(member)] for member in members)
-    prior = Prior(boundary, key, keys, relative, information, gradient, marginal.parameters, marginal.at)
+    prior = Prior(boundary, key, keys, relative, information, gradient)
     removed = {member for member in keys if member not in names.values()}
     prior = _leave_out(prior, removed) if removed else prior
     return (_use_moving_reference(prior, window, priors), *staying) if prior.members else staying
@@ -172,7 +156,7 @@ def heading_information(relative: Array, information: Array) -> float:
     ``relative`` (m, 3) holds the prior's other poses relative to the reference.
     """
     turn = se2.adjoint(se2.inverse(relative))[:, :, 2].ravel()
-    return float(turn @ information[: len(turn), : len(turn)] @ turn)
+    return float(turn @ information @ turn)
 
 
 def _use_moving_reference(prior: Prior, window: Window, before: Sequence[Prior]) -> Prior:
@@ -248,7 +232,7 @@ def _change_reference(prior: Prior, reference: SegmentKey) -> Prior:
 def _leave_out(prior: Prior, keys: Collection[SegmentKey]) -> Prior:
     """Marginalize the poses of these trajectory segments out of a prior."""
     leaving = np.array([member in keys for member in prior.members])
-    removed = np.append(np.repeat(leaving, 3), np.zeros(len(prior.parameters), bool))
+    removed = np.repeat(leaving, 3)
     kept = ~removed
     coupling = prior.information[np.ix_(kept, removed)]
     own = prior.information[np.ix_(removed, removed)]

@@ -69,10 +69,7 @@ def unite(a: Component, b: Component, T_a_b: Array) -> Component:
     if not a.has_world and (b.has_world or b.segments[0] < a.segments[0]):
         keep, move, T_keep_move = b, a, se2.inverse(T_a_b)
     moved = {key: PoseSequence(s.first, se2.compose(T_keep_move, s.poses)) for key, s in move.sequences.items()}
-    # Until the next checkpoint, keep the calibration sensitivities of the larger part.
-    larger = max(keep, move, key=lambda component: len(component.moved))
-    priors, links = (*keep.priors, *move.priors), (*keep.links, *move.links)
-    return Component({**keep.sequences, **moved}, priors, links, larger.evidence, larger.moved)
+    return Component({**keep.sequences, **moved}, (*keep.priors, *move.priors), (*keep.links, *move.links))
 
 
 def _with_weak_priors(whole: Component, parts: Sequence[Component]) -> Component:

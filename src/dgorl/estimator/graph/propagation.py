@@ -112,7 +112,7 @@ def team_state(store: MeasurementStore, component: Component, low: float, now: f
     """
     window = assemble(store, component, low, now, None)
     solution = _optimize_for_update(store.configuration, window, window.newest)
-    return propagate_team(window, now, solution, consider_covariance(store, component))
+    return propagate_team(window, now, solution)
 
 
 def _optimize_for_update(configuration: Configuration, window: Window, select: Indices) -> Solution:
@@ -127,28 +127,10 @@ def _optimize_for_update(configuration: Configuration, window: Window, select: I
 
 
 class ConsiderCovariance(NamedTuple):
-    """The covariance (4n, 4n) that calibration uncertainty adds to n trajectory segments (consider covariance).
-
-    Each segment has four entries: its pose at the keyframe given in ``keyframes`` (n,), and its odometry lag.
-    """
+    """The covariance (3n, 3n) that uncertain calibration adds to n segments, each at one of the ``keyframes``."""
 
     keyframes: Indices
     covariance: Array
-
-
-def consider_covariance(store: MeasurementStore, component: Component) -> ConsiderCovariance | None:
-    """Return the pose covariance that uncertain calibration adds to a component, or None if not computed."""
-    evidence, keys = component.evidence, component.segments
-    if evidence is None or not evidence.parameters:
-        return None
-    moved, keyframes = np.zeros((len(keys), 4, len(evidence.parameters))), np.zeros(len(keys), np.int64)
-    lags = {robots[0]: k for k, (name, robots) in enumerate(evidence.parameters) if name == "lag"}
-    for k, key in enumerate(keys):
-        keyframes[k], moved[k, :3] = component.moved.get(key) or (component.sequences[key].first, 0.0)
-        if key.robot in lags:
-            moved[k, 3, lags[key.robot]] = 1.0
-    flat = moved.reshape(4 * len(keys), -1)
-    return ConsiderCovariance(keyframes, flat @ store.sensors.calibration.covariance_of(evidence.parameters) @ flat.T)
 
 
 def propagate_team(

@@ -16,10 +16,6 @@ class GraphTuning:
 
     Convergence is quadratic, so the remaining error is much smaller. No checkpoint starts from this result.
     """
-    constrained_tolerance: float = 0.03
-    """The estimate of a formation has converged when its step is below this size, in meters and radians."""
-    max_constrained_iterations: int = 8
-    """The iteration limit for the estimate of a formation, which usually converges in two or three steps."""
     unknown_heading_sigma_rad: float = 0.4
     """The heading of a stationary robot counts as unknown if its σ exceeds this angle in radians."""
 

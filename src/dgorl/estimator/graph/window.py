@@ -173,7 +173,7 @@ def window_of(store: MeasurementStore, component: Component, core: _core.Window,
         odometry=core.odometry(),
         scalars=tuple(scalars),
         relative_poses=RelativePoses(*seen[:6], seen[6] > 0) if (seen := core.relative_poses()) else None,
-        priors=tuple(_dense(prior, places, store) for prior in component.priors),
+        priors=tuple(_dense(prior, places) for prior in component.priors),
         radio=_path_loss(store),
         first_beacon_pose=first_beacon_pose if beacons else None,
     )
@@ -200,18 +200,8 @@ def _find_pinned_pose(layout: Mapping[SegmentKey, tuple[int, int, int]], poses: 
     return next(moving, spans[0][1])
 
 
-def _condition_on_calibration(prior: Prior, store: MeasurementStore) -> tuple[Array, Array]:
-    """Return the information and gradient of a prior's poses, given the current calibration parameters."""
-    size = 3 * len(prior.members)
-    gradient = prior.gradient[:size]
-    if prior.parameters:
-        since = store.sensors.calibration.values_of(prior.parameters) - prior.at
-        gradient = gradient + prior.information[:size, size:] @ since
-    return prior.information[:size, :size].copy(), gradient
-
-
-def _dense(prior: Prior, window: Window, store: MeasurementStore) -> DensePrior:
+def _dense(prior: Prior, window: Window) -> DensePrior:
     members = np.array([window.index(key, prior.keyframe) for key in prior.members], dtype=np.int64)
     return DensePrior(
-        window.index(prior.reference, prior.keyframe), members, prior.relative, *_condition_on_calibration(prior, store)
+        window.index(prior.reference, prior.keyframe), members, prior.relative, prior.information, prior.gradient
     )

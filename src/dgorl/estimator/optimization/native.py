@@ -89,6 +89,12 @@ def covariance(problem: Problem, poses: Array, select: Indices) -> Array:
     return graph(problem).covariance(poses, select)
 
 
+def log_determinant(problem: Problem, poses: Array) -> float:
+    """Return the log determinant of the Hessian at ``poses`` (N, 3). Raises Undetermined if it is singular."""
+    none = np.zeros(0, np.int64)
+    return float(graph(problem).evidence(poses[None], none, none, np.zeros((0, 3)))[0][0])
+
+
 def pair_covariances(problem: Problem, poses: Array, first: Indices, second: Indices) -> Array:
     """Return the joint covariances (K, 6, 6) of the pose pairs (first[k], second[k]), linearized at ``poses`` (N, 3).
 

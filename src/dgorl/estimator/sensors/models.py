@@ -53,9 +53,6 @@ ODOMETRY_PARAMETERS = (*MOTION_PARAMETERS, *MOUNTING_PARAMETERS)
 Those that change its motion come first, followed by those that shift its sensors' position.
 """
 
-_HELD_IN_PAIRS = frozenset(ODOMETRY_PARAMETERS) - {"speed_scale", "turn_scale", "spot_turn_scale", *GYRO_PARAMETERS}
-"""Two robots cannot calibrate these parameters, which could make the mirror image of their poses fit."""
-
 NOMINAL_ODOMETRY = np.zeros(len(ODOMETRY_PARAMETERS))
 """The parameters of odometry that behaves as configured."""
 
@@ -75,40 +72,27 @@ class ParameterEvidence(NamedTuple):
     """A Gaussian likelihood of p calibration parameters, from the measurements of one component.
 
     ``information`` (p, p) and ``gradient`` (p,) are the derivatives of the group's cost at the parameter values ``at``
-    (p,). The poses are marginalized: they follow the parameters to the optimum.
+    (p,). The poses are marginalized: they follow the parameters to the optimum. ``moved`` (3m, p) holds the
+    derivatives of some of them.
     """
 
     parameters: tuple[Parameter, ...]
     at: Array
     information: Array
     gradient: Array
+    moved: Array = np.zeros((0, 0))
 
+    def posterior(self, rows: Array, mean: Array, prior: Array, weight: float = 1.0) -> tuple[Array, Array]:
+        """Return the mean and covariance of q unknowns with a Gaussian prior, of which the parameters are a function.
 
-def hold_odometry_parameters(evidence: ParameterEvidence) -> ParameterEvidence:
-    """Return a likelihood without the evidence that two robots cannot give. Those parameters keep their prior."""
-    is_free = np.array([parameter.name not in _HELD_IN_PAIRS for parameter in evidence.parameters])
-    return evidence._replace(
-        information=evidence.information * np.outer(is_free, is_free), gradient=evidence.gradient * is_free
-    )
-
-
-def remove_scale_evidence(evidence: ParameterEvidence, exponent: float) -> ParameterEvidence:
-    """Remove from a calibration likelihood the spurious information on the scale of a team that has no ranges.
-
-    ``exponent`` is the path-loss exponent. Longer distances with faster wheels and a higher reference power give the
-    same measurements. Approximations leave a small gradient in that direction, which would add up over time until it
-    outweighs the prior of the odometry.
-    """
-    names = np.array([parameter.name for parameter in evidence.parameters], dtype=str)
-    speeds, at_1m = names == "speed_scale", names == "rssi_at_1m"
-    if ranging.RANGE_SCALE in evidence.parameters or not speeds.any():
-        return evidence
-    larger = speeds + at_1m * 10.0 * exponent / np.log(10.0)
-    # The projection I − larger · meanᵀ has rank one, which is much cheaper than a matrix product.
-    mean, pulled = speeds / speeds.sum(), evidence.information @ larger
-    cross = np.outer(pulled - mean * (larger @ pulled) / 2, mean)
-    gradient = evidence.gradient - mean * (larger @ evidence.gradient)
-    return evidence._replace(information=evidence.information - (cross + cross.T), gradient=gradient)
+        ``rows`` (p, q) is that linear function, and the likelihood counts by ``weight``.
+        """
+        values, axes = np.linalg.eigh(prior)
+        root = axes * np.sqrt(values.clip(0.0))
+        gains, axes = np.linalg.eigh(weight * root.T @ rows.T @ self.information @ rows @ root)
+        root = root @ axes / np.sqrt(1.0 + gains.clip(0.0))  # Rounding can leave negative information.
+        slope = rows.T @ (self.information @ (rows @ mean - self.at) + self.gradient)
+        return mean - weight * root @ (root.T @ slope), root @ root.T
 
 
 def group_of(name: str) -> str:

@@ -15,4 +15,4 @@ PARAMETERS = {
 }
 
 OFFSET = Offset("range_bias", of_pair=True)
-RANGE_SCALE, RANGE_DELAY = Parameter("range_scale", ()), Parameter("range_delay", ())
+RANGE_SCALE = Parameter("range_scale", ())

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from math import inf, nextafter
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.calibration.provenance import find_provenance
+from dgorl.estimator.calibration.priors import find_provenance
 from dgorl.estimator.graph.component import Component, Link, Step, find_links
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import optimize_and_marginalize

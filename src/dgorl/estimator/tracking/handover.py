@@ -11,7 +11,7 @@ from functools import reduce
 import numpy as np
 
 from dgorl import _core, se2
-from dgorl.estimator.calibration.provenance import find_provenance
+from dgorl.estimator.calibration.priors import find_provenance
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.window import load_into_core
 from dgorl.estimator.sensors.models import PARAMETERS, Calibration, ParameterEvidence
@@ -48,9 +48,8 @@ def hand_over(
     poses = np.array([component.sequences[key].poses[-1] for key in keys])
     covariance, cross = variance_factor * component.covariance, np.zeros((poses.size, len(known.parameters)))
     if component.evidence is not None:
-        moved = np.concatenate([component.moved[key][1] for key in keys])
         learns = configuration.calibration is True
-        known, step, added, cross = _join(model, known, component.evidence, moved, learns / variance_factor)
+        known, step, added, cross = _join(model, known, component.evidence, learns / variance_factor)
         poses, covariance = se2.compose(poses, se2.exp(step.reshape(-1, 3))), covariance + added
     core = _core.Tracker(
         model.core,
@@ -68,13 +67,14 @@ def hand_over(
 
 
 def _join(
-    model: TrackerModel, known: Calibration, evidence: ParameterEvidence, moved: Array, weight: float
+    model: TrackerModel, known: Calibration, evidence: ParameterEvidence, weight: float
 ) -> tuple[Calibration, Array, Array, Array]:
     """Combine what is ``known`` about the calibration with the graph's ``evidence``, which counts by ``weight``.
 
-    ``moved`` (3n, p) holds the derivatives of the newest poses by the graph's parameters. Returns the calibration, the
-    step (3n,) of the poses, the covariance (3n, 3n) that it adds to them, and their covariance with it.
+    Returns the calibration, the step (3n,) of the newest poses, the covariance (3n, 3n) that it adds to them, and their
+    covariance with it.
     """
+    moved = evidence.moved
     # Rounding errors must not decide which parameters get a state.
     has_effect = np.maximum(evidence.information.diagonal(), np.abs(moved).max(axis=0)) > 1e-9
     used = [part for each, flag in zip(evidence.parameters, has_effect, strict=True) if flag for part in parts_of(each)]
@@ -85,15 +85,7 @@ def _join(
     rows = np.hstack([graph_rows(evidence.parameters, known.parameters), np.diag(own)[:, own > 0]])
     prior, mean = np.eye(rows.shape[1]), np.append(known.values, np.zeros(rows.shape[1] - size))
     prior[:size, :size] = known.covariance
-    # Rounding and curvature can leave negative information.
-    values, axes = np.linalg.eigh(prior)
-    root = axes * np.sqrt(values.clip(0.0))
-    gains, axes = np.linalg.eigh(weight * root.T @ rows.T @ evidence.information @ rows @ root)
-    root = root @ axes / np.sqrt(1.0 + gains.clip(0.0))
-    covariance = root @ root.T
-    mean = mean - weight * covariance @ rows.T @ (
-        evidence.information @ (rows @ mean - evidence.at) + evidence.gradient
-    )
+    mean, covariance = evidence.posterior(rows, mean, prior, weight)
     cross = moved @ rows @ covariance
     joined = Calibration(known.parameters, mean[:size], covariance[:size, :size])
     return joined, moved @ (rows @ mean - evidence.at), cross @ (moved @ rows).T, cross[:, :size]

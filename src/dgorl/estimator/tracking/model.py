@@ -17,8 +17,13 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.configuration import Configuration, supplied_names
-from dgorl.estimator.calibration.parameters import DECLARED_SHARE, Provenance, drift_rate, expected_share
-from dgorl.estimator.calibration.shadowing import rssi_noise
+from dgorl.estimator.calibration.priors import (
+    DECLARED_SHARE,
+    Provenance,
+    drift_rate,
+    expected_share,
+    typical_rssi_noise,
+)
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.sensors.models import (
     GYRO_PARAMETERS,
@@ -195,7 +200,7 @@ def _guess_noise(
     white, slow = 1.0, 0.0
     if kind.name == "rssi":
         if has_shadowing or configuration.radio.reciprocity is None:
-            fading, slow = rssi_noise(configuration, None)
+            fading, slow = typical_rssi_noise(configuration)
             white, is_supplied = fading / configuration.radio.sigma_db**2, False
     elif configuration.calibration:
         slow = {"range": TRACKING.slow_range_sigma_m, "bearing": TRACKING.slow_bearing_sigma_rad}.get(kind.name, 0) ** 2

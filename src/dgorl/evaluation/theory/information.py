@@ -189,7 +189,7 @@ class NewestPoseInformation:
             fixed=self._fixed,
             odometry=(self._i, self._j, delta, self._information),
         )
-        _, information, _ = native.graph(problem).eliminate(at, self._end).prior
+        _, information, _ = native.graph(problem).marginalize(at, self._end)
         information = self._sharper * np.asarray(information)[3:, 3:]
         return (information + information.T) / 2
 

@@ -10,7 +10,8 @@ import pytest
 
 from dgorl import Configuration, Team, se2
 from dgorl.configuration import merge
-from dgorl.estimator.calibration import joint
+from dgorl.estimator.calibration import likelihood
+from dgorl.estimator.calibration.effects import find_parameters
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import optimize_and_marginalize, optimize_window
@@ -51,8 +52,8 @@ def test_gradient_and_information_match_finite_differences(
     sensors: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The volume is not part of the optimal cost.
-    monkeypatch.setattr(joint, "_differentiate_volume", lambda window, poses, index, slot: np.zeros((2, len(index))))
-    monkeypatch.setattr(joint, "remove_scale_evidence", lambda evidence, _: evidence)
+    monkeypatch.setattr(likelihood, "_add_volume", lambda evidence, *_: evidence)
+    monkeypatch.setattr(likelihood, "_remove_scale", lambda evidence, _: evidence)
     team, component, calibration = merged_team(sensors)
     evidence = optimize_and_marginalize(
         team.history.with_calibration(Sensors(calibration)), component, WINDOW_START, NOW, WINDOW_START
@@ -66,6 +67,9 @@ def test_gradient_and_information_match_finite_differences(
         less, here, more = (
             cost(team, component, replace(calibration, values=calibration.values + s * step)) for s in (-1, 0, 1)
         )
+        if parameter not in evidence.parameters:
+            assert less == pytest.approx(more)
+            continue
         column = evidence.parameters.index(parameter)
         slope, curvature = (more - less) / 2e-3, (less - 2 * here + more) / 1e-6
         # Two approximations: the scale is fixed between a keyframe and a measurement, and H is Gauss–Newton.
@@ -81,47 +85,49 @@ def test_gradient_and_information_match_finite_differences(
         )
 
 
-@pytest.mark.parametrize("sensors", [("range", "bearing"), ("rssi",)])
-def test_marginalizing_on_the_way_changes_neither_evidence_nor_sensitivities(sensors: tuple[str, ...]) -> None:
-    team, component, calibration = merged_team(sensors)
-    store = team.history.with_calibration(Sensors(calibration))
-    window = assemble(store, component, WINDOW_START, NOW, None)
-    parameters = joint.find_parameters(store, window, component.priors)
-    plain = joint.eliminate(window, window.problem.initial, None, parameters, tolerance=1e-9)
-    passing = joint.eliminate(window, plain.poses, window.base + 20, parameters)
-    assert plain.marginal is None
-    assert passing.marginal.parameters == plain.evidence.parameters
-    everywhere = native.graph(window.problem).sensitivities(plain.poses, parameters.core)
-    for found, expected in (
-        (passing.covariance, plain.covariance),
-        (passing.evidence.information, plain.evidence.information),
-        (passing.evidence.gradient, plain.evidence.gradient),
-        (passing.moved, plain.moved),
-        (everywhere[window.newest].reshape(plain.moved.shape), plain.moved),
-    ):
-        np.testing.assert_allclose(found, expected, atol=1e-6 * np.abs(expected).max())
-
-
-def test_sensitivities_predict_how_the_optimum_follows_a_range_bias() -> None:
+# The sensitivities are those of a Gauss–Newton step. With a bearing offset, the curvature of the residuals moves the
+# optimum by another 13 %, so that case is compared with a single step.
+@pytest.mark.parametrize(
+    ("name", "iterations", "tolerance"),
+    [
+        *((name, 50, 0.05) for name in ("range_bias", "speed_scale", "lever_arm", "lever_arm_left")),
+        ("bearing_offset", 1, 0.001),
+    ],
+)
+def test_sensitivities_predict_how_the_optimum_follows_a_parameter(
+    name: str, iterations: int, tolerance: float
+) -> None:
     team, component, calibration = merged_team(("range", "bearing"))
-    bias = next(each for each in calibration.parameters if each.name == "range_bias")
-    found = []
-    for step in (0.0, 1e-3):
-        values = calibration.values + step * np.array([each == bias for each in calibration.parameters])
-        store = team.history.with_calibration(Sensors(replace(calibration, values=values)))
-        window = assemble(store, component, WINDOW_START, NOW, None)
-        parameters = joint.find_parameters(store, window, component.priors)
-        found.append(joint.eliminate(window, window.problem.initial, None, parameters, tolerance=1e-10))
-    moved = se2.between(found[0].poses, found[1].poses)[window.newest].ravel() / 1e-3
-    np.testing.assert_allclose(found[1].moved[:, parameters.roles.indices[bias]], moved, atol=0.05 * abs(moved).max())
+    changed = next(each for each in calibration.parameters if each.name == name)
+    values = calibration.values + 1e-3 * np.array([each == changed for each in calibration.parameters])
+    stores = [team.history.with_calibration(Sensors(c)) for c in (calibration, replace(calibration, values=values))]
+    first, second = (assemble(store, component, WINDOW_START, NOW, None) for store in stores)
+    before = native.solve(first.problem, first.newest, 1e-10).poses
+    after = native.graph(second.problem).optimize(before[None], iterations, 1e-10, 0.0).poses[0]
+    evidence = likelihood.find_evidence(stores[1], second, after, second.newest)
+    moved = se2.between(before, after)[second.newest].ravel() / 1e-3
+    np.testing.assert_allclose(
+        evidence.moved[:, evidence.parameters.index(changed)], moved, atol=tolerance * abs(moved).max()
+    )
+
+
+def test_ranges_keep_their_evidence_on_the_scale_of_the_wheels_but_rssi_has_none() -> None:
+    for sensors, has_scale in ((("range", "bearing"), True), (("rssi",), False)):
+        team, component, calibration = merged_team(sensors)
+        store = team.history.with_calibration(Sensors(calibration))
+        evidence = optimize_and_marginalize(store, component, WINDOW_START, NOW, WINDOW_START).component.evidence
+        of_name = {"speed_scale": 1.0, "rssi_at_1m": 10 * store.configuration.radio.path_loss_exponent / np.log(10)}
+        larger = np.array([of_name.get(each.name, 0.0) for each in evidence.parameters])
+        assert (larger @ evidence.information @ larger > 1.0) == has_scale
 
 
 def test_the_core_refuses_the_parameters_of_another_window() -> None:
     team, component, calibration = merged_team(("rssi",))
     store = team.history.with_calibration(Sensors(calibration))
     window, other = (assemble(store, component, low, NOW, None) for low in (WINDOW_START, NOW - 2.0))
-    with pytest.raises(ValueError, match="must be those of this graph"):
-        joint.eliminate(window, window.problem.initial, None, joint.find_parameters(store, other, component.priors))
+    found = find_parameters(other, ["rssi_at_1m"], other.problem.initial)
+    with pytest.raises(ValueError, match="one row per factor"):
+        found.border(window.problem, np.zeros(1), np.eye(1))
 
 
 @pytest.mark.parametrize("sensors", [("range", "bearing"), ("rssi",)])

@@ -35,8 +35,8 @@ def queries(graph: SolverGraph) -> dict[str, Callable[[], Array]]:
         "pairs": lambda: native.pair_covariances(problem, poses, newest, newest - 1),
         "pairs of two": lambda: native.pair_covariances(problem, poses, newest, np.roll(newest, 1)),
         "sums": lambda: native.graph(problem).sum_variances(poses, ends, jacobians, newest % 2, 2),
-        "determinant": lambda: np.array(native.graph(problem).log_dets(poses, 3)),
-        "prior": lambda: native.graph(problem).eliminate(poses, 6).prior[1],
+        "determinant": lambda: np.array(native.log_determinant(problem, poses)),
+        "prior": lambda: native.graph(problem).marginalize(poses, 6)[1],
     }
 
 

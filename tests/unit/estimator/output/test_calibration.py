@@ -9,11 +9,11 @@ import pytest
 
 from dgorl import Localizer, Scenario, simulate
 from dgorl.configuration import Configuration, Radio
-from dgorl.estimator.calibration.parameters import estimate_parameters
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.output.calibration import calibration_of
 from dgorl.estimator.sensors.models import Calibration, Parameter, ParameterEvidence, prior_covariance
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
+from dgorl.smoothing.calibration import estimate_parameters
 
 PARAMETERS = (
     Parameter("path_loss_exponent", ()),

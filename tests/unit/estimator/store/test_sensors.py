@@ -7,13 +7,13 @@ import pytest
 
 from dgorl import _core, se2
 from dgorl.configuration import Radio
+from dgorl.estimator.calibration.likelihood import _remove_scale
 from dgorl.estimator.sensors.models import (
     ODOMETRY_PARAMETERS,
     Calibration,
     Parameter,
     ParameterEvidence,
     Sensors,
-    remove_scale_evidence,
 )
 
 
@@ -95,10 +95,8 @@ def test_path_loss_estimates_are_offsets_to_the_configured_model() -> None:
 def test_the_scale_of_a_team_is_observable_with_ranges_but_not_with_rssi() -> None:
     parameters = calibration_of(speed_scale__a=0, speed_scale__b=0, rssi_at_1m=0, turn_scale__a=0).parameters
     evidence = ParameterEvidence(parameters, np.zeros(4), np.eye(4), np.arange(1.0, 5.0))
-    remaining, scale_direction = remove_scale_evidence(evidence, 3.0), [1.0, 1.0, 30 / np.log(10), 0.0]
+    remaining, scale_direction = _remove_scale(evidence, 3.0), [1.0, 1.0, 30 / np.log(10), 0.0]
     np.testing.assert_allclose(
         np.vstack([remaining.information, remaining.gradient]) @ scale_direction, 0.0, atol=1e-12
     )
     assert remaining.gradient @ [1, -1, 2, 3] == pytest.approx(evidence.gradient @ [1, -1, 2, 3])
-    ranged = evidence._replace(parameters=(*parameters[:3], Parameter("range_scale", ())))
-    assert remove_scale_evidence(ranged, 3.0) is ranged

@@ -1,8 +1,7 @@
-"""The posterior of the calibration parameters, given the measurements of all robots.
+"""The posterior of the calibration parameters, given the measurements of a whole log.
 
-Sensors are usually as configured and sometimes far off, so the prior is a mixture. Each group of parameters is
-accurate, slightly off or far off, and the groups are linked by whether somebody has calibrated the team at all. The
-combinations are too many to list, so their mean and covariance are approximated one group at a time:
+Their prior is the mixture of ``estimator.calibration.priors``. Its combinations are too many to list, so their mean and
+covariance are approximated one group of parameters at a time:
 
 1. The likelihood and the other groups' priors give the information on the group without its own prior.
 2. Each of the group's three standard deviations is weighted by its evidence.
@@ -20,71 +19,33 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from enum import Enum
 from itertools import compress, groupby
-from math import inf, sqrt
+from math import inf
 from typing import NamedTuple
 
 import numpy as np
 
 from dgorl.configuration import Configuration
-from dgorl.estimator.calibration.matrices import BlockDiagonal, invert_definite
-from dgorl.estimator.calibration.tuning import CALIBRATION
+from dgorl.estimator.calibration.priors import NEGLIGIBLE, Provenance, mixture_prior
 from dgorl.estimator.sensors.models import (
+    GYRO_PARAMETERS,
+    ODOMETRY_PARAMETERS,
     PARAMETERS,
     Calibration,
     Parameter,
     ParameterEvidence,
     group_of,
     prior_covariance,
-    prior_factor,
     select,
-    supplied_groups,
 )
 from dgorl.estimator.sensors.range import RANGE_SCALE
 from dgorl.estimator.sensors.rssi import EXPONENT, LEAST_EXPONENT
 from dgorl.se2 import Array
+from dgorl.smoothing.matrices import BlockDiagonal, invert_definite
+from dgorl.smoothing.tuning import SMOOTHING
 
-
-class Provenance(Enum):
-    """How well the sensors appear to be calibrated, judging by which noise and calibration values the user supplied.
-
-    Each value holds three prior probabilities: that the sensors are exactly as configured, calibrated or uncalibrated.
-    """
-
-    UNKNOWN = (0.0, 0.01, 0.99)
-    """The usual case. A stated noise or a declared type says nothing about an offset or a scale."""
-    DECLARED = (0.98, 0.01, 0.01)
-    """All noise is stated, and the calibration of every sensor in use is supplied."""
-    QUESTIONED = (0.0, 0.0, 1.0)
-    """The user asks for a calibration. Presuming any parameter accurate would make its interval too narrow."""
-
-    @property
-    def shares(self) -> Array:
-        """The standard deviations (3,) of an accurate, a slightly wrong and a very wrong calibration parameter.
-
-        They are fractions of the parameter's nominal prior standard deviation.
-        """
-        if self is Provenance.QUESTIONED:
-            return np.array([SHARES[1], *SHARES[1:]])
-        return np.array([DECLARED_SHARE, *SHARES[1:]]) if self is Provenance.DECLARED else SHARES
-
-
-SHARES = np.array([0.03, 0.3, 1.0])
-"""The shares of its prior standard deviation that a parameter has if it is accurate, slightly off or far off."""
-
-DECLARED_SHARE = 0.003
-"""The share of an accurate parameter in a log that declares its sensors. Such a parameter is practically exact."""
-
-ODDS = np.array([[0.99, 0.008, 0.002], [0.9, 0.08, 0.02], [0.1, 0.4, 0.5]])
-"""The probability of each share for sensors that are exactly declared, calibrated and uncalibrated."""
-
-SUPPLIED_ODDS = np.array([1.0, 0.2, 0.03])
-"""Factors on the columns of ``ODDS`` for a parameter whose value was supplied, which is less likely to be off."""
-
-NEGLIGIBLE = 1e-6
-"""The factor by which prior odds are multiplied to practically rule a possibility out."""
-
+_HELD_IN_PAIRS = frozenset(ODOMETRY_PARAMETERS) - {"speed_scale", "turn_scale", "spot_turn_scale", *GYRO_PARAMETERS}
+"""Two robots cannot calibrate these parameters, which could make the mirror image of their poses fit."""
 
 TRIED_SHARES = np.linspace(0.0, 1.0, 33)
 """The logarithmic grid on which the replacement standard deviation of a group is found."""
@@ -101,13 +62,6 @@ class Group(NamedTuple):
     rows: slice
     spreads: Array
     odds: Array
-
-
-def drift_rate(parameter: Parameter, configuration: Configuration) -> float:
-    """Return the variance per second by which an uncalibrated parameter drifts, as loads and floors change."""
-    model = PARAMETERS[parameter.name]
-    own = max(model.own, 0.1 * (model.common + model.robot + model.own)) * prior_factor(parameter, configuration)
-    return own**2 / CALIBRATION.drift_time_s
 
 
 def estimate_parameters(
@@ -134,11 +88,11 @@ def estimate_parameters(
     # The mixture is solved in units of the prior.
     widest, drawn = _invert_information(root.transposed().transform(information), root.transposed().times(pull))
     mean, covariance = mixture_moments(widest, drawn, groups, np.array(provenance.value))
-    mean = np.clip(root.times(mean), -CALIBRATION.max_value_sigmas * sigma, CALIBRATION.max_value_sigmas * sigma)
+    mean = np.clip(root.times(mean), -SMOOTHING.max_value_sigmas * sigma, SMOOTHING.max_value_sigmas * sigma)
     at = np.where(np.isnan(at), mean, at)
-    longest = CALIBRATION.max_step_sigmas * sigma * [PARAMETERS[parameter.name].tail for parameter in parameters]
+    longest = SMOOTHING.max_step_sigmas * sigma * [PARAMETERS[parameter.name].tail for parameter in parameters]
     values = np.clip(mean, at - longest, at + longest)  # the remainder widens the covariance
-    if EXPONENT in named:  # the next checkpoint must linearize at the exponent that it really uses
+    if EXPONENT in named:  # the next round must linearize at the exponent that it really uses
         k = parameters.index(EXPONENT)
         values[k] = max(values[k], LEAST_EXPONENT - configuration.radio.path_loss_exponent)
     covariance = root.transform(covariance)
@@ -148,21 +102,16 @@ def estimate_parameters(
     speeds = values[[parameter.name == "speed_scale" for parameter in parameters]]
     if len(speeds) and RANGE_SCALE in named - released:
         k = parameters.index(RANGE_SCALE)
-        covariance[k, k] += (CALIBRATION.range_scale_share * speeds.mean()) ** 2
+        covariance[k, k] += (SMOOTHING.range_scale_share * speeds.mean()) ** 2
     return Calibration(parameters, values, (covariance + covariance.T) / 2, released)
 
 
-def expected_share(name: str, configuration: Configuration, provenance: Provenance) -> float:
-    """Return the standard deviation of a kind of parameter under its mixture prior, as a share of the nominal one."""
-    ((_, spreads, odds),) = _groups([Parameter(name, ())], configuration, provenance)
-    return sqrt(np.array(provenance.value) @ odds @ spreads**2)
-
-
-def expected_covariance(parameters: Sequence[Parameter], configuration: Configuration, provenance: Provenance) -> Array:
-    """Return the covariance (p, p) of the mixture prior of parameters."""
-    shares = {name: expected_share(name, configuration, provenance) for name in {each.name for each in parameters}}
-    factors = np.array([shares[parameter.name] for parameter in parameters])
-    return np.asarray(prior_covariance(parameters, configuration) * np.outer(factors, factors))
+def hold_odometry_parameters(evidence: ParameterEvidence) -> ParameterEvidence:
+    """Return a likelihood without the evidence that two robots cannot give. Those parameters keep their prior."""
+    is_free = np.array([parameter.name not in _HELD_IN_PAIRS for parameter in evidence.parameters])
+    return evidence._replace(
+        information=evidence.information * np.outer(is_free, is_free), gradient=evidence.gradient * is_free
+    )
 
 
 def _invert_information(information: Array, pull: Array) -> tuple[Array, Array]:
@@ -171,7 +120,7 @@ def _invert_information(information: Array, pull: Array) -> tuple[Array, Array]:
     Rounding or curvature can cause negative or excessive information in some direction, which is then removed. The
     eigenvalues are needed only in that case.
     """
-    most, largest, identity = CALIBRATION.max_information, CALIBRATION.max_information_vector, np.eye(len(pull))
+    most, largest, identity = SMOOTHING.max_information, SMOOTHING.max_information_vector, np.eye(len(pull))
     if information.trace() < most and np.abs(pull).max() < most:
         with suppress(np.linalg.LinAlgError):
             np.linalg.cholesky(information + NEGLIGIBLE * identity)
@@ -206,23 +155,9 @@ def _group_of(parameter: Parameter) -> str:
 
 def _groups(parameters: Sequence[Parameter], configuration: Configuration, provenance: Provenance) -> Iterator[Group]:
     """Yield each group of calibration parameters that share a mixture prior. ``parameters`` must be sorted by group."""
-    measured, begin = supplied_groups(configuration), 0
-    for name, members in groupby(parameters, _group_of):
-        first, *more = members
-        odds = ODDS * (SUPPLIED_ODDS if name in measured else 1.0)
-        usual = PARAMETERS[first.name].odds
-        odds[:, 0] /= usual
-        shares = provenance.shares if usual < inf else np.ones(len(SHARES))
-        if name == "path_loss" and name not in measured:  # the defaults describe no particular radio
-            odds[:, :-1] *= NEGLIGIBLE
-        if (model := PARAMETERS[first.name]).tail > 1.0:
-            rare = (
-                np.array([NEGLIGIBLE, *model.tail_odds])
-                * odds.sum(axis=1)
-                * (SUPPLIED_ODDS[-1] if name in measured else 1.0)
-            )
-            shares, odds = np.append(shares, model.tail), np.column_stack([odds, rare])
-        yield Group(slice(begin, begin + 1 + len(more)), shares, odds / odds.sum(axis=1, keepdims=True))
+    begin = 0
+    for _, (first, *more) in groupby(parameters, _group_of):
+        yield Group(slice(begin, begin + 1 + len(more)), *mixture_prior(first.name, configuration, provenance))
         begin += 1 + len(more)
 
 
@@ -237,7 +172,7 @@ def mixture_moments(widest: Array, pull: Array, groups: Sequence[Group], cases: 
     votes = np.zeros((len(groups), len(cases)))  # log of each group's evidence for each case
     # Each group adds gain · diag(change) · gainᵀ to the covariance. These terms are applied once per pass.
     covariance, gains, changes = widest, np.zeros_like(widest), np.zeros(len(pull))
-    for passes_left in reversed(range(CALIBRATION.mixture_passes)):
+    for passes_left in reversed(range(SMOOTHING.mixture_passes)):
         wider, apart = np.zeros(len(pull)), []
         for k, (rows, spreads, odds) in enumerate(groups):
             # 1. In the eigenbasis of the information without the prior, all three covariances are diagonal.

@@ -1,4 +1,4 @@
-"""Online calibration combines evidence, and keeps the configured values until the evidence contradicts them."""
+"""The calibration of a whole log combines evidence, and keeps the configured values until it contradicts them."""
 
 from __future__ import annotations
 
@@ -10,13 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dgorl.configuration import Configuration, Priors, Ranging
-from dgorl.estimator.calibration.parameters import (
-    ODDS,
-    SHARES,
-    Group,
-    estimate_parameters,
-    mixture_moments,
-)
+from dgorl.estimator.calibration.priors import ODDS, SHARES
 from dgorl.estimator.sensors.models import (
     ODOMETRY_PARAMETERS,
     Parameter,
@@ -24,6 +18,7 @@ from dgorl.estimator.sensors.models import (
     prior_covariance,
     supplied_groups,
 )
+from dgorl.smoothing.calibration import Group, estimate_parameters, mixture_moments
 
 DEFAULT = Configuration()
 BIASES = tuple(Parameter("range_bias", pair) for pair in (("a", "b"), ("a", "c"), ("b", "c")))
@@ -43,7 +38,7 @@ def test_unbiased_sensors_are_estimated_as_unbiased() -> None:
 
 
 def test_large_biases_are_estimated() -> None:
-    """The estimate converges over several checkpoints, and its covariance covers the remaining error."""
+    """The estimate converges over several rounds, and its covariance covers the remaining error."""
     true = np.array([0.4, 0.35, 0.5])
     result = estimate_parameters([bias_evidence(true.tolist(), 0.05)], DEFAULT)
     assert (np.abs(result.values - true) < 2 * np.sqrt(np.diag(result.covariance))).all()
