@@ -21,9 +21,6 @@ pytestmark = pytest.mark.long
 
 ABREAST, COLUMN, WEDGE = ((0, 0), (0, 2), (0, 4)), ((0, 0), (3, 0), (6, 0)), ((0, 0), (8, 5), (0, 10), (-5, 4))
 STEP, SPEED = 0.1, 0.5
-OVERCONFIDENT = pytest.mark.xfail(
-    strict=True, reason="known fault: with noisy odometry, a long run in a column can end more than 5σ off"
-)
 
 
 def formation(
@@ -59,7 +56,7 @@ def formation(
 @pytest.mark.parametrize(
     ("positions", "noise", "sway", "seeds"),
     [
-        pytest.param(COLUMN, 1.0, 0.0, range(10), marks=OVERCONFIDENT),  # A single seed can pass by chance.
+        (COLUMN, 1.0, 0.0, range(10)),  # A single seed can pass by chance.
         (ABREAST, 0.35, 0.0, [1]),
         *slow((WEDGE, 1.0, 0.2, [1])),
     ],

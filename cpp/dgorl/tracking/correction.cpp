@@ -320,6 +320,23 @@ class Correction {
         (std::max(parent.of_poses - square(moved) / variance, 0.0) + parent.expected.second_order) /
             square(parent.unit));
     apply(mixture_, h, gain, innovation, variance);
+    if (!hides_rotation(h)) return;
+    // This undoes the correction of the mean heading, which is the rotation of the formation in the shape
+    // frame.
+    const int n = mixture_.size();
+    std::vector<double> part(gain.size());
+    double mean = 0.0;
+    for (int k = 0; k < n; ++k) mean += gain[3 * k + 2] / n;
+    for (int k = 0; k < n; ++k) part[3 * k + 2] = mean;
+    h.gaussian.shift(part.data(), -innovation / variance, 1.0 / variance);
+  }
+
+  // Returns whether the measurement is a distance within a team that drives in one formation. It cannot show
+  // how the formation is turned, but at a wrong estimate of that angle, it would seem to confirm the drift so
+  // far.
+  bool hides_rotation(const Hypothesis& h) const {
+    return h.formation_size(0) == mixture_.size() && z_.a.twist.head<2>().norm() > kDriving &&
+           z_.type != FactorType::kBearing && z_.a.antenna.isZero() && z_.b.antenna.isZero();
   }
 
   // Each sample counts with the share of its information that is about the variance in question.

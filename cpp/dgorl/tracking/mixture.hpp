@@ -2,6 +2,7 @@
 // component. Each Gaussian, with the discrete choices that led to it, is a hypothesis.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <memory>
 
@@ -112,6 +113,11 @@ struct Hypothesis {
   // Members whose velocities in the last step differed only by noise have the same number.
   std::vector<int> formations = {};
 
+  // Returns how many members have the velocity of this one, including itself.
+  int formation_size(int member) const {
+    if (formations.empty()) return 1;
+    return static_cast<int>(std::count(formations.begin(), formations.end(), formations[member]));
+  }
   double share_of(const ParameterModel& prior) const { return is_calibrated ? prior.calibrated_share : 1.0; }
   Vector3 noise_factors() const {
     return {std::ldexp(1.0, levels[0]), std::ldexp(1.0, levels[0]), std::ldexp(1.0, levels[1])};
@@ -170,6 +176,8 @@ struct Mixture {
   Mixture select(const std::vector<char>& of_members, std::vector<char> of_links,
                  const std::vector<char>& of_parameters) const;
 };
+
+constexpr double kDriving = 0.02;  // A slower robot [m/s] does not show its heading.
 
 // Hypotheses this far behind the best are dropped [nats]. The second limit is for those with the same poses.
 constexpr double kPruning = 15.0;

@@ -10,9 +10,15 @@ namespace {
 
 // A smaller team with too long ranges gives the same measurements as wheels that all report too little. No
 // weight would ever decide between such branches, so only the second moment of the other one is added.
+// Measured relative poses give the scale.
 void add_scale_ambiguity(const Mixture& mixture, const Hypothesis& h, Poses& poses) {
   const auto is_range = [](const TrackedLink& link) { return link.sigma > 0.0; };
-  if (std::none_of(mixture.links.begin(), mixture.links.end(), is_range)) return;
+  const auto is_pose = [&](const TrackedLink& link) {
+    return link.key[0] == static_cast<std::int64_t>(mixture.model->sources.size());
+  };
+  if (std::none_of(mixture.links.begin(), mixture.links.end(), is_range) ||
+      std::any_of(mixture.links.begin(), mixture.links.end(), is_pose))
+    return;
   Vector2 center = Vector2::Zero();
   double scales = 0.0, count = 0.0;
   for (int k = 0; k < mixture.size(); ++k) {

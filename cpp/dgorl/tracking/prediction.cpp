@@ -13,7 +13,7 @@ constexpr double kRecent = 2.0;  // Motion is told from noise over this time [s]
 // Motion within this many standard deviations of none is noise.
 constexpr double kSignificant = 3.0;
 // Headings that differ by more than this standard deviation [rad] do not make two velocities count as equal.
-constexpr double kLargestHeadingGap = 0.05;
+constexpr double kLargestHeadingGap = 0.1;
 // A parameter gets a state once it changes a step by this much [m, rad] per unit.
 constexpr double kLeastEffect = 1e-3;
 // A robot that reports this share of its motion sideways has wheels that slip sideways as much as forward.

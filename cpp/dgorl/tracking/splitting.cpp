@@ -6,7 +6,7 @@ namespace dgorl {
 namespace {
 
 // A change to more or to less odometry noise costs this many nats. Too little noise does more harm.
-constexpr double kRaisingCost = 1.5;
+constexpr double kRaisingCost = 1.0;
 constexpr double kLoweringCost = 5.0;
 // More noise than the user has supplied costs this much more. Such noise is the lowest level.
 constexpr double kSuppliedCost = 3.0;
@@ -15,8 +15,9 @@ constexpr double kUnknownHeading = 0.5;  // A heading with a larger variance [ra
 constexpr int kHeadings = 8;             // It is split into this many, ...
 constexpr double kHeadingSigma = 0.4;    // ... each with this standard deviation [rad].
 constexpr double kLeastHeadingOdds = -3.0;  // No heading gets lower log odds, because the tails are heavy.
-// The second-order term of a range may reach this length [m], or half of the range's standard deviation.
-constexpr double kLargestBend = 0.05;
+// The second-order term of a range, or of the path that a robot drives in kBendTime [s], may reach this
+// length [m].
+constexpr double kLargestBend = 0.05, kBendTime = 5.0;
 constexpr std::size_t kLeastBudget = 4;  // With fewer hypotheses, most parts of a split would be dropped.
 
 struct Part {
@@ -39,10 +40,10 @@ void divide(Mixture& mixture, std::size_t index, const LinearForm& direction, do
   }
 }
 
-bool split_heading(Mixture& mixture, std::size_t index, const std::vector<char>& is_driving) {
+bool split_heading(Mixture& mixture, std::size_t index, const std::vector<double>& speeds) {
   for (int k = 0; k < mixture.size(); ++k) {
     const double variance = mixture.hypotheses[index].gaussian.covariance(3 * k + 2, 3 * k + 2);
-    if (!is_driving[k] || variance <= kUnknownHeading) continue;
+    if (speeds[k] == 0.0 || variance <= kUnknownHeading) continue;
     std::vector<Part> parts;
     double total = 0.0;
     for (int step = 0; step < kHeadings; ++step) {
@@ -57,23 +58,28 @@ bool split_heading(Mixture& mixture, std::size_t index, const std::vector<char>&
   return false;
 }
 
-void split_bent_range(Mixture& mixture, std::size_t index, double now) {
+void split_largest_bend(Mixture& mixture, std::size_t index, const std::vector<double>& speeds, double now) {
   const Hypothesis& h = mixture.hypotheses[index];
   LinearForm worst;
-  double most = 1.0;
+  double most = kLargestBend;
   for (const TrackedLink& link : mixture.links) {
     if (link.sigma == 0.0 || now - link.stamp > kMeasuredWithin) continue;
     const int a = static_cast<int>(link.key[1]), b = static_cast<int>(link.key[2]);
-    // In a formation, the weights of the parts would only favor the direction in which odometry is most
-    // precise.
-    if (!h.formations.empty() && h.formations[a] == h.formations[b]) continue;
     const Vector2 apart = h.position(a) - h.position(b), side = quarter_turn(apart).normalized();
     LinearForm across;
     across.add(3 * a, side.x()).add(3 * a + 1, side.y()).add(3 * b, -side.x()).add(3 * b + 1, -side.y());
     const double distance = std::max(std::hypot(apart.norm(), link.height), Range::kNearest);
-    const double bend =
-        h.gaussian.variance(across) / (2.0 * distance) / std::max(kLargestBend, 0.5 * link.sigma);
+    const double bend = h.gaussian.variance(across) / (2.0 * distance);
     if (bend > most) most = bend, worst = across;
+  }
+  // A heading error shortens the progress of a robot whatever its sign, which one Gaussian would have to
+  // guess.
+  for (int k = 0; k < mixture.size(); ++k) {
+    // In a formation, the weights of the parts would only favor the direction in which odometry is most
+    // precise.
+    if (h.formation_size(k) > 1) continue;
+    const double bend = 0.5 * h.gaussian.covariance(3 * k + 2, 3 * k + 2) * speeds[k] * kBendTime;
+    if (bend > most) most = bend, worst = LinearForm().add(3 * k + 2, 1.0);
   }
   if (worst.size == 0) return;
   // These parts keep the mean and the variance.
@@ -103,12 +109,12 @@ void scale_prior(const Mixture& mixture, Hypothesis& h, int parameter, double sh
 
 }  // namespace
 
-void split_wide_hypotheses(Mixture& mixture, const std::vector<char>& is_driving, double now) {
+void split_wide_hypotheses(Mixture& mixture, const std::vector<double>& speeds, double now) {
   if (mixture.budget() < kLeastBudget) return;
   const double least = mixture.best().weight - kSplitMargin;
   for (std::size_t k = 0, count = mixture.hypotheses.size(); k < count; ++k)
-    if (mixture.hypotheses[k].weight >= least && !split_heading(mixture, k, is_driving))
-      split_bent_range(mixture, k, now);
+    if (mixture.hypotheses[k].weight >= least && !split_heading(mixture, k, speeds))
+      split_largest_bend(mixture, k, speeds, now);
 }
 
 void try_other_calibration(Mixture& mixture) {

@@ -8,9 +8,10 @@ namespace dgorl {
 constexpr double kMeasuredWithin =
     5.0;  // A link that has been silent for longer [s] gives no reason to branch.
 
-// Splits each likely hypothesis that is too wide to be linearized at the time `now` [s]. Either a member that
-// `is_driving` has an unknown heading, or a range bends too much across it, as in a close pass or a column.
-void split_wide_hypotheses(Mixture& mixture, const std::vector<char>& is_driving, double now);
+// Splits each likely hypothesis that is too wide to be linearized at the time `now` [s]. Either a member
+// drives with an uncertain heading, or a range bends too much across it, as in a close pass or a column.
+// `speeds` [m/s] is zero for the members that stand or that nobody measures.
+void split_wide_hypotheses(Mixture& mixture, const std::vector<double>& speeds, double now);
 
 // Adds copies of the best hypothesis with more and with less odometry noise. `kind` indexes
 // Hypothesis::levels.

@@ -18,7 +18,6 @@ constexpr double kStepsPerSecond = 4.0;
 // Other levels of the noise in position and in heading are tried in turn, each once in this many keyframes.
 constexpr std::int64_t kTrialPeriod = 6;
 constexpr std::int64_t kCalibrationPeriod = 20;  // the same for whether the team is calibrated
-constexpr double kDriving = 0.02;                // A slower robot [m/s] does not show its heading.
 constexpr double kLargestParameter = 200.0;      // No sensor has such an error, in any unit.
 constexpr double kMaxLinkMisfit = 25.0;          // limits the influence of one link on the misfit
 constexpr double kForgottenLink = 30.0;  // A link that has been silent for longer [s] loses its state.
@@ -63,21 +62,23 @@ void move_members(Mixture& mixture, const Component& component, double to, std::
 
 // Prepares the mixture for the time from a keyframe to `to` [s].
 void begin_keyframe(Mixture& mixture, const Component& component, std::int64_t keyframe, double to) {
-  std::vector<char> is_tested(mixture.size());  // whether measurements show how a member drives
+  std::vector<char> is_measured(mixture.size());
   for (const TrackedLink& link : mixture.links)
     if (time_of(keyframe) - link.stamp <= kMeasuredWithin)
-      is_tested[link.key[1]] = is_tested[link.key[2]] = 1;
+      is_measured[link.key[1]] = is_measured[link.key[2]] = 1;
+  std::vector<double> speeds(mixture.size());  // zero unless measurements show how a member drives
   for (int k = 0; k < mixture.size(); ++k) {
     const Segment& segment = *component.members[k].segment;
     const OdometrySum sum = segment.sum(mixture.members[k].stamp, segment.covered_until(to));
-    if (sum.motion.head<2>().norm() <= kDriving / kKeyframesPerSecond) is_tested[k] = 0;
+    const double speed = sum.motion.head<2>().norm() * kKeyframesPerSecond;
+    if (is_measured[k] && speed > kDriving) speeds[k] = speed;
   }
   mixture.to_shape_frame();
   const std::int64_t phase = (keyframe % kTrialPeriod + kTrialPeriod) % kTrialPeriod;
-  if (phase % (kTrialPeriod / 2) == 0 && std::count(is_tested.begin(), is_tested.end(), 1) > 0)
+  if (phase % (kTrialPeriod / 2) == 0 && *std::max_element(speeds.begin(), speeds.end()) > 0.0)
     try_other_levels(mixture, phase > 0);
   if (keyframe % kCalibrationPeriod == 0) try_other_calibration(mixture);
-  split_wide_hypotheses(mixture, is_tested, time_of(keyframe));
+  split_wide_hypotheses(mixture, speeds, time_of(keyframe));
   mixture.reduce();
 }
 
