@@ -14,9 +14,8 @@ import numpy as np
 from dgorl import se2
 from dgorl.configuration import Limits
 from dgorl.estimator.graph.limits import constraints
-from dgorl.estimator.optimization.distributed.local_costs import LocalCost, local_costs, preconditioned
 from dgorl.estimator.optimization.distributed.network import Network
-from dgorl.estimator.optimization.distributed.primal_dual import PrimalDual, Schedule, smallest_regularization
+from dgorl.estimator.optimization.distributed.primal_dual import PrimalDual, Schedule
 from dgorl.estimator.optimization.lagrangian import solve_constrained
 from dgorl.estimator.optimization.solver import solve
 from dgorl.evaluation.experiment.rounds import (
@@ -28,6 +27,7 @@ from dgorl.evaluation.experiment.rounds import (
 from dgorl.se2 import Array
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from tests.support.local_costs import LocalCost, local_costs, preconditioned, smallest_regularization
 
 NO_POSES = np.zeros(0, np.int64)
 TIGHT = 0.97

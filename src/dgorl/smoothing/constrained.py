@@ -15,7 +15,8 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import se2
-from dgorl.estimator.formation.relative_motion import formation_labels
+from dgorl.estimator.formation.connectivity import component_labels
+from dgorl.estimator.formation.relative_motion import compare_motion
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import DensePrior, Indices, Problem, RelativePoses, Scalars
@@ -41,7 +42,7 @@ def constrain(window: Window, optimum: Array) -> tuple[Array, Linearization]:
     """
     poses = window.problem.initial
     # At the optimum, a rotation that is fitted to noise would look like relative motion.
-    if (labels := formation_labels(window, poses)) is None:
+    if (labels := _label_formations(window, poses)) is None:
         return optimum, Linearization(window, optimum)
     for _ in range(SMOOTHING.max_constrained_iterations):
         linear = _linearize(window, poses, labels)
@@ -121,3 +122,26 @@ def _scalars(window: Window, scalars: Scalars, poses: Array, rigid: Array, label
 def _prior(prior: DensePrior, poses: Array, rigid: Array) -> DensePrior:
     before, after = (se2.between(at[prior.reference], at[prior.members]) for at in (poses, rigid))
     return replace(prior, relative=_with_same_error(prior.relative, before, after))
+
+
+def _label_formations(window: Window, poses: Array) -> Indices | None:
+    """Label the poses (N, 3) so that robots that drive in a rigid formation share a label at each keyframe.
+
+    Poses at different keyframes never share a label. Returns None if the window contains no formation.
+    """
+    slots, owner, count = window.problem.slots, window.owner, len(window.layout)
+    if count < 2:
+        return None
+    block, _, rigid = compare_motion(window, poses)
+    rigid &= np.tri(count, k=-1, dtype=bool)
+    lasting = np.zeros_like(rigid)
+    for first in range(len(rigid) - SMOOTHING.formation_blocks + 1):
+        lasting[first : first + SMOOTHING.formation_blocks] |= rigid[first : first + SMOOTHING.formation_blocks].all(
+            axis=0
+        )
+    if not lasting.any():
+        return None
+    groups = np.array([component_labels(count, np.argwhere(pairs).tolist()) for pairs in lasting])
+    labels, i = -1 - np.arange(len(poses)), window.problem.robot_odometry[0]
+    labels[i] = slots[i] * count + groups[block, owner[i]]
+    return labels

@@ -81,5 +81,8 @@ class SmoothingTuning:
     misfit_odometry_square: float = 70.0
     """A robot is also inconsistent if a block's 30 squared odometry residuals exceed this χ² quantile of 10⁻⁴."""
 
+    formation_blocks: int = 3
+    """Robots form a formation once they have no relative motion for this many blocks of 5 s in a row."""
+
 
 SMOOTHING = SmoothingTuning()

@@ -5,7 +5,6 @@ relative position measurement graph (RPMG) and its estimated counterpart (ERPMG)
 
 - ``contacts`` counts the measurements between segments, and finds the components that they link.
 - ``stationary`` and ``relative_motion`` apply the motion constraint to one robot and to pairs of robots.
-- ``observability`` builds the spectral matrix of Algorithm 2.
 - ``neighborhood`` chooses the robots that one robot of a large team estimates.
 - ``connectivity`` finds the connected components of a graph.
 """

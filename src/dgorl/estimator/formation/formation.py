@@ -12,7 +12,7 @@ poses observable. It turns the measurements of one sliding window into a ``TeamF
    compared with its odometry noise (see ``stationary``). The remaining graph is the ERPMG.
 4. Algorithm 2 tests the rank of the spectral matrix C(G_E). If every edge satisfies the motion constraint, this rank is
    d (n − λ), for n robots, λ connected components and d = 3 degrees of freedom per robot. This module uses that
-   formula, and ``observability`` builds the matrix itself. The team is observable if the rank is d (n − 1), which means
+   formula, which the tests compare with the matrix itself. The team is observable if the rank is d (n − 1), which means
    that the ERPMG is connected. The paper's 4 (n − 1) is the same rule for robots in three dimensions.
 
 Stage 2 expands together the components that the measurement graph connects (``contacts.linked_sets``), and searches

@@ -61,37 +61,14 @@ def find_connectivity(window: Window, poses: Array) -> Connectivity:
         & (_scatter(a - b) < OBSERVABILITY.max_offset_ratio * extent)
         & (_scatter(np.abs(a - b)) < OBSERVABILITY.max_distance_ratio * extent)
     )
-    _, is_alike, is_rigid = _compare_motion(window, poses)
+    _, is_alike, is_rigid = compare_motion(window, poses)
     is_always_rigid = np.asarray(is_alike.all(axis=0) & is_rigid.any(axis=0))[*pairs.T]
     seen_directions = np.argwhere(directions).tolist()
     kept = pairs[~in_formation], pairs, pairs[~is_always_rigid]
     return Connectivity(*(component_labels(n, [*each.tolist(), *seen_directions]) for each in kept))
 
 
-def formation_labels(window: Window, poses: Array) -> Indices | None:
-    """Label the poses (N, 3) so that robots that drive in a rigid formation share a label at each keyframe.
-
-    Poses at different keyframes never share a label. Returns None if the window contains no formation.
-    """
-    slots, owner, count = window.problem.slots, window.owner, len(window.layout)
-    if count < 2:
-        return None
-    block, _, rigid = _compare_motion(window, poses)
-    rigid &= np.tri(count, k=-1, dtype=bool)
-    lasting = np.zeros_like(rigid)
-    for first in range(len(rigid) - OBSERVABILITY.formation_blocks + 1):
-        lasting[first : first + OBSERVABILITY.formation_blocks] |= rigid[
-            first : first + OBSERVABILITY.formation_blocks
-        ].all(axis=0)
-    if not lasting.any():
-        return None
-    groups = np.array([component_labels(count, np.argwhere(pairs).tolist()) for pairs in lasting])
-    labels, i = -1 - np.arange(len(poses)), window.problem.robot_odometry[0]
-    labels[i] = slots[i] * count + groups[block, owner[i]]
-    return labels
-
-
-def _compare_motion(window: Window, poses: Array) -> tuple[Indices, NDArray[np.bool_], NDArray[np.bool_]]:
+def compare_motion(window: Window, poses: Array) -> tuple[Indices, NDArray[np.bool_], NDArray[np.bool_]]:
     """Compare the displacements of a window's n robots at the poses (N, 3), in each of its B blocks.
 
     Returns the block of each odometry step, and two arrays (B, n, n). They tell whether two robots move alike within

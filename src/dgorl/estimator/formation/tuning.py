@@ -17,8 +17,6 @@ class ObservabilityTuning:
     """A smaller displacement does not count, however precise the odometry is. Ranges cannot resolve it."""
     certain_motion_m: float = 0.5
     """A displacement of this size is real, however large the stated odometry noise is."""
-    formation_blocks: int = 3
-    """Robots form a formation once they have no relative motion for this many blocks in a row."""
     examined_keyframes: int = 60
     """Before two robots are merged, their relative motion is examined over this many of the newest keyframes."""
     max_offset_ratio: float = 0.35

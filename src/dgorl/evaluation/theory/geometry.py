@@ -11,10 +11,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import se2
-from dgorl.estimator.formation.observability import EXACT
 from dgorl.estimator.optimization.problem import Indices, Problem, Scalars
 from dgorl.estimator.optimization.residuals import measures_distance, slopes
 from dgorl.se2 import Array, quarter_turn
+
+EXACT = 1e-9
+"""Singular values below this fraction of the largest one count as zero. This assumes noise-free trajectories."""
 
 
 def median(values: Array) -> float:

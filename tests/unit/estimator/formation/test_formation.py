@@ -7,7 +7,7 @@ import pytest
 
 from dgorl import Configuration, Odometry, Range, Team
 from dgorl.estimator.formation.formation import DEGREES_OF_FREEDOM
-from dgorl.estimator.formation.observability import EXACT, spectral_matrix
+from tests.support.spectral import EXACT, spectral_matrix
 
 
 def form_graph(speeds: dict[str, float], pairs: list[tuple[str, str]]):

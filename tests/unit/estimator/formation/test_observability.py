@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from dgorl import se2
-from dgorl.estimator.formation.observability import spectral_matrix, spectrally_observable
+from tests.support.spectral import spectral_matrix, spectrally_observable
 from tests.unit.evaluation.theory.test_geometry import Array, Rng
 
 

@@ -179,12 +179,3 @@ class PushSum:
 
     def _in_transit(self, peer: str) -> float:
         return self._given.get(peer, (None, 0.0))[1] - self._confirmed.get(peer, 0.0)
-
-
-def deviation_bound(missing: float, robots: int, spread: float) -> float:
-    """Return a bound on the error of push-sum while the weight ``missing`` is in transit or has left with a robot.
-
-    ``spread`` is the largest initial value minus the smallest. The missing value is a mixture of the initial values, so
-    it shifts the mean of the rest by at most missing · spread / (robots − missing).
-    """
-    return float("inf") if missing >= robots else missing * spread / (robots - missing)

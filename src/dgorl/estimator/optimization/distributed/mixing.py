@@ -10,28 +10,12 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 import numpy as np
-from numpy.typing import ArrayLike, NDArray
+from numpy.typing import NDArray
 
 from dgorl.se2 import Array
 
 ROUNDING = 1e-9
 """The tolerance within which the rows and columns of a mixing matrix must sum to 1."""
-
-
-def metropolis_weights(receives: ArrayLike) -> Array:
-    """Return the Metropolis–Hastings matrix A (n, n), with A_ij = 1/(1 + max(d_i, d_j)) on bidirectional links.
-
-    ``receives`` (n, n) is true where robot i receives from robot j. The diagonal completes each row to 1, which makes A
-    doubly stochastic. Since the degree d is at most n − 1, no diagonal entry or link weight is below 1/n. Raises
-    ValueError if ``receives`` is not square.
-    """
-    received = np.asarray(receives, dtype=bool)
-    if received.ndim != 2 or received.shape[0] != received.shape[1]:
-        raise ValueError(f"receives: must be n × n, got {received.shape}")
-    links = received & received.T & ~np.eye(len(received), dtype=bool)
-    degree = links.sum(axis=1)
-    weights = links / (1.0 + np.maximum(degree[:, None], degree))
-    return np.asarray(weights + np.diag(1.0 - weights.sum(axis=1)))
 
 
 def weights_of_round(before: NDArray[np.bool_], now: NDArray[np.bool_]) -> Array:

@@ -22,7 +22,6 @@ from typing import Any, Protocol, cast
 import numpy as np
 
 from dgorl.estimator.optimization.distributed.consensus import Averager, PushSum, Share, Sums
-from dgorl.estimator.optimization.distributed.local_costs import LocalCost
 from dgorl.se2 import Array
 
 
@@ -31,8 +30,8 @@ class Schedule:
     """The parameters of the paper's distributed primal–dual method.
 
     ``rounds`` is the planned number of rounds K, and ``step`` is the step size a for K = 1. ``regularization`` is δ,
-    which must be at least :func:`smallest_regularization`. ``radius`` is that of the ball onto which all iterates are
-    projected.
+    which must be at least 2G², where G bounds the norm of the constraint Jacobian. ``radius`` is that of the ball onto
+    which all iterates are projected.
     """
 
     rounds: int
@@ -49,15 +48,6 @@ class Schedule:
     def gamma(self) -> float:
         """The regularization weight γ, which keeps the Lagrange multipliers small."""
         return self.regularization * self.alpha
-
-
-def smallest_regularization(cost: LocalCost) -> float:
-    """Return the smallest regularization δ for which the primal–dual method is proven to converge.
-
-    It is δ = 2G², where G bounds the norm of the constraint Jacobian everywhere. Each constraint gradient is a unit
-    vector times the Jacobian of a position, so the norm of these Jacobians is such a bound.
-    """
-    return 2.0 * float(np.linalg.norm(np.concatenate(cost.position_jacobian), ord=2) ** 2)
 
 
 class Cost(Protocol):

@@ -7,12 +7,34 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dgorl.estimator.optimization.distributed.consensus import Averager, PushSum, deviation_bound
-from dgorl.estimator.optimization.distributed.mixing import AssumptionsMonitor, metropolis_weights, strongly_connected
+from dgorl.estimator.optimization.distributed.consensus import Averager, PushSum
+from dgorl.estimator.optimization.distributed.mixing import AssumptionsMonitor, strongly_connected
 from tests.support import convergence
 
 Array = np.ndarray
 Robots = list[Averager] | list[PushSum]
+
+
+def metropolis_weights(receives: Array) -> Array:
+    """Return the Metropolis–Hastings matrix A (n, n), with A_ij = 1/(1 + max(d_i, d_j)) on bidirectional links.
+
+    ``receives`` (n, n) is true where robot i receives from robot j. The diagonal completes each row to 1, which makes A
+    doubly stochastic. Since the degree d is at most n − 1, no diagonal entry or link weight is below 1/n.
+    """
+    received = np.asarray(receives, dtype=bool)
+    links = received & received.T & ~np.eye(len(received), dtype=bool)
+    degree = links.sum(axis=1)
+    weights = links / (1.0 + np.maximum(degree[:, None], degree))
+    return np.asarray(weights + np.diag(1.0 - weights.sum(axis=1)))
+
+
+def deviation_bound(missing: float, robots: int, spread: float) -> float:
+    """Return a bound on the error of push-sum while the weight ``missing`` is in transit or has left with a robot.
+
+    ``spread`` is the largest initial value minus the smallest. The missing value is a mixture of the initial values, so
+    it shifts the mean of the rest by at most missing · spread / (robots − missing).
+    """
+    return float("inf") if missing >= robots else missing * spread / (robots - missing)
 
 
 @st.composite

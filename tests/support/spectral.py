@@ -9,10 +9,8 @@ from __future__ import annotations
 import numpy as np
 
 from dgorl.estimator.optimization.problem import Indices
+from dgorl.evaluation.theory.geometry import EXACT
 from dgorl.se2 import Array
-
-EXACT = 1e-9
-"""Singular values below this fraction of the largest one count as zero. This assumes noise-free trajectories."""
 
 
 def spectral_matrix(edges: Indices, positions: Array, velocities: Array) -> Array:

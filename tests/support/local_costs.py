@@ -123,3 +123,12 @@ def preconditioned(costs: tuple[LocalCost, ...], owner: Indices) -> tuple[LocalC
         block = np.linalg.cholesky(cost.hessian[np.ix_(own, own)])
         scale[np.ix_(own, own)] = np.sqrt(len(costs)) * np.linalg.inv(block).T
     return tuple(cost.scaled(scale) for cost in costs)
+
+
+def smallest_regularization(cost: LocalCost) -> float:
+    """Return the smallest regularization δ for which the primal–dual method is proven to converge.
+
+    It is δ = 2G², where G bounds the norm of the constraint Jacobian everywhere. Each constraint gradient is a unit
+    vector times the Jacobian of a position, so the norm of these Jacobians is such a bound.
+    """
+    return 2.0 * float(np.linalg.norm(np.concatenate(cost.position_jacobian), ord=2) ** 2)
