@@ -15,7 +15,7 @@ using namespace nb::literals;
 namespace dgorl::bindings {
 namespace {
 
-using Prior = std::tuple<int, double, double, double, double>;
+using Prior = std::tuple<int, double, double, double, double, double, double>;
 using Sensor = std::tuple<int, int, int, bool, bool, double, double, double, double, double>;
 using Role = std::tuple<bool, std::array<int, OdometryCalibration::kSize>, std::vector<int>>;
 
@@ -41,9 +41,9 @@ void make_model(Model* self, const std::vector<Prior>& priors, const std::vector
   TrackerModel model{{},        {},        radio[0], radio[1], learns,  calibrated,
                      levels[0], levels[1], jump[0],  jump[1],  jump[2], wrong_scale};
   require(calibrated >= 0.0 && calibrated < 1.0, "calibrated: must be a probability below 1");
-  for (const auto& [parent, weight, variance, drift, share] : priors) {
+  for (const auto& [parent, weight, variance, drift, share, other_mean, other_odds] : priors) {
     require(is_parameter(parent, model.parameters.size()), "priors: a parent must come before its children");
-    model.parameters.push_back({parent, weight, variance, drift, share});
+    model.parameters.push_back({parent, weight, variance, drift, share, other_mean, other_odds});
   }
   for (const auto& [shift, gain, delay, has_pair_offsets, can_be_blocked, white, least, slow, least_slow,
                     offset] : sources) {

@@ -606,7 +606,8 @@ class TrackerModel:
     """What the tracker assumes about the sensors. Parameters are numbered, and -1 stands for none.
 
     Each of the ``priors`` holds a parameter's parent, the weight of that parent, its own variance, its drift per
-    second, and the factor on these two variances in a calibrated team. That has the probability ``calibrated``.
+    second, and the factor on these two variances in a calibrated team. That has the probability ``calibrated``. The
+    mean and the odds of a second mode of the prior follow.
 
     For each table, ``sources`` holds the parameters of its shift, gain and delay; whether both ends have an offset;
     whether it can be blocked; the first guess and the lower limit of the white noise, as factors on the stated
@@ -620,7 +621,7 @@ class TrackerModel:
 
     def __init__(
         self,
-        priors: Sequence[tuple[int, float, float, float, float]],
+        priors: Sequence[tuple[int, float, float, float, float, float, float]],
         sources: Sequence[tuple[int, int, int, bool, bool, float, float, float, float, float]],
         radio: tuple[float, float],
         learns: bool,

@@ -20,8 +20,9 @@ from dgorl import (
     localize,
     simulate,
 )
+from dgorl.cli.commands.demo import WAREHOUSE
 from dgorl.estimator.expansion.guesses import candidate_graphs
-from dgorl.evaluation.metrics import position_error
+from dgorl.evaluation.metrics import position_error, position_nees
 from dgorl.evaluation.records import collect
 from dgorl.measurements import start_priors
 from tests.integration.test_formations import WEDGE, formation
@@ -69,18 +70,17 @@ def test_a_gyro_makes_undeclared_skid_steer_robots_accurate():
     assert rmse(pairs(replace(CONVOY, odometry_type="skid_steer", declare_odometry=False, gyro=True))) < 0.4
 
 
-def test_uncalibrated_odometry_is_calibrated_before_the_robots_are_located():
+def test_undeclared_skid_steering_is_calibrated_from_unknown_poses():
     """These robots turn about 0.6 of what they report, and their ranges state no noise."""
     skid = replace(CONVOY, robots=4, route="warehouse", area=20.0, odometry_type="skid_steer", steps=250)
     log = simulate(skid)
     measurements = [replace(m, sigma=None) if isinstance(m, Range) else m for m in log.measurements]
-    updates = localize(replace(log, measurements=measurements), {"period": 5.0}, initial="unknown", egos=["r1"])
-    first = next(
-        estimate
-        for estimate in (update.estimates["r1"] for update in updates)
-        if estimate.calibration and any(p.name == "turn_scale" for p in estimate.calibration.parameters)
-    )
-    assert {first[peer].status for peer in log.robots[1:]} == {Status.AMBIGUOUS}
+    updates = list(localize(replace(log, measurements=measurements), {"period": 5.0}, initial="unknown", egos=["r1"]))
+    scales = [p.value for p in updates[-1].estimates["r1"].calibration.parameters if p.name == "spot_turn_scale"]
+    assert scales == pytest.approx([0.63] * 4, abs=0.15)
+    for record in collect(updates, log.truth).between_robots():
+        assert record.located.any()
+        assert (position_nees(record)[record.located] < 25.0).all()
 
 
 def test_the_uncertainty_of_a_rigid_formation_keeps_growing():
@@ -124,3 +124,12 @@ def test_the_path_loss_of_a_weak_radio_is_initialized_among_beacons():
     estimated = {parameter.name: parameter.value for parameter in team.update(26.0).calibration.parameters}
     assert estimated["rssi_at_1m"] == pytest.approx(-62.0, abs=5.0)
     assert estimated["path_loss_exponent"] == pytest.approx(1.6, abs=0.5)
+
+
+def test_declared_rssi_next_to_ranges_does_not_give_a_merged_team_a_lag():
+    """Ranges show only the sum of the lag and their delay. RSSI without its shadowing would seem to tell them apart."""
+    log = simulate(replace(WAREHOUSE, seed=1, steps=140))
+    *_, last = localize(log, {"period": 5.0}, initial="unknown", egos=["r1"])
+    lags = [each for each in last.estimates["r1"].calibration.parameters if each.name == "lag"]
+    assert len(lags) == 5
+    assert all(abs(each.value) < 0.05 < each.sigma for each in lags)

@@ -40,6 +40,8 @@ constexpr double kAbsurd = 1e4;    // Even without a robust kernel, this many st
 constexpr double kFreedom = 12.0;  // Other innovations have Student's distribution with these degrees.
 // Without a state of its own, a slow error counts as white noise that this many measurements share at most.
 constexpr double kLongestRun = 20.0;
+// The rotation of a formation can be linearized up to this standard deviation [rad].
+constexpr double kLinearRotation = 0.15;
 
 // The share `gaussian` of the variance has no heavy tails, which limits the density.
 double log_student(double x, double variance, double gaussian = 0.0) {
@@ -331,12 +333,18 @@ class Correction {
     h.gaussian.shift(part.data(), -innovation / variance, 1.0 / variance);
   }
 
-  // Returns whether the measurement is a distance within a team that drives in one formation. It cannot show
-  // how the formation is turned, but at a wrong estimate of that angle, it would seem to confirm the drift so
-  // far.
+  // Returns whether the measurement is a distance within a team that drives in one formation, whose rotation
+  // is too uncertain to be linearized. At a wrong estimate of that angle, a steady distance would seem to
+  // confirm the drift so far.
   bool hides_rotation(const Hypothesis& h) const {
-    return h.formation_size(0) == mixture_.size() && z_.a.twist.head<2>().norm() > kDriving &&
-           z_.type != FactorType::kBearing && z_.a.antenna.isZero() && z_.b.antenna.isZero();
+    const int n = mixture_.size();
+    if (h.formation_size(0) < n || z_.a.twist.head<2>().norm() <= kDriving ||
+        z_.type == FactorType::kBearing || !z_.a.antenna.isZero() || !z_.b.antenna.isZero())
+      return false;
+    double sum = 0.0;
+    for (int a = 0; a < n; ++a)
+      for (int b = 0; b < n; ++b) sum += h.gaussian.covariance(3 * a + 2, 3 * b + 2);
+    return sum > square(n * kLinearRotation);
   }
 
   // Each sample counts with the share of its information that is about the variance in question.

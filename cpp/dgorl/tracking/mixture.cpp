@@ -154,7 +154,27 @@ int Mixture::activate(int parameter) {
   const int parent = activate(prior.parent);
   for (Hypothesis& h : hypotheses)
     parameter_states[parameter] = h.gaussian.append(parent, prior.weight, h.share_of(prior) * prior.variance);
+  add_other_mode(parameter);
   return parameter_states[parameter];
+}
+
+void Mixture::add_other_mode(int parameter) {
+  const ParameterModel& prior = model->parameters[parameter];
+  if (prior.other_odds == 0.0) return;
+  LinearForm own;
+  own.add(state_of(parameter), 1.0).add(state_of(prior.parent), -prior.weight);
+  // The ratio of the two priors is an exponential, which moves a Gaussian posterior and keeps its width.
+  const double slope = prior.other_mean / prior.variance;
+  for (std::size_t k = 0, count = hypotheses.size(); k < count; ++k) {
+    if (hypotheses[k].is_calibrated) continue;
+    Hypothesis& h = hypotheses.emplace_back(Hypothesis(hypotheses[k]));
+    std::vector<double> gain(h.gaussian.size());
+    h.gaussian.times(own, gain.data());
+    h.weight += std::log(prior.other_odds) +
+                slope * (own.dot(&h.gaussian[0]) + 0.5 * (slope * own.dot(gain.data()) - prior.other_mean));
+    h.gaussian.shift(gain.data(), slope, 0.0);
+  }
+  sort_by_weight(hypotheses);
 }
 
 int Mixture::find_link(const LinkKey& key) {

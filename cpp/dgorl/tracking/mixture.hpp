@@ -21,6 +21,8 @@ struct ParameterModel {
   double weight, variance;
   double drift;             // the variance that it gains per second
   double calibrated_share;  // the factor on both variances if somebody has calibrated the team
+  // The prior has a second mode, in which the noise has this mean, with these odds against the first.
+  double other_mean, other_odds;
 };
 
 // The model of one source of measurements. Variances are in the square of its factor's unit.
@@ -157,6 +159,8 @@ struct Mixture {
   }
   // Returns the state of a parameter, which is added if it is new.
   int activate(int parameter);
+  // Adds a hypothesis with the second mode of a parameter's prior for each one that has the first.
+  void add_other_mode(int parameter);
   // Returns the index of a link in `links`, which is added if it is new.
   int find_link(const LinkKey& key);
   OdometryCalibration calibration_of(const Hypothesis& hypothesis, int member) const;

@@ -6,7 +6,7 @@ namespace dgorl {
 namespace {
 
 // A change to more or to less odometry noise costs this many nats. Too little noise does more harm.
-constexpr double kRaisingCost = 1.0;
+constexpr double kRaisingCost = 1.5;
 constexpr double kLoweringCost = 5.0;
 // More noise than the user has supplied costs this much more. Such noise is the lowest level.
 constexpr double kSuppliedCost = 3.0;
@@ -17,7 +17,7 @@ constexpr double kHeadingSigma = 0.4;    // ... each with this standard deviatio
 constexpr double kLeastHeadingOdds = -3.0;  // No heading gets lower log odds, because the tails are heavy.
 // The second-order term of a range, or of the path that a robot drives in kBendTime [s], may reach this
 // length [m].
-constexpr double kLargestBend = 0.05, kBendTime = 5.0;
+constexpr double kLargestBend = 0.05, kBendTime = 4.0;
 constexpr std::size_t kLeastBudget = 4;  // With fewer hypotheses, most parts of a split would be dropped.
 
 struct Part {

@@ -221,6 +221,7 @@ Track start_track(Mixture mixture, const Eigen::VectorXd& start, Matrix covarian
   h.sources.resize(mixture.model->sources.size()), h.paths.resize(n);
   for (const Observation& z : Reader(labeled, mixture).observations(mixture, low, stamp))
     adopt_label(mixture, z, labeled.is_left_out(z.key));
+  for (const int parameter : known) mixture.add_other_mode(parameter);
   try_other_calibration(mixture);
   return {std::move(mixture), stamp, std::vector<Aside>(n), Eigen::MatrixXi::Zero(n, n)};
 }

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from dgorl import Bearing, Displacement, Odometry, Range, Rssi, _core, se2
-from tests.support.tracker import component_of, model_of, side_by_side, start_tracker
+from tests.support.tracker import NO_PARAMETERS, component_of, model_of, side_by_side, start_tracker
 
 MEASUREMENTS = {
     "range": lambda value: Range("a", "b", 2.6, value, 10.0),
@@ -24,7 +24,7 @@ def corrections(kind, value, parameters):
     steps = {"a": se2.arc((0.6, 0.0, 0.4), 0.25), "b": se2.arc((0.9, 0.0, -0.5), 0.25)}
     odometry = [Displacement(name, k / 4, (k + 1) / 4, *steps[name], EXACT) for name in steps for k in range(12)]
     component = component_of([*odometry, MEASUREMENTS[kind](value)], kind)
-    model = model_of([(-1, 0.0, VARIANCE, 0.0, 1.0)] * COUNT, (SHIFT, SHIFT + 1, SHIFT + 2))
+    model = model_of([(-1, 0.0, VARIANCE, 0.0, 1.0, 0.0, 0.0)] * COUNT, (SHIFT, SHIFT + 1, SHIFT + 2))
     roles = [(False, list(range(13 * k, 13 * k + 13)), [SHIFT + 3 + k]) for k in (0, 1)]
     mean, covariance = np.append([0, 0, 0, 1, 5, 0.5], parameters), np.diag([0.0] * 6 + [VARIANCE] * COUNT)
     tracker = _core.Tracker(model, component, roles, list(range(COUNT)), mean, covariance, 0.0, 0.0)
@@ -61,6 +61,17 @@ def test_alike_branches_merge_into_the_gaussian_with_their_moments():
     assert 0.1 < share < 0.95
     expected = prior * (1.0 - share * gain) + share * (1.0 - share) * (gain * innovation) ** 2
     assert across @ covariance @ across == pytest.approx(expected, rel=1e-3)
+
+
+def test_the_second_mode_of_a_prior_joins_an_estimate_that_was_made_without_it():
+    """The prior N(0, 0.1²) and one measurement of −0.3 ± 0.1 have given the estimate."""
+    component, mode, odds = side_by_side(), -0.5, 0.1
+    model = model_of([(-1, 0.0, 0.01, 0.0, 1.0, mode, odds)])
+    covariance = np.diag([0.0] * 6 + [0.005])
+    tracker = _core.Tracker(model, component, [NO_PARAMETERS] * 2, [0], [0, 0, 0, 0, 3, 0, -0.15], covariance, 0.0, 0.0)
+    published_odds = np.sqrt(odds * np.exp((0.3**2 - (mode + 0.3) ** 2) / (2 * 0.02)))
+    expected = np.average([-0.15, (mode - 0.3) / 2], weights=[1.0, published_odds])
+    assert tracker.start().parameters()[1] == pytest.approx([expected])
 
 
 def test_ranges_give_no_information_on_the_pose_of_the_team_in_the_world():
@@ -112,7 +123,7 @@ def test_the_tracker_extends_the_component_and_uses_its_measurements():
         lambda: start_tracker(side_by_side(), np.eye(5)),
         lambda: start_tracker(_core.Component(True, np.ones(15), (0.0, 1.0))),
         lambda: start_tracker(side_by_side()).start().restart([True], []),
-        lambda: model_of([(0, 1.0, 1.0, 0.0, 1.0)]),
+        lambda: model_of([(0, 1.0, 1.0, 0.0, 1.0, 0.0, 0.0)]),
     ],
 )
 def test_invalid_arguments_are_refused(call):

@@ -19,8 +19,7 @@ over the horizon. Each checkpoint has four steps:
    neither segment may be suspected of a fault. One checkpoint is not enough, because the search may have missed the
    right arrangement.
 4. Merging (``merge``). Components with an accepted relative pose become one component, starting from the best
-   hypothesis. It is optimized and its past is marginalized. From then on, a single sliding window tracks it without
-   hypotheses.
+   hypothesis. It is optimized and its past is marginalized. The tracker follows it from then on.
 
 A set whose graph leaves a pose undetermined is skipped at this checkpoint, and its members remain separate components.
 Between checkpoints, ``propagation`` propagates the hypotheses to the time of each update.

@@ -17,6 +17,9 @@ _TURN = ParameterModel(
 TURN_SCALE_CORRELATION = 0.8
 """The prior correlation of the parts of the two turn scales that all robots share."""
 
+SKID_TURN_SCALE = 0.6
+"""A skid-steer robot turns 0.45 to 0.70 of what its wheels report, depending on the ground."""
+
 CAR_TURNING_RADIUS_M = 1.0
 """The default turning radius of a car. Model cars up to a scale of 1:10 turn more tightly than this."""
 
@@ -70,9 +73,8 @@ _TWO_WHEELS = _noise(heading=(0.001, 0.03, 0.012), forward=0.02, lateral=0.01)
 ODOMETRY_MODELS: Mapping[OdometryType | None, OdometryModel] = {
     None: OdometryModel(),
     "differential": OdometryModel(_TWO_WHEELS, _ENCODERS),
-    # A skid-steer robot turns 0.45 to 0.70 of what its wheels report, depending on the ground.
     "skid_steer": OdometryModel(
-        {**_noise(heading=(0.001, 0.1, 0.02), forward=0.035, lateral=0.025), "angular_scale": 0.6},
+        {**_noise(heading=(0.001, 0.1, 0.02), forward=0.035, lateral=0.025), "angular_scale": SKID_TURN_SCALE},
         {**_ENCODERS, "curvature": 0.35},
     ),
     "omnidirectional": OdometryModel(_noise(heading=(0.001, 0.04, 0.016), forward=0.035, lateral=0.05), _ENCODERS),

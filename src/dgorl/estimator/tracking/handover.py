@@ -41,8 +41,9 @@ def hand_over(
     related = [each for each in before if any(robots.intersection(p.robots) for p in each.estimate.parameters)]
     related.sort(key=lambda track: -len(track.estimate.parameters))
     provenance, has_shadowing = find_provenance(store, stamp if judged_at is None else judged_at)
-    model = build_model(configuration, keys, provenance, store.sensors.estimated_noise, has_shadowing=has_shadowing)
     earlier = reduce(Calibration.completed_by, (each.estimate for each in related), Calibration())
+    noise = store.sensors.estimated_noise
+    model = build_model(configuration, keys, provenance, noise, earlier.parameters, has_shadowing=has_shadowing)
     known = earlier.marginal([parameter for parameter in earlier.parameters if parameter in model.priors])
 
     poses = np.array([component.sequences[key].poses[-1] for key in keys])

@@ -6,11 +6,11 @@ offset for each robot. And the part that all robots have in common is a paramete
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import combinations, compress
-from math import radians, sqrt
+from math import log, radians, sqrt
 from typing import NamedTuple
 
 import numpy as np
@@ -36,9 +36,10 @@ from dgorl.estimator.sensors.models import (
     Parameter,
     prior_factor,
     prior_scale,
+    supplied_groups,
 )
 from dgorl.estimator.sensors.noise import Noise
-from dgorl.estimator.sensors.odometry import TURN_SCALE_CORRELATION, declared_type
+from dgorl.estimator.sensors.odometry import SKID_TURN_SCALE, TURN_SCALE_CORRELATION, declared_type
 from dgorl.estimator.sensors.range import RANGE_SCALE
 from dgorl.estimator.sensors.rssi import PATH_LOSS_CORRELATION, REFERENCE_POWER
 from dgorl.estimator.store.segments import SegmentKey
@@ -47,6 +48,7 @@ from dgorl.se2 import Array
 from dgorl.sensing.kinds import KINDS, Kind, LinkModel
 
 _PAIR_OFFSETS = frozenset(name for name, of_pair in OFFSETS.values() if of_pair)
+_TURN_SCALE = Parameter("turn_scale", ())
 
 _CORRELATED = {
     "spot_turn_scale": ("turn_scale", TURN_SCALE_CORRELATION),
@@ -64,6 +66,9 @@ class Prior(NamedTuple):
     drift: float
     calibrated_share: float
     """The factor on both variances if somebody has calibrated the team."""
+    other_mean: float = 0.0
+    other_odds: float = 0.0
+    """With these odds, the noise has the mean ``other_mean`` instead of zero."""
 
 
 @dataclass(frozen=True)
@@ -145,13 +150,21 @@ def build_model(
     keys: Sequence[SegmentKey],
     provenance: Provenance,
     noise: Mapping[str, Noise],
+    earlier: Collection[Parameter],
     *,
     has_shadowing: bool,
 ) -> TrackerModel:
-    """Return the model for a component's members. ``noise`` holds what is known about each kind of measurement."""
+    """Return the model for a component's members.
+
+    ``noise`` holds what is known about each kind of measurement. ``earlier`` lists the parameters that other tracks
+    hand over, whose estimates already include their prior.
+    """
     robots = {key.robot: key.beacon for key in keys}
     is_calibrated = configuration.calibration and sum(not b for b in robots.values()) <= GRAPH.max_joint_segments
     priors = dict(_priors(configuration, robots, provenance)) if is_calibrated else {}
+    if _TURN_SCALE in priors and _TURN_SCALE not in earlier and _may_skid(configuration, robots):
+        skids = log(SKID_TURN_SCALE)
+        priors[_TURN_SCALE] = priors[_TURN_SCALE]._replace(other_mean=skids, other_odds=TRACKING.skid_odds)
     index = {parameter: k for k, parameter in enumerate(priors)}
     sources = []
     for kind in KINDS:
@@ -178,6 +191,12 @@ def build_model(
         0.0 if has_scale else TRACKING.wrong_scale_probability,
     )
     return TrackerModel(priors, core, frozenset(key.robot for key in keys if key.beacon))
+
+
+def _may_skid(configuration: Configuration, robots: Iterable[str]) -> bool:
+    """Return whether the robots may all be skid-steered, because the user has said nothing about their turns."""
+    is_open = configuration.calibration is True and "turn_scale" not in supplied_groups(configuration)
+    return is_open and all(declared_type(configuration, robot) is None for robot in robots)
 
 
 def _has_surveyed_baseline(configuration: Configuration, names: Iterable[str]) -> bool:

@@ -45,6 +45,8 @@ class TrackingTuning:
         default_factory=lambda: {"yaw_rate_bias": 0.4, "curvature": 0.5, "turn_asymmetry": 0.7}
     )
     """The same for odometry without a declared type. A type has factors of its own."""
+    skid_odds: float = 0.1
+    """The odds that a team without declared odometry types is skid-steered."""
     undeclared_turn_factor: float = 2.5
     """The factor on the σ of a robot's own turn scales without a declared type, because robots may then differ."""
     declared_turn_factor: float = 0.87

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -68,7 +69,9 @@ def test_an_estimate_with_noise_levels_but_no_parameters_converts_to_json() -> N
     localizer = Localizer("r1")
     for measurement in simulate(Scenario(robots=3, area=20.0, sensors=("rssi",), steps=24)).measurements:
         localizer.add(measurement)
-    calibration = json.loads(json.dumps(localizer.update(10.0).to_dict()))["calibration"]
+    only_noise = calibration_of(Checkpoint(5.0, noise={"rssi": Noise(1.0, 12.0, 4.0, 40.0)}), Configuration())
+    estimate = replace(localizer.update(10.0), calibration=only_noise)
+    calibration = json.loads(json.dumps(estimate.to_dict()))["calibration"]
     assert calibration["parameters"] == []
     assert calibration["noise"]
     assert "covariance" not in calibration

@@ -49,3 +49,18 @@ def test_a_straight_pass_on_an_unknown_side_is_ambiguous(side):
     assert peer.reason == "a and b have passed each other, and the side is not known yet"
     for y in (-2.0, 2.0):
         assert sum(h.probability for h in peer.hypotheses if np.hypot(h.pose[0] + 2.0, h.pose[1] - y) < 1.0) > 0.1
+
+
+@pytest.mark.parametrize("heading", [-0.3, 0.3])
+def test_a_drive_toward_a_peer_with_an_uncertain_heading_keeps_both_sides(heading):
+    """The ranges show by how much the robot misses its parked peer, but not on which side."""
+    rng, localizer = np.random.default_rng(0), Localizer("b")
+    localizer.add(RelativePose("b", "a", 0.0, -30.0, 0.0, 0.05, (1e-4, 0.0, 0.0, 1e-4, 0.0, 0.09), prior=True))
+    for k in range(200):
+        position = np.array([-30.0, 0.0]) + k / 20 * np.array([np.cos(heading), np.sin(heading)])
+        localizer.add(Odometry("a", k / 10, (k + 1) / 10, 0.5, 0.0))
+        localizer.add(Odometry("b", k / 10, (k + 1) / 10, 0.0, 0.0))
+        localizer.add(Range("a", "b", k / 10, np.hypot(*position) + rng.normal(0.0, 0.03), 0.03))
+    peer = localizer.update(20.0)["a"]
+    error = peer.pose[:2] - position
+    assert error @ np.linalg.solve(peer.covariance[:2, :2], error) < 9.0
