@@ -71,7 +71,7 @@ class Motion:
     stated_covariance: bool = True
     """Whether to use the covariance that comes with the odometry. If false, the noise rates of this section apply."""
     learned_noise: bool = True
-    """Whether to estimate each robot's odometry noise online."""
+    """Whether to estimate the odometry noise online. Robots that are tracked together share it."""
     gyro_per_second: float = 0.0005
     """Heading standard deviation after one second where a gyro measures the turn, in rad/√s."""
     gyro_per_radian: float = 0.005
@@ -275,7 +275,7 @@ class Configuration:
     seed: int = 0
     """Random seed."""
     solver: Solver = "native"
-    """The solver. g2o and gtsam find the same optimum much more slowly, and serve for comparison."""
+    """The solver. g2o and gtsam serve for comparison. They are much slower, and imply optimize: every_update."""
     distribution: Literal["gossip", "gbp", "consensus"] = "gossip"
     """With gossip, every robot solves the whole graph. With gbp or consensus, each solves its own part."""
     neighbourhood: int | Literal["all"] = "all"

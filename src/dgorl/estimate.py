@@ -179,7 +179,7 @@ class Edge:
 @restorable
 @dataclass(frozen=True)
 class OptimizedGraph:
-    """The optimized measurement graph (G_o in the paper), with each robot's pose in the estimating robot's frame.
+    """The measurement graph (G_o in the paper), with each robot's published pose in the estimating robot's frame.
 
     ``edges`` holds the newest measurement of each kind between each pair of robots. ``readings`` holds all measurements
     of the last 5 s that were used. ``adjacency`` (n, n) counts the measurements between the robots, which are sorted by
