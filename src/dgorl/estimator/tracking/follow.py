@@ -8,7 +8,6 @@ from dataclasses import dataclass, field, replace
 from math import inf, nextafter
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.calibration.priors import find_provenance
 from dgorl.estimator.graph.component import Component, Link, Step, find_links
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import optimize_and_marginalize
@@ -17,7 +16,7 @@ from dgorl.estimator.recovery import Failures
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.tracking.handover import hand_over
+from dgorl.estimator.tracking.handover import hand_over, judge_sensors
 from dgorl.estimator.tracking.track import Run, Track
 
 
@@ -51,7 +50,7 @@ class Follower:
         store, now, tracks = step.store, step.g, self.tracks
         links = find_links(store, step.segments, self.stamp, now)
         if known := [link for link in links if link.pose.prior and not _is_within(link, tracks)]:
-            inputs, stamp = (known, find_provenance(store, now)), max(link.stamp_robot for link in known)
+            inputs, stamp = (known, judge_sensors(store, now)), max(link.stamp_robot for link in known)
             if self._started is None or self._started[0] != inputs:
                 started = tracks
                 with failures.guard(link.robot for link in known):

@@ -11,12 +11,12 @@ from functools import reduce
 import numpy as np
 
 from dgorl import _core, se2
-from dgorl.estimator.calibration.priors import find_provenance
+from dgorl.estimator.calibration.priors import Provenance, find_provenance
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.window import load_into_core
 from dgorl.estimator.sensors.models import PARAMETERS, Calibration, ParameterEvidence
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.tracking.model import TrackerModel, build_model, graph_rows, parts_of
+from dgorl.estimator.tracking.model import TURN_SCALE, TrackerModel, build_model, graph_rows, parts_of
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.se2 import Array
@@ -40,10 +40,11 @@ def hand_over(
     configuration, keys, robots = store.given, component.segments, {key.robot for key in component.segments}
     related = [each for each in before if any(robots.intersection(p.robots) for p in each.estimate.parameters)]
     related.sort(key=lambda track: -len(track.estimate.parameters))
-    provenance, has_shadowing = find_provenance(store, stamp if judged_at is None else judged_at)
+    provenance, has_shadowing, shows_turns = judge_sensors(store, stamp if judged_at is None else judged_at)
     earlier = reduce(Calibration.completed_by, (each.estimate for each in related), Calibration())
-    noise = store.sensors.estimated_noise
-    model = build_model(configuration, keys, provenance, noise, earlier.parameters, has_shadowing=has_shadowing)
+    # An estimate that is handed over already includes the whole prior.
+    noise, tests_skid = store.sensors.estimated_noise, shows_turns and TURN_SCALE not in earlier.parameters
+    model = build_model(configuration, keys, provenance, noise, has_shadowing=has_shadowing, tests_skid=tests_skid)
     known = earlier.marginal([parameter for parameter in earlier.parameters if parameter in model.priors])
 
     poses = np.array([component.sequences[key].poses[-1] for key in keys])
@@ -65,6 +66,12 @@ def hand_over(
     first = min(component.sequences[key].first for key in keys)
     left_out = store.sensors.left_out.since(component.start).among([store.core_of(key).number for key in keys])
     return Track(stamp, model, core, component.sequences, first, component.priors, left_out)
+
+
+def judge_sensors(store: MeasurementStore, now: float) -> tuple[Provenance, bool, bool]:
+    """Return the result of ``find_provenance``, and whether any measurement is precise enough to show a turn scale."""
+    precise = (store.tables[kind].between(store.horizon(now), now, ends=False).sigma for kind in ("range", "bearing"))
+    return *find_provenance(store, now), any(map(len, precise))
 
 
 def _join(

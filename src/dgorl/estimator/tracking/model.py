@@ -6,7 +6,7 @@ offset for each robot. And the part that all robots have in common is a paramete
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import combinations, compress
@@ -48,7 +48,7 @@ from dgorl.se2 import Array
 from dgorl.sensing.kinds import KINDS, Kind, LinkModel
 
 _PAIR_OFFSETS = frozenset(name for name, of_pair in OFFSETS.values() if of_pair)
-_TURN_SCALE = Parameter("turn_scale", ())
+TURN_SCALE = Parameter("turn_scale", ())
 
 _CORRELATED = {
     "spot_turn_scale": ("turn_scale", TURN_SCALE_CORRELATION),
@@ -150,21 +150,21 @@ def build_model(
     keys: Sequence[SegmentKey],
     provenance: Provenance,
     noise: Mapping[str, Noise],
-    earlier: Collection[Parameter],
     *,
     has_shadowing: bool,
+    tests_skid: bool,
 ) -> TrackerModel:
     """Return the model for a component's members.
 
-    ``noise`` holds what is known about each kind of measurement. ``earlier`` lists the parameters that other tracks
-    hand over, whose estimates already include their prior.
+    ``noise`` holds what is known about each kind of measurement. If it ``tests_skid``, a team that says nothing
+    about its turns gets the hypothesis of skid steering.
     """
     robots = {key.robot: key.beacon for key in keys}
     is_calibrated = configuration.calibration and sum(not b for b in robots.values()) <= GRAPH.max_joint_segments
     priors = dict(_priors(configuration, robots, provenance)) if is_calibrated else {}
-    if _TURN_SCALE in priors and _TURN_SCALE not in earlier and _may_skid(configuration, robots):
+    if tests_skid and TURN_SCALE in priors and _may_skid(configuration, robots):
         skids = log(SKID_TURN_SCALE)
-        priors[_TURN_SCALE] = priors[_TURN_SCALE]._replace(other_mean=skids, other_odds=TRACKING.skid_odds)
+        priors[TURN_SCALE] = priors[TURN_SCALE]._replace(other_mean=skids, other_odds=TRACKING.skid_odds)
     index = {parameter: k for k, parameter in enumerate(priors)}
     sources = []
     for kind in KINDS:
