@@ -32,6 +32,8 @@ SLALOM_LENGTH_M, SLALOM_CURVATURE, COURSE_RADIUS_M = 5.0, 1.0, 10.0
 STEERING_GAIN_PER_S, OFF_COURSE_RAD = 1.0, 1.0
 """After a maneuver, the leader steers back to its course. It turns on the spot while it is farther off than this."""
 FARTHEST_RANGE_M = 1000.0
+ACCURACY_M = 0.5
+"""The status limit is that of the tutorial's follower, which would otherwise stop without getting a maneuver."""
 
 
 def starts_of(robots: int) -> dict[str, tuple[float, float, float]]:
@@ -43,7 +45,8 @@ def team_file(loop: ClosedLoop, port: int) -> dict[str, Any]:
     """Return the contents of a team file for agents on this computer, which listen on the ports from ``port`` on."""
     addresses = {name: f"tcp/127.0.0.1:{port + k}" for k, name in enumerate(loop.starts)}
     team = {"team": "simulation", "robots": list(loop.starts), "insecure": True, "reference": LEADER}
-    return team | {"odometry": loop.odometry_type, "transport": {"addresses": addresses}}
+    settings = {"odometry": loop.odometry_type, "status": {"accuracy": ACCURACY_M}}
+    return team | settings | {"transport": {"addresses": addresses}}
 
 
 def topic_map(loop: ClosedLoop) -> dict[str, Any]:
