@@ -8,7 +8,6 @@
 namespace dgorl {
 namespace {
 
-constexpr double kFaultLogOdds = -6.0;  // prior of a fault of one member at one time
 // One obstacle near a robot blocks most of its links together. This is the log probability of that.
 constexpr double kBehindObstacle = -3.5;
 constexpr double kMaxAge = 5.0;     // A link that has been silent for longer [s] is no evidence.

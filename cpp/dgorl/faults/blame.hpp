@@ -7,6 +7,8 @@
 
 namespace dgorl {
 
+constexpr double kFaultLogOdds = -6.0;  // prior of a fault of one member at one time
+
 using LinkTests = std::vector<std::pair<LinkKey, const LinkTest*>>;
 
 struct Blame {

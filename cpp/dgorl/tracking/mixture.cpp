@@ -15,8 +15,6 @@ constexpr std::size_t kLeastBudget = 2;
 constexpr int kMaxRobotsWithLinkStates = 12, kMaxLinkStates = 72;
 // Among more members, the constant errors of the links average out, and their states would be costly.
 constexpr int kMaxMembersWithLinkOffsets = 8;
-// The published odds are raised to this power, because the models behind them are not exact.
-constexpr double kTempering = 0.5;
 // A hypothesis with different poses is preferred by this many nats per unit of log(1 + squared distance).
 constexpr double kVariety = 2.0;
 constexpr double kDistinct = 25.0;      // A larger squared Mahalanobis distance adds no variety.

@@ -181,6 +181,8 @@ struct Mixture {
                  const std::vector<char>& of_parameters) const;
 };
 
+// The published odds are raised to this power, because the models behind them are not exact.
+constexpr double kTempering = 0.5;
 constexpr double kDriving = 0.02;  // A slower robot [m/s] does not show its heading.
 
 // Hypotheses this far behind the best are dropped [nats]. The second limit is for those with the same poses.

@@ -109,16 +109,43 @@ void count_jumps(Track& track, const std::vector<Pose>& expected, const std::vec
       track.jumps(a, b) += has_jumped(a, b) || has_jumped(b, a);
 }
 
+// Returns which members are set aside, and the evidence for a fault of each.
+std::pair<std::vector<char>, std::vector<Blame>> blame(const Track& track) {
+  std::vector<char> is_aside;
+  for (const Aside& aside : track.aside) is_aside.push_back(aside.holds_at(track.stamp));
+  LinkTests tests;
+  for (std::size_t k = 0; k < track.mixture.links.size(); ++k)
+    tests.emplace_back(track.mixture.links[k].key, &track.mixture.best().links[k].test);
+  return {is_aside, blame_members(tests, is_aside, track.stamp)};
+}
+
+// A robot whose ranges are all too long may have been moved by about as much, instead of being behind an
+// obstacle. That branch has no pose to follow, so only its second moment is added.
+void add_kidnappings(const Track& track, Poses& poses) {
+  const Mixture& mixture = track.mixture;
+  const Hypothesis& h = mixture.best();
+  std::vector<double> largest(mixture.size());
+  std::vector<char> is_confirmed(mixture.size());
+  for (std::size_t k = 0; k < mixture.links.size(); ++k) {
+    const TrackedLink& link = mixture.links[k];
+    if (link.sigma == 0.0 || track.stamp - link.stamp > kMeasuredWithin) continue;
+    const double excess = link.state == kNoState ? h.links[k].error : h.gaussian[link.state];
+    for (const std::int64_t end : {link.key[1], link.key[2]})
+      is_confirmed[end] |= !h.links[k].is_blocked, largest[end] = std::max(largest[end], excess);
+  }
+  for (int k = 0; k < mixture.size(); ++k) {
+    if (is_confirmed[k] || largest[k] == 0.0 || mixture.members[k].is_beacon) continue;
+    const double share =
+        1.0 / (1.0 + std::exp(-kTempering * (blame(track).second[k].evidence + kFaultLogOdds)));
+    poses.covariance.diagonal().segment<2>(3 * k).array() += share * square(largest[k]);
+  }
+}
+
 // Returns false if a further member must be set aside.
 bool update_suspects(Track& track) {
   const Mixture& mixture = track.mixture;
   const double now = track.stamp;
-  std::vector<char> is_aside;
-  for (const Aside& aside : track.aside) is_aside.push_back(aside.holds_at(now));
-  LinkTests tests;
-  for (std::size_t k = 0; k < mixture.links.size(); ++k)
-    tests.emplace_back(mixture.links[k].key, &mixture.best().links[k].test);
-  const std::vector<Blame> blames = blame_members(tests, is_aside, now);
+  const auto [is_aside, blames] = blame(track);
   for (int k = 0; k < mixture.size(); ++k)
     if (is_aside[k] && now > track.aside[k].detected && blames[k].fits) track.aside[k].until = now;
   bool is_unchanged = true;
@@ -277,7 +304,9 @@ Published Tracker::publish(const Track& track, const Component& component,
   if (std::count(is_missing.begin(), is_missing.end(), 1) == 0) {
     const Mixture& mixture = track.mixture;
     const std::vector<Poses> parts = poses_at(mixture, component, now, true);
-    Published out{to_team(mix(parts, mixture.shares()), mixture), {}, {}};
+    Poses whole = mix(parts, mixture.shares());
+    add_kidnappings(track, whole);
+    Published out{to_team(whole, mixture), {}, {}};
     for (const auto& [share, poses] : find_modes(parts, mixture))
       out.modes.emplace_back(share, to_team(poses, mixture));
     return out;

@@ -80,6 +80,17 @@ def test_kidnapped_robot_in_a_team_of_two_is_not_located_at_its_old_pose(area, a
     assert not [error for error in errors if error[0] > max(2.0, 5 * error[2])]
 
 
+def test_a_kidnapping_that_lengthens_every_range_widens_the_covariance():
+    """The ranges of r3 become 0.7 to 4 m too long, as behind an obstacle, so the fault test cannot decide for 15 s."""
+    log = simulate(Scenario(robots=4, area=15.0, sensors=("range",), steps=82, odometry_type="differential", gyro=True,
+                            parked=3.0, teleport="r3@30:5", seed=1))  # fmt: skip
+    before, *after = estimates_of(log, [29.0, 31.0, 34.0, 37.0])
+    assert before["r3"].status in LOCATED
+    for estimate in after:
+        assert estimate["r3"].status not in LOCATED
+        assert estimate["r2"].status in LOCATED
+
+
 EXCLUDED_AT = KIDNAPPED_AT + 11.0
 """The time [s] at which the kidnapped robot is excluded: one second after the second checkpoint that follows."""
 
