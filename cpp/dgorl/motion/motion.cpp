@@ -83,12 +83,18 @@ Step to_step(const OdometryRow& row, const MotionModel& m) {
                  turned * angular_scale(row, m));
   if (row.twist) motion *= duration;
   Step step{row.start + m.lag, row.end + m.lag, row.start + m.lag, motion, Matrix3::Zero(), row.gyro};
+  const bool may_detour = !row.twist && !motion.isZero(0.0);
+  if (may_detour) step.detour_speed = m.maximum_speed / kLimitSigmas;
   // A twist is integrated with the exponential map, and a displacement is used directly.
   if (row.twist) {
     step.covariance = odometry_noise(motion, duration, m, row.gyro);
     step.delta = exp(motion).vec();
   } else if (std::isnan(row.covariance[0])) {
-    step.covariance = odometry_noise(motion, duration, m, row.gyro);
+    // Odometry also errs on the distance and the turns that cancel within the step.
+    const double hidden = may_detour * std::max(duration - 2.0 * kOnArc, 0.0) / kLimitSigmas;
+    const Vector3 path(motion.head<2>().norm() + hidden * m.maximum_speed, 0.0,
+                       std::abs(motion.z()) + hidden * m.maximum_turn_rate);
+    step.covariance = odometry_noise(path, duration, m, row.gyro);
   } else {
     // The covariance is supplied in the frame at the start of the step, but is needed in the frame at its
     // end.
@@ -103,9 +109,10 @@ Step to_step(const OdometryRow& row, const MotionModel& m) {
 
 Step part_after(const Step& step, double stamp) {
   const double share = (step.end - stamp) / (step.end - step.start);
-  if (share >= 1.0) return {stamp, step.end, step.origin, step.delta, step.covariance, step.gyro};
-  return {stamp,    step.end, step.origin, exp(log(step.delta) * share).vec(), step.covariance * share,
-          step.gyro};
+  Step part = step;
+  part.start = stamp;
+  if (share < 1.0) part.delta = exp(log(step.delta) * share).vec(), part.covariance *= share;
+  return part;
 }
 
 Matrix3 inverse_adjoint(const Pose& d) {

@@ -18,6 +18,11 @@ constexpr double kDiscontinuityFactor =
 // The discontinuity test treats shorter rows as this long [s], because timestamps can arrive in bursts.
 constexpr double kMinRowDuration = 0.1;
 
+// A robot stays on the arc of a displacement for this long [s] from either end.
+constexpr double kOnArc = 0.5;
+// The largest change of the twist that the limits allow is this many standard deviations.
+constexpr double kLimitSigmas = 4.0;
+
 // Rows closer than this [s] count as contiguous. A double resolves a Unix timestamp only to 0.24
 // microseconds.
 constexpr double kRounding = 1e-6;
@@ -44,6 +49,9 @@ struct Step {
   Matrix3 covariance;
   bool gyro = false;  // whether a gyro measured the turn
   StepKind kind = StepKind::kMeasured;
+  // A displacement says nothing about the path between its ends. The robot may leave the arc at this speed
+  // [m/s], as a standard deviation.
+  double detour_speed = 0.0;
 };
 
 // One odometry measurement as it was reported, called a row. It covers the time [start, end] in seconds. The

@@ -49,6 +49,11 @@ Vector3 Segment::twist_at(double stamp) const {
   return log(piece->step.delta) / (piece->step.end - piece->step.start);
 }
 
+double Segment::detour_at(double stamp) const {
+  const Piece* piece = piece_before(stamp);
+  return piece == nullptr ? 0.0 : piece->detour;
+}
+
 bool Segment::uses_gyro(double stamp) const {
   const Piece* piece = piece_before(stamp);
   return piece != nullptr && piece->step.gyro;
@@ -88,7 +93,8 @@ void Segment::append(const Step& step) {
         start,     end,      step.origin, fraction_of(step.delta, share), step.covariance * share,
         step.gyro, step.kind};
     if (measured) open_gyro_ += step.gyro ? end - start : start - end;
-    pieces_.push_back({piece, k, open_.delta});
+    const double inside = std::min(start - step.start, step.end - end);
+    pieces_.push_back({piece, k, open_.delta, inside < kOnArc ? 0.0 : step.detour_speed * inside});
     open_.append(Pose(piece.delta.data()), piece.covariance);
     if (!measured || !open_bridged_.covariance.isZero(0.0))
       open_bridged_.append(Pose(piece.delta.data()), measured ? Matrix3::Zero() : piece.covariance);
@@ -210,7 +216,9 @@ MotionModel Segment::with_recent_changes(double stamp, MotionModel model) const 
 UncertainMotion Segment::predict(double stamp, const MotionModel& model) const {
   const double until = std::max(covered_until(stamp), begin);
   if (stamp <= until) return {};
-  return unknown_motion(twist_at(until), stamp - until, with_recent_changes(stamp, model));
+  UncertainMotion out = unknown_motion(twist_at(until), stamp - until, with_recent_changes(stamp, model));
+  if (last_jump_ && last_jump_->origin < stamp) out.covariance += last_jump_->covariance;
+  return out;
 }
 
 void Segment::forget(std::int64_t before) {
@@ -265,6 +273,8 @@ void Trajectory::add(const OdometryRow& row) {
   if (is_heading_jump(row, model_)) {
     step = heading_jump(step, continues ? segment->twist_at(floor) : Vector3::Zero(), model_);
   } else if (is_discontinuity(row, model_)) {
+    if (continues)
+      segments_.back()->end_with(uncertain_jump(step.delta, step.start, step.end, step.origin, model_));
     jumped_ = true;
     return;
   }

@@ -58,6 +58,10 @@ class Segment {
   // A jump says nothing about the twist, so it gives zero too.
   Vector3 twist_at(double stamp) const;
 
+  // Returns the standard deviation [m] of the robot's distance from its reported path just before a
+  // timestamp. It is zero except within a long displacement.
+  double detour_at(double stamp) const;
+
   // Whether a gyro measured the turn just before a timestamp.
   bool uses_gyro(double stamp) const;
   TurnSource turn_source(bool gyro, double stamp) const {
@@ -83,6 +87,8 @@ class Segment {
 
   // Appends the next step, and completes the keyframe intervals that end within it.
   void append(const Step& step);
+  // Ends the segment with a jump that it cannot hold. A prediction past its start includes its covariance.
+  void end_with(const Step& jump) { last_jump_ = jump; }
   // Locates a timestamp, which must lie between `begin` and end().
   Location locate(double stamp) const;
   // Returns the mean twist over the `duration` seconds before `stamp`. If the actual motion lags the
@@ -112,6 +118,7 @@ class Segment {
     Step step;
     std::int64_t keyframe;
     Pose offset;  // pose at the start of the piece, in the keyframe's frame
+    double detour;
   };
 
   // Returns the last piece that starts before a timestamp, or null.
@@ -124,6 +131,7 @@ class Segment {
   // motion since the last keyframe, with all noise and with only the noise of bridged gaps
   UncertainMotion open_, open_bridged_;
   double jumps_until_ = -std::numeric_limits<double>::infinity();  // the end of the last jump [s]
+  std::optional<Step> last_jump_;
   double open_gyro_ = 0.0;  // time with a gyro minus time without one, since the last keyframe [s]
 };
 

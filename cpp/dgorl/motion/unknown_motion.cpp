@@ -10,8 +10,6 @@ namespace {
 
 using Complex = std::complex<double>;
 
-// The largest change of the twist that the limits allow is this many standard deviations.
-constexpr double kLimitSigmas = 4.0;
 // The limit of acceleration, as the time constant [s] with which a robot can change its twist. It is short,
 // because the last twist is a mean over its row and therefore already a little old.
 constexpr double kResponseTime = 0.05;

@@ -63,7 +63,7 @@ SensorPose locate_sensor(const Mixture& mixture, const Hypothesis& h, const Sens
   const double rate = turn_scale * place.twist.z();
   for (const int each : {lag, late}) add(each, -velocity - rate * quarter_turn(arm), -rate);
   add(ahead, body.rotate({1.0, 0.0}), 0.0), add(left, body.rotate({0.0, 1.0}), 0.0);
-  out.rest = place.noise * square(h.noise_factors().x()) +
+  out.rest = place.noise * square(h.noise_factors().x()) + square(place.detour) +
              (moved + arm).squaredNorm() * std::min(0.5 * square(g.covariance(x + 2, x + 2)), 2.0);
   return out;
 }

@@ -13,7 +13,8 @@ struct SensorPlace {
   double shift = 0.0;
   int turn_scale = OdometryCalibration::kDriving;  // the scale that applies to these turns
   Vector2 antenna = Vector2::Zero();
-  double noise = 0.0;  // the variance [m^2] of the odometry between the timestamp and the member's pose
+  double noise = 0.0;   // the variance [m^2] of the odometry between the timestamp and the member's pose
+  double detour = 0.0;  // see Segment::detour_at
 };
 
 // A range, an RSSI value or a bearing, in the unit of its factor.

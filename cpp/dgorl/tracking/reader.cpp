@@ -90,6 +90,7 @@ SensorPlace Reader::place(const Mixture& mixture, int member, double stamp, int 
   const double reached = mixture.members[member].stamp;
   SensorPlace out{member};
   if (stamp < reached) out.noise = segment.sum(stamp, reached).measured.diagonal().head<2>().maxCoeff();
+  out.detour = segment.detour_at(stamp);
   out.shift = std::clamp(lags_[member] + (source < 0 ? 0.0 : delays_[source]), 0.0, kLongestShift);
   stamp -= out.shift;
   const Pose offset = segment.earlier_pose(reached, stamp);

@@ -110,3 +110,15 @@ def test_real_robots_with_odometry_at_1_hz_are_located(tmp_path: Path) -> None:
     shutil.unpack_archive(recording("archives/4robots_data_01.tar.xz"), tmp_path, filter="data")
     ticks = dgorl.localize(dgorl.open(tmp_path / "4robots_data_01"), egos=["t1"])
     assert np.mean([peer.status in LOCATED for tick in ticks for peer in tick.estimates["t1"].values()]) > 0.8
+
+
+def test_one_long_step_of_a_peer_does_not_spoil_the_others() -> None:
+    """Its path between the ends of that step is far from the arc that joins them."""
+    log = dgorl.simulate(Scenario(robots=3, area=20.0, steps=120, seed=1, sensors=("range",), route="warehouse"))
+    merged = [m for m in log.measurements if isinstance(m, Movement) and m.robot == "r2" and 30 <= m.start < 50]
+    whole = reduce(se2.compose, (np.array([m.dx, m.dy, m.dtheta]) for m in map(as_displacement, merged))).tolist()
+    rest = [m for m in log.measurements if m not in merged]
+    localizer = fed(replace(log, measurements=in_order([*rest, Displacement("r2", 30.0, 50.0, *whole)])))
+    located, rmse = score(log, [localizer.update(k / 2) for k in range(100, 121)])
+    assert located > 0.9
+    assert rmse < 0.7

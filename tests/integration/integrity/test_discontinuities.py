@@ -7,9 +7,10 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl import Configuration, Range, Status, se2
+from dgorl import Configuration, Odometry, Range, Status, se2
 from dgorl.configuration import merge
 from dgorl.localizer import Team
+from dgorl.measurements import start_priors
 from dgorl.replay import known_starts
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
@@ -25,6 +26,18 @@ SQUARE = ([0, 0], [8, 0], [0, 8], [8, 8])
 
 def is_within_sigmas(log, estimate, peer, sigmas=5.0):
     return position_error(log, estimate, peer)[1] < sigmas
+
+
+def test_a_robot_locates_nobody_in_the_update_in_which_its_odometry_ends_with_an_impossible_turn():
+    log = simulated(robots=3, steps=200, period=0.1, area=15.0, sensors=("range",), route="warehouse", seed=1)
+    measurements = [
+        replace(m, omega=30.0) if isinstance(m, Odometry) and m.robot == "r1" and 14.85 < m.start < 14.95 else m
+        for m in log.measurements
+    ]
+    log = replace(log, measurements=(*start_priors(log.starts), *measurements))
+    before, during = estimates_of(log, [14.5, 15.0])
+    assert before["r2"].status in LOCATED
+    assert during["r2"].status not in LOCATED
 
 
 # ---- kidnapped robots ----
