@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from math import copysign, degrees, inf, log2, radians
+from statistics import median
 from typing import NamedTuple
 
 import numpy as np
@@ -30,6 +32,9 @@ class _Tuning:
     """The ranges judge a path of this many windows. Over a longer time, even good odometry drifts."""
     least_window_rad: float = 0.02
     """A window in which the wheels turn less says nothing about the gyro's scale."""
+    noise_factor: float = 3.0
+    largest_noise_rad: float = 0.1
+    """Nor does one within this factor of the median change between windows, up to this angle. That is noise."""
     least_turn: tuple[int, float] = (3, 0.3)
     recent_turn: tuple[int, float] = (6, 2.0)
     """The number of windows and the radians that a comparison needs, and those after which it looks no further back."""
@@ -215,8 +220,11 @@ class GyroCheck(NamedTuple):
 def _turning(windows: Sequence[Window], enough: tuple[int, float]) -> list[Window]:
     """Return the newest windows in which the wheels turned, until there are ``enough`` windows and radians."""
     found, total = list[Window](), 0.0
+    changes = [abs(b.wheels - a.wheels) for a, b in pairwise(windows)]
+    noise = min(CHECK.noise_factor * median(changes or [0.0]), CHECK.largest_noise_rad)
+    least = max(CHECK.least_window_rad, noise)
     for window in reversed(windows):
-        if window.gyro is not None and abs(window.wheels) > CHECK.least_window_rad:
+        if window.gyro is not None and abs(window.wheels) > least:
             found.append(window)
             total += abs(window.wheels)
             if len(found) >= enough[0] and total >= enough[1]:

@@ -24,6 +24,7 @@ from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Log
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import Measurement, Movement, known_at
+from dgorl.motion.gyro_check import Context, GyroCheck, Window
 from tests.support.curves import ROBOTS, TIMES, Change, after, measurements, motion
 from tests.support.live.virtual_team import VirtualTeam
 
@@ -67,6 +68,13 @@ def test_a_faulty_gyro_is_named_and_does_no_harm(gyro: Change, words: str, since
     # A stuck gyro cannot be corrected. The wheels replace it, and their errors enter the 20 rad that the robot turns.
     allowed = 0.4 if words.startswith(("saturates", "freezes")) else 0.25
     assert heading_error(TeamGyroFusion().fuse(log.measurements)) < allowed
+
+
+def test_the_noise_of_wheels_on_a_long_straight_is_not_taken_for_turns_that_the_gyro_misses() -> None:
+    check, rng = GyroCheck(), np.random.default_rng(0)
+    for k, (wheels, gyro) in enumerate(rng.normal(0.0, (0.02, 0.002), (2000, 2)).tolist()):
+        check = check.after(Window(k / 2, (k + 1) / 2, 0.6, wheels, gyro, gyro), "r1", Context())
+        assert check.scale == 1.0, k
 
 
 @pytest.mark.parametrize(
