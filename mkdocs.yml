@@ -65,6 +65,7 @@ nav:
   - Tutorials:
       - tutorials/first-log.md
       - tutorials/formation-control.md
+      - tutorials/follow-a-person.md
       - tutorials/ros2-robot.md
       - tutorials/raspberry-pi-team.md
   - How-to guides:

@@ -16,7 +16,7 @@ from math import inf
 from pathlib import Path
 
 import dgorl
-from benchmarks import active, faults, live, paper, population, reading, recordings, smoothing, speed, teams
+from benchmarks import active, faults, live, paper, population, reading, recordings, smoothing, speed, tags, teams
 from benchmarks.scoring import Options
 from dgorl.io.output_files import atomic_file
 
@@ -28,6 +28,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "smoothing": smoothing.measure,
     "paper": paper.measure,
     "faults": faults.measure,
+    "tags": tags.measure,
     "active": active.measure,
     "speed": speed.measure,
     "latency": live.measure,

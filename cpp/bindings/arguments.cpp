@@ -167,4 +167,17 @@ nb::object to_numpy(std::vector<std::int64_t> values) {
   return own(std::move(values), {size});
 }
 
+std::string bytes_of(nb::handle name) {
+  const auto bytes = nb::steal<nb::bytes>(PyUnicode_AsEncodedString(name.ptr(), "utf-8", "surrogatepass"));
+  if (!bytes.is_valid()) throw nb::python_error();
+  return {bytes.c_str(), bytes.size()};
+}
+
+nb::object name_of(const std::string& bytes) {
+  PyObject* name =
+      PyUnicode_DecodeUTF8(bytes.data(), static_cast<nb::ssize_t>(bytes.size()), "surrogatepass");
+  if (name == nullptr) throw nb::python_error();
+  return nb::steal(name);
+}
+
 }  // namespace dgorl::bindings

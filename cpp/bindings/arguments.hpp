@@ -90,4 +90,9 @@ nb::object to_numpy(const std::vector<std::array<double, Columns>>& rows) {
   return to_numpy(std::move(values), {rows.size(), Columns});
 }
 
+// Encodes a robot name, which may be any Python string, even one with unpaired surrogates. The bytes sort in
+// the same order as the strings.
+std::string bytes_of(nb::handle name);
+nb::object name_of(const std::string& bytes);
+
 }  // namespace dgorl::bindings

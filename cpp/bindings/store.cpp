@@ -15,21 +15,6 @@ using namespace nb::literals;
 namespace dgorl::bindings {
 namespace {
 
-// Encodes a robot name, which may be any Python string, even one with unpaired surrogates. The bytes sort in
-// the same order as the strings.
-std::string bytes_of(nb::handle name) {
-  const auto bytes = nb::steal<nb::bytes>(PyUnicode_AsEncodedString(name.ptr(), "utf-8", "surrogatepass"));
-  if (!bytes.is_valid()) throw nb::python_error();
-  return {bytes.c_str(), bytes.size()};
-}
-
-nb::object name_of(const std::string& bytes) {
-  PyObject* name =
-      PyUnicode_DecodeUTF8(bytes.data(), static_cast<nb::ssize_t>(bytes.size()), "surrogatepass");
-  if (name == nullptr) throw nb::python_error();
-  return nb::steal(name);
-}
-
 // Parses a tuple that begins with the timestamp, both robot names, the value, sigma, both antennas and the
 // probability of NLOS.
 Measurement measurement_of(Table& table, nb::handle row) {

@@ -37,9 +37,9 @@ bool is_parameter(int index, std::size_t count) {
 
 void make_model(Model* self, const std::vector<Prior>& priors, const std::vector<Sensor>& sources,
                 std::array<double, 2> radio, bool learns, double calibrated, std::array<int, 2> levels,
-                std::array<double, 3> jump, double wrong_scale) {
-  TrackerModel model{{},        {},        radio[0], radio[1], learns,  calibrated,
-                     levels[0], levels[1], jump[0],  jump[1],  jump[2], wrong_scale};
+                std::array<double, 3> jump, double wrong_scale, double tag_offset) {
+  TrackerModel model{{},        {},      radio[0], radio[1], learns,      calibrated, levels[0],
+                     levels[1], jump[0], jump[1],  jump[2],  wrong_scale, tag_offset};
   require(calibrated >= 0.0 && calibrated < 1.0, "calibrated: must be a probability below 1");
   for (const auto& [parent, weight, variance, drift, share, other_mean, other_odds] : priors) {
     require(is_parameter(parent, model.parameters.size()), "priors: a parent must come before its children");
@@ -97,17 +97,25 @@ nb::tuple team_of(const Team& team) {
   return nb::make_tuple(to_numpy(team.poses), to_numpy(team.covariance));
 }
 
-nb::tuple publish(const Tracker& tracker, const Run& run, const Builder& builder,
-                  const std::vector<std::string>& robots, double missing, double timeout) {
-  const Mixture& mixture = run.track->mixture;
-  require(
-      mixture.model == tracker.start()->mixture.model && mixture.size() == tracker.start()->mixture.size(),
-      "run: must be one of this tracker");
-  require(robots.size() == mixture.members.size(), "robots: must have one entry for each member");
-  const Published found = tracker.publish(*run.track, matching(builder, mixture), robots, missing, timeout);
-  nb::list modes;
+nb::tuple publish_run(const Run& run, const Builder& builder) {
+  const Published found = publish(*run.track, matching(builder, run.track->mixture));
+  nb::list modes, tags;
   for (const auto& [share, team] : found.modes) modes.append(nb::make_tuple(share, team_of(team)));
-  return nb::make_tuple(team_of(found.team), modes, found.contradicted);
+  for (std::size_t k = 0; k < found.tags.size(); ++k) {
+    const Tag& tag = run.track->tags[k];
+    std::vector<std::array<double, 3>> places;
+    for (const TagMode& mode : found.tags[k])
+      places.push_back({mode.share, mode.velocity.x(), mode.velocity.y()});
+    tags.append(nb::make_tuple(name_of(tag.name), tag.measured, tag.count_observers(), tag.is_confirmed(),
+                               tag.is_contradicted(), places));
+  }
+  return nb::make_tuple(team_of(found.team), modes, team_of(found.with_tags), tags);
+}
+
+nb::dict tag_jumps(const Run& run) {
+  nb::dict out;
+  for (const Tag& tag : run.track->tags) out[name_of(tag.name)] = tag.jumps;
+  return out;
 }
 
 nb::tuple graph_state(const Run& run, const Builder& builder) {
@@ -191,8 +199,10 @@ void bind_tracking(nb::module_& m) {
   m.def("find_faults", &faults_of, "residuals"_a, "members"_a);
   nb::class_<Model>(m, "TrackerModel")
       .def("__init__", &make_model, "priors"_a, "sources"_a, "radio"_a, "learns"_a, "calibrated"_a,
-           "levels"_a, "jump"_a, "wrong_scale"_a = 0.0);
+           "levels"_a, "jump"_a, "wrong_scale"_a = 0.0, "tag_offset"_a = 0.0);
   nb::class_<Run>(m, "TrackerRun")
+      .def("publish", &publish_run, "component"_a)
+      .def("tag_jumps", &tag_jumps)
       .def("graph_state", &graph_state, "component"_a)
       .def(
           "window",
@@ -219,7 +229,6 @@ void bind_tracking(nb::module_& m) {
           },
           "component"_a, "now"_a)
       .def("start", [](const Tracker& self) { return Run{self.start()}; })
-      .def("publish", &publish, "run"_a, "component"_a, "robots"_a, "missing"_a, "timeout"_a)
       .def("forget", &Tracker::forget);
 }
 

@@ -51,6 +51,17 @@ void add_member(Builder& builder, std::shared_ptr<Segment> segment, std::int64_t
   builder.open().members.push_back(std::move(member));
 }
 
+void add_radio(Builder& builder, nb::handle name, int member, double top_speed,
+               const std::vector<Triple>& antennas, nb::handle heights) {
+  if (member < -1 || member >= static_cast<int>(builder.open().members.size()))
+    throw std::invalid_argument("member: index out of range");
+  if (!(top_speed > 0.0)) throw std::invalid_argument("top_speed: must be positive");
+  Radio radio{bytes_of(name), member, top_speed, {}, {}};
+  if (!heights.is_none()) radio.heights = heights_of(heights);
+  for (const Triple& position : antennas) radio.antennas.emplace_back(position.data());
+  builder.open().radios.push_back(std::move(radio));
+}
+
 void add_measurements(Builder& builder, std::shared_ptr<Table> table, const std::string& factor, double unit,
                       int kernel, double width, double scale, nb::handle corrections, double correlated_share,
                       double delay) {
@@ -218,6 +229,7 @@ void bind_window(nb::module_& m) {
            "calibration"_a.none(), "noise"_a, "antennas"_a, "heights"_a.none() = nb::none())
       .def("add_measurements", &add_measurements, "table"_a, "factor"_a, "unit"_a, "kernel"_a, "width"_a,
            "scale"_a, "corrections"_a, "correlated_share"_a = 0.0, "delay"_a = 0.0)
+      .def("add_radio", &add_radio, "name"_a, "member"_a, "top_speed"_a, "antennas"_a, "heights"_a.none())
       .def("add_link", &add_link, "members"_a, "stamps"_a, "delta"_a, "information"_a, "is_measured"_a)
       .def("leave_out", &leave_out, "keys"_a)
       .def(

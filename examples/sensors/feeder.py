@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 Line = dict[str, object]
 
+PEER_HELP = "A peer's radio ID and its name in the team file. Write ID=ROBOT:ANTENNA if the peer has several antennas."
 READ_TIMEOUT_S = 0.05
 """A read from a serial port returns after this time, so that a silent device cannot block a recipe."""
 
@@ -30,7 +31,8 @@ def make_parser(description: str | None, source_help: str) -> argparse.ArgumentP
     """Return a parser for the arguments that every recipe takes: the device and the peers."""
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("source", help=source_help)
-    parser.add_argument("peers", nargs="+", metavar="ID=ROBOT", help="A peer's radio ID and its name in the team file.")
+    parser.add_argument("peers", nargs="+", metavar="ID=ROBOT", help=PEER_HELP)
+    parser.add_argument("--antenna", help="The name of this radio's antenna, if the robot has several.")
     return parser
 
 
@@ -104,23 +106,30 @@ class LineReader:
 
 
 def range_line(stamp: float, peer: str, meters: float) -> Line:
-    """Return a range measurement. The agent takes its standard deviation from the team file."""
-    return {"type": "range", "stamp": stamp, "peer": peer, "range": meters}
+    """Return a range measurement. The agent takes its standard deviation from the team file.
+
+    ``peer`` is a name, or a name and an antenna as in ``r2:front``.
+    """
+    robot, _, antenna = peer.partition(":")
+    return {"type": "range", "stamp": stamp, "peer": robot, "range": meters} | (
+        {"to_antenna": antenna} if antenna else {}
+    )
 
 
 def rssi_line(stamp: float, peer: str, dbm: float) -> Line:
     """Return an RSSI measurement of a packet that ``peer`` transmitted."""
-    return {"type": "rssi", "stamp": stamp, "transmitter": peer, "dbm": dbm}
+    return {"type": "rssi", "stamp": stamp, "transmitter": peer.partition(":")[0], "dbm": dbm}
 
 
-def send(lines: Iterable[Line]) -> None:
+def send(lines: Iterable[Line], antenna: str | None = None) -> None:
     """Write each line with one system call, so that programs that share a pipe do not mix their lines.
 
-    Exits with an explanation if the device fails or the agent has stopped.
+    Ranges name ``antenna`` as their own. Exits with an explanation if the device fails or the agent has stopped.
     """
     try:
         for line in lines:
-            os.write(1, json.dumps(line).encode() + b"\n")
+            own = {"from_antenna": antenna} if antenna and line["type"] == "range" else {}
+            os.write(1, json.dumps(line | own).encode() + b"\n")
     except BrokenPipeError:
         sys.exit("The program that reads these measurements has stopped.")
     except OSError as error:

@@ -75,7 +75,7 @@ def main() -> None:
     parser.add_argument("--baud", type=int, default=921600, help="The baud rate set in NAssistant (default: 921600).")
     options, peers = parse_arguments(parser, normalize_id)
     with open_serial(options.source, options.baud) as port:
-        send(measurements(port, peers))
+        send(measurements(port, peers), options.antenna)
 
 
 if __name__ == "__main__":

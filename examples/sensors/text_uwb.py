@@ -126,7 +126,7 @@ def main() -> None:
     with open_serial(options.source, options.baud) as port:
         reader = LineReader(port, ends_at_return=True)
         lines = (reader.read(time.monotonic() + SILENCE_S) for _ in count())
-        send(measurements(lines, re.compile(pattern), options.unit or unit, peers))
+        send(measurements(lines, re.compile(pattern), options.unit or unit, peers), options.antenna)
 
 
 if __name__ == "__main__":

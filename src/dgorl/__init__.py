@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from dgorl.replay import Replay, Tick, localize
     from dgorl.sensing.kinds import relative_position
     from dgorl.simulation.closed_loop import ClosedLoop, LoopStep
+    from dgorl.simulation.people import Person
     from dgorl.simulation.recording import simulate
     from dgorl.simulation.scenario import Scenario
     from dgorl.smoothing.smoother import Smoothed, smooth
@@ -96,6 +97,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "OptimizedGraph",
     "PeerEstimate",
     "PeerHypothesis",
+    "Person",
     "Priors",
     "Radio",
     "Range",
@@ -145,6 +147,7 @@ _MODULES = {
     "recording": ("Recording", "record"),
     "replay": ("Replay", "Tick", "localize"),
     "simulation.closed_loop": ("ClosedLoop", "LoopStep"),
+    "simulation.people": ("Person",),
     "simulation.recording": ("simulate",),
     "simulation.scenario": ("Scenario",),
     "smoothing.smoother": ("Smoothed", "smooth"),

@@ -545,6 +545,13 @@ class Component:
         the factor. ``correlated_share`` is the fraction of the variance that is spatially correlated shadowing.
         Each measurement is ``delay`` seconds older than its timestamp.
         """
+    def add_radio(
+        self, name: str, member: int, top_speed: float, antennas: Sequence[Sequence[float]], heights: ArrayLike | None
+    ) -> None:
+        """Add a radio that the tracker follows as a tag while it has no odometry.
+
+        ``member`` is the index of its newest segment, or -1. ``top_speed`` is in m/s.
+        """
     def add_link(
         self,
         members: Sequence[int],
@@ -616,7 +623,8 @@ class TrackerModel:
     ``radio`` is the configured path-loss model. Unless the tracker ``learns``, parameters only widen its covariance.
     ``levels`` limits the odometry noise to these powers of two. A relative pose jumps if it changes by more than
     ``jump``, which is in meters, in meters per meter of distance and in radians. ``wrong_scale`` is the probability
-    that the ranges are at fault if the wheels of all robots disagree with them.
+    that the ranges are at fault if the wheels of all robots disagree with them. ``tag_offset`` is the prior variance
+    of the range offset between a member and a tag.
     """
 
     def __init__(
@@ -629,6 +637,7 @@ class TrackerModel:
         levels: tuple[int, int],
         jump: tuple[float, float, float],
         wrong_scale: float = 0.0,
+        tag_offset: float = 0.0,
     ) -> None: ...
 
 _Team = tuple[_Array, _Array]
@@ -637,6 +646,13 @@ _Team = tuple[_Array, _Array]
 class TrackerRun:
     """The mixture of a tracker at one time. Each ``component`` must have the members of that tracker."""
 
+    def publish(self, component: Component) -> tuple[_Team, list[tuple[float, _Team]], _Team, list[Any]]:
+        """Return the poses and covariance of ``Window.propagate``, the distinct modes, and the tags.
+
+        The last two results are the poses of the members and of the tags' places, and the fields of each ``TagState``.
+        """
+    def tag_jumps(self) -> dict[str, int]:
+        """Return how often each tag has been found or has jumped since the tracker's start."""
     def graph_state(self, component: Component) -> _Team:
         """Return the poses (n, 3) as a factor graph defines them, and the covariance of their right perturbations."""
     def window(self, component: Component, low: float) -> Window:
@@ -682,14 +698,6 @@ class Tracker:
         """Return the mixture at the start."""
     def run(self, component: Component, now: float) -> TrackerRun:
         """Return the mixture at ``now`` seconds. A call repeats only the keyframes whose data has changed."""
-    def publish(
-        self, run: TrackerRun, component: Component, robots: Sequence[str], missing: float, timeout: float
-    ) -> tuple[_Team, list[tuple[float, _Team]], list[int]]:
-        """Return the poses and covariance of ``Window.propagate``, the distinct modes, and the contradicted members.
-
-        ``robots`` names each member, or is empty where a later segment has replaced it. The newest ranges correct or
-        contradict the members whose odometry has been missing for between ``missing`` and ``timeout`` seconds.
-        """
     def forget(self) -> None:
         """Free the memory that speeds up further runs."""
 

@@ -33,7 +33,8 @@ from dgorl.runtime.pickles import restorable
 Kernel = Literal["none", "huber", "cauchy", "huber_negative", "cauchy_negative"]
 Solver = Literal["native", "g2o", "gtsam"]
 Clock = Literal["shared", "estimated"]
-OdometryType = Literal["differential", "skid_steer", "omnidirectional", "gyro_aided", "visual_inertial", "ackermann"]
+DrivenType = Literal["differential", "skid_steer", "omnidirectional", "gyro_aided", "visual_inertial", "ackermann"]
+OdometryType = Literal[DrivenType, "none"]
 Place = tuple[float, float, float]
 SensorName = Literal["odometry", "gyro", "range", "rssi", "bearing"]
 
@@ -132,6 +133,7 @@ class _Device:
     linear_scale: float
     angular_scale: float
     range_offset: Metres
+    maximum_speed: float
 
 
 @dataclass(frozen=True)
@@ -296,10 +298,10 @@ class Configuration:
     beacons: Mapping[str, tuple[float, float] | None] = field(default_factory=lambda: MappingProxyType({}))
     """Fixed radios or landmarks by name: [x, y] or [x, y, z] in the world frame in meters, or null if unknown."""
     odometry: Mapping[str, OdometryType] = field(default_factory=lambda: MappingProxyType({}))
-    """Odometry type of each robot, which selects its noise model. The key `default` applies to all other robots."""
+    """Odometry type of each robot, which selects its noise model, or of all others as `default`. `none` is a tag."""
     maneuvers: Maneuvers = field(default_factory=Maneuvers)
     devices: Mapping[str, Mapping[str, float]] = field(default_factory=lambda: MappingProxyType({}))
-    """By name, a robot's own linear_scale and angular_scale, and a range_offset in meters that adds to its ranges."""
+    """By name, a linear_scale, an angular_scale, a range_offset in meters, and a maximum_speed without odometry."""
     reference: str | None = None
     """The robot whose odometry frame is the team frame, unless there is a world frame. Null selects the first name."""
     corrections: tuple[Mapping[str, Any], ...] = ()
@@ -354,6 +356,12 @@ class Configuration:
             "names in beacons must not be `world`, and may contain only letters, digits, `_`, `-` and dots": all(
                 map(NAME.fullmatch, self.beacons)
             ),
+            "odometry.default must not be `none`: name each tag": self.odometry.get("default") != "none",
+            "a tag's name must not be `world`, and may contain only letters, digits, `_`, `-` and dots": all(
+                map(NAME.fullmatch, self.tags)
+            ),
+            "a beacon cannot have the odometry type `none`, which declares a tag": self.tags.isdisjoint(self.beacons),
+            "a tag cannot be the `reference` or `maneuvers.leader`": self.tags.isdisjoint(roles_of(self).values()),
             "maneuvers.speed must be positive": self.maneuvers.speed > 0,
             "maneuvers.turn_rate must be positive": self.maneuvers.turn_rate > 0,
             "maneuvers.clearance must be at least 0": self.maneuvers.clearance >= 0,
@@ -365,6 +373,11 @@ class Configuration:
         for what, holds in checks.items():
             if not holds:
                 raise ConfigurationError(what)
+
+    @property
+    def tags(self) -> frozenset[str]:
+        """The names of the tags, which are the radios with the odometry type ``none``."""
+        return frozenset(name for name, kind in self.odometry.items() if kind == "none")
 
     @property
     def optimizes_graph(self) -> bool:
@@ -399,6 +412,12 @@ def merge(base: Configuration, changes: Mapping[str, Any], source: str) -> Confi
         return dataclasses.replace(base, **typed(Configuration, {**changes, **whole}), supplied=supplied)
     except ConfigurationError as error:
         raise ConfigurationError(f"{source}: {error}") from error
+
+
+def tags_in(settings: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the names of the tags in settings as a file holds them."""
+    types = settings.get("odometry")
+    return tuple(name for name, kind in types.items() if kind == "none") if isinstance(types, Mapping) else ()
 
 
 def roles_of(configuration: Configuration) -> dict[str, str | None]:
@@ -509,7 +528,7 @@ def _device(value: Any, name: str) -> Mapping[str, float]:
         raise ConfigurationError(f"`{name}` must be a mapping such as {{range_offset: 0.1}}, got {brief(repr(value))}")
     found = typed(_Device, value, f"{name}.")
     if any(scale <= 0 for key, scale in found.items() if key != "range_offset"):
-        raise ConfigurationError(f"the scales in `{name}` must be positive")
+        raise ConfigurationError(f"the scales in `{name}` must be positive, and so must its speed")
     return MappingProxyType(found)
 
 

@@ -65,6 +65,11 @@ class ReasonCode(StrEnum):
     MODEL_MISMATCH = "model_mismatch"
     OWN_ODOMETRY_LATE = "own_odometry_late"
     PREDICTION_CONTRADICTED = "prediction_contradicted"
+    TAG = "tag"
+    ONE_ANTENNA = "one_antenna"
+    MIRROR_IMAGE = "mirror_image"
+    NOT_MEASURED = "not_measured"
+    OBSERVERS_NOT_LOCATED = "observers_not_located"
 
 
 class TeamFrameStatus(StrEnum):
@@ -126,10 +131,10 @@ class PeerEstimate(Deferring):
     first-order covariance of ξ in pose · Exp(ξ), for use in other estimators.
 
     ``probability`` is that of the best hypothesis, and ``hypotheses`` lists all hypotheses of an ambiguous peer, the
-    most probable first. ``age`` is the time since the peer's last odometry, in seconds. If the peer's status is not
-    ``tracked``, ``reason`` explains why in words, and ``resolve_by`` is advice to the user on how to change that. ``z``
-    is the peer's height above the ego and ``z_sigma`` is the standard deviation of that height, in meters. Both are
-    None if neither robot reports a height.
+    most probable first. ``age`` is the time in seconds since the peer's last odometry, or since a tag was last
+    measured. If the peer's status is not ``tracked``, ``reason`` explains why in words, and ``resolve_by`` is advice to
+    the user on how to change that. ``z`` is the peer's height above the ego and ``z_sigma`` is the standard deviation
+    of that height, in meters. Both are None if neither robot reports a height.
     """
 
     pose: Array | None

@@ -346,7 +346,7 @@ class Localizer:
             expect_members(roles_of(self.team.configuration), {robot, *self.robots})
             warn_of_unknown_names(self.team.configuration, {robot, *self.robots})
             with self.team.lock:
-                self.team.frame.robots.update(self.robots, [robot])
+                self.team.frame.robots.update(self.robots - self.team.configuration.tags, [robot])
 
     __reduce__ = _refuse_copy
 

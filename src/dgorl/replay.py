@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
 from math import ceil, floor
@@ -89,13 +89,13 @@ class Replay:
             size_limits.LOG_DURATION_S.check((self._count - len(spans)) * period, log.path, _CHECK_TIMESTAMPS)
             size_limits.REPLAY_UPDATES.check(self._count, log.path, "raise `period`, or split the log")
             self.pauses = tuple(pauses)
-            priors = known_starts(log) if initial == "known" else []
+            priors = known_starts(log, configuration.tags) if initial == "known" else []
             times = (index * period for index in chain(*spans))
             measurements, known = [*priors, *log.measurements], np.append(known_times(priors), stamps)
             self._steps = _steps_at(measurements, known, times, self._slow_steps)
         # Robots that estimate only their neighborhood need one estimator each. Otherwise one estimator serves all.
         limit = configuration.neighbourhood
-        is_local = estimator in estimators.OURS and limit != "all" and len(log.robots) > limit
+        is_local = estimator in estimators.OURS and limit != "all" and len(set(log.robots) - configuration.tags) > limit
         groups: Sequence[Sequence[str]] = [(ego,) for ego in egos] if is_local else [egos]
         self._teams: list[tuple[TeamEstimator, Sequence[str]]] = []
         for group in groups:
@@ -157,7 +157,7 @@ class Replay:
             self._estimator, self._log, configuration, initial=self._initial, around=around, beside=beside
         )
         if isinstance(team, Team):
-            team.frame.robots.update(self._log.robots)
+            team.frame.robots.update(set(self._log.robots) - configuration.tags)
         return team
 
     def _restart(self, step: LiveStep, egos: Sequence[str], beside: TeamEstimator | None) -> TeamEstimator:
@@ -273,8 +273,11 @@ def replay(
     Raises:
         DgorlError: An ego robot or the estimator is unknown, a required input is missing, or a size limit is exceeded.
     """
-    chosen = tuple(dict.fromkeys(egos)) if egos else (log.live.robot,) if log.live else log.robots
+    driven = tuple(robot for robot in log.robots if robot not in configuration.tags)
+    chosen = tuple(dict.fromkeys(egos)) if egos else (log.live.robot,) if log.live else driven
     for ego in chosen:
+        if ego in configuration.tags:
+            raise DgorlError(f"{log.path}: `{ego}` is a tag, which has no frame; choose one of {', '.join(driven)}")
         if ego not in log.robots:
             raise DgorlError(f"{log.path}: no robot named `{ego}`; the log has {', '.join(log.robots)}")
     expect_distinct_names(log.robots, configuration.beacons, f"{log.path}: ")
@@ -319,12 +322,15 @@ def localize(
     return ticks
 
 
-def known_starts(log: Log) -> list[RelativePose]:
-    """Return the log's initial poses and beacon positions as priors. Raises DgorlError if a robot has no pose."""
-    missing = [robot for robot in log.robots if robot not in log.starts]
+def known_starts(log: Log, tags: Collection[str] = ()) -> list[RelativePose]:
+    """Return the log's initial poses and beacon positions as priors. Raises DgorlError if a robot has no pose.
+
+    The ``tags`` need none, and theirs are ignored.
+    """
+    missing = [robot for robot in log.robots if robot not in log.starts and robot not in tags]
     if missing:
         raise DgorlError(
             f"{log.path}: no initial pose for {', '.join(missing)}; add `start` to team.yaml, add ground truth to the "
             "log, or use `dgorl run --initial unknown`"
         )
-    return start_priors({name: log.starts[name] for name in log.members if name in log.starts})
+    return start_priors({name: log.starts[name] for name in log.members if name in log.starts and name not in tags})

@@ -90,6 +90,13 @@ def test_the_formation_example_assembles_its_triangle():
     assert float(re.search(r"slot error +(\S+) m", last)[1]) < 1.0
 
 
+def test_the_follow_me_example_follows_and_stops():
+    *following, lost = program("follow_me.py").splitlines()
+    assert all(re.search(r"position \(tag\), [23]\.\d m away, the robot drives", line) for line in following)
+    assert len(following) == 5
+    assert lost.endswith("the robot stands")
+
+
 def test_the_notebook_shows_maps():
     nbformat, nbclient = pytest.importorskip("nbformat"), pytest.importorskip("nbclient")
     notebook = nbformat.read(EXAMPLES / "notebook.ipynb", as_version=4)

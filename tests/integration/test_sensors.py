@@ -117,6 +117,13 @@ def test_text_recipe_accepts_an_id_in_any_notation(recipe: Any) -> None:
     assert set(map(recipe("text_uwb").normalize, ["A82", "0a82", "0x0A82", " 0Xa82"])) == {"A82"}
 
 
+def test_a_recipe_names_the_antennas_of_a_range(recipe: Any, capfd: Any) -> None:
+    feeder = recipe("feeder")
+    feeder.send([feeder.range_line(1.0, "r2:rear", 4.2), feeder.rssi_line(1.0, "r2:rear", -60.0)], "left")
+    distance, rssi = (read_line(line.encode(), "r1", ["r2"], 1.0, 9.0) for line in capfd.readouterr().out.splitlines())
+    assert (distance.peer, distance.from_antenna, distance.to_antenna, rssi.transmitter) == ("r2", "left", "rear", "r2")
+
+
 def test_a_file_is_not_taken_for_a_port_with_a_loose_cable(recipe: Any) -> None:
     pytest.importorskip("serial")
     with pytest.raises(SystemExit, match="is not a serial port"):

@@ -11,6 +11,8 @@ namespace {
 
 // The correlation time [s] of the slow error of a clear range or a bearing.
 constexpr double kSlowTime = 2.0;
+// That of a link's offset, which depends on the directions of its antennas and on what surrounds them.
+constexpr double kOffsetTime = 15.0;
 // The first guesses of the noise are worth this many samples. That of blocked links is the noise of clear
 // ones.
 constexpr double kWhiteWorth = 30.0;
@@ -30,6 +32,9 @@ struct Excess {
   double probability, mean, sigma;
 };
 constexpr Excess kExcesses[] = {{0.9, 0.9, 0.5}, {0.1, 2.7, 2.0}};
+// In this share of its jumps, a link enters or leaves one of several obstacles, and the others remain. Its
+// excess then changes with this standard deviation [m].
+constexpr double kPartialJumps = 0.5, kPartialSigma = 1.0;
 constexpr double kLeastExcess = 0.2;    // A smaller excess [m] is a slow error.
 constexpr double kExcessChanges = 0.1;  // the rate of jumps from one excess to another [1/s]
 constexpr double kRadioTime = 0.5;      // A radio's reports of NLOS are independent after this time [s].
@@ -80,11 +85,18 @@ void count_label(SourceBelief& belief, LinkBelief& link, bool is_blocked, double
 void apply(const Mixture& mixture, Hypothesis& h, std::vector<double>& gain, double innovation,
            double variance) {
   h.gaussian.shift(gain.data(), innovation / variance, -1.0 / variance);
-  if (mixture.model->learns) return;
-  // This undoes the correction of the parameters, as in a Schmidt filter.
+  if (mixture.model->learns && !mixture.holds_offsets) return;
+  // This undoes the correction of the states that are held, which gives the Schmidt filter.
   std::vector<double> part(gain.size());
-  for (const int state : mixture.parameter_states)
+  const auto hold = [&](int state) {
     if (state != kNoState) part[state] = gain[state];
+  };
+  if (mixture.holds_offsets) {
+    for (const TrackedMember& member : mixture.members)
+      for (const int parameter : member.offsets) hold(mixture.state_of(parameter));
+  } else {
+    std::for_each(mixture.parameter_states.begin(), mixture.parameter_states.end(), hold);
+  }
   h.gaussian.shift(part.data(), -innovation / variance, 1.0 / variance);
 }
 
@@ -97,6 +109,8 @@ struct Branch {
   double error = 0.0, error_variance = 0.0;  // of the link before the measurement
   double noise = 0.0, innovation = 0.0, variance = 0.0;
 };
+
+bool is_less_likely(const Branch& a, const Branch& b) { return a.weight < b.weight; }
 
 // Replaces the hypotheses by their likely branches, which are listed by parent, and passes each to `follow`.
 template <class Follow>
@@ -159,14 +173,14 @@ class Correction {
   bool run() {
     std::vector<Branch> branches;
     for (std::size_t k = 0; k < parents_.size(); ++k) add_branches(k, branches);
-    const auto by_weight = [](const Branch& a, const Branch& b) { return a.weight < b.weight; };
-    const Branch likeliest = *std::max_element(branches.begin(), branches.end(), by_weight);
-    const bool is_clear = likeliest.kind != Branch::kOutlier && !likeliest.is_blocked;
+    const Branch likeliest = *std::max_element(branches.begin(), branches.end(), is_less_likely);
+    const bool fits = likeliest.kind == Branch::kContinues &&
+                      likeliest.error <= kExcesses[0].mean + 2.0 * kExcesses[0].sigma;
     TrackedLink& link = mixture_.links[number_];
     link.stamp = z_.stamp, link.height = z_.height,
     link.sigma = z_.type == FactorType::kRange ? z_.sigma : 0.0;
     branch_out(mixture_, std::move(branches), [this](Hypothesis& h, const Branch& b) { follow(h, b); });
-    return is_clear;
+    return fits;
   }
 
  private:
@@ -187,6 +201,10 @@ class Correction {
                     own * belief.white[1].variance((clear + square(kBlockedScatter)) / own, kBlockedWorth));
   }
 
+  double slow_error(const SourceBelief& belief) const {
+    return slow_variance(model_, belief) + z_.added_slow_variance;
+  }
+
   void set_error(Hypothesis& h, double kept, double added) const {
     LinkBelief& link = h.links[number_];
     if (state_ != kNoState) h.gaussian.fade(state_, kept, added);
@@ -196,9 +214,13 @@ class Correction {
   // Moves the link's error to the time of the measurement.
   void age_link(Hypothesis& h) const {
     if (mixture_.links[number_].stamp > z_.stamp) return;
+    if (const int offset = mixture_.links[number_].offset; offset != kNoState) {
+      const double kept = std::exp(-gap_ / kOffsetTime);
+      h.gaussian.fade(offset, kept, model_.link_offset * (1.0 - square(kept)));
+    }
     if (h.links[number_].is_blocked) return set_error(h, 1.0, square(kExcessWalk) * gap_);
     const double kept = std::exp(-decay_);
-    set_error(h, kept, slow_variance(model_, h.sources[z_.source]) * (1.0 - square(kept)));
+    set_error(h, kept, slow_error(h.sources[z_.source]) * (1.0 - square(kept)));
   }
 
   // Passes the innovation without the link's error to the fault test, because an excess can absorb a fault.
@@ -243,15 +265,18 @@ class Correction {
       const double rates = change_rate(belief, false) + change_rate(belief, true);
       const double switches = -std::expm1(-rates * gap_) * change_rate(belief, link.is_blocked) / rates;
       const double jumps = link.is_blocked ? (switches - 1.0) * std::expm1(-kExcessChanges * gap_) : switches;
-      const auto begins = [&](const Excess& excess) {
+      const auto begins = [&](const Excess& excess, double share) {
         return weigh({Branch::kBegins, k, h.weight, true, excess.mean, square(excess.sigma)},
-                     jumps * excess.probability, 0.0);
+                     jumps * share * excess.probability, 0.0);
       };
-      const Branch usual = begins(kExcesses[0]), rare = begins(kExcesses[1]);
-      out.push_back(usual.weight >= rare.weight ? usual : rare);
-      if (link.is_blocked)
-        out.push_back(
-            weigh({Branch::kBegins, k, h.weight, false, 0.0, slow_variance(model_, belief)}, switches, 0.0));
+      const double anew = link.is_blocked ? 1.0 - kPartialJumps : 1.0;
+      out.push_back(std::max(begins(kExcesses[0], anew), begins(kExcesses[1], anew), is_less_likely));
+      if (link.is_blocked) {
+        const double excess = state_ == kNoState ? link.error : h.gaussian[state_];
+        out.back() =
+            std::max(out.back(), begins({1.0, excess, kPartialSigma}, kPartialJumps), is_less_likely);
+        out.push_back(weigh({Branch::kBegins, k, h.weight, false, 0.0, slow_error(belief)}, switches, 0.0));
+      }
       stays -= jumps + link.is_blocked * switches;
     }
     if (z_.has_outliers || std::abs(e.residual) > kAbsurd * z_.sigma) {
@@ -356,8 +381,9 @@ class Correction {
     const LinkBelief& link = h.links[number_];
     const double error = state_ == kNoState ? link.error : h.gaussian[state_];
     const double variance = state_ == kNoState ? link.variance : h.gaussian.covariance(state_, state_);
-    const double slow = slow_variance(model_, belief), known = square(std::max(1.0 - variance / slow, 1e-3));
-    belief.slow.add(slow + (square(error) + variance - slow) / known, known * std::min(decay_, 1.0));
+    const double slow = slow_error(belief), known = square(std::max(1.0 - variance / slow, 1e-3));
+    belief.slow.add(slow - z_.added_slow_variance + (square(error) + variance - slow) / known,
+                    known * std::min(decay_, 1.0));
   }
 
   Mixture& mixture_;

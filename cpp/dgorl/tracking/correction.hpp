@@ -6,7 +6,7 @@
 namespace dgorl {
 
 // A scalar measurement continues its link's error, begins a new one, or is an outlier. Unless it `is_used`,
-// it only feeds the fault test. Returns whether it most likely came over a clear link.
+// it only feeds the fault test. Returns whether it most likely continues a clear link or a usual excess.
 bool correct(Mixture& mixture, const Observation& observation, bool is_used);
 
 // A relative pose is right or an outlier.

@@ -13,7 +13,7 @@ constexpr std::pair<int, std::size_t> kBudgets[] = {{3, 32}, {4, 24}, {6, 16}, {
 constexpr std::size_t kLeastBudget = 2;
 // In a larger team, and beyond this number of links, a link's error is estimated apart from the poses.
 constexpr int kMaxRobotsWithLinkStates = 12, kMaxLinkStates = 72;
-// Among more members, the constant errors of the links average out, and their states would be costly.
+// Among more members, the offsets of the links average out, and their states would be costly.
 constexpr int kMaxMembersWithLinkOffsets = 8;
 // A hypothesis with different poses is preferred by this many nats per unit of log(1 + squared distance).
 constexpr double kVariety = 2.0;
@@ -134,7 +134,7 @@ std::vector<double> Hypothesis::offset_of(const Hypothesis& other, int poses) co
 std::size_t Mixture::budget() const {
   const int robots = count_robots(*this);
   for (const auto& [most, budget] : kBudgets)
-    if (robots <= most) return budget;
+    if (robots <= most) return std::min(budget, most_hypotheses);
   return kLeastBudget;
 }
 
@@ -282,6 +282,7 @@ void Mixture::reduce() {
 Mixture Mixture::select(const std::vector<char>& of_members, std::vector<char> of_links,
                         const std::vector<char>& of_parameters) const {
   Mixture out{model, {}, has_world, anchor, parameter_states};
+  out.most_hypotheses = most_hypotheses, out.holds_offsets = holds_offsets;
   std::vector<int> states, numbers;
   const auto keep = [&](int state) {
     if (state != kNoState) states.push_back(state);

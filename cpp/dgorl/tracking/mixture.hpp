@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 #include <map>
 #include <memory>
 
@@ -34,7 +35,7 @@ struct SourceModel {
   double white, least_white;
   double slow,
       least_slow;      // the same for the variance of a link's slow error, which is zero if there is none
-  double link_offset;  // the variance of a link's constant error, beyond the offsets of its members
+  double link_offset;  // the variance of a link's drifting offset, beyond the offsets of its members
 };
 
 // What the tracker assumes about the sensors.
@@ -50,6 +51,7 @@ struct TrackerModel {
   double jump_distance, jump_per_metre, jump_angle;
   // The probability that the ranges have the wrong scale if the wheels of all robots disagree with them.
   double wrong_scale_probability;
+  double tag_offset;  // the prior variance of the range offset between a member and a tag
 };
 
 // What all hypotheses know about one member.
@@ -64,7 +66,7 @@ struct TrackedMember {
 struct TrackedLink {
   LinkKey key;
   int state;                 // of its error; in a large team it is kNoState, and LinkBelief holds the error
-  int offset = kNoState;     // the state of its constant error
+  int offset = kNoState;     // the state of its offset
   double stamp = -INFINITY;  // of its last measurement [s]
   double sigma = 0.0, height = 0.0;  // of that measurement
 };
@@ -145,6 +147,8 @@ struct Mixture {
   std::vector<TrackedLink> links = {};
   std::map<LinkKey, int> link_numbers = {};
   std::vector<Hypothesis> hypotheses = {};  // the likeliest first
+  std::size_t most_hypotheses = SIZE_MAX;   // a limit besides the one for the number of robots
+  bool holds_offsets = false;               // whether the offsets of the members only widen the covariance
 
   int size() const { return static_cast<int>(members.size()); }
   int poses() const { return size() + has_world; }

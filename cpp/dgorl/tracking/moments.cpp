@@ -115,7 +115,6 @@ Poses mix(const std::vector<Poses>& parts, const std::vector<double>& shares) {
 }
 
 std::vector<std::pair<double, Poses>> find_modes(const std::vector<Poses>& parts, const Mixture& mixture) {
-  constexpr double kSameMode = 9.0;  // the largest squared Mahalanobis distance within a mode
   std::vector<std::vector<std::size_t>> groups;
   for (std::size_t k = 0; k < parts.size(); ++k) {
     const auto group = std::find_if(groups.begin(), groups.end(), [&](const auto& each) {

@@ -6,6 +6,8 @@
 
 namespace dgorl {
 
+constexpr double kSameMode = 9.0;  // the largest squared Mahalanobis distance within a mode
+
 // Returns the mean pose of each member in the mixture's frame.
 std::vector<Pose> mean_poses(const Mixture& mixture);
 

@@ -95,7 +95,7 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
     const double scale = std::exp(-h.gaussian.value(gain));
     e.residual -= scale * distance, e.per_metre = scale, by_position = scale * apart / distance;
     e.row.add(gain, -scale * distance);
-    e.second_order = 2.0 * square(across_variance / (2.0 * distance));
+    e.second_order = z.is_polar ? 0.0 : 2.0 * square(across_variance / (2.0 * distance));
   } else {
     // Both a logarithm and an angle bend by the variance of the positions over their squared distance.
     const double along_variance = offset_variance(h, z.a.member, z.b.member, along);

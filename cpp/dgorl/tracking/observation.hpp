@@ -25,7 +25,9 @@ struct Observation {
   SensorPlace a, b;
   double stamp, value, sigma;
   double height = 0.0;
-  double added_variance = 0.0;  // from uncertain heights and unknown motion
+  double added_variance = 0.0;       // from uncertain heights and unknown motion
+  double added_slow_variance = 0.0;  // from the pose of a sensor that the mixture does not estimate
+  bool is_polar = false;  // whether the errors are arcs around the sensor, which do not change a range
   bool has_outliers = true;
   double radio_log_odds = 0.0;  // the radio's own evidence for NLOS
   bool is_burst = false;        // see Innovation

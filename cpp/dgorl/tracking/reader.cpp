@@ -12,8 +12,6 @@ constexpr double kLongestShift = 2.0;  // A longer lag [s] is linearized here.
 // While a pair has had a range within this time [s], its RSSI is not used. An obstacle that lengthens the
 // range also weakens the RSSI, which would then confirm the wrong distance.
 constexpr double kRangedWithin = 5.0;
-constexpr int kNewestRanges =
-    3;  // This many ranges of a link correct a robot without odometry, and outvote an outlier.
 
 bool is_ranged(const Mixture& mixture, const Component& component, const Observation& z) {
   for (std::size_t source = 0; source < component.sources.size(); ++source) {
@@ -28,6 +26,9 @@ bool is_ranged(const Mixture& mixture, const Component& component, const Observa
   return false;
 }
 
+// Gives an end of a measurement its place, and keeps its antenna.
+void move_to(SensorPlace& end, SensorPlace place) { place.antenna = end.antenna, end = place; }
+
 }  // namespace
 
 Reader::Reader(const Component& component, const Mixture& start) : component_(component) {
@@ -40,6 +41,14 @@ Reader::Reader(const Component& component, const Mixture& start) : component_(co
   }
   for (const SourceModel& source : start.model->sources)
     delays_.push_back(start.best().gaussian.value(start.state_of(source.delay)));
+  for (const Source& source : component.sources) {
+    const std::vector<std::string>& names = source.table->names();
+    std::vector<int>& radios = radios_.emplace_back(names.size(), -1);
+    for (std::size_t k = 0; k < component.radios.size(); ++k)
+      if (const auto found = std::find(names.begin(), names.end(), component.radios[k].name);
+          found != names.end())
+        radios[found - names.begin()] = static_cast<int>(k);
+  }
 }
 
 int Reader::member_at(const End& end) const {
@@ -54,6 +63,27 @@ void Reader::for_each_row(double from, double to, const Visit& visit) const {
       if (const int a = member_at(row->a), b = member_at(row->b);
           a >= 0 && b >= 0 && !(row->result.labels.stale & 1U))
         visit(static_cast<int>(source), *row, a, b);
+  }
+}
+
+// Without odometry, an end has no segment, so its radio is found by name. The member becomes the end `a`.
+template <class Visit>
+void Reader::for_each_sighting(double from, double to, const Visit& visit) const {
+  for (std::size_t number = 0; number < component_.sources.size(); ++number) {
+    const Source& source = component_.sources[number];
+    if (source.type == FactorType::kRssi) continue;
+    const auto [first, last] = source.table->between(std::nextafter(from, INFINITY), to);
+    for (auto each = first; each != last; ++each) {
+      const bool is_swapped = member_at(each->a) < 0;
+      if (is_swapped == (member_at(each->b) < 0) || (is_swapped && source.type == FactorType::kBearing))
+        continue;
+      const int radio = radios_[number][(is_swapped ? each->a : each->b).robot];
+      if (radio < 0) continue;
+      Measurement row = *each;
+      row.result = {};  // The link's filter may have seen later odometry.
+      if (is_swapped) std::swap(row.a, row.b);
+      visit(static_cast<int>(number), row, member_at(row.a), radio);
+    }
   }
 }
 
@@ -72,10 +102,18 @@ std::vector<double> Reader::inputs(double from, double to) const {
     for (const Height& height : member.heights)
       if (height.stamp > from && height.stamp <= to) add(height.stamp, height.z, height.sigma);
   }
-  for_each_row(from, to, [&](int source, const Measurement& row, int a, int b) {
+  const auto add_row = [&](int source, const Measurement& row, int a, int b) {
     add(source, a, b, row.a.antenna, row.b.antenna, row.stamp, row.value, row.sigma, row.nlos,
         row.result.asymmetry, row.result.labels.nlos & 1U);
+  };
+  for_each_row(from, to, add_row);
+  for_each_sighting(from, to, [&](int source, const Measurement& row, int member, int radio) {
+    add_row(source, row, member, -1 - radio);
   });
+  for (const Radio& radio : component_.radios)
+    for (const Height& height : radio.heights)
+      if (radio.member < 0 && height.stamp > from && height.stamp <= to)
+        add(height.stamp, height.z, height.sigma);
   for (const PoseLink& link : component_.links)
     if (link.stamp_b > from && link.stamp_b <= to)
       add(link.a, link.b, link.stamp_a, link.stamp_b, link.is_measured),
@@ -100,17 +138,14 @@ SensorPlace Reader::place(const Mixture& mixture, int member, double stamp, int 
   return out;
 }
 
-Observation Reader::observe(int number, const Measurement& row, SensorPlace a, SensorPlace b,
-                            double to) const {
+template <class A, class B>
+Observation Reader::observe(int number, const Measurement& row, const A& a, const B& b, double to) const {
   const Source& source = component_.sources[number];
-  const bool is_swapped = source.type != FactorType::kBearing && a.member > b.member;
-  const LinkKey link = is_swapped ? LinkKey{number, b.member, a.member, 256 * row.b.antenna + row.a.antenna}
-                                  : LinkKey{number, a.member, b.member, 256 * row.a.antenna + row.b.antenna};
   Observation z{number,
                 source.type,
-                link,
-                a,
-                b,
+                {},
+                {},
+                {},
                 row.stamp,
                 source.unit * (row.value - row.result.asymmetry),
                 source.unit * row.sigma};
@@ -119,15 +154,14 @@ Observation Reader::observe(int number, const Measurement& row, SensorPlace a, S
   z.key = key_of(row, number);
   if (source.type == FactorType::kBearing) return z;
   double height_variance = 0.0;
-  const auto mount = [&](SensorPlace& end, int antenna) {
-    const Member& member = component_.members[end.member];
-    const Vector3 position = member.antennas.empty() ? Vector3(0.0, 0.0, 0.0) : member.antennas.at(antenna);
-    const Height height = height_at(member.heights, row.stamp, to);
+  const auto mount = [&](SensorPlace& end, const auto& owner, int antenna) {
+    const Vector3 position = owner.antennas.empty() ? Vector3(0.0, 0.0, 0.0) : owner.antennas.at(antenna);
+    const Height height = height_at(owner.heights, row.stamp, to);
     end.antenna = position.head<2>(), height_variance += square(height.sigma);
     return position.z() + height.z;
   };
-  z.height = mount(z.a, row.a.antenna);
-  z.height -= mount(z.b, row.b.antenna);
+  z.height = mount(z.a, a, row.a.antenna);
+  z.height -= mount(z.b, b, row.b.antenna);
   if (height_variance > 0.0)
     z.added_variance =
         square(source.unit * height_slope(component_, source, row.value, z.height)) * height_variance;
@@ -145,8 +179,11 @@ std::vector<Observation> Reader::observations(const Mixture& mixture, double fro
   };
   for_each_row(from, to, [&](int source, const Measurement& row, int a, int b) {
     if (row.stamp > std::min(mixture.members[a].stamp, mixture.members[b].stamp)) return;
-    const Observation z =
-        observe(source, row, cached(a, row.stamp, source), cached(b, row.stamp, source), to);
+    Observation z = observe(source, row, component_.members[a], component_.members[b], to);
+    move_to(z.a, cached(a, row.stamp, source)), move_to(z.b, cached(b, row.stamp, source));
+    z.link = z.type != FactorType::kBearing && a > b
+                 ? LinkKey{source, b, a, 256 * row.b.antenna + row.a.antenna}
+                 : LinkKey{source, a, b, 256 * row.a.antenna + row.b.antenna};
     if (z.type != FactorType::kRssi || !is_ranged(mixture, component_, z)) out.push_back(z);
   });
   return out;
@@ -162,47 +199,18 @@ std::vector<PoseObservation> Reader::poses(const Mixture& mixture, double from, 
   return out;
 }
 
-std::vector<Observation> Reader::without_odometry(const Mixture& mixture,
-                                                  const std::vector<std::string>& robots,
-                                                  const std::vector<char>& is_missing, double from,
-                                                  double now) const {
-  std::map<LinkKey, std::vector<Observation>> by_link;
-  for (std::size_t number = 0; number < component_.sources.size(); ++number) {
-    const Source& source = component_.sources[number];
-    if (source.type != FactorType::kRange) continue;
-    // Without odometry, a measurement has no segment, so its members are found by name.
-    std::vector<int> of_robot;
-    for (const std::string& name : source.table->names()) {
-      const auto found = std::find(robots.begin(), robots.end(), name);
-      of_robot.push_back(found == robots.end() ? -1 : static_cast<int>(found - robots.begin()));
-    }
-    const auto [first, last] = source.table->between(std::nextafter(from, INFINITY), now);
-    for (auto row = first; row != last; ++row) {
-      const int a = of_robot[row->a.robot], b = of_robot[row->b.robot];
-      if (a < 0 || b < 0 || !(is_missing[a] || is_missing[b])) continue;
-      double unknown = 0.0;
-      const auto locate = [&](int member) {
-        const double reached = mixture.members[member].stamp;
-        if (!is_missing[member] && row->stamp <= reached) return place(mixture, member, row->stamp, number);
-        // The robot may have moved in any way between the measurement and its pose.
-        const double speed = component_.members[member].segment->twist_at(reached).head<2>().norm();
-        const double time = is_missing[member] ? now - row->stamp : row->stamp - reached;
-        unknown += square(0.5 * std::max(speed, component_.motion.maximum_speed) * time);
-        return SensorPlace{member};
-      };
-      const SensorPlace at_a = locate(a), at_b = locate(b);
-      Measurement unfiltered = *row;  // The link's filter may have seen odometry from after `now`.
-      unfiltered.result = {};
-      Observation z = observe(static_cast<int>(number), unfiltered, at_a, at_b, now);
-      z.added_variance += unknown;
-      by_link[z.link].push_back(z);
-    }
-  }
-  std::vector<Observation> out;
-  for (const auto& [link, all] : by_link)
-    out.insert(out.end(), all.end() - std::min<std::ptrdiff_t>(all.end() - all.begin(), kNewestRanges),
-               all.end());
-  std::stable_sort(out.begin(), out.end(), [](const auto& a, const auto& b) { return a.stamp < b.stamp; });
+std::vector<std::pair<int, Observation>> Reader::sightings(const Mixture& mixture, double from,
+                                                           double to) const {
+  std::vector<std::pair<int, Observation>> out;
+  for_each_sighting(from, to, [&](int source, const Measurement& row, int member, int radio) {
+    if (row.stamp > mixture.members[member].stamp) return;
+    Observation z = observe(source, row, component_.members[member], component_.radios[radio], to);
+    move_to(z.a, place(mixture, member, row.stamp, source));
+    z.link = {source, 0, 0, 256 * (256 * std::int64_t{row.a.robot} + row.a.antenna) + row.b.antenna};
+    out.emplace_back(radio, z);
+  });
+  std::stable_sort(out.begin(), out.end(),
+                   [](const auto& a, const auto& b) { return a.second.stamp < b.second.stamp; });
   return out;
 }
 

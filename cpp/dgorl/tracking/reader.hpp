@@ -18,21 +18,24 @@ class Reader {
   // Returns the scalar measurements that the poses of the mixture's members have reached.
   std::vector<Observation> observations(const Mixture& mixture, double from, double to) const;
   std::vector<PoseObservation> poses(const Mixture& mixture, double from, double to) const;
-  // Returns the newest range of each link with a member whose odometry `is_missing` at the time `now`. The
-  // poses of these members must have been predicted to that time. `robots` is as in Tracker::publish.
-  std::vector<Observation> without_odometry(const Mixture& mixture, const std::vector<std::string>& robots,
-                                            const std::vector<char>& is_missing, double from,
-                                            double now) const;
+  // Returns the ranges and bearings between members and the other radios of the component, in time order,
+  // each with the index of that radio. The member is the end `a`.
+  std::vector<std::pair<int, Observation>> sightings(const Mixture& mixture, double from, double to) const;
 
  private:
   template <class Visit>
   void for_each_row(double from, double to, const Visit& visit) const;
+  template <class Visit>
+  void for_each_sighting(double from, double to, const Visit& visit) const;
   int member_at(const End& end) const;
   SensorPlace place(const Mixture& mixture, int member, double stamp, int source) const;
-  Observation observe(int source, const Measurement& row, SensorPlace a, SensorPlace b, double to) const;
+  // `a` and `b` are members or radios, whose antennas and heights are read.
+  template <class A, class B>
+  Observation observe(int source, const Measurement& row, const A& a, const B& b, double to) const;
 
   const Component& component_;
-  std::vector<int> members_;  // by the number of a segment
+  std::vector<int> members_;              // by the number of a segment
+  std::vector<std::vector<int>> radios_;  // for each source, by the number of a robot in its table
   std::vector<double> lags_, delays_;
 };
 

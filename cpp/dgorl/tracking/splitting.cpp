@@ -10,10 +10,9 @@ constexpr double kRaisingCost = 1.5;
 constexpr double kLoweringCost = 5.0;
 // More noise than the user has supplied costs this much more. Such noise is the lowest level.
 constexpr double kSuppliedCost = 3.0;
-constexpr double kSplitMargin = 5.0;     // Hypotheses that are further behind the best [nats] are not split.
-constexpr double kUnknownHeading = 0.5;  // A heading with a larger variance [rad^2] is unknown.
-constexpr int kHeadings = 8;             // It is split into this many, ...
-constexpr double kHeadingSigma = 0.4;    // ... each with this standard deviation [rad].
+constexpr double kUnknownHeading = 0.5;     // A heading with a larger variance [rad^2] is unknown.
+constexpr int kHeadings = 8;                // It is split into this many, ...
+constexpr double kHeadingSigma = 0.4;       // ... each with this standard deviation [rad].
 constexpr double kLeastHeadingOdds = -3.0;  // No heading gets lower log odds, because the tails are heavy.
 // The second-order term of a range, or of the path that a robot drives in kBendTime [s], may reach this
 // length [m].
@@ -60,31 +59,24 @@ bool split_heading(Mixture& mixture, std::size_t index, const std::vector<double
 
 void split_largest_bend(Mixture& mixture, std::size_t index, const std::vector<double>& speeds, double now) {
   const Hypothesis& h = mixture.hypotheses[index];
-  LinearForm worst;
-  double most = kLargestBend;
+  Bend largest;
   for (const TrackedLink& link : mixture.links) {
     if (link.sigma == 0.0 || now - link.stamp > kMeasuredWithin) continue;
     const int a = static_cast<int>(link.key[1]), b = static_cast<int>(link.key[2]);
     const Vector2 apart = h.position(a) - h.position(b), side = quarter_turn(apart).normalized();
     LinearForm across;
     across.add(3 * a, side.x()).add(3 * a + 1, side.y()).add(3 * b, -side.x()).add(3 * b + 1, -side.y());
-    const double distance = std::max(std::hypot(apart.norm(), link.height), Range::kNearest);
-    const double bend = h.gaussian.variance(across) / (2.0 * distance);
-    if (bend > most) most = bend, worst = across;
+    largest.consider(h, across, std::hypot(apart.norm(), link.height));
   }
   // A heading error shortens the progress of a robot whatever its sign, which one Gaussian would have to
   // guess.
   for (int k = 0; k < mixture.size(); ++k) {
     // In a formation, the weights of the parts would only favor the direction in which odometry is most
     // precise.
-    if (h.formation_size(k) > 1) continue;
-    const double bend = 0.5 * h.gaussian.covariance(3 * k + 2, 3 * k + 2) * speeds[k] * kBendTime;
-    if (bend > most) most = bend, worst = LinearForm().add(3 * k + 2, 1.0);
+    if (h.formation_size(k) == 1 && speeds[k] > 0.0)
+      largest.consider(h, LinearForm().add(3 * k + 2, 1.0), 1.0 / (speeds[k] * kBendTime));
   }
-  if (worst.size == 0) return;
-  // These parts keep the mean and the variance.
-  const double sigma = std::sqrt(h.gaussian.variance(worst)), offset = std::sqrt(1.6) * sigma;
-  divide(mixture, index, worst, 0.6 * sigma, {{0.0, 0.6}, {-offset, 0.2}, {offset, 0.2}});
+  largest.split(mixture, index);
 }
 
 // Multiplies the prior variance of a parameter, which has been `share` of the usual one, by `ratio`.
@@ -108,6 +100,21 @@ void scale_prior(const Mixture& mixture, Hypothesis& h, int parameter, double sh
 }
 
 }  // namespace
+
+Bend::Bend() : length_(kLargestBend) {}
+
+void Bend::consider(const Hypothesis& h, const LinearForm& direction, double radius) {
+  const double length = h.gaussian.variance(direction) / (2.0 * std::max(radius, Range::kNearest));
+  if (length > length_) length_ = length, direction_ = direction;
+}
+
+void Bend::split(Mixture& mixture, std::size_t index) const {
+  const Hypothesis& h = mixture.hypotheses[index];
+  if (direction_.size == 0) return;
+  // These parts keep the mean and the variance.
+  const double sigma = std::sqrt(h.gaussian.variance(direction_)), offset = std::sqrt(1.6) * sigma;
+  divide(mixture, index, direction_, 0.6 * sigma, {{0.0, 0.6}, {-offset, 0.2}, {offset, 0.2}});
+}
 
 void split_wide_hypotheses(Mixture& mixture, const std::vector<double>& speeds, double now) {
   if (mixture.budget() < kLeastBudget) return;

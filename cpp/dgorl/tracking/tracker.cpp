@@ -9,6 +9,7 @@
 #include "dgorl/tracking/prediction.hpp"
 #include "dgorl/tracking/reader.hpp"
 #include "dgorl/tracking/splitting.hpp"
+#include "dgorl/tracking/tags.hpp"
 
 namespace dgorl {
 namespace {
@@ -168,6 +169,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
   };
   begin_keyframe(mixture, component, keyframe, to);
   std::vector<Pose> expected = mean_poses(mixture);
+  for (Tag& tag : track.tags) tag.branch();
   while (track.stamp < to) {
     const double from = std::exchange(track.stamp, step_end(track.stamp, to));
     move_members(mixture, component, track.stamp, expected);
@@ -175,6 +177,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
       correct(mixture, z, is_used(z.link.a, z.link.b, z.link.stamp_b));
     for (const Observation& z : reader.observations(mixture, from, track.stamp))
       correct(mixture, z, is_used(z.a.member, z.b.member, z.stamp));
+    follow_tags(track, component, reader, from);
   }
   if (has_diverged(mixture)) throw Undetermined("the measurements exceed the tracker's precision");
   for (Hypothesis& h : mixture.hypotheses)
@@ -182,6 +185,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
       if (mixture.members[k].stamp == to && is_keyframe(to) && !h.paths[k].empty())
         h.paths[k].back() = mixture.graph_pose(h, k);
   count_jumps(track, expected, mean_poses(mixture));
+  for (Tag& tag : track.tags) tag.conclude(to);
   fade_statistics(mixture, to - time_of(keyframe));
   return update_suspects(track);
 }
@@ -224,6 +228,11 @@ Track Track::restarted(const std::vector<char>& members, const std::vector<char>
     for (LinkBelief& link : h.links) link.innovations = link.spread = 0.0;
   for (int k = 0; k < mixture.size(); ++k)
     if (members[k]) out.aside.push_back(aside[k].holds_at(stamp) ? Aside{aside[k].since, stamp} : Aside{});
+  for (const Tag& tag : tags) {
+    if (!tag.is_found() && tag.count_observers() == 0) continue;
+    out.tags.emplace_back(tag).forget_links(stamp - kForgottenLink);
+    out.tags.back().jumps = 0;
+  }
   return out;
 }
 
@@ -293,73 +302,18 @@ std::shared_ptr<const Track> Tracker::run(const Component& component, double now
   return track;
 }
 
-Published Tracker::publish(const Track& track, const Component& component,
-                           const std::vector<std::string>& robots, double missing, double timeout) const {
-  const double now = track.stamp;
-  std::vector<char> is_missing;
-  for (int k = 0; k < track.mixture.size(); ++k) {
-    const double age = now - track.mixture.members[k].stamp;
-    is_missing.push_back(!robots[k].empty() && age > missing && age <= timeout);
-  }
-  if (std::count(is_missing.begin(), is_missing.end(), 1) == 0) {
-    const Mixture& mixture = track.mixture;
-    const std::vector<Poses> parts = poses_at(mixture, component, now, true);
-    Poses whole = mix(parts, mixture.shares());
-    add_kidnappings(track, whole);
-    Published out{to_team(whole, mixture), {}, {}};
-    for (const auto& [share, poses] : find_modes(parts, mixture))
-      out.modes.emplace_back(share, to_team(poses, mixture));
-    return out;
-  }
-
-  // Unknown motion does not add up step by step, so it is applied anew at each update, and to a copy.
-  Mixture mixture = track.mixture;
-  std::vector<OdometryStep> steps(mixture.size());
-  for (int k = 0; k < mixture.size(); ++k) {
-    if (!is_missing[k]) continue;
-    const Segment& segment = *component.members[k].segment;
-    const double reached = std::exchange(mixture.members[k].stamp, now);
-    const UncertainMotion forecast = segment.predict(now, component.motion);
-    steps[k] = {now - reached, forecast.delta.vec(),
-                segment.turn_source(segment.uses_gyro(reached), reached)};
-    steps[k].sum.bridged = forecast.covariance;
-  }
-  predict(mixture, steps);
-  const auto moments = [&] { return mix(poses_at(mixture, component, now, true), mixture.shares()); };
-  const Poses predicted = moments();
-  std::vector<double> nearest(mixture.size(), INFINITY);  // the shortest range of each member
-  std::map<LinkKey, std::pair<int, int>> counts;          // of each link's ranges, and of those that fit
-  for (const Observation& z :
-       Reader(component, start_->mixture).without_odometry(mixture, robots, is_missing, now - missing, now)) {
-    const bool is_used = !track.aside[z.a.member].holds_at(now) && !track.aside[z.b.member].holds_at(now);
-    for (const int k : {z.a.member, z.b.member}) nearest[k] = std::min(nearest[k], z.value);
-    const bool is_clear = correct(mixture, z, is_used);
-    const auto known = track.mixture.link_numbers.find(z.link);
-    const bool was_blocked =
-        known != track.mixture.link_numbers.end() && track.mixture.best().links[known->second].is_blocked;
-    ++counts[z.link].first, counts[z.link].second += is_clear || was_blocked;
-  }
-  // A guess at unknown motion must not move the other members. Their covariance covers the withheld
-  // correction.
-  Poses poses = moments();
-  Eigen::VectorXd withheld = Eigen::VectorXd::Zero(poses.mean.size());
-  for (int k = 0; k < mixture.poses(); ++k) {
-    if (k < mixture.size() && is_missing[k]) {
-      // The correction is linear, whereas ranges bend over its length.
-      const double moved = (poses.mean - predicted.mean).segment<2>(3 * k).norm();
-      const double bend = square(moved) / std::max({2.0 * nearest[k], moved, Range::kNearest});
-      poses.covariance.diagonal().segment<2>(3 * k).array() += square(bend);
-      continue;
-    }
-    withheld.segment<3>(3 * k) = poses.mean.segment<3>(3 * k) - predicted.mean.segment<3>(3 * k);
-    withheld[3 * k + 2] = wrap(withheld[3 * k + 2]);
-    poses.mean.segment<3>(3 * k) = predicted.mean.segment<3>(3 * k);
-  }
-  poses.covariance += withheld.lazyProduct(withheld.transpose());
-  Published out{to_team(poses, mixture), {}, {}};
-  for (const auto& [link, count] : counts)
-    for (const std::int64_t k : {link[1], link[2]})
-      if (is_missing[k] && 2 * count.second < count.first) out.contradicted.push_back(static_cast<int>(k));
+Published publish(const Track& track, const Component& component) {
+  const Mixture& mixture = track.mixture;
+  const std::vector<Poses> parts = poses_at(mixture, component, track.stamp, true);
+  Poses whole = mix(parts, mixture.shares());
+  add_kidnappings(track, whole);
+  Published out;
+  for (const Tag& tag : track.tags) out.tags.push_back(tag.modes());
+  const bool has_replaced = add_tags(track, component, out.tags, whole, out.with_tags);
+  out.team = to_team(whole, mixture);
+  if (has_replaced) return out;
+  for (const auto& [share, poses] : find_modes(parts, mixture))
+    out.modes.emplace_back(share, to_team(poses, mixture));
   return out;
 }
 

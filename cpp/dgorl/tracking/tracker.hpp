@@ -1,7 +1,7 @@
 // The tracker, which follows a component from one checkpoint to any later time.
 #pragma once
 
-#include "dgorl/tracking/moments.hpp"
+#include "dgorl/tracking/tag.hpp"
 
 namespace dgorl {
 
@@ -17,6 +17,7 @@ struct Track {
   double stamp;
   std::vector<Aside> aside;
   Eigen::MatrixXi jumps;  // how often the pose of each pair has jumped since the last checkpoint
+  std::vector<Tag> tags = {};
 
   // Returns the sum over the links of their squared, normalized sums of innovations since the last
   // checkpoint, and the number of these links. Weights cannot show that all hypotheses are wrong, but this
@@ -41,9 +42,14 @@ struct Published {
   // The share and the poses of each distinct mode, the likeliest first. There are none if all hypotheses
   // agree.
   std::vector<std::pair<double, Team>> modes;
-  // The members whose odometry is missing, and whose predicted position the ranges contradict.
-  std::vector<int> contradicted;
+  // The members, followed by the modes of each of the track's tags, in a frame in which the errors of the
+  // tags are independent. It is empty without tags.
+  Team with_tags;
+  std::vector<std::vector<TagMode>> tags;
 };
+
+// Returns the poses of a track at its time. A member whose odometry is missing has the position of its tag.
+Published publish(const Track& track, const Component& component);
 
 class Tracker {
  public:
@@ -55,11 +61,6 @@ class Tracker {
   // A member whose links suggest a fault is set aside from the fault's onset on, and the tracker runs again.
   // Members that cannot be told apart are all set aside.
   std::shared_ptr<const Track> run(const Component& component, double now);
-  // Returns the poses of a track at its time. The newest ranges correct those whose odometry has been missing
-  // for between `missing` and `timeout` seconds. `robots` names each member, unless a later segment has
-  // replaced it.
-  Published publish(const Track& track, const Component& component, const std::vector<std::string>& robots,
-                    double missing, double timeout) const;
   // Frees the cache.
   void forget() { cache_.clear(); }
 

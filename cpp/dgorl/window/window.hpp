@@ -24,6 +24,15 @@ struct Member {
   std::vector<Height> heights;
 };
 
+// A radio that the tracker follows while it has no odometry. It may be that of a member.
+struct Radio {
+  std::string name;
+  int member;        // the index of its newest segment, or -1
+  double top_speed;  // [m/s]
+  std::vector<Vector3> antennas;
+  std::vector<Height> heights;
+};
+
 enum class FactorType { kRange, kRssi, kBearing };
 
 // The measurements of one kind, with their factor type, kernel and corrections.
@@ -63,6 +72,7 @@ struct Component {
   double rssi_at_1m, exponent;
   std::vector<Source> sources = {};
   std::vector<PoseLink> links = {};
+  std::vector<Radio> radios = {};
   std::vector<RowKey> left_out = {};  // sorted measurements that tests have rejected
 
   bool is_left_out(const RowKey& key) const {

@@ -61,6 +61,7 @@ def fit_estimated(log: Log) -> tuple[Fit, ...]:
         what = "the log has no ground truth and does not determine any setting without it; add --truth FILE"
         raise LogError(log.path, None, what)
     involved = {name: sum(n for (_, names), n in rows.items() if name in names) for name in log.members}
+    involved = {name: count for name, count in involved.items() if name not in log.tags}
     return (*team, *fit_devices(log, calibration, configuration, involved), *_individual_fits(calibration, rows))
 
 

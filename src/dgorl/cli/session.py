@@ -217,7 +217,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
         about["pauses"] = [list(pause) for pause in ticks.pauses]
     if session.estimator not in OURS and session.initial == "unknown":
         about["starts"] = "the first poses that dgorl tracked"
-    planned = planned_files(ticks.egos, log.members, with_report=session.with_report)
+    planned = planned_files(ticks.egos, sorted({*log.members, *corrected.tags}), with_report=session.with_report)
     smoother = Smoother(log, corrected, session.initial) if session.is_smoothed else None
     planned += smoothed_files(log.robots) if smoother else []
     figures: list[Path] = []

@@ -96,7 +96,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[[], FitRep
     for robot, steps in odometry.items():
         if steps:
             yield from _odometry(robot, steps, log.rows.get(robot, len(steps)), pauses)
-        else:
+        elif robot not in configuration.tags:
             yield _missing_odometry(robot, log, [other for other in odometry if odometry[other]])
     range_units, time_units = list(check_range_units(log, configuration)), list(check_time_units(log))
     # The clocks cannot be compared until the units are right, and no repair can be judged until both are.
@@ -141,6 +141,7 @@ def _missing_odometry(robot: str, log: Log, with_odometry: Sequence[str]) -> Fin
     advice = "check that all files spell the name alike" + (f" (is it the same as `{similar}`?)" if similar else "")
     advice += "; otherwise record its odometry"
     if any(len(names) > 1 and robot in names for names in map(robots_of, log.measurements)):
+        advice += ", declare it a tag with the odometry type `none`"
         advice += ", or list it under `beacons` in team.yaml if it never moves"
     return problem(AREA, f"{robot}: there is no odometry, so it cannot be located", advice)
 

@@ -24,11 +24,12 @@ def check_setting_names(log: Log, configuration: Configuration) -> Iterator[Find
     """
     if log.live is not None:
         return
+    radios = (*log.robots, *configuration.beacons, *log.tags)
     sections: dict[str, tuple[Iterable[str], tuple[str, ...], str]] = {
-        "odometry": (configuration.odometry, log.robots, "robot"),
-        "devices": (configuration.devices, (*log.robots, *configuration.beacons), "robot or beacon"),
-        "corrections": (corrected_names(configuration), (*log.robots, *configuration.beacons), "robot or beacon"),
-        "antennas": (configuration.antennas, (*log.robots, *configuration.beacons), "robot or beacon"),
+        "odometry": (configuration.odometry, (*log.robots, *log.tags), "robot"),
+        "devices": (configuration.devices, radios, "robot or beacon"),
+        "corrections": (corrected_names(configuration), radios, "robot or beacon"),
+        "antennas": (configuration.antennas, radios, "robot or beacon"),
     }
     for section, (entries, members, noun) in sections.items():
         known = (*members, "default")

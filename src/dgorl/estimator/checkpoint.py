@@ -61,6 +61,10 @@ class Checkpoint:
     """The segments whose earlier poses a challenge has contradicted at this checkpoint."""
     failed: frozenset[SegmentKey] = frozenset()
     """The segments whose estimate an internal error has cost at this checkpoint."""
+    strays: frozenset[str] = frozenset()
+    """The robots that have lost their odometry and are not merged again yet."""
+    alone: tuple[Track, ...] = ()
+    """A track for each robot without a team that can locate tags by itself."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
     _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
 
@@ -72,7 +76,7 @@ class Checkpoint:
     @property
     def empty(self) -> bool:
         """Whether nothing is estimated, because no robot has had odometry yet or for a long time."""
-        return self.members is None and not self.tracks and not self.hypothesis_sets
+        return self.members is None and not (self.tracks or self.hypothesis_sets or self.alone)
 
     @property
     def best_components(self) -> list[Component]:
@@ -83,7 +87,7 @@ class Checkpoint:
         """Return what follows the tracks from this checkpoint on. It keeps the work that its callers share."""
         if not self._follower:
             low = window_start(self.stamp, configuration.window)
-            self._follower.append(Follower(self.stamp, self.tracks, low, self.health.valid_from))
+            self._follower.append(Follower(self.stamp, self.tracks, low, self.health.valid_from, self.alone))
         return self._follower[0]
 
     def sensors(self, configuration: Configuration) -> Sensors:
@@ -102,5 +106,5 @@ class Checkpoint:
                 share = shadowing / (fading + shadowing)
             odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
             left_out = left_out_of(self.tracks)
-            self._sensors.append(Sensors(self.calibration, factors, share, left_out, odometry, self.noise))
+            self._sensors.append(Sensors(self.calibration, factors, share, left_out, odometry, self.noise, self.strays))
         return self._sensors[0]

@@ -8,7 +8,7 @@ from itertools import combinations
 import numpy as np
 
 from dgorl import se2
-from dgorl.configuration import StatusLimits
+from dgorl.configuration import Configuration, StatusLimits
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.tracking.track import Run
@@ -23,6 +23,18 @@ def add_jumps(checkpoint: Checkpoint, runs: Sequence[Run], limits: StatusLimits)
     if started := [run.track.component for run in runs if run.track not in checkpoint.tracks]:
         counts = count_jumps(counts, checkpoint.best_components, started, limits)
     more = {pair: counts.get(pair, 0) + count for run in runs for pair, count in run.jumps.items()}
+    return {**counts, **more} if more else counts
+
+
+def add_tag_jumps(counts: Mapping[Pair, int], runs: Sequence[Run], configuration: Configuration) -> Mapping[Pair, int]:
+    """Return the counters with the jumps of the tags in some runs. The first fix of a declared tag is no jump."""
+    more = {}
+    for run in runs:
+        for tag, count in run.core.tag_jumps().items():
+            first = -1 if configuration.odometry.get(tag) == "none" else 0
+            for robot in {key.robot for key in run.track.component.segments} - {tag} if count else ():
+                pair = min(robot, tag), max(robot, tag)
+                more[pair] = counts.get(pair, first) + count
     return {**counts, **more} if more else counts
 
 

@@ -49,7 +49,7 @@ def find_first_outdated(checkpoints: Sequence[Checkpoint], store: MeasurementSto
         begin = m.start if isinstance(m, Odometry | Displacement) else m.stamp - margin_s
         author = next(name for name in robots_of(m) if name != WORLD)
         earliest_by_robot[author] = min(earliest_by_robot.get(author, inf), begin)
-    if store.configuration.beacons or since < min(earliest_by_robot.values(), default=inf):
+    if store.configuration.beacons or store.configuration.tags or since < min(earliest_by_robot.values(), default=inf):
         return since
     for before, checkpoint in pairwise([None, *checkpoints]):
         if checkpoint is None or checkpoint.stamp < since or (checkpoint.empty and checkpoint.stamp == since):
@@ -89,6 +89,7 @@ def restrict_checkpoint(checkpoint: Checkpoint, members: frozenset[str]) -> Chec
         checkpoint,
         members=members,
         tracks=tuple(filter(None, tracks)),
+        alone=tuple(track for track in checkpoint.alone if track.members[0].robot in members),
         hypothesis_sets=tuple(
             _restrict_hypothesis_set(c, members)
             for c in checkpoint.hypothesis_sets

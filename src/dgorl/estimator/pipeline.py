@@ -18,7 +18,7 @@ from dgorl.estimator.graph.component import Component, Step
 from dgorl.estimator.health.disowned import find_disowned, without_disowned
 from dgorl.estimator.health.exclusion import locate
 from dgorl.estimator.health.state import HealthState
-from dgorl.estimator.jumps import add_jumps, count_jumps
+from dgorl.estimator.jumps import add_jumps, add_tag_jumps, count_jumps
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
@@ -26,6 +26,7 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.follow import left_out_of, merge_linked
 from dgorl.estimator.tracking.handover import hand_over
+from dgorl.estimator.tracking.tags import find_strays, follow_alone
 from dgorl.estimator.tracking.track import Run, Track
 from dgorl.runtime.resources import EXPANSION, FORMATION, stage
 
@@ -54,15 +55,18 @@ def _advance(previous: Checkpoint, store: MeasurementStore, failures: Failures) 
 
     with stage(FORMATION):  # stage 1: Algorithms 1 and 2
         formation = form_graph(store, step.low, g)
-    runs = previous.follower(configuration).run(step, failures)
+    follower = previous.follower(configuration)
+    runs, alone = follower.run(step, failures), follower.run_alone(step, failures)
     new, followed = _conclude(replace(previous, stamp=g, formation=formation, failed=frozenset()), runs, step)
+    new = replace(new, jumps=add_tag_jumps(new.jumps, [*runs, *alone], store.configuration))
     new = calibrate(new, store, searches=False)
     store = store.with_calibration(new.sensors(configuration))
     with stage(EXPANSION):  # stages 2 and 3 for the robots that are not merged yet, or not rightly
         new = run_challenges(new, runs, store, failures)
         new = _search(new, store.with_calibration(new.sensors(configuration)), disowned, failures)
     jumps = count_jumps(new.jumps, [*followed, *searched], new.best_components, configuration.status)
-    return replace(new, jumps=jumps)
+    new = replace(new, jumps=jumps, strays=find_strays(store, previous.strays, [*runs, *alone], new.tracks, g))
+    return replace(new, alone=tuple(follow_alone(store, configuration.tags | new.strays, alone, new.tracks, g)))
 
 
 def _conclude(checkpoint: Checkpoint, runs: list[Run], step: Step) -> tuple[Checkpoint, list[Component]]:

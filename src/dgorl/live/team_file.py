@@ -69,8 +69,9 @@ class TeamFile:
 
     @cached_property
     def roster(self) -> Roster:
-        """The team's robots, keys and beacons."""
-        return Roster(self.team, self.robots, insecure=self.insecure, beacons=self.configuration.beacons)
+        """The team's robots, keys, beacons and tags."""
+        passive = (*self.configuration.beacons, *sorted(self.configuration.tags))
+        return Roster(self.team, self.robots, insecure=self.insecure, beacons=passive)
 
     @cached_property
     def configuration_hash(self) -> bytes:
@@ -232,12 +233,15 @@ class _Reader:
             raise self.error(where, f"{what}, like `neighbourhood: 12`, the number of robots that each one estimates")
         for name in configuration.beacons.keys() & robots.keys():
             raise self.error(f"beacons.{name}", f"`{name}` is both a robot and a beacon")
+        for name in sorted(configuration.tags & robots.keys()):
+            raise self.error(f"odometry.{name}", f"`{name}` is a tag, which runs no agent; remove it from `robots`")
+        members = (*robots, *configuration.beacons, *configuration.tags)
         for name in corrected_names(configuration):
-            if name not in (*robots, *configuration.beacons):
+            if name not in members:
                 raise self.error("corrections", f"`corrections` names an unknown robot `{name}`{nearest(name, robots)}")
         for section in ("antennas", "odometry"):
             for name in getattr(configuration, section):
-                if name not in (*robots, *configuration.beacons, "default"):
+                if name not in (*members, "default"):
                     what = f"`{section}` names an unknown robot `{name}`{nearest(name, robots)}"
                     raise self.error(f"{section}.{name}", what)
         for setting, named_robot in roles_of(configuration).items():

@@ -9,6 +9,7 @@ from dataclasses import replace
 from itertools import chain, pairwise
 from pathlib import Path
 
+from dgorl.configuration import tags_in
 from dgorl.errors import LogError
 from dgorl.io.size_limits import LOG_DURATION_S
 from dgorl.logs import layouts, sensor_tables
@@ -46,7 +47,9 @@ class _FolderReader:
         self._team_path = self._files["team"][0].path if "team" in self._files else path / "team.yaml"
         self._team = read_team(self._team_path) if "team" in self._files else TeamYaml(())
         beacons = self._team.configuration.get("beacons", ())
-        self._roster = Roster(self._team.robots, beacons, self._report, is_open=not self._team.robots)
+        self._tags = tags_in(self._team.configuration)
+        names = dict.fromkeys((*self._team.robots, *self._tags))
+        self._roster = Roster(names, beacons, self._report, is_open=not self._team.robots)
         self._timebase, self._stamps = Timebase(self._report), LogStamps()
 
     def read(self) -> Log:
@@ -127,7 +130,7 @@ class _FolderReader:
         kept = []
         for step in steps:
             if self._team.is_kidnapped_within(robot, step.start, step.end):
-                line = self._team.lines[f"epochs.{robot}"]
+                line = self._team.lines.get(f"carried.{robot}") or self._team.lines[f"epochs.{robot}"]
                 self._report.leave_out("odometry while the robot was kidnapped", self._team_path, line)
             else:
                 kept.append(replace(step, epoch=self._team.epoch(robot, step.start)))
@@ -226,12 +229,12 @@ class _FolderReader:
     def _found_robots(self, with_odometry: Mapping[str, float]) -> tuple[str, ...]:
         """Return the robots found in the tables, in natural order (r2 before r10), if team.yaml does not list them."""
         robots = sorted(self._roster.robots, key=lambda name: re.sub(r"\d+", lambda n: n[0].zfill(20), name))
-        if others := [robot for robot in robots if robot not in with_odometry]:
+        if others := [robot for robot in robots if robot not in with_odometry and robot not in self._tags]:
             guesses = (f" (is `{a}` the same as `{b}`?)" for a in others if (b := similar_name(a, with_odometry)))
             self._report.note(
                 f"There is no odometry for {', '.join(others)}. Check that all files spell the names alike"
                 f"{next(guesses, '')}. List anchors that never move in team.yaml, "
-                f"as in `beacons: {{{others[0]}: null}}`."
+                f"as in `beacons: {{{others[0]}: null}}`, and moving tags as in `odometry: {{{others[0]}: none}}`."
             )
         return tuple(robots)
 
@@ -239,6 +242,7 @@ class _FolderReader:
         """Raise LogError for a time in team.yaml that is on another clock than the odometry."""
         team = self._team
         times = [("start_stamp", robot, stamp) for robot, stamp in team.start_stamp.items()]
+        times += [("carried", robot, t) for robot, spans in team.carried.items() for span in spans for t in span]
         times += [("epochs", robot, stamp) for robot, stamps in team.epochs.items() for stamp in stamps]
         for key, robot, stamp in times:
             line = team.lines.get(f"{key}.{robot}", team.lines.get(key))
@@ -251,6 +255,8 @@ class _FolderReader:
         """
         starts = {}
         for robot, pose in (self._team.start or {}).items():
+            if robot in self._tags:  # A tag is found from its ranges.
+                continue
             stamp = self._team.start_stamp.get(robot, first.get(robot))
             if stamp is None:
                 what = f"`start.{robot}` needs a `start_stamp`, because {robot} has no odometry"

@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy as np
 
-from dgorl.configuration import Configuration, merge, roles_of
+from dgorl.configuration import Configuration, merge, roles_of, tags_in
 from dgorl.errors import LogError, expect_distinct_names, expect_members
 from dgorl.estimate import same
 from dgorl.io.text import nearest
@@ -116,6 +116,10 @@ class Log:
     rejected_gyro: tuple[YawRate, ...] = field(default=(), compare=False, repr=False)
     __eq__ = same
 
+    def __post_init__(self) -> None:
+        if tags := self.tags:  # Files may list a tag among the robots.
+            object.__setattr__(self, "robots", tuple(name for name in self.robots if name not in tags))
+
     def settings(self, over: str | Path | Mapping[str, Any] | None = None) -> Configuration:
         """Return the configuration for this log: the defaults, then the log's own settings, then ``over``.
 
@@ -134,14 +138,19 @@ class Log:
 
     @property
     def members(self) -> tuple[str, ...]:
-        """The names of the robots, followed by those of the log's beacons."""
-        return (*self.robots, *self.configuration.get("beacons", ()))
+        """The names of the robots, followed by those of the log's beacons and tags."""
+        return (*self.robots, *self.configuration.get("beacons", ()), *self.tags)
+
+    @property
+    def tags(self) -> tuple[str, ...]:
+        """The names of the tags that the log declares. They are not among the ``robots``."""
+        return tags_in(self.configuration)
 
 
 def attribute_to_robot(measurement: Scalar, beacons: Collection[str]) -> Scalar:
     """Return a range or an RSSI value that a beacon measured as if the robot at the other end had measured it.
 
-    All other measurements are returned unchanged.
+    ``beacons`` may also name tags. All other measurements are returned unchanged.
     """
     author, *others = robots_of(measurement)
     if author not in beacons or others[0] in beacons or isinstance(measurement, Bearing):

@@ -11,6 +11,7 @@ from typing import Any
 
 import numpy as np
 
+from dgorl.configuration import tags_in
 from dgorl.io.text import brief, quoted
 from dgorl.logs import layouts
 from dgorl.logs.account import ReadReport
@@ -44,6 +45,7 @@ def long_form(table: Table, kind: Kind) -> Table:
 def between_robots(kind: Kind, table: Table, settings: Mapping[str, Any], report: ReadReport) -> Iterator[Scalar]:
     """Yield the ranges, RSSI values or bearings of a table. ``settings`` are those of team.yaml."""
     beacons, antennas = settings.get("beacons", {}), settings.get("antennas", {})
+    passive = {*beacons, *tags_in(settings)}
     construct: Callable[..., Scalar] = kind.measurement
     table = _without_self_measurements(table, report)
     columns = (table.values(name) for name in ("from", "to", "t", kind.name, "exchange", "from_antenna", "to_antenna"))
@@ -53,8 +55,9 @@ def between_robots(kind: Kind, table: Table, settings: Mapping[str, Any], report
         if reason := invalid_value(kind.name, value):
             report.leave_out(f"{kind.name} that is empty or NaN" if value is None else reason, row.path, row.line)
             continue
-        if kind.measurement is Bearing and source in beacons:
-            raise row.error(f"{source} is a beacon, and a beacon has no heading to measure from; remove its bearings")
+        if kind.measurement is Bearing and source in passive:
+            what = "beacon" if source in beacons else "tag"
+            raise row.error(f"{source} is a {what}, and a {what} has no heading to measure from; remove its bearings")
         optional = (
             sigma,
             _exchange(row, exchange),
@@ -63,7 +66,7 @@ def between_robots(kind: Kind, table: Table, settings: Mapping[str, Any], report
             nlos,
         )
         measurement = row.make(construct, source, target, stamp, value, *optional[: len(kind.optional)])
-        yield attribute_to_robot(measurement, beacons) if source in beacons else measurement
+        yield attribute_to_robot(measurement, passive) if source in passive else measurement
 
 
 def relative_poses(table: Table, report: ReadReport) -> Iterator[Measurement]:

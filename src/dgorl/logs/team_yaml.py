@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from dgorl.configuration import Configuration, merge
+from dgorl.configuration import Configuration, merge, tags_in
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.size_limits import BEACONS, ROBOTS, YAML_BYTES
 from dgorl.io.text import as_dict, brief, coerced, nearest, quoted
@@ -27,7 +27,7 @@ SECTIONS = (
     *("motion", "odometry", "devices", "corrections", "reference"),
 )
 """The sections of the configuration that a log may contain."""
-KEYS = ("version", "robots", "epochs", "start", "start_stamp", *SECTIONS)
+KEYS = ("version", "robots", "epochs", "carried", "start", "start_stamp", *SECTIONS)
 
 
 @dataclass(frozen=True)
@@ -35,8 +35,8 @@ class TeamYaml:
     """The content of a team.yaml. Times are in seconds.
 
     ``robots`` is empty if the file does not list them, and ``start`` is None if it gives no initial poses. ``epochs``
-    holds the times at which each robot was kidnapped. ``lines`` holds the line of each dotted
-    key.
+    holds the times at which each robot was kidnapped. ``carried`` holds the spans in which it was
+    carried, whose ends are among its ``epochs``. ``lines`` holds the line of each dotted key.
     """
 
     robots: tuple[str, ...]
@@ -45,6 +45,7 @@ class TeamYaml:
     start_stamp: Mapping[str, float] = field(default_factory=dict)
     configuration: Mapping[str, Any] = field(default_factory=dict)
     lines: Mapping[str, int] = field(default_factory=dict, compare=False)
+    carried: Mapping[str, tuple[tuple[float, float], ...]] = field(default_factory=dict)
 
     def epoch(self, robot: str, start: float) -> int:
         """Return how many times the robot was kidnapped up to the time ``start``.
@@ -55,17 +56,20 @@ class TeamYaml:
 
     def is_kidnapped_within(self, robot: str, start: float, end: float) -> bool:
         """Return whether the robot was kidnapped between two times, which makes the odometry between them invalid."""
-        return any(start < stamp < end for stamp in self.epochs.get(robot, ()))
+        is_carried = any(start < down and up < end for up, down in self.carried.get(robot, ()))
+        return is_carried or any(start < stamp < end for stamp in self.epochs.get(robot, ()))
 
     def check_names(self, path: Path, robots: Collection[str]) -> None:
         """Raise LogError if a section names a robot that is not among ``robots``. ``path`` is for the message."""
-        members = {*robots, *self.configuration.get("beacons", ())}
+        tags = tags_in(self.configuration)
+        members = {*robots, *self.configuration.get("beacons", ()), *tags}
         sections = (
+            ("carried", self.carried, set(robots)),
             ("epochs", self.epochs, set(robots)),
             ("start", self.start or {}, members),
             ("start_stamp", self.start_stamp, members),
             ("antennas", self.configuration.get("antennas", {}), {*members, "default"}),
-            ("odometry", self.configuration.get("odometry", {}), {*robots, "default"}),
+            ("odometry", self.configuration.get("odometry", {}), {*robots, *tags, "default"}),
         )
         if (reference := self.configuration.get("reference")) is not None and reference not in robots:
             what = f"`reference` names an unknown robot {quoted(reference)}; the robots are {brief(', '.join(robots))}"
@@ -91,6 +95,8 @@ def team_text(team: TeamYaml) -> str:
     data: dict[str, Any] = {"robots": list(team.robots)}
     if team.epochs:
         data["epochs"] = {robot: list(stamps) for robot, stamps in team.epochs.items()}
+    if team.carried:
+        data["carried"] = {robot: list(map(list, spans)) for robot, spans in team.carried.items()}
     if team.start is not None:
         data["start"] = {robot: list(pose) for robot, pose in team.start.items()}
     if team.start_stamp:
@@ -132,10 +138,13 @@ class _Reader:
         robots = self._robots()
         configuration = self._configuration(robots)
         epochs = {name: self._times(name, value) for name, value in self._by_robot("epochs").items()}
+        carried = {name: self._spans(name, value) for name, value in self._by_robot("carried").items()}
+        for name, spans in carried.items():
+            epochs[name] = tuple(sorted({*epochs.get(name, ()), *(down for _, down in spans)}))
         start = None
         if "start" in self._data:
             start = {name: self._pose(name, value) for name, value in self._by_robot("start").items()}
-        return TeamYaml(robots, epochs, start, self._start_stamp(start), configuration, self._lines)
+        return TeamYaml(robots, epochs, start, self._start_stamp(start), configuration, self._lines, carried)
 
     @staticmethod
     def _key_list() -> str:
@@ -194,6 +203,15 @@ class _Reader:
             )
             raise self._error(key, f"{what}, got {brief(repr(value))}")
         return tuple(sorted(self._number(key, stamp) for stamp in value))
+
+    def _spans(self, robot: str, value: object) -> tuple[tuple[float, float], ...]:
+        key = f"carried.{robot}"
+        if isinstance(value, list) and all(isinstance(span, list) and len(span) == 2 for span in value):
+            spans = tuple((self._number(key, up), self._number(key, down)) for up, down in value)
+            if all(up < down for up, down in spans):
+                return spans
+        what = f"{quoted(key)} must list when the robot was picked up and put down, such as [[20, 31.5]]"
+        raise self._error(key, f"{what}, got {brief(repr(value))}")
 
     def _pose(self, robot: str, value: object) -> tuple[float, float, float]:
         key = f"start.{robot}"

@@ -31,11 +31,11 @@ def corrected_names(configuration: Configuration) -> list[str]:
 
 
 def warn_of_unknown_names(configuration: Configuration, robots: Iterable[str]) -> None:
-    """Warn the caller's caller if a setting names neither one of the team's ``robots`` nor a beacon.
+    """Warn the caller's caller if a setting names neither one of the team's ``robots`` nor a beacon or a tag.
 
     It is no error, because one configuration may serve several teams.
     """
-    known = sorted({*robots, *configuration.beacons})
+    known = sorted({*robots, *configuration.beacons, *configuration.tags})
     named = [("corrections", name) for name in corrected_names(configuration)]
     for setting in ("antennas", "odometry", "devices"):
         named += [(setting, name) for name in getattr(configuration, setting) if name != "default"]

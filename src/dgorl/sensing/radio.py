@@ -23,7 +23,8 @@ def antennas_of(configuration: Configuration, robot: str) -> Mapping[str, Place]
     The first entry, with an empty name, is used for measurements that name no antenna. It is the mean of all antenna
     positions.
     """
-    known = configuration.antennas.get(robot, configuration.antennas.get("default", (0.0, 0.0, 0.0)))
+    usual = {} if configuration.odometry.get(robot) == "none" else configuration.antennas  # The default is for robots.
+    known = configuration.antennas.get(robot, usual.get("default", (0.0, 0.0, 0.0)))
     if not isinstance(known, Mapping):
         return {"": known}
     x, y, z = (sum(place[k] for place in known.values()) / len(known) for k in range(3))

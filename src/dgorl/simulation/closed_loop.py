@@ -4,21 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import combinations, count
-from math import exp, hypot, inf, isfinite
+from itertools import combinations, count, product
+from math import dist, exp, hypot, inf, isfinite
 from typing import get_args
 
 import numpy as np
 
 from dgorl import se2
-from dgorl.configuration import Configuration, OdometryType, roles_of
+from dgorl.configuration import Configuration, DrivenType, merge, roles_of
 from dgorl.errors import ConfigurationError, expect_members
 from dgorl.estimate import Estimate, same
 from dgorl.estimator.sensors.odometry import largest_turn_rate
 from dgorl.localizer import Localizer, Team
 from dgorl.measurements import Movement, Range
 from dgorl.se2 import Array
+from dgorl.sensing.radio import antennas_of
 from dgorl.simulation.odometry import OdometrySensor
+from dgorl.simulation.people import Person, Walker, body_excess
 
 Controller = Callable[[Estimate], Sequence[float]]
 """A function that returns the command (v, omega), in m/s and rad/s, for the robot whose estimate it is given."""
@@ -28,8 +30,9 @@ Controller = Callable[[Estimate], Sequence[float]]
 class LoopStep:
     """One step of a closed-loop simulation at the time ``stamp`` in seconds, with the values of each robot by name.
 
-    ``truth`` holds the true poses (3,) in the world frame. The controllers were given ``estimates`` and answered with
-    ``commands``. The estimates are new if ``is_update``, and otherwise predicted from the latest update.
+    ``truth`` holds the true poses (3,) of robots and people in the world frame. The controllers were given
+    ``estimates`` and answered with ``commands``. The estimates are new if ``is_update``, and otherwise predicted from
+    the latest update.
     """
 
     stamp: float
@@ -41,7 +44,7 @@ class LoopStep:
 
     @property
     def closest(self) -> float:
-        """The smallest true distance between two robots, in meters."""
+        """The smallest true distance between two robots or people, in meters."""
         return min((hypot(*(a - b)[:2]) for a, b in combinations(self.truth.values(), 2)), default=inf)
 
 
@@ -56,14 +59,17 @@ class ClosedLoop:
     starts: Mapping[str, Sequence[float]]
     """The true initial pose (x, y, theta) of each robot, by name."""
     configuration: Configuration = field(default_factory=Configuration)
-    """The estimator's settings. Its `period` separates updates, and its speeds and turning radius limit commands."""
+    """The estimator's settings. Its `period` separates updates, and its speeds and turning radius limit commands.
+
+    Each of its `antennas` measures ranges.
+    """
     seed: int = 0
     """Random seed."""
     rate: float = 10.0
     """Rate of the odometry, of each link's ranges and of the controllers, in Hz."""
     range_sigma: float = 0.1
     """Standard deviation of the range noise, in meters."""
-    odometry_type: OdometryType = "differential"
+    odometry_type: DrivenType = "differential"
     """Error model of the odometry. The estimator knows the type only if `configuration` declares it."""
     response_time: float = 0.15
     """Time constant with which a robot's velocity follows its command, in seconds."""
@@ -72,17 +78,22 @@ class ClosedLoop:
 
     It is drawn once per robot and again per step.
     """
+    people: Mapping[str, Person] = field(default_factory=dict)
+    """The people who wear a tag, by name. The estimator is told that these names are tags."""
 
     def __post_init__(self) -> None:
         poses = self.starts.values()
         checks = {
             "starts must give each robot a finite pose (x, y, theta)": bool(poses)
             and all(np.shape(pose) == (3,) and all(map(isfinite, pose)) for pose in poses),
+            "people must map names that no robot has to a Person": all(
+                isinstance(person, Person) and name not in self.starts for name, person in self.people.items()
+            ),
             "seed must be at least 0": self.seed >= 0,
             "rate must be between 1 and 1000 Hz": 1 <= self.rate <= 1000,
             "range_sigma must be positive": 0 < self.range_sigma < inf,
-            f"odometry_type must be one of {', '.join(get_args(OdometryType))}": self.odometry_type
-            in get_args(OdometryType),
+            f"odometry_type must be one of {', '.join(get_args(DrivenType))}": self.odometry_type
+            in get_args(DrivenType),
             "response_time must be at least 0": 0 <= self.response_time < inf,
             "execution_noise must be at least 0": 0 <= self.execution_noise < inf,
         }
@@ -96,7 +107,9 @@ class ClosedLoop:
 
         ``controller`` is called for every robot at every step. Raises ValueError if it returns no finite (v, omega).
         """
-        robots, team = SimulatedRobots(self), Team(self.configuration)
+        types = {**self.configuration.odometry, **dict.fromkeys(self.people, "none")}
+        configuration = merge(self.configuration, {"odometry": types}, "people") if self.people else self.configuration
+        robots, team = SimulatedRobots(self), Team(configuration)
         localizers = [Localizer(name, team=team, robots=robots.names) for name in robots.names]
         answers: dict[str, tuple[float, float]] = {}
         steps_per_update = max(round(self.configuration.period * self.rate), 1)
@@ -122,11 +135,15 @@ class SimulatedRobots:
         self._poses = np.array([loop.starts[name] for name in names], dtype=float)
         self._gains = 1.0 + loop.execution_noise * self._random.normal(size=(len(names), 2))
         self._velocities = np.zeros((len(names), 2))
+        self._walkers = {name: Walker(person.route, person.speed) for name, person in sorted(loop.people.items())}
+        mounts = {name: dict(antennas_of(loop.configuration, name)) for name in names}
+        self._mounts = {name: {k: v for k, v in own.items() if k or len(own) == 1} for name, own in mounts.items()}
 
     @property
     def truth(self) -> dict[str, Array]:
-        """The true pose (3,) of each robot in the world frame."""
-        return dict(zip(self.names, self._poses.copy(), strict=True))
+        """The true pose (3,) of each robot and person in the world frame."""
+        people = {name: walker.pose for name, walker in self._walkers.items()}
+        return dict(zip(self.names, self._poses.copy(), strict=True)) | people
 
     def step(self, commands: Mapping[str, Sequence[float]], before: float, now: float) -> list[Movement | Range]:
         """Drive for one step between two times in seconds, and return what the robots measure.
@@ -144,10 +161,28 @@ class SimulatedRobots:
             next(sensor.measure(twist[None], np.array([before, now])))
             for sensor, twist in zip(self._sensors, twists, strict=True)
         ]
-        for (a, T_w_a), (b, T_w_b) in combinations(zip(self.names, self._poses, strict=True), 2):
-            distance = hypot(*(T_w_a - T_w_b)[:2]) + random.normal(0.0, loop.range_sigma)
-            measured.append(Range(a, b, now, max(distance, 0.0), loop.range_sigma))
-        return measured
+        for name, walker in self._walkers.items():
+            walker.walk(step_s if now > loop.people[name].starts_after else 0.0)
+        return [*measured, *self._ranges(now)]
+
+    def _ranges(self, now: float) -> Iterator[Range]:
+        sigma, random = self._loop.range_sigma, self._random
+        antennas = {
+            name: [(each or None, (*se2.transform(pose, at[:2]), at[2])) for each, at in self._mounts[name].items()]
+            for name, pose in zip(self.names, self._poses, strict=True)
+        }
+        for a, b in combinations(self.names, 2):
+            for (own, here), (other, there) in product(antennas[a], antennas[b]):
+                yield Range(a, b, now, max(dist(here, there) + random.normal(0.0, sigma), 0.0), sigma, None, own, other)
+        for (tag, walker), robot in product(self._walkers.items(), self.names):
+            person, pose = self._loop.people[tag], walker.pose
+            height = (
+                antennas_of(self._loop.configuration, tag)[""][2] if tag in self._loop.configuration.antennas else 0
+            )
+            for own, here in antennas[robot] if now <= person.silent_after else ():
+                excess = 0.0 if person.on_helmet else float(body_excess(pose, np.array(here[:2]), random))
+                distance = dist(here, (*pose[:2], height)) + excess + random.normal(0.0, sigma)
+                yield Range(robot, tag, now, max(distance, 0.0), sigma, None, own)
 
     def _feasible(self, robot: str, v: float, omega: float) -> tuple[float, float]:
         """Limit a command to the top speeds and the robot's turning radius."""

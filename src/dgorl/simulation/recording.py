@@ -19,8 +19,9 @@ from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.gyro import yaw_rates
 from dgorl.simulation.links import radio_of
 from dgorl.simulation.odometry import odometry
+from dgorl.simulation.people import wander
 from dgorl.simulation.scenario import START_SIGMA, Scenario
-from dgorl.simulation.sensors import relative_poses, scalar_measurements
+from dgorl.simulation.sensors import relative_poses, scalar_measurements, tag_ranges
 from dgorl.simulation.terrain import Landscape
 from dgorl.simulation.world import Trajectories, move
 
@@ -29,8 +30,8 @@ def simulate(scenario: Scenario) -> Log:
     """Simulate a scenario and return its log with ground truth. The same scenario always gives the same log.
 
     The log's initial poses are the true poses plus noise of 0.05 m and 1°. Its settings declare the antennas, the
-    beacons and, unless the scenario hides them, the path-loss model and the odometry type. Scale errors, lag, biases
-    and device offsets are never declared.
+    beacons, the tags and, unless the scenario hides them, the path-loss model and the odometry type. Scale errors, lag,
+    biases and device offsets are never declared.
     """
     expect(scenario, Scenario, "simulate takes a Scenario")
     return record_motion(scenario, move(scenario))
@@ -53,6 +54,11 @@ def record_motion(scenario: Scenario, team: Trajectories) -> Log:
     for beacon, position in scenario.places.items():
         truth[beacon] = stationary_truth(position, 0.0, float(stamps[-1]))
         measurements += _beacon_measurements(scenario, beacon, team, stamps[1:])
+    for tag in scenario.tags:
+        path = wander(team.poses, scenario.period, scenario.walking_speed, scenario.generator(f"walk {tag}"))
+        truth[tag] = np.column_stack([stamps, path])
+        for k, robot in enumerate(scenario.names):
+            measurements += tag_ranges(scenario, robot, tag, team.poses[1:, k], team.heights[1:, k], truth[tag][1:])
     starts = {name: _known_start(scenario, name, team.poses[0, k]) for k, name in enumerate(scenario.names)}
     name = Path(f"simulation-{scenario.seed}")
     log = Log(name, scenario.names, in_order(measurements), truth, starts, _configuration(scenario), {})
@@ -103,7 +109,9 @@ def _configuration(scenario: Scenario) -> dict[str, Any]:
     places = {name: list(position) if scenario.surveyed else None for name, position in scenario.places.items()}
     declared: dict[str, Any] = {"antennas": {"default": mounts}} if mounts else {}
     declared |= {"beacons": places} if places else {}
-    declared |= {"odometry": {"default": scenario.odometry_model}} if scenario.declare_odometry else {}
+    types = dict[str, str | None]({"default": scenario.odometry_model} if scenario.declare_odometry else {})
+    types |= dict.fromkeys(scenario.tags, "none")
+    declared |= {"odometry": types} if types else {}
     declared |= _exact_calibration(scenario)
     if "rssi" not in scenario.sensors or not scenario.declare_radio:
         return declared

@@ -9,7 +9,7 @@ from typing import Literal
 
 import numpy as np
 
-from dgorl.configuration import OdometryType, typed
+from dgorl.configuration import DrivenType, typed
 from dgorl.errors import ConfigurationError
 from dgorl.io import size_limits
 from dgorl.io.text import nearest
@@ -43,6 +43,7 @@ _PREREQUISITES = {
     "nlos_burst": "nlos",
     "nlos_excess": "nlos",
     "rack_excess": "racks",
+    "walking_speed": "people",
     "range_slow_time": "range_slow_sigma",
     **dict.fromkeys(
         ("gyro_rate", "gyro_bias", "gyro_drift", "gyro_noise", "gyro_scale_error", "gyro_dropouts"), "gyro"
@@ -137,7 +138,7 @@ class Scenario:
     """Distance between neighboring robots on a route, or between warehouse aisles, in meters."""
     parked: float = 0.0
     """Time for which all robots are stationary at the start, in seconds."""
-    odometry_type: Literal["auto", OdometryType] = "auto"
+    odometry_type: Literal["auto", DrivenType] = "auto"
     """Error model of the odometry. With auto, routes use differential and other motion uses the paper's noise."""
     declare_odometry: bool = False
     """Write the odometry type into the log's settings. Otherwise the estimator does not know the type."""
@@ -175,6 +176,10 @@ class Scenario:
     """Standard deviation of each link's slow range error, in meters. That of real radios often exceeds their noise."""
     range_slow_time: float = 2.0
     """Correlation time of the slow range error, in seconds."""
+    people: int = 0
+    """Number of people who walk among the robots with a tag on the chest. They are named p1 to pN. Requires range."""
+    walking_speed: float = 1.2
+    """Speed of the people, in m/s."""
 
     def __post_init__(self) -> None:
         typed(Scenario, vars(self))
@@ -184,7 +189,8 @@ class Scenario:
         self.carried()
 
     def _check_values(self) -> None:
-        _require(self.robots >= 2, "robots", "at least 2", self.robots)
+        _require(self.people >= 0, "people", "0 or more", self.people)
+        _require(self.robots >= (1 if self.people else 2), "robots", "at least 2, or 1 with people", self.robots)
         _require(self.beacons >= 0, "beacons", "0 or more", self.beacons)
         _require(1 <= self.antennas <= 8, "antennas", "1 to 8", self.antennas)
         _require(self.steps >= 1, "steps", "at least 1", self.steps)
@@ -205,6 +211,7 @@ class Scenario:
     def _check_size(self) -> None:
         """Refuse a scenario that would exhaust time or memory, before anything is allocated."""
         size_limits.ROBOTS.check(self.robots, "robots", "simulate fewer robots")
+        size_limits.ROBOTS.check(self.robots + self.people, "people", "simulate fewer people")
         size_limits.BEACONS.check(self.beacons, "beacons", "simulate fewer beacons")
         size_limits.SIMULATION_STEPS.check(self.steps, "steps", "simulate fewer steps")
         remedy = "reduce the steps, robots, beacons, antennas, sensors or gyro rate"
@@ -222,7 +229,7 @@ class Scenario:
         """Estimate the number of measurements from the fraction of the area that one radio covers."""
         is_spread_out = self.route in ("none", "warehouse") and self.motion != "formation"
         coverage = min(pi * min(self.comm_range / self.area, 1.0) ** 2, 1.0) if is_spread_out else 1.0
-        links = coverage * self.robots * ((self.robots - 1) / 2 + self.beacons)
+        links = coverage * self.robots * ((self.robots - 1) / 2 + self.beacons + self.people)
         per_link = {"rssi": 2, "range": self.antennas**2, "bearing": 2, "pose": 1}
         per_robot = 1 + self.terrain + self.gyro * self.gyro_rate * self.period
         return self.steps * (
@@ -235,6 +242,8 @@ class Scenario:
                 raise ConfigurationError(f"{name} has no effect without {needed}. Set {needed}, or leave {name} out.")
         if self.declare_odometry and self.odometry_model is None:
             raise ConfigurationError("declare_odometry has no effect without odometry_type or route. Set one of them.")
+        if self.people and "range" not in self.sensors:
+            raise ConfigurationError("the tags of people are located by ranges. Add range to sensors.")
         if self.racks and self.route != "warehouse":
             raise ConfigurationError("racks stand between the aisles of a warehouse. Set route to warehouse.")
         if self.route != "none":
@@ -252,6 +261,11 @@ class Scenario:
     def names(self) -> tuple[str, ...]:
         """The robot names, r1 to rN."""
         return tuple(f"r{k}" for k in range(1, self.robots + 1))
+
+    @property
+    def tags(self) -> tuple[str, ...]:
+        """The names of the people's tags, p1 to pN."""
+        return tuple(f"p{k}" for k in range(1, self.people + 1))
 
     @property
     def duration(self) -> float:
@@ -278,7 +292,7 @@ class Scenario:
         return {f"a{k + 1}": (float(x[k]), float(y[k])) for k in range(self.antennas)} if self.antennas > 1 else {}
 
     @property
-    def odometry_model(self) -> OdometryType | None:
+    def odometry_model(self) -> DrivenType | None:
         """The odometry type that is simulated, or None for the paper's noise model."""
         if self.odometry_type != "auto":
             return self.odometry_type

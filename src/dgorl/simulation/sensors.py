@@ -1,4 +1,4 @@
-"""The measurements that two robots take of each other."""
+"""The measurements that robots take of each other and of tags."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from dgorl import se2
 from dgorl.measurements import Bearing, Range, RelativePose, Rssi, Scalar
 from dgorl.se2 import Array, wrap
 from dgorl.simulation.links import nlos_errors, range_bias, range_noise, rssi
+from dgorl.simulation.people import body_excess
 from dgorl.simulation.scenario import Scenario
 
 
@@ -54,6 +55,25 @@ def scalar_measurements(
         for k in in_range:
             yield Bearing(a, b, float(stamps[k]), float(bearings[k, 0]), scenario.bearing_sigma)
             yield Bearing(b, a, float(stamps[k]), float(bearings[k, 1]), scenario.bearing_sigma)
+
+
+def tag_ranges(
+    scenario: Scenario, robot: str, tag: str, poses: Array, heights: Array, person: Array
+) -> Iterator[Range]:
+    """Yield the ranges from each antenna of a robot to a person's tag.
+
+    ``poses`` (T, 3) and ``heights`` (T,) are the robot's. ``person`` (T, 4) holds rows of t, x, y and heading.
+    """
+    pair, count, (stamps, positions) = f"{robot} {tag}", len(poses), (person[:, 0].tolist(), person[:, 1:3])
+    ends = np.stack([np.column_stack([poses[:, :2], heights]), np.column_stack([positions, np.zeros(count)])], axis=1)
+    offset = nlos_errors(scenario, pair, ends)[0] + range_bias(scenario, robot, tag)
+    for name, mount in (scenario.mounts or {"": (0.0, 0.0)}).items():
+        antenna, link = se2.transform(poses, mount), f"{pair} {name}"
+        distance = np.hypot(np.hypot(*(positions - antenna).T), heights)
+        excess = body_excess(person[:, 1:], antenna, scenario.generator(f"body {link}"))
+        ranges = np.maximum(distance + offset + excess + range_noise(scenario, link, count), 0.0).tolist()
+        for k in np.flatnonzero(distance <= scenario.comm_range):
+            yield Range(robot, tag, stamps[k], ranges[k], scenario.range_sigma, None, name or None)
 
 
 def relative_poses(scenario: Scenario, a: str, b: str, poses: Array, stamps: Array) -> Iterator[RelativePose]:

@@ -127,7 +127,8 @@ class Smoother:
         self, log: Log, configuration: Configuration, initial: str, provenance: Provenance | None = None
     ) -> None:
         """``provenance`` selects the prior of the calibration. By default, it follows from the supplied settings."""
-        if configuration.neighbourhood != "all" and len(log.robots) > configuration.neighbourhood:
+        robots = set(log.robots) - configuration.tags
+        if configuration.neighbourhood != "all" and len(robots) > configuration.neighbourhood:
             raise ConfigurationError(f"{log.path}: smoothing optimizes the whole team; add `--neighbourhood all`")
         if log.live is not None and configuration.clock == "estimated":
             raise DgorlError(
@@ -176,7 +177,7 @@ class Smoother:
         """Return a store with the measurements of the whole log, including those that reached a live robot too late."""
         log, store = self._log, MeasurementStore(self._configuration)
         measurements: Iterable[Measurement] = (
-            *(known_starts(log) if self._initial == "known" and log.live is None else ()),
+            *(known_starts(log, self._configuration.tags) if self._initial == "known" and log.live is None else ()),
             *log.measurements,
         )
         if log.live is not None:

@@ -136,7 +136,15 @@ def test_a_prediction_does_not_repeat_the_motion_that_ranges_have_corrected() ->
     assert sigmas < 3.0
 
 
+def test_a_peer_without_odometry_is_followed_at_twice_its_top_speed() -> None:
+    drive = Drive("r2", (4.5, 0.0), 100, delay=inf)
+    peer = drive.localizer(EVENT + 20).update(22.0)["r2"]
+    assert peer.status is Status.POSITION
+    assert drive.error(EVENT + 20, "r2", peer)[0] < 0.9
+
+
 def test_ranges_that_rule_out_the_prediction_end_the_status() -> None:
-    estimate = Drive("r2", (4.5, 0.0), 100, delay=inf).localizer(EVENT + 15).update(21.5)
+    """The peer must be too fast to be followed as a tag, because a fitting position is no contradiction."""
+    estimate = Drive("r2", (20.0, 0.0), 100, delay=inf).localizer(EVENT + 15).update(21.5)
     assert (estimate["r2"].status, estimate["r2"].reason_code) == ("unobservable", ReasonCode.PREDICTION_CONTRADICTED)
     assert estimate["r3"].status is Status.TRACKED

@@ -12,7 +12,7 @@ import dataclasses
 import json
 import shutil
 import sqlite3
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any
@@ -43,9 +43,10 @@ from dgorl.live.fleet import results
 from dgorl.live.fleet.fleet import Fleet, recommended_substep, run
 from dgorl.live.team_file import find_distribution_problem
 from dgorl.live.telemetry.report import Report, Rounds
-from dgorl.logs.log import Log
-from dgorl.measurements import known_at
+from dgorl.logs.log import Log, attribute_to_robot
+from dgorl.measurements import Range, Rssi, known_at
 from dgorl.replay import known_starts
+from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.recording import simulate
 
 Reports = Mapping[str, Sequence[Report]]
@@ -95,6 +96,16 @@ def main(options: Options) -> None:
         print(json_line(summary))
 
 
+def _with_tags(log: Log, tags: Set[str]) -> Log:
+    """Return the log with these tags declared. They run no agent, so robots report the ranges that they measured."""
+    if not tags:
+        return log
+    types = {**log.configuration.get("odometry", {}), **dict.fromkeys(sorted(tags), "none")}
+    rows = (attribute_to_robot(m, tags) if isinstance(m, Range | Rssi) else m for m in log.measurements)
+    kept = tuple(m for m in rows if robots_of(m)[0] not in tags)
+    return dataclasses.replace(log, measurements=kept, configuration={**log.configuration, "odometry": types})
+
+
 def fleet_of(options: Options) -> Fleet:
     """Return the setup for running one agent process per robot, as the command's options describe it.
 
@@ -106,6 +117,7 @@ def fleet_of(options: Options) -> Fleet:
     if options.clock_offset or options.clock_drift:
         changes["clock"] = "estimated"
     configuration = Session(log, options.config, changes, options.initial, (), options.out).configuration()
+    log = _with_tags(log, configuration.tags)
     if problem := find_distribution_problem(configuration, len(log.robots)):
         raise ConfigurationError(problem)
     if configuration.distribution == "gbp" and options.topology != "full":
@@ -132,7 +144,9 @@ def fleet_of(options: Options) -> Fleet:
     size_limits.REPLAY_UPDATES.check(duration_s / configuration.period, log.path, remedy)
     if options.initial == "known":
         # A robot that joins late may have moved, so its initial pose no longer applies.
-        starts = {prior.robot: log.starts[prior.robot] for prior in known_starts(log) if not fleet.late(prior.robot)}
+        starts = {
+            prior.robot: log.starts[prior.robot] for prior in known_starts(log, log.tags) if not fleet.late(prior.robot)
+        }
         fleet = dataclasses.replace(fleet, starts=starts)
     return fleet
 

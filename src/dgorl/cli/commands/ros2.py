@@ -163,11 +163,12 @@ def _bridge_settings(options: Options) -> BridgeSettings:
 
     def read_map() -> BagMap:
         team = team_of(options.team, options.robot)
-        beacons = team.configuration.beacons
-        return read_live_map(options.map, options.robot, [*team.robots, *beacons], options.namespace, beacons)
+        beacons, tags = team.configuration.beacons, sorted(team.configuration.tags)
+        names = [*team.robots, *beacons, *tags]
+        return read_live_map(options.map, options.robot, names, options.namespace, beacons, tags)
 
     team = team_of(options.team, options.robot)
-    robots = team.robots
+    robots = [*team.robots, *sorted(team.configuration.tags)]
     check_ros_names(robots)
     bag_map = read_map()
     if options.team_tf and (source := bag_map.robots[options.robot].odometry) is not None and source.v is not None:

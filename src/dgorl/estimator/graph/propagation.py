@@ -9,9 +9,10 @@ covariance of (x, y, theta), which includes a second-order term.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import islice
 from typing import NamedTuple
 
 import numpy as np
@@ -67,6 +68,36 @@ def with_second_order(poses: Array, covariance: Array) -> Array:
     return _core.with_second_order(poses, covariance, GRAPH.second_order_inflation)
 
 
+class TagState(NamedTuple):
+    """What the tracker knows of a tag, which was last ``measured`` at that time in seconds.
+
+    ``places`` holds the probability and the velocity (m/s) of all its hypotheses together, followed by those of each
+    distinct mode if there are several. It is empty if the tag is not found. ``observers`` counts the antennas and
+    cameras that have just measured it.
+    """
+
+    name: str
+    measured: float
+    observers: int
+    is_confirmed: bool
+    is_contradicted: bool
+    places: Sequence[tuple[float, float, float]]
+
+
+class Tags(NamedTuple):
+    """The tags of a track. ``poses`` and ``covariance`` cover its ``members``, and then the places of each tag."""
+
+    members: tuple[SegmentKey, ...]
+    states: tuple[TagState, ...]
+    poses: Array
+    covariance: Array
+
+    def relative(self, ego: SegmentKey) -> dict[str, tuple[TagState, list[Relative]]]:
+        """Return each tag that has been found, with its places in the frame of a member."""
+        seen = iter(relative_to(self.poses, self.covariance, self.members.index(ego))[len(self.members) :])
+        return {tag.name: (tag, list(islice(seen, len(tag.places)))) for tag in self.states if tag.places}
+
+
 @dataclass(frozen=True)
 class TeamState:
     """The poses (n, 3) of jointly optimized robots at ``stamp`` seconds, with their joint covariance (3n, 3n).
@@ -90,6 +121,7 @@ class TeamState:
     """If there are modes, the two members that have just passed closest to each other, if any have."""
     contradicted: frozenset[str] = frozenset()
     """The robots whose odometry is missing, and whose predicted position the ranges rule out."""
+    tags: Tags | None = None
 
     @cached_property
     def window(self) -> Window:

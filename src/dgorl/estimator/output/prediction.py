@@ -23,11 +23,13 @@ from dgorl.estimate import (
     remaining_maneuvers,
 )
 from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
+from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, move_covariance
 from dgorl.estimator.output.dead_reckoning import Twist as Twist
 from dgorl.estimator.output.dead_reckoning import calibrated_twist as calibrated_twist
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_tracked
+from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import changed, defer
 from dgorl.se2 import Array
@@ -62,19 +64,25 @@ class Predictor(NamedTuple):
         if not elapsed > 0:
             return estimate
         own = self.dead_reckoning.step(estimate.robot, now, estimate.twist, elapsed)
-        peers, moving = dict(estimate.peers), {}
+        peers, moving, tags = dict(estimate.peers), {}, set[str]()
         for name, peer in estimate.peers.items():
             age, is_fixed = peer.age + elapsed, name in configuration.beacons or name == WORLD
             if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
                 peers[name] = changed(peer, age=age)
                 continue
             twist = _twist_of(peer.pose, peer.velocity, estimate.twist)
-            step = _AT_REST if is_fixed else self.dead_reckoning.step(name, now, twist, elapsed)
+            step: Step | None = _AT_REST
+            if is_tag := peer.reason_code is ReasonCode.TAG or configuration.odometry.get(name) == "none":
+                step = _step_of_tag(twist, elapsed, top_speed(configuration, name))
+                tags.add(name)
+            elif not is_fixed:
+                step = self.dead_reckoning.step(name, now, twist, elapsed)
             age = age if step is None or step.age is None else step.age
             if own is None or step is None:
                 peers[name] = _without_pose(peer, Status.AMBIGUOUS, Reason(ReasonCode.TOO_FEW_MEASUREMENTS), age)
             elif age > configuration.status.age and not is_fixed:
-                reason = because(ReasonCode.ODOMETRY_TIMEOUT, robot=name, seconds=age)
+                code = ReasonCode.NOT_MEASURED if is_tag else ReasonCode.ODOMETRY_TIMEOUT
+                reason = because(code, robot=name, seconds=age)
                 peers[name] = _without_pose(peer, Status.ISOLATED, reason, age)
             else:
                 poses = [(peer.pose, peer.tangent_covariance)]
@@ -85,7 +93,7 @@ class Predictor(NamedTuple):
             for name, each in moving.items():
                 seen, *hypotheses = islice(moved, len(each.poses))
                 peer = _moved_peer(peers[name], seen, hypotheses, own, each)
-                peers[name] = self._lower_status(peer, seen, own, elapsed)
+                peers[name] = self._lower_status(without_heading(peer) if name in tags else peer, seen, own, elapsed)
         predicted = changed(estimate, stamp=now, peers=peers, twist=estimate.twist if own is None else own.twist)
         return defer(
             predicted,
@@ -122,6 +130,12 @@ class _Moving(NamedTuple):
     poses: list[tuple[Array, Array]]
     step: Step
     age: float
+
+
+def _step_of_tag(twist: Twist, elapsed: float, speed: float) -> Step:
+    """Return the step of a tag that keeps its velocity. Half of its top ``speed`` is the σ of that velocity."""
+    noise = np.diag([1.0, 1.0, 0.0]) * (speed * elapsed / 2) ** 2
+    return Step(np.array([twist[0], twist[1], 0.0]) * elapsed, (twist[0], twist[1], 0.0), noise, noise)
 
 
 def _without_pose(peer: PeerEstimate, status: Status, reason: Reason, age: float) -> PeerEstimate:

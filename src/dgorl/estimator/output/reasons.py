@@ -9,11 +9,15 @@ from typing import Any
 from dgorl.estimate import NO_DATA, ReasonCode
 
 _MIRROR = "a flip ambiguity remains: the mirror image of the team fits the measurements too"
+_MORE_ANTENNAS = "measure {robot} with three antennas that are not on one line, on one robot or on several"
 
 _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ReasonCode.NONE: ("", ""),
     ReasonCode.NO_DATA: (NO_DATA, ""),
-    ReasonCode.NO_ODOMETRY: ("no odometry from {robot}", "send the odometry of {robot}"),
+    ReasonCode.NO_ODOMETRY: (
+        "no odometry from {robot}, and its odometry type is not `none`",
+        "send the odometry of {robot}, or declare it a tag with the odometry type `none`",
+    ),
     ReasonCode.NO_OWN_ODOMETRY: ("this robot has no odometry of its own", "send the odometry of {robot}"),
     ReasonCode.ODOMETRY_TIMEOUT: ("no odometry from {robot} for {seconds:.0f} s", "restore the link"),
     ReasonCode.OWN_ODOMETRY_LATE: (
@@ -21,8 +25,8 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "check the odometry source and the CPU load of {robot}",
     ),
     ReasonCode.PREDICTION_CONTRADICTED: (
-        "the odometry of {robot} is missing, and the ranges contradict its predicted position",
-        "wait for its odometry",
+        "{robot} has no odometry now, and the ranges contradict its predicted position",
+        "wait for its odometry, or for a clear line of sight",
     ),
     ReasonCode.ODOMETRY_TOO_FAST: (
         "the odometry of {robot} is rejected: it is far faster than the limits of {speed:g} m/s and {turn:g} rad/s",
@@ -94,6 +98,17 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "report the logged traceback, together with the log or the agent's journal",
     ),
     ReasonCode.BEACON: ("a beacon has no heading", ""),
+    ReasonCode.TAG: ("{robot} is located by its radio alone, which gives no heading", ""),
+    ReasonCode.ONE_ANTENNA: ("only one antenna measures {robot}, so it may be anywhere on a ring", _MORE_ANTENNAS),
+    ReasonCode.MIRROR_IMAGE: (
+        "a flip ambiguity remains: a mirror image of {robot} fits its ranges too",
+        _MORE_ANTENNAS,
+    ),
+    ReasonCode.NOT_MEASURED: ("no robot measures {robot}", "come into range"),
+    ReasonCode.OBSERVERS_NOT_LOCATED: (
+        "the robots that measure {robot} are not located relative to this one yet, or too close together",
+        "keep moving within range",
+    ),
 }
 
 

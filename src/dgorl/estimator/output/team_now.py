@@ -20,7 +20,7 @@ from dgorl.estimate import (
 )
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.propagation import WeightedState, hypotheses_now
-from dgorl.estimator.graph.propagation import Relative, TeamState
+from dgorl.estimator.graph.propagation import Relative, Tags, TeamState
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.optimization.residuals import reported, residuals, weights
 from dgorl.estimator.output.tuning import OUTPUT
@@ -75,6 +75,8 @@ class TeamNow(Deferring):
     """The segments whose estimate an internal error has cost."""
     maneuvers: Mapping[str, Maneuver] = field(default_factory=dict)
     """How robots should move in order to localize the team, by name."""
+    tags: tuple[Tags, ...] = ()
+    """The tags of each merged component, followed by those that single robots have located."""
 
     @property
     def exchanges(self) -> tuple[Exchange, ...]:

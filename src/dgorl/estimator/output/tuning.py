@@ -10,7 +10,7 @@ class OutputTuning:
     """Values that are the same for every team. Settings that users choose are in ``Configuration``."""
 
     missing_odometry_s: float = 1.0
-    """Odometry that is later than this is missing, and the ranges of this many seconds correct its prediction.
+    """Odometry that is later than this is missing, and the robot is then located as a tag.
 
     An ordinary network delays it by up to two updates. A prediction over that time is about as good as a range.
     """

@@ -20,7 +20,7 @@ from dgorl.estimator.expansion.idle import has_no_motion
 from dgorl.estimator.graph.component import Step, with_links
 from dgorl.estimator.graph.propagation import TeamState, team_state
 from dgorl.estimator.health.state import HealthState
-from dgorl.estimator.jumps import add_jumps, count_jumps
+from dgorl.estimator.jumps import add_jumps, add_tag_jumps, count_jumps
 from dgorl.estimator.maneuvers.planner import Planner
 from dgorl.estimator.output.calibration import calibration_of
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, hypothesis_set_now
@@ -44,7 +44,7 @@ class Updates:
         self._optimizes = optimizes
         self.checkpoint, self._follower = checkpoint, checkpoint.follower(store.configuration)
         # Estimates keep this function, so it must not keep the checkpoint's tracks and graphs.
-        sensors = replace(checkpoint, tracks=(), hypothesis_sets=())
+        sensors = replace(checkpoint, tracks=(), hypothesis_sets=(), alone=())
         self._calibration = cache(partial(calibration_of, sensors, store.given))
         self._idle: dict[frozenset[SegmentKey], HypothesisSetNow] = {}
         self._planner = Planner(checkpoint.stamp)
@@ -66,6 +66,12 @@ class Updates:
             with failures.guard(run.track.members):
                 state = run.state(store)
                 states.append(_optimize(step, run, state) if self._optimizes else state)
+        alone, tags = self._follower.run_alone(step, failures), [state.tags for state in states]
+        for run in alone:
+            with failures.guard(run.track.members):
+                tags.append(run.state(store).tags)
+        if any(tags):
+            jumps = add_tag_jumps(jumps, [*runs, *alone], store.configuration)
         suspects = frozenset(key for run in runs for key in run.aside)
         for each in checkpoint.hypothesis_sets:
             with failures.guard(each.segments):
@@ -80,6 +86,7 @@ class Updates:
             parameters=checkpoint.calibration,
             jumps=jumps,
             failed=checkpoint.failed | failures.segments,
+            tags=tuple(filter(None, tags)),
         )
 
     def _follow(self, step: Step, failures: Failures) -> tuple[list[Run], Mapping[tuple[str, str], int]]:
@@ -132,4 +139,5 @@ def _widen(optimum: TeamState, tracked: TeamState) -> TeamState:
         modes=tracked.modes,
         close_pass=tracked.close_pass,
         contradicted=tracked.contradicted,
+        tags=tracked.tags,
     )

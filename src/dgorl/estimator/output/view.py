@@ -21,6 +21,7 @@ from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
 from dgorl.estimator.output.prediction import Twist, calibrated_twist, relative_velocity
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
+from dgorl.estimator.output.tags import estimate_tag, explain_unfound_tag
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
@@ -45,6 +46,8 @@ _RESOLVED_BY_MOTION = frozenset(
         *(ReasonCode.POSITION_UNCERTAIN, ReasonCode.HEADING_UNCERTAIN, ReasonCode.HEADING_UNOBSERVABLE),
     }
 )
+
+_FAULTS = frozenset({ReasonCode.INCONSISTENT, ReasonCode.SUSPECTED, ReasonCode.CLOCK_UNKNOWN})
 
 _AT_REST: Twist = (0.0, 0.0, 0.0)
 _TRACKED, _NO_REASON = PeerEstimate(None, None, Status.TRACKED, 1.0, 0.0), Reason()
@@ -89,6 +92,8 @@ class View:
             peers = dict(sorted((self._outside(team.members) | peers).items()))
         for name in sorted(known - peers.keys() - {self._robot}):
             peers[name] = _isolated(rejected_odometry(store, name) or because(ReasonCode.NO_ODOMETRY, robot=name), inf)
+        if team.tags or store.configuration.odometry:
+            peers |= self._tags(peers)
         if WORLD_KEY in self._relative:
             seen = self._relative[WORLD_KEY]
             peers[WORLD] = self._with_pose(None, seen, *self._classify(seen), 0.0)
@@ -99,6 +104,35 @@ class View:
             self._robot, self._now, peers, dict(store.rejected), graph, team.clocks, team.formation, twist=self._twist
         )
         return defer(estimate, calibration=lambda: team.calibration, maneuvers=lambda: dict(team.maneuvers))
+
+    def _tags(self, peers: Mapping[str, PeerEstimate]) -> dict[str, PeerEstimate]:
+        """Return the estimates of the declared tags, and of the robots that only their radios locate."""
+        store, own, now, found = self._store, self._own, self._now, {}
+        tags = next((each for each in self._team.tags if own is not None and own.key in each.members), None)
+        seen = tags.relative(own.key) if tags is not None and own is not None else {}
+        declared = store.configuration.tags - {self._robot}
+        for name in sorted(declared | (seen.keys() - {self._robot})):
+            if name not in seen:
+                status, reason, age = explain_unfound_tag(store, name, now)
+                if own is None:
+                    status, reason = Status.ISOLATED, because(ReasonCode.NO_OWN_ODOMETRY, robot=self._robot)
+                found[name] = self._without_pose(name, reason, age, status)
+                continue
+            assert own is not None
+            peer, reason = estimate_tag(*seen[name], self._robot, self._twist, store.configuration, now)
+            fault = self._fault(own, self._team.suspects, ReasonCode.SUSPECTED)
+            if fault is None and self._robot in self._contradicted:
+                fault = because(ReasonCode.PREDICTION_CONTRADICTED, robot=self._robot)
+            if fault is not None:
+                peer, reason = changed(peer, status=Status.UNOBSERVABLE, reason_code=fault.code), fault
+            if name in declared or (peer.status is Status.POSITION and _yields_to_tag(peers.get(name))):
+                peer = changed(peer, jumps=self._jumps(name))
+                found[name] = defer(
+                    peer, reason=partial(getattr, reason, "text"), resolve_by=partial(_remedy_of, reason)
+                )
+            elif peer.status is Status.POSITION and peers[name].reason_code is ReasonCode.HEADING_OUTDATED:
+                found[name] = changed(peers[name], velocity=peer.velocity)  # Its last twist is outdated too.
+        return found
 
     def _outside(self, members: frozenset[str]) -> dict[str, PeerEstimate]:
         """Return, by name, an estimate without a pose for each robot outside the nearby robots ``members``."""
@@ -316,6 +350,15 @@ def _advise(team: TeamNow, peer: str, ego: str, reason: Reason) -> str:
     if reason.code not in _RESOLVED_BY_MOTION:
         return reason.remedy
     return describe(team.maneuvers, (reason.data.get("robot", peer), peer, ego)) or reason.remedy or KEEP_MOVING
+
+
+def _yields_to_tag(peer: PeerEstimate | None) -> bool:
+    """Return whether a robot's radio may locate it, because it is neither located otherwise nor faulty."""
+    return peer is None or not (peer.status in (Status.POSITION, Status.TRACKED) or peer.reason_code in _FAULTS)
+
+
+def _remedy_of(reason: Reason) -> str:
+    return reason.remedy or ("" if reason.code is ReasonCode.TAG else KEEP_MOVING)
 
 
 def _as_relative(mode: PeerHypothesis) -> Relative:

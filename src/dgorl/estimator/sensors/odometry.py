@@ -20,6 +20,9 @@ TURN_SCALE_CORRELATION = 0.8
 SKID_TURN_SCALE = 0.6
 """A skid-steer robot turns 0.45 to 0.70 of what its wheels report, depending on the ground."""
 
+WALKING_TOP_SPEED = 2.0
+"""The default top speed of a tag in m/s, which is a brisk walk."""
+
 CAR_TURNING_RADIUS_M = 1.0
 """The default turning radius of a car. Model cars up to a scale of 1:10 turn more tightly than this."""
 
@@ -72,6 +75,7 @@ _TWO_WHEELS = _noise(heading=(0.001, 0.03, 0.012), forward=0.02, lateral=0.01)
 
 ODOMETRY_MODELS: Mapping[OdometryType | None, OdometryModel] = {
     None: OdometryModel(),
+    "none": OdometryModel(),
     "differential": OdometryModel(_TWO_WHEELS, _ENCODERS),
     "skid_steer": OdometryModel(
         {**_noise(heading=(0.001, 0.1, 0.02), forward=0.035, lateral=0.025), "angular_scale": SKID_TURN_SCALE},
@@ -88,6 +92,13 @@ ODOMETRY_MODELS: Mapping[OdometryType | None, OdometryModel] = {
 def declared_type(configuration: Configuration, robot: str) -> OdometryType | None:
     """Return the odometry type that the configuration declares for a robot, if any."""
     return configuration.odometry.get(robot, configuration.odometry.get("default"))
+
+
+def top_speed(configuration: Configuration, name: str) -> float:
+    """Return the top speed in m/s of a tag, or of a robot while it has no odometry."""
+    is_tag = declared_type(configuration, name) == "none"
+    usual = WALKING_TOP_SPEED if is_tag else configuration.motion.maximum_speed
+    return configuration.devices.get(name, {}).get("maximum_speed", usual)
 
 
 def largest_turn_rate(configuration: Configuration, robot: str, speed: float) -> float:
@@ -107,5 +118,5 @@ def motion_settings(configuration: Configuration, robot: str) -> Motion:
     supplied = supplied_names(configuration)
     typical = odometry_model(configuration, robot).motion
     chosen: dict[str, Any] = {name: value for name, value in typical.items() if f"motion.{name}" not in supplied}
-    chosen |= {name: value for name, value in configuration.devices.get(robot, {}).items() if name != "range_offset"}
+    chosen |= {name: value for name, value in configuration.devices.get(robot, {}).items() if name.endswith("_scale")}
     return replace(configuration.motion, **chosen)

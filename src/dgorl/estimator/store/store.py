@@ -77,6 +77,7 @@ class MeasurementStore:
         self.covariance_since: dict[str, float] = {}
         """For each robot, the start of its first odometry that states a covariance."""
         self._gyros: dict[str, GyroRecord] = {}
+        self._tags = configuration.tags
         self._beacons: Beacons | None = None
         if configuration.beacons:
             from dgorl.estimator.store import beacons
@@ -359,6 +360,8 @@ class MeasurementStore:
     def _take_odometry(self, odometry: dict[str, list[Movement]], yaw_rates: Mapping[str, list[YawRate]]) -> float:
         for robot in sorted(odometry.keys() & self.configuration.beacons.keys()):
             self.rejected[f"odometry of {robot}, a beacon"] += len(odometry.pop(robot))
+        for robot in sorted(odometry.keys() & self._tags):
+            self.rejected[f"odometry of {robot}, whose odometry type is `none`"] += len(odometry.pop(robot))
         for robot, rows in odometry.items():
             _widen(self.driven, robot, min(map(_START, rows)), max(map(_END, rows)))
             stated = [m.start for m in rows if isinstance(m, Displacement) and m.covariance and not m.gyro_aided]
@@ -368,7 +371,7 @@ class MeasurementStore:
             spans = [(m.start, m.end) for rows in odometry.values() for m in rows]
             odometry |= self._beacons.cover(np.array(spans).reshape(-1, 2))
         with_gyro = (yaw_rates.keys() | (odometry.keys() & self._gyros.keys())) - self.configuration.beacons.keys()
-        for robot in with_gyro:
+        for robot in with_gyro - self._tags:
             if robot not in self._gyros:
                 self._gyros[robot] = GyroRecord(Context(motion_settings(self.given, robot), self._team_data))
                 self._gyros[robot].add(

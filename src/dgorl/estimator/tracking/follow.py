@@ -31,6 +31,8 @@ class Follower:
     tracks: Sequence[Track]
     low: float
     valid_from: Mapping[SegmentKey, float]
+    alone: Sequence[Track] = ()
+    """The tracks with one member, which serve only to locate tags."""
     _started: tuple[object, float, Sequence[Track]] | None = field(default=None, init=False)
     """What the tracks after the last known initial pose depend on, the time of that pose, and those tracks."""
 
@@ -42,8 +44,12 @@ class Follower:
     def free(self) -> None:
         """Free the caches, which only speed up further runs."""
         self.invalidate()
-        for track in self.tracks:
+        for track in (*self.tracks, *self.alone):
             track.free()
+
+    def run_alone(self, step: Step, failures: Failures) -> list[Run]:
+        """Return each track with one member at the time of ``step``."""
+        return _run_each(step.store, self.alone, (), step.g, failures)
 
     def run(self, step: Step, failures: Failures) -> list[Run]:
         """Return each track at the time of ``step``. Known initial poses start their tracks at their own time."""

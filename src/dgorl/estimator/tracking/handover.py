@@ -44,7 +44,15 @@ def hand_over(
     earlier = reduce(Calibration.completed_by, (each.estimate for each in related), Calibration())
     # An estimate that is handed over already includes the whole prior.
     noise, tests_skid = store.sensors.estimated_noise, shows_turns and TURN_SCALE not in earlier.parameters
-    model = build_model(configuration, keys, provenance, noise, has_shadowing=has_shadowing, tests_skid=tests_skid)
+    model = build_model(
+        configuration,
+        keys,
+        provenance,
+        noise,
+        has_shadowing=has_shadowing,
+        tests_skid=tests_skid,
+        is_alone=len(component.sequences) == 1,
+    )
     known = earlier.marginal([parameter for parameter in earlier.parameters if parameter in model.priors])
 
     poses = np.array([component.sequences[key].poses[-1] for key in keys])

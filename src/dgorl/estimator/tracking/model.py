@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import combinations, compress
-from math import log, radians, sqrt
+from math import hypot, log, radians, sqrt
 from typing import NamedTuple
 
 import numpy as np
@@ -153,14 +153,16 @@ def build_model(
     *,
     has_shadowing: bool,
     tests_skid: bool,
+    is_alone: bool = False,
 ) -> TrackerModel:
     """Return the model for a component's members.
 
     ``noise`` holds what is known about each kind of measurement. If it ``tests_skid``, a team that says nothing
-    about its turns gets the hypothesis of skid steering.
+    about its turns gets the hypothesis of skid steering. A robot that ``is_alone`` gets no parameters.
     """
     robots = {key.robot: key.beacon for key in keys}
     is_calibrated = configuration.calibration and sum(not b for b in robots.values()) <= GRAPH.max_joint_segments
+    is_calibrated = is_calibrated and not is_alone
     priors = dict(_priors(configuration, robots, provenance)) if is_calibrated else {}
     if tests_skid and TURN_SCALE in priors and _may_skid(configuration, robots):
         skids = log(SKID_TURN_SCALE)
@@ -189,6 +191,7 @@ def build_model(
         (0 if is_supplied else lowest, highest),
         (jump * limits.accuracy, jump * limits.accuracy_per_metre, jump * radians(limits.heading)),
         0.0 if has_scale else TRACKING.wrong_scale_probability,
+        _tag_offset_variance(configuration, provenance),
     )
     return TrackerModel(priors, core, frozenset(key.robot for key in keys if key.beacon))
 
@@ -208,7 +211,14 @@ def _link_offset_sigma(configuration: Configuration, kind: Kind, provenance: Pro
     if kind.name != "range" or configuration.calibration is not True or provenance is Provenance.DECLARED:
         return 0.0
     name = OFFSETS[kind.name].name
-    return PARAMETERS[name].own * prior_scale(name, configuration)
+    return hypot(PARAMETERS[name].own * prior_scale(name, configuration), TRACKING.link_drift_sigma_m)
+
+
+def _tag_offset_variance(configuration: Configuration, provenance: Provenance) -> float:
+    """Return the prior variance of the range offset between a robot and a tag."""
+    name = OFFSETS["range"].name
+    model, (scale, _) = PARAMETERS[name], _choose_widths(name, configuration, provenance)
+    return scale**2 * (model.common**2 + 2 * model.robot**2) if configuration.calibration else 0.0
 
 
 def _guess_noise(

@@ -14,13 +14,14 @@ from dgorl.estimator.expansion.guesses.reflections import find_close_passes
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, links_within
 from dgorl.estimator.graph.marginalization import excerpt, prior_from_covariance
-from dgorl.estimator.graph.propagation import TeamState
+from dgorl.estimator.graph.propagation import Tags, TagState, TeamState
 from dgorl.estimator.graph.window import load_into_core, window_of
 from dgorl.estimator.optimization.problem import Solution
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.noise import Noise
+from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
@@ -51,7 +52,7 @@ class Track:
     """The poses at each checkpoint within the sliding window. Each becomes the window's prior in its turn."""
     misfit: tuple[float, float] = (0.0, 0.0)
     """The fading χ² statistic of the innovations, and its degrees of freedom."""
-    _loaded: dict[tuple[_core.Segment, ...], _core.Component] = field(default_factory=dict, init=False, repr=False)
+    _loaded: dict[tuple[object, ...], _core.Component] = field(default_factory=dict, init=False, repr=False)
 
     @cached_property
     def component(self) -> Component:
@@ -83,14 +84,19 @@ class Track:
 
     def load(self, store: MeasurementStore, links: Sequence[Link]) -> _core.Component:
         """Return the component in the core, with the last poses, whose residuals an estimate's graph shows."""
-        segments = tuple(map(store.core_of, self.component.segments))
-        if not links and not store.heights and segments in self._loaded:
-            return self._loaded[segments]
+        inputs = store.sensors.strays, *map(store.core_of, self.component.segments)
+        if not links and not store.heights and inputs in self._loaded:
+            return self._loaded[inputs]
         recent = Component(clip(self.paths, floor((self.stamp - OUTPUT.edge_age_s) * KEYFRAMES_PER_SECOND)))
         loaded = load_into_core(store.leaving_out(self.left_out), replace(recent, links=links_within(recent, links)))
+        members = {key.robot: k for k, key in enumerate(recent.segments) if not key.beacon}
+        for name in sorted({*members, *store.sensors.strays, *store.configuration.tags}):
+            heights = store.heights[name].since(recent.start) if name in store.heights else None
+            speed, antennas = top_speed(store.configuration, name), list(store.mounted(name).values())
+            loaded.add_radio(name, members.get(name, -1), speed, antennas, heights)
         if not links:
             self._loaded.clear()
-            self._loaded[segments] = loaded
+            self._loaded[inputs] = loaded
         return loaded
 
     def free(self) -> None:
@@ -221,10 +227,7 @@ class Run:
         """Return the published poses, which are the moments of the mixture."""
         track, now, window, factor = self.track, self.stamp, self.window, self.widening
         keys = track.component.segments
-        current = [store.trajectories[key.robot].at(now) for key in keys]
-        robots = [key.robot if each and each.key == key else "" for key, each in zip(keys, current, strict=True)]
-        limits = OUTPUT.missing_odometry_s, store.configuration.status.age
-        (poses, covariance), modes, contradicted = track.core.publish(self.core, self.loaded, robots, *limits)
+        (poses, covariance), modes, with_tags, tags = self.core.publish(self.loaded)
         solution = Solution(window.poses()[2], 0.0, 0, "tracked", covariance[: 3 * len(keys), : 3 * len(keys)])
         make_window = partial(window_of, store, Component(track.component.sequences), window)
         state = TeamState(now, track.members, poses, factor * covariance, window, solution, make_window, factor)
@@ -233,7 +236,11 @@ class Run:
             passes = find_close_passes(layout, solution.poses, window.base)
             parts = tuple((p, replace(state, poses=at, covariance=factor * spread)) for p, (at, spread) in modes)
             state = replace(state, modes=parts, close_pass=passes[0].pair if passes else None)
-        return replace(state, contradicted=frozenset(robots[k] for k in contradicted)) if contradicted else state
+        if not tags:
+            return state
+        found = Tags(keys, tuple(map(TagState._make, tags)), with_tags[0], factor * with_tags[1])
+        contradicted = frozenset(tag.name for tag in found.states if tag.places and tag.is_contradicted)
+        return replace(state, contradicted=contradicted, tags=found)
 
 
 def clip(paths: Paths, first: int) -> Paths:

@@ -12,6 +12,8 @@ class TrackingTuning:
 
     slow_range_sigma_m: float = 0.06
     """The first guess of the slow error of a clear link, which multipath and antenna patterns cause."""
+    link_drift_sigma_m: float = 0.04
+    """The part of that error that lasts for tens of seconds, which adds to the link's offset."""
     slow_bearing_sigma_rad: float = 0.02
     """The first guess of the slow error of bearings."""
     least_white_noise: float = 0.01

@@ -47,8 +47,9 @@ def make(
         team = Team(configuration, around, beside if isinstance(beside, Team) else None)
         team.optimizes_updates |= name == "dgorl-graph"
         return team
+    robots = [name for name in log.robots if name not in configuration.tags]
     baseline = GyroAided(_baseline(name, log, configuration, initial))
-    return baseline if initial == "known" else AfterTracking(baseline, log.robots, configuration)
+    return baseline if initial == "known" else AfterTracking(baseline, robots, configuration)
 
 
 def _baseline(name: str, log: Log, configuration: Configuration, initial: str) -> TeamEstimator:

@@ -18,7 +18,7 @@ from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.estimator import Estimator, Failure, Override
 from dgorl.live.agent.own_sensors import STARTUP_S, OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
-from dgorl.live.agent.sensor_lines import InvalidValue, read_line
+from dgorl.live.agent.sensor_lines import Carried, InvalidValue, read_line
 from dgorl.live.agent.upgrades import UpgradeCheck
 from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
@@ -132,6 +132,8 @@ class Agent:
             for each in measured if isinstance(measured, tuple) else (measured,):
                 if isinstance(each, FramePose):
                     self._announcer.state(each)
+                elif isinstance(each, Carried):
+                    self._sensors.pick_up(each.stamp)
                 elif isinstance(each, Moved) or self._screen.accept(each):
                     self.take(self._without_clock_step(each))
         except MeasurementError as error:
@@ -175,7 +177,10 @@ class Agent:
 
     def take(self, measured: Measurement | Moved) -> None:
         """Accept one of the robot's own measurements. Raises MeasurementError for another robot's measurement."""
-        if (corrected := measured if isinstance(measured, Moved) else self._sensors.correct(measured)) is not None:
+        if isinstance(measured, Moved):
+            self._sensors.put_down(measured.stamp)
+            self._queue(measured)
+        elif (corrected := self._sensors.correct(measured)) is not None:
             self._queue(corrected)
 
     def _queue(self, measured: Measurement | Moved) -> None:
@@ -350,7 +355,7 @@ class Agent:
         except JournalError as error:
             self._note_journal_error(error)
         traffic, stamp = self.transport.traffic, now if self.latest is None else self.latest.stamp
-        late = late_odometry(self.robot, self._odometry_end, stamp)
+        late = () if self._sensors.is_carried else late_odometry(self.robot, self._odometry_end, stamp)
         if not late and self._odometry_end > -inf:
             self._starts_until = -inf
         return Report(

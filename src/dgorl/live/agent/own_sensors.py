@@ -10,7 +10,7 @@ from math import inf
 from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory
 from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.measurements import Bearing, Measurement
+from dgorl.measurements import Bearing, Measurement, Movement, YawRate
 from dgorl.motion.corrections import Corrector, split_corrections
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.gyro_check import Context
@@ -47,7 +47,7 @@ class OwnSensors:
         self._robot, self._configuration, self._journal = robot, configuration, journal
         self._bundles: deque[tuple[float, str, bytes]] = deque(maxlen=MOST_BUNDLES)
         self._bearing_faults: list[SensorFault] = []
-        self._check_bearings_at = inf
+        self._check_bearings_at, self._carried = inf, (-inf, -inf)
         self._motion, self._others = map(Corrector, split_corrections(configuration))
         self._flags = FlagCheck()
         context = Context(motion_settings(configuration, robot), lambda: CollectedData(configuration, self._recent()))
@@ -58,8 +58,27 @@ class OwnSensors:
         """The faults that have been found."""
         return (*self.gyro.state.faults(self._robot), *self._bearing_faults, *self._flags.faults())
 
+    @property
+    def is_carried(self) -> bool:
+        """Whether the robot has been picked up, and not put down yet."""
+        return self._carried[1] == inf
+
+    def pick_up(self, stamp: float) -> None:
+        """Leave out the odometry and the gyro from ``stamp`` seconds on, so that the robot is located as a tag."""
+        if not self.is_carried:
+            self._carried = stamp, inf
+
+    def put_down(self, stamp: float) -> None:
+        """Use the odometry and the gyro again from ``stamp`` seconds on."""
+        if self.is_carried:
+            self._carried = self._carried[0], stamp
+
     def correct(self, measured: Measurement) -> Measurement | None:
         """Return one of the robot's measurements as it is to be sent, or None if it is left out."""
+        if isinstance(measured, Movement | YawRate):
+            start, end = (measured.stamp,) * 2 if isinstance(measured, YawRate) else (measured.start, measured.end)
+            if start < self._carried[1] and end > self._carried[0]:
+                return None
         corrected = self._motion.apply(measured)
         return None if corrected is None else self._flags.apply(corrected)
 

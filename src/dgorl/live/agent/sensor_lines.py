@@ -120,6 +120,16 @@ class _Moved(_Line, frozen=True, tag="moved"):
     stamp: float
 
 
+class Carried(_Line, frozen=True, tag="carried"):
+    """The robot has been picked up at the time ``stamp``. Its odometry is invalid until it reports ``Moved``."""
+
+    stamp: float
+
+
+Notice = Moved | Carried | FramePose
+"""The lines that hold no measurement."""
+
+
 def _line(kind: Kind) -> Any:
     """Create the class for JSON lines of one kind of measurement: timestamp, peer, value and optional fields."""
     fields: list[Any] = [("stamp", float), (kind.peer, str), (kind.fields[3], float), *kind.optional]
@@ -129,7 +139,7 @@ def _line(kind: Kind) -> Any:
 _SCALAR_LINES = {_line(kind): kind for kind in KINDS}
 
 _AnyLine: Any = Union[
-    (_Odometry, _Displacement, _YawRate, _Height, _Position, _Pose, _OdometryPose, _Moved, *_SCALAR_LINES)
+    (_Odometry, _Displacement, _YawRate, _Height, _Position, _Pose, _OdometryPose, _Moved, Carried, *_SCALAR_LINES)
 ]
 _lines: msgspec.json.Decoder[_Line] = msgspec.json.Decoder(_AnyLine)
 
@@ -147,11 +157,11 @@ _VALUE_KEYS = {
 
 def read_line(
     line: bytes, robot: str, team: Collection[str], now: float, history: float, ahead: float = 0.0
-) -> Measurement | Moved | FramePose | tuple[Range, Bearing]:
+) -> Measurement | Notice | tuple[Range, Bearing]:
     """Parse a line that ``robot`` measured. A position line gives a range and a bearing.
 
-    ``team`` holds the names of all robots and beacons. Lines older than ``history`` seconds before ``now`` are refused.
-    ``ahead`` is subtracted from the timestamps to bring them onto the robot's clock.
+    ``team`` holds the names of all robots, beacons and tags. Lines older than ``history`` seconds before ``now`` are
+    refused. ``ahead`` is subtracted from the timestamps to bring them onto the robot's clock.
 
     Raises InvalidValue if the sensor reported no measurement, and MeasurementError for any other problem.
     """
@@ -163,17 +173,17 @@ def read_line(
     except ArithmeticError as error:
         raise MeasurementError(f"the values are too large or too small to compute with: {error}") from error
     first = measured[0] if isinstance(measured, tuple) else measured
-    for peer in () if isinstance(first, Moved | FramePose) else robots_of(first)[1:]:
+    for peer in () if isinstance(first, Notice) else robots_of(first)[1:]:
         if peer not in team:
             raise MeasurementError(f"`{peer}` is not in the team file{nearest(peer, team)}")
-    stamp = first.stamp if isinstance(first, Moved | FramePose) else known_at(first)
+    stamp = first.stamp if isinstance(first, Notice) else known_at(first)
     if not now - history <= stamp <= now + FUTURE_LIMIT_S:
         where = "ahead of" if stamp > now else "behind"
         raise MeasurementError(f"stamp {stamp} is {abs(stamp - now):.1f} s {where} this robot's clock, {now:.3f} s")
     return measured
 
 
-def line_of(measurement: Measurement | Moved | FramePose) -> bytes:
+def line_of(measurement: Measurement | Notice) -> bytes:
     """Return the JSON line for a measurement, without a line break. This is the inverse of :func:`read_line`.
 
     The field ``epoch`` of odometry is omitted, because the agent assigns it. Raises MeasurementError for a known
@@ -192,6 +202,8 @@ def line_of(measurement: Measurement | Moved | FramePose) -> bytes:
             parsed = _OdometryPose(stamp, x, y, theta)
         case Moved(stamp):
             parsed = _Moved(stamp)
+        case Carried():
+            parsed = measurement
         case RelativePose(_, peer, stamp, x, y, theta, spread, False):
             parsed = _Pose(stamp, peer, x, y, theta, spread)
         case RelativePose():
@@ -242,7 +254,7 @@ def _shift_timestamps(parsed: _Line, ahead: float) -> _Line:
     return msgspec.structs.replace(parsed, **stamps)
 
 
-def _measured(parsed: _Line, robot: str) -> Measurement | Moved | FramePose | tuple[Range, Bearing]:
+def _measured(parsed: _Line, robot: str) -> Measurement | Notice | tuple[Range, Bearing]:
     match parsed:
         case _Odometry():
             return Odometry(robot, parsed.start, parsed.end, parsed.v, parsed.omega, gyro_aided=parsed.gyro_aided)
@@ -262,10 +274,10 @@ def _measured(parsed: _Line, robot: str) -> Measurement | Moved | FramePose | tu
             return Height(robot, parsed.stamp, parsed.z, parsed.sigma)
         case _OdometryPose():
             return FramePose(robot, parsed.stamp, parsed.x, parsed.y, parsed.theta)
-        case _Moved():
+        case _Moved() | Carried():
             if not abs(parsed.stamp) <= LARGEST:
                 raise MeasurementError(f"stamp must be a time in seconds, got {parsed.stamp}")
-            return Moved(parsed.stamp)
+            return parsed if isinstance(parsed, Carried) else Moved(parsed.stamp)
     kind, (stamp, peer, *rest) = _SCALAR_LINES[type(parsed)], msgspec.structs.astuple(parsed)
     _require_valid(kind.name, rest[0])
     _require_possible(kind.name, kind.fields[3], rest[0])

@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable
 
 from dgorl.errors import DgorlError
-from dgorl.live.agent.sensor_lines import line_of
+from dgorl.live.agent.sensor_lines import Carried, line_of
 from dgorl.live.ros2 import sim_clock
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.middleware import Node
@@ -52,8 +52,13 @@ class Bridge:
             self._outputs.lost_peers.clear()  # Their places were relative to where this robot stood.
             send_line(line_of(Moved(settings.now())))
 
+        def report_carried(_: bytes) -> None:
+            log.info("the service `carried` was called, so the odometry is ignored until `moved` is called")
+            send_line(line_of(Carried(settings.now())))
+
         try:
             node.serve(self._outputs.prefix + "moved", report_moved)
+            node.serve(self._outputs.prefix + "carried", report_carried)
             node.serve(self._outputs.prefix + "clear_lost_peers", lambda _: self._outputs.lost_peers.clear())
         except RuntimeError as error:
             log.warning("the services are not offered; install std_srvs", extra={"fields": {"why": str(error)}})

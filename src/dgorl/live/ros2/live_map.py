@@ -35,12 +35,17 @@ def resolve(topic: str, namespace: str) -> str:
 
 
 def read_live_map(
-    path: Path, robot: str, team: Collection[str], namespace: str, beacons: Collection[str] = ()
+    path: Path,
+    robot: str,
+    team: Collection[str],
+    namespace: str,
+    beacons: Collection[str] = (),
+    tags: Collection[str] = (),
 ) -> BagMap:
     """Read a topic map, resolve its topics in a namespace, and add the names in ``team`` that it does not list.
 
-    ``team`` includes the ``beacons``. Raises LogError if the topic map is invalid, names a robot outside the team,
-    or has no odometry for ``robot``.
+    ``team`` includes the ``beacons`` and ``tags``. Raises LogError if the topic map is invalid, names a robot outside
+    the team, or has no odometry for ``robot``.
     """
     check_namespace(namespace)
     bag_map = read_map(path)
@@ -56,7 +61,7 @@ def read_live_map(
         imu = entry.imu and replace(entry.imu, topic=resolve(entry.imu.topic, namespace))
         return replace(entry, odometry=odometry, imu=imu, truth=None)
 
-    robots = {name: resolved(bag_map.robots.get(name, Robot())) for name in team}
+    robots = {name: replace(resolved(bag_map.robots.get(name, Robot())), is_tag=name in tags) for name in team}
     readings = tuple(replace(rule, topic=resolve(rule.topic, namespace)) for rule in bag_map.readings)
     return replace(bag_map, robots=robots, readings=readings, beacons=dict.fromkeys(beacons))
 
@@ -67,7 +72,7 @@ def is_own_topic(bag_map: BagMap, robot: str, topic: str) -> bool:
     if any(source is not None and source.topic == topic for source in (entry.odometry, entry.imu)):
         return True
     return any(
-        _measuring_robot(bag_map, rule, topic) in (None, robot, *bag_map.beacons) for rule in _rules_of(bag_map, topic)
+        _measuring_robot(bag_map, rule, topic) in (None, robot, *bag_map.passive) for rule in _rules_of(bag_map, topic)
     )
 
 

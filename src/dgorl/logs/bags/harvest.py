@@ -58,10 +58,10 @@ def _measurement_callback(
 ) -> MessageCallback:
     taker_of = relative_pose_converter if rule.section == POSES else measurement_converter
     convert = taker_of(bag.definitions, bag.topics[topic].type, topic, rule, bag_map, harvest.skipped)
-    readings = harvest.readings
+    readings, passive = harvest.readings, bag_map.passive
 
     def take(message: Any, stamp: int) -> None:
         for m in convert(message, seconds(stamp)):
-            readings.append(attribute_to_robot(m, bag_map.beacons) if isinstance(m, Range | Rssi) else m)
+            readings.append(attribute_to_robot(m, passive) if isinstance(m, Range | Rssi) else m)
 
     return take

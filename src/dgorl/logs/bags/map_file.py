@@ -7,7 +7,7 @@ from math import isfinite
 from pathlib import Path
 from typing import Any, get_args
 
-from dgorl.configuration import Configuration, OdometryType, merge
+from dgorl.configuration import Configuration, DrivenType, merge
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.text import brief, nearest, quoted
 from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
@@ -132,9 +132,12 @@ class _Reader:
                 key, "cannot be a robot's name; use letters, digits, `_`, `-` and dots, and avoid `world`"
             )
         data = self._mapping(key, value, ROBOT)
-        odometry, truth = (self._source(f"{key}.{name}", data.get(name)) for name in ROBOT[:2])
+        is_tag = data.get("odometry") in ("none", {"type": "none"})
+        odometry = None if is_tag else self._source(f"{key}.odometry", data.get("odometry"))
+        truth = self._source(f"{key}.truth", data.get("truth"))
         tags, imu = self._tags(f"{key}.tags", data.get("tags", [])), self._imu(f"{key}.imu", data.get("imu"))
-        return Robot(odometry, truth, tags, imu, self._number(f"{key}.time_offset", data.get("time_offset", 0.0)))
+        time_offset = self._number(f"{key}.time_offset", data.get("time_offset", 0.0))
+        return Robot(odometry, truth, tags, imu, time_offset, is_tag)
 
     def _source(self, key: str, value: Any) -> PoseSource | None:
         if value is None or isinstance(value, str):
@@ -152,7 +155,7 @@ class _Reader:
                     f"f(orward), b(ack), l(eft), r(ight), u(p) and d(own), such as flu or frd; "
                     f"got {quoted(data['axes'])}",
                 )
-        self._check_choice(f"{key}.type", data.get("type"), get_args(OdometryType))
+        self._check_choice(f"{key}.type", data.get("type"), get_args(DrivenType))
         if ("v" in data) != ("omega" in data) or ("v" in data and ("pose" in data or key.endswith(".truth"))):
             raise self._error(key, "takes either `pose` or, for odometry only, both `v` and `omega`")
         return PoseSource(vertical=vertical, **data)

@@ -9,7 +9,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Literal
 
-from dgorl.configuration import OdometryType
+from dgorl.configuration import DrivenType
 from dgorl.errors import LogError
 from dgorl.io.yaml_files import yaml_text
 from dgorl.sensing.kinds import KINDS, Kind
@@ -56,7 +56,7 @@ class PoseSource:
     child_frame: str | None = None
     publisher: str | None = None
     axes: str | None = None
-    type: OdometryType | None = None
+    type: DrivenType | None = None
     use: str | None = None
     vertical: Vector | None = None
 
@@ -82,7 +82,8 @@ class Robot:
     """The topics and radio IDs of one robot.
 
     ``tags`` maps each ID to the position of its antenna in the body frame in meters, or to None if that is unknown.
-    ``time_offset`` is added to the timestamps of everything that the robot measures, in seconds.
+    ``time_offset`` is added to the timestamps of everything that the robot measures, in seconds. ``is_tag`` declares a
+    radio with the odometry type ``none``.
     """
 
     odometry: PoseSource | None = None
@@ -90,6 +91,7 @@ class Robot:
     tags: Mapping[str, Antenna | None] = field(default_factory=dict)
     imu: ImuSource | None = None
     time_offset: float = 0.0
+    is_tag: bool = False
 
     @property
     def antennas(self) -> Mapping[str, Antenna]:
@@ -152,6 +154,11 @@ class BagMap:
     lines: Mapping[str, int] = field(default_factory=dict, compare=False)
     beacons: Mapping[str, Any] = field(default_factory=dict)
 
+    @property
+    def passive(self) -> frozenset[str]:
+        """The beacons and tags. What they measure counts as measured by the robot at the other end."""
+        return frozenset({*self.beacons, *(name for name, robot in self.robots.items() if robot.is_tag)})
+
     def error(self, key: str, what: str) -> LogError:
         """Return an error that points to the line of a dotted key such as ``robots.r1.odometry``."""
         return LogError(self.path, self.lines.get(key), f"`{key}`: {what}")
@@ -183,6 +190,8 @@ def map_text(bag: BagMap) -> str:
 
 def _robot(robot: Robot) -> dict[str, Any]:
     data = {name: _source(getattr(robot, name)) for name in ("odometry", "imu", "truth") if getattr(robot, name)}
+    if robot.is_tag:
+        data["odometry"] = "none"
     if robot.time_offset:
         data["time_offset"] = robot.time_offset
     if robot.tags:

@@ -183,7 +183,8 @@ def _settings(bag_map: BagMap) -> dict[str, Any]:
     for name, robot in bag_map.robots.items():
         if places := list(robot.antennas.values()):
             antennas[name] = dict(robot.antennas) if len(set(places)) > 1 else places[0]
-    types = {name: r.odometry.type for name, r in bag_map.robots.items() if r.odometry and r.odometry.type}
+    types: dict[str, str] = {n: r.odometry.type for n, r in bag_map.robots.items() if r.odometry and r.odometry.type}
+    types |= {name: "none" for name, robot in bag_map.robots.items() if robot.is_tag}
     beacons = dict(bag_map.beacons)
     return {key: value for key, value in (("antennas", antennas), ("odometry", types), ("beacons", beacons)) if value}
 

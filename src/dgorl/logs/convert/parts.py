@@ -136,7 +136,7 @@ def _without_settings(log: Log, *, sensors: bool) -> Log:
 
 
 def _beacons(log: Log) -> tuple[str, ...]:
-    return log.members[len(log.robots) :]
+    return tuple(log.configuration.get("beacons", ()))
 
 
 def _without_beacons(log: Log) -> Log:

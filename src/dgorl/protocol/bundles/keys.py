@@ -69,7 +69,7 @@ UNSIGNED: Signer = _Unsigned()
 
 
 class Roster:
-    """The robots of a team with their public keys, and the beacons that they may measure."""
+    """The robots of a team with their public keys, and the ``beacons`` that they may measure, which include tags."""
 
     def __init__(
         self, team: str, keys: Mapping[str, str | None], *, insecure: bool = False, beacons: Iterable[str] = ()
@@ -89,7 +89,7 @@ class Roster:
         return robot in self._names
 
     def measurable(self, name: str) -> bool:
-        """Return whether the name belongs to a robot or a beacon of the team."""
+        """Return whether the name belongs to a robot, a beacon or a tag of the team."""
         return name in self._members
 
     def verify(self, robot: str, signature: bytes, data: bytes) -> bool:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import msgspec
 
+from dgorl.configuration import tags_in
 from dgorl.errors import LogError
 from dgorl.measurements import valid_name
 from dgorl.motion.faults import SensorFault
@@ -109,7 +110,7 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
                 case Kind.RUN:
                     run = read_run(body)
                     beacons = run.settings.get("beacons")
-                    beacons = beacons if isinstance(beacons, dict) else ()
+                    beacons = (*(beacons if isinstance(beacons, dict) else ()), *tags_in(run.settings))
                     roster = Roster(team, dict.fromkeys(run.robots), insecure=True, beacons=beacons)
                     runs.append((run, []))
                 case Kind.BUNDLE:

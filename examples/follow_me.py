@@ -1,0 +1,49 @@
+"""One robot with three antennas follows a simulated person, and stops when the person is lost.
+
+python follow_me.py [--seed 0]
+"""
+
+from __future__ import annotations
+
+import argparse
+from math import atan2, cos, dist, hypot
+
+from dgorl import ClosedLoop, Configuration, Estimate, Person, Status
+
+ANTENNAS = {"front": (0.3, 0.0, 0.0), "left": (-0.15, 0.26, 0.0), "right": (-0.15, -0.26, 0.0)}
+DISTANCE_M, TOP_SPEED, TOP_TURN_RATE = 2.0, 1.4, 1.5
+OLDEST_S = 1.0
+"""The robot stops if the tag has not answered for this long, even while its predicted position is still precise."""
+
+
+def follow(estimate: Estimate) -> tuple[float, float]:
+    """Return the speed and the turn rate that keep the robot behind the person, or zeros if the person is lost."""
+    person = estimate.get("person")
+    if person is None or person.pose is None or person.status is not Status.POSITION or person.age > OLDEST_S:
+        return 0.0, 0.0
+    distance, bearing = hypot(*person.pose[:2]), atan2(person.pose[1], person.pose[0])
+    speed = min(max(1.2 * (distance - DISTANCE_M), 0.0), TOP_SPEED) * max(cos(bearing), 0.0)
+    return speed, min(max(1.5 * bearing, -TOP_TURN_RATE), TOP_TURN_RATE)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--seed", type=int, default=0, help="Random seed.")
+    route = [(2, 1), (14, 2), (18, 10), (10, 16), (0, 12), (-12, 20)]
+    loop = ClosedLoop(
+        {"robot": (0.0, 0.0, 0.0)},
+        Configuration(antennas={"robot": ANTENNAS}, period=0.2),
+        seed=parser.parse_args().seed,
+        range_sigma=0.05,
+        people={"person": Person(route, speed=0.8, starts_after=7.0, on_helmet=True, silent_after=50.0)},
+    )
+    for step in loop.run(follow, seconds=60.0):
+        if step.stamp % 10 == 0:
+            person, distance = step.estimates["robot"]["person"], dist(*(at[:2] for at in step.truth.values()))
+            action = "drives" if step.commands["robot"][0] else "stands"
+            status = f"{person.status} ({person.reason_code})"
+            print(f"{step.stamp:2.0f} s: {status}, {distance:.1f} m away, the robot {action}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,64 @@
+"""Chooses which radios the tracker follows as tags, and which single robots can locate them without a team."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence, Set
+from dataclasses import replace
+from math import inf
+
+import numpy as np
+
+from dgorl.estimator.graph.component import Component, PoseSequence
+from dgorl.estimator.output.dead_reckoning import is_missing
+from dgorl.estimator.store.segments import Segment
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.estimator.tracking.handover import hand_over
+from dgorl.estimator.tracking.track import Run, Track, clip
+
+
+def find_strays(
+    store: MeasurementStore, before: Collection[str], runs: Iterable[Run], tracks: Sequence[Track], now: float
+) -> frozenset[str]:
+    """Return the strays at ``now`` seconds: the robots that have lost their odometry, and are not merged again yet.
+
+    ``before`` holds those of the last checkpoint. The ``runs`` know of gaps that have ended since then.
+    """
+    strays = {*before, *(name for run in runs for name in run.core.tag_jumps())}
+    for segment in _current_segments(store, now):
+        if is_missing(segment, now):
+            strays.add(segment.key.robot)
+        elif any(segment.key in track.paths for track in tracks):
+            strays.discard(segment.key.robot)
+    return frozenset(strays - store.configuration.tags)
+
+
+def follow_alone(
+    store: MeasurementStore, tags: Set[str], ended: Iterable[Run], tracks: Sequence[Track], now: float
+) -> list[Track]:
+    """Return a track with one member for each robot that has no team, but can locate ``tags`` by itself.
+
+    That needs several antennas, or bearings. The runs that have ``ended`` at ``now`` seconds continue.
+    """
+    if not tags:
+        return []
+    earlier, found = {run.track.members[0]: run for run in ended}, []
+    for segment in _current_segments(store, now):
+        key = segment.key
+        if is_missing(segment, now) or any(key in track.paths for track in tracks):
+            continue
+        newest = segment.core.newest(now)
+        if key in earlier:
+            track = earlier[key].conclude()
+            found.append(replace(track, paths=clip(track.paths, newest), first=newest))
+        elif len(store.mounted(key.robot)) > 2 or not tags.isdisjoint(
+            store.tables["bearing"].core.partners(key.robot, now - CHECKPOINT_INTERVAL, now)
+        ):
+            alone = Component({key: PoseSequence(newest, np.zeros((1, 3)))}, covariance=np.zeros((3, 3)))
+            found.append(hand_over(store, alone, now, ()))
+    return found
+
+
+def _current_segments(store: MeasurementStore, now: float) -> list[Segment]:
+    segments = (each.at(now) for _, each in sorted(store.trajectories.items()) if not each.beacon)
+    return [segment for segment in segments if segment and segment.core.covered_until(now) > -inf]
