@@ -33,8 +33,9 @@ from dgorl.runtime.pickles import restorable
 Kernel = Literal["none", "huber", "cauchy", "huber_negative", "cauchy_negative"]
 Solver = Literal["native", "g2o", "gtsam"]
 Clock = Literal["shared", "estimated"]
-DrivenType = Literal["differential", "skid_steer", "omnidirectional", "gyro_aided", "visual_inertial", "ackermann"]
-OdometryType = Literal[DrivenType, "none"]
+OdometryType = Literal["differential", "skid_steer", "omnidirectional", "gyro_aided", "visual_inertial", "ackermann"]
+DeclaredType = Literal[OdometryType, "none"]
+"""What the setting `odometry` can say of a name. ``none`` declares a tag."""
 Place = tuple[float, float, float]
 SensorName = Literal["odometry", "gyro", "range", "rssi", "bearing"]
 
@@ -297,7 +298,7 @@ class Configuration:
     """Antenna position [x, y, z] of each robot in meters, or {name: [x, y, z]} for several, or a default."""
     beacons: Mapping[str, tuple[float, float] | None] = field(default_factory=lambda: MappingProxyType({}))
     """Fixed radios or landmarks by name: [x, y] or [x, y, z] in the world frame in meters, or null if unknown."""
-    odometry: Mapping[str, OdometryType] = field(default_factory=lambda: MappingProxyType({}))
+    odometry: Mapping[str, DeclaredType] = field(default_factory=lambda: MappingProxyType({}))
     """Odometry type of each robot, which selects its noise model, or of all others as `default`. `none` is a tag."""
     maneuvers: Maneuvers = field(default_factory=Maneuvers)
     devices: Mapping[str, Mapping[str, float]] = field(default_factory=lambda: MappingProxyType({}))
@@ -503,7 +504,7 @@ def _convert(value: Any, hint: Any, name: str) -> Any:
         return MappingProxyType({_named(k, name): _convert(v, place, f"{name}.{k}") for k, v in value.items()})
     if name == "odometry" and isinstance(value, Mapping | str):
         types = {"default": value} if isinstance(value, str) else value
-        return MappingProxyType({_named(k, name): _convert(v, OdometryType, f"{name}.{k}") for k, v in types.items()})
+        return MappingProxyType({_named(k, name): _convert(v, DeclaredType, f"{name}.{k}") for k, v in types.items()})
     if name == "devices" and isinstance(value, Mapping):
         return MappingProxyType({_named(k, name): _device(v, f"{name}.{k}") for k, v in value.items()})
     if name == "corrections":

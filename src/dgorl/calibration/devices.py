@@ -10,7 +10,7 @@ import numpy as np
 from dgorl import se2
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.statistics import Z_95, Value, interval
-from dgorl.configuration import Configuration, DrivenType
+from dgorl.configuration import Configuration, OdometryType
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.estimator.sensors.models import Parameter, prior_covariance
 from dgorl.estimator.sensors.odometry import ODOMETRY_MODELS, declared_type, motion_settings
@@ -60,7 +60,7 @@ def _odometry_type(log: Log, calibration: TeamCalibration, robot: str, angular_s
     # Commanded velocities have the generic noise. Odometry that is quieter, or that skids, comes from wheels.
     if kind == "generic" and (skids or any(p.value < 1.0 for p in calibration.noise if p.robots == (robot,))):
         kind = "differential"
-    if kind not in get_args(DrivenType):
+    if kind not in get_args(OdometryType):
         return None
     sideways_share = _sideways_share(log, robot)
     if kind == "visual_inertial" and not sideways_share:  # Good wheels are as quiet, but a camera sees lateral motion.

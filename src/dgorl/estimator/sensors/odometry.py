@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Any
 
-from dgorl.configuration import Configuration, Motion, OdometryType, supplied_names
+from dgorl.configuration import Configuration, DeclaredType, Motion, supplied_names
 from dgorl.estimator.sensors.parameter import ParameterModel
 
 # Wheels that skid report far more than the true turn, both while driving and on the spot.
@@ -73,7 +73,7 @@ _INERTIAL = {"turn_asymmetry": 0.03, "curvature": 0.005, "yaw_rate_bias": 0.05, 
 
 _TWO_WHEELS = _noise(heading=(0.001, 0.03, 0.012), forward=0.02, lateral=0.01)
 
-ODOMETRY_MODELS: Mapping[OdometryType | None, OdometryModel] = {
+ODOMETRY_MODELS: Mapping[DeclaredType | None, OdometryModel] = {
     None: OdometryModel(),
     "none": OdometryModel(),
     "differential": OdometryModel(_TWO_WHEELS, _ENCODERS),
@@ -89,7 +89,7 @@ ODOMETRY_MODELS: Mapping[OdometryType | None, OdometryModel] = {
 }
 
 
-def declared_type(configuration: Configuration, robot: str) -> OdometryType | None:
+def declared_type(configuration: Configuration, robot: str) -> DeclaredType | None:
     """Return the odometry type that the configuration declares for a robot, if any."""
     return configuration.odometry.get(robot, configuration.odometry.get("default"))
 

@@ -7,7 +7,7 @@ from math import isfinite
 from pathlib import Path
 from typing import Any, get_args
 
-from dgorl.configuration import Configuration, DrivenType, merge
+from dgorl.configuration import Configuration, OdometryType, merge
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.text import brief, nearest, quoted
 from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
@@ -155,7 +155,7 @@ class _Reader:
                     f"f(orward), b(ack), l(eft), r(ight), u(p) and d(own), such as flu or frd; "
                     f"got {quoted(data['axes'])}",
                 )
-        self._check_choice(f"{key}.type", data.get("type"), get_args(DrivenType))
+        self._check_choice(f"{key}.type", data.get("type"), get_args(OdometryType))
         if ("v" in data) != ("omega" in data) or ("v" in data and ("pose" in data or key.endswith(".truth"))):
             raise self._error(key, "takes either `pose` or, for odometry only, both `v` and `omega`")
         return PoseSource(vertical=vertical, **data)

@@ -9,7 +9,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Literal
 
-from dgorl.configuration import DrivenType
+from dgorl.configuration import OdometryType
 from dgorl.errors import LogError
 from dgorl.io.yaml_files import yaml_text
 from dgorl.sensing.kinds import KINDS, Kind
@@ -56,7 +56,7 @@ class PoseSource:
     child_frame: str | None = None
     publisher: str | None = None
     axes: str | None = None
-    type: DrivenType | None = None
+    type: OdometryType | None = None
     use: str | None = None
     vertical: Vector | None = None
 
