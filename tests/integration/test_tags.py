@@ -117,6 +117,24 @@ def test_two_parked_robots_keep_both_mirror_images():
     assert sorted(round(each.pose[1]) for each in tag.hypotheses) == [-4, 4]
 
 
+def test_a_turn_on_the_line_between_two_robots_is_not_taken_for_a_crossing():
+    """A third robot has located the tag, and falls silent before the tag bounces off that line."""
+    places, rng = {"r1": (0, 0), "r2": (8, 0), "r3": (4, 9)}, np.random.default_rng(0)
+    localizer = Localizer("r1", Configuration(odometry={"tag": "none"}))
+    for prior in start_priors({name: Start(0.0, (*at, 0.0)) for name, at in places.items()}):
+        localizer.add(prior)
+    for k in range(1, 131):
+        for name, at in places.items():
+            localizer.add(Odometry(name, (k - 1) / 10, k / 10, 0.0, 0.0))
+            if name != "r3" or k < 40:
+                distance = dist(at, (4.0, abs(8.0 - k / 10))) + rng.normal(0, 0.04)
+                localizer.add(Range(name, "tag", k / 10, distance, 0.05))
+    assert localizer.update(6.0)["tag"].status is Status.POSITION
+    tag = localizer.update(13.0)["tag"]
+    assert tag.status is Status.AMBIGUOUS
+    assert sorted(round(each.pose[1]) for each in tag.hypotheses) == [-5, 5]
+
+
 def test_one_antenna_gives_a_ring():
     tag = standing({"r1": (0, 0)}, lambda _: (3.0, 1.0), 12.0, odometry={"tag": "none"}).update(12.0)["tag"]
     assert (tag.status, tag.reason_code) == (Status.AMBIGUOUS, ReasonCode.ONE_ANTENNA)

@@ -22,6 +22,9 @@ constexpr std::size_t kBudget = 8;
 constexpr double kRecent = 1.0;  // Sightings count as simultaneous within this time [s].
 // Any place that fits the newest sightings is a hypothesis that is at most this far behind the best [nats].
 constexpr double kRebirthCost = 12.0;
+// A near mirror image costs less, because a sharp turn, which costs this many nats, reaches it in this time
+// [s].
+constexpr double kTurnCost = 4.0, kTurnTime = 1.0;
 constexpr double kSamePlace = 4.0;  // Within this squared Mahalanobis distance, a hypothesis covers a place.
 // A hypothesis is lost if its standard deviation exceeds both of these: a length [m], and a share of its
 // distance from the nearest sensor. It then lies on a ring, which a few Gaussians cannot cover.
@@ -235,9 +238,34 @@ void Tag::conclude(double stamp) {
 }
 
 void Tag::branch() {
+  reflect();
   split();
   search();
   if (is_found()) mixture_.reduce();
+}
+
+// A turn on the line between two sensors gives the same ranges as a straight path across it.
+void Tag::reflect() {
+  if (!is_found() || newest_.size() != 2) return;
+  const Vector2 origin = newest_[0].sensor.position(), along = newest_[1].sensor.position() - origin;
+  if (along.norm() < Range::kNearest) return;
+  const Matrix2 flip = 2.0 * along * along.transpose() / along.squaredNorm() - Matrix2::Identity();
+  Hypothesis image = mixture_.best();
+  const TagMode best = mode_of(image, 1.0);
+  const Vector2 position = origin + flip * (best.position - origin), velocity = flip * best.velocity;
+  const double by_turn =
+      0.5 * (position - best.position).squaredNorm() / (speed_variance_ * square(kTurnTime));
+  image.weight -= std::min(kRebirthCost, kTurnCost + by_turn);
+  for (const Hypothesis& h : mixture_.hypotheses)
+    if (h.weight >= image.weight && squared_distance(mode_of(h, 1.0), position) <= kSamePlace) return;
+  std::vector<LinearForm> rows(kOffsetState);
+  for (int k = 2; k < kVelocityState; ++k) rows[k].add(k, 1.0);
+  for (int axis = 0; axis < 2; ++axis) {
+    for (const int x : {0, kVelocityState}) rows[x + axis].add(x, flip(axis, 0)).add(x + 1, flip(axis, 1));
+    image.gaussian[axis] = position[axis], image.gaussian[kVelocityState + axis] = velocity[axis];
+  }
+  image.gaussian.transform(rows);
+  mixture_.hypotheses.push_back(std::move(image));
 }
 
 void Tag::split() {

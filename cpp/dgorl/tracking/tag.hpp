@@ -74,6 +74,7 @@ class Tag {
   // Whether all of the newest sightings come from one member.
   bool has_one_observer() const;
   void predict(double stamp);
+  void reflect();
   void split();
   void search();
 
