@@ -13,6 +13,7 @@ constexpr double kBehindObstacle = -3.5;
 constexpr double kMaxAge = 5.0;     // A link that has been silent for longer [s] is no evidence.
 constexpr double kUnnoticed = 1.0;  // A fault may begin this long [s] before a link fails.
 constexpr double kTie = 0.5;        // A smaller difference in evidence does not tell two members apart.
+constexpr double kPatience = 2.0;   // Both are blamed once their evidence is this many times the usual one.
 
 // The evidence from the links between two members. They share their errors, so it is their mean.
 struct Pair {
@@ -55,6 +56,10 @@ std::vector<int> select_suspects(const std::vector<Blame>& blames, const std::ve
   std::vector<int> suspects;
   for (std::size_t k = 0; k < blames.size() && most + kFaultLogOdds > 0.0; ++k)
     if (!is_aside[k] && blames[k].evidence > most - kTie) suspects.push_back(static_cast<int>(k));
+  // Members whose evidence differs at all have further links, which get some time to tell them apart.
+  const auto differs = [&](int k) { return blames[k].evidence != most; };
+  if (most + kPatience * kFaultLogOdds < 0.0 && std::any_of(suspects.begin(), suspects.end(), differs))
+    suspects.clear();
   return suspects;
 }
 
