@@ -39,7 +39,8 @@ def test_robot_that_only_appears_in_measurements_is_isolated_for_lack_of_odometr
     localizer.add(measurement)
     peer = localizer.update(10.0)["quiet"]
     assert (peer.status, peer.pose, peer.age) == (Status.ISOLATED, None, inf)
-    assert (peer.reason, peer.resolve_by) == ("no odometry from quiet", "send the odometry of quiet")
+    assert peer.reason == "no odometry from quiet, and its odometry type is not `none`"
+    assert peer.resolve_by == "send the odometry of quiet, or declare it a tag with the odometry type `none`"
     add_odometry(localizer, "quiet", 10.0)
     assert localizer.update(15.0)["quiet"].reason != peer.reason
 

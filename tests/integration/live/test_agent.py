@@ -71,7 +71,7 @@ def test_a_partition_affects_only_the_separated_robots(lab: type, log: Log) -> N
     team.run(20.0)
     last = team.last()
     assert last["r1"]["r2"].pose is not None
-    assert last["r1"]["r3"].status == "isolated"
+    assert last["r1"]["r3"].reason_code == "tag"  # Its odometry does not arrive, but the others still measure it.
     assert read_data_column(team.reports["r1"][-1].data).keys() == read_data_column(team.reports["r2"][-1].data).keys()
     assert team.reports["r1"][-1].present == ("r2",)
 
