@@ -81,6 +81,7 @@ def instances() -> Iterator[Any]:
     yield (formation := make("TeamFormation", edges=(formation_edge,)))
     yield (calibration := make("TeamCalibration", parameters=(parameter,), noise=(), covariance=np.eye(1)))
     yield (peer := make("PeerEstimate", hypotheses=(hypothesis,) if hypothesis else ()))
+    yield make("Person", route=((0.0, 0.0), (2.0, 1.0)))
     yield (maneuver := make("Maneuver"))
     yield (own := make("TeamPose"))
     results = dict(formation=formation, calibration=calibration, maneuvers={"r1": maneuver}, team_pose=own)

@@ -25,6 +25,7 @@ constexpr double kRebirthCost = 12.0;
 // A near mirror image costs less, because a sharp turn, which costs this many nats, reaches it in this time
 // [s].
 constexpr double kTurnCost = 4.0, kTurnTime = 1.0;
+constexpr double kNearLine = 1.0;   // A sensor further from a line [m] soon tells its sides apart.
 constexpr double kSamePlace = 4.0;  // Within this squared Mahalanobis distance, a hypothesis covers a place.
 // A hypothesis is lost if its standard deviation exceeds both of these: a length [m], and a share of its
 // distance from the nearest sensor. It then lies on a ring, which a few Gaussians cannot cover.
@@ -244,11 +245,17 @@ void Tag::branch() {
   if (is_found()) mixture_.reduce();
 }
 
-// A turn on the line between two sensors gives the same ranges as a straight path across it.
+// If all sensors lie near one line, a turn on it gives the same ranges as a straight path across it.
 void Tag::reflect() {
-  if (!is_found() || newest_.size() != 2) return;
-  const Vector2 origin = newest_[0].sensor.position(), along = newest_[1].sensor.position() - origin;
+  if (!is_found() || newest_.size() < 2 || (newest_.size() > 2 && has_one_observer())) return;
+  Vector2 origin = Vector2::Zero(), along = Vector2::Zero();
+  for (const Sighting& a : newest_)
+    for (const Sighting& b : newest_)
+      if (const Vector2 apart = b.sensor.position() - a.sensor.position(); apart.norm() > along.norm())
+        origin = a.sensor.position(), along = apart;
   if (along.norm() < Range::kNearest) return;
+  for (const Sighting& each : newest_)
+    if (std::abs(quarter_turn(along).normalized().dot(each.sensor.position() - origin)) > kNearLine) return;
   const Matrix2 flip = 2.0 * along * along.transpose() / along.squaredNorm() - Matrix2::Identity();
   Hypothesis image = mixture_.best();
   const TagMode best = mode_of(image, 1.0);

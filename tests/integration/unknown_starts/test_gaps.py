@@ -46,6 +46,11 @@ def affected_peers(log: Log, robots: Sequence[str]) -> list[str]:
     return [peer for peer in log.robots[1:] if {"r1", peer} & set(robots)]
 
 
+def is_located_by_odometry(peer) -> bool:
+    """A robot whose odometry has failed may be located as a tag, which ``assert_never_wrong`` checks too."""
+    return peer.status in LOCATED and peer.reason_code != "tag"
+
+
 def assert_never_wrong(log: Log, estimates: Sequence[Estimate]) -> None:
     """Assert that no located peer has an error above both 1 m and 4 σ."""
     for estimate in estimates:
@@ -60,7 +65,7 @@ def assert_never_wrong(log: Log, estimates: Sequence[Estimate]) -> None:
     [(["r3"], 2.0, 1), (["r1"], 4.5, 2), *slow((["r2"], 9.0, 3)), (["r1", "r2", "r3", "r4"], 2.5, 6)],
     ids=["a peer", "the ego, first by name", "long", "all robots at once"],
 )
-def test_after_a_gap_a_robot_is_not_located_until_relocalized(robots: list[str], gap: float, seed: int) -> None:
+def test_after_a_gap_only_its_radio_locates_a_robot_until_relocalized(robots: list[str], gap: float, seed: int) -> None:
     log = silenced(random_walk_log(CENTERS, 60, seed=seed), robots, BEGIN, BEGIN + gap)
     estimates = estimates_of(log, update_times(0.5, 60))
     reason = estimates[int((BEGIN + gap) * 2) + 2][affected_peers(log, robots)[0]].reason
@@ -68,7 +73,7 @@ def test_after_a_gap_a_robot_is_not_located_until_relocalized(robots: list[str],
     just_after = [e for e in estimates if BEGIN + gap < e.stamp <= BEGIN + gap + 2.0]
     affected = affected_peers(log, robots)
     assert estimates[int(BEGIN * 2) - 1]["r2"].status in LOCATED, "the peer must be located before the gap"
-    assert not any(e[peer].status in LOCATED for e in just_after for peer in affected)
+    assert not any(is_located_by_odometry(e[peer]) for e in just_after for peer in affected)
     assert_never_wrong(log, estimates)
     for peer in log.robots[1:]:
         assert estimates[-1][peer].status in LOCATED
@@ -88,7 +93,7 @@ def test_an_odometry_jump_is_rejected_and_the_robot_relocalized(robot: str, jump
     estimates = estimates_of(broken, update_times(0.5, 50))
     estimate = estimates[int(23.5 * 2) - 1]
     assert estimate.rejected == {f"odometry of {robot} faster than the limits": 1}
-    assert estimate["r2"].status not in LOCATED
+    assert not is_located_by_odometry(estimate["r2"])
     assert f"odometry of {robot} jumped faster than its limits at 22.0 s" in estimate["r2"].reason
     assert_never_wrong(log, estimates)
     assert is_accurate(log, estimates[-1], "r2", tolerance_m=1.5)

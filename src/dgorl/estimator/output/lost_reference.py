@@ -26,6 +26,7 @@ from dgorl.estimator.output.team_frame import (
     compose_team_pose,
     count_relocalizations,
     current_segment,
+    located_by_odometry,
     step_from,
 )
 from dgorl.estimator.output.team_now import TeamNow
@@ -124,7 +125,7 @@ class Handovers:
         store, ego, now = self._store, estimate.robot, estimate.stamp
         if (handover := self._in_force(frame, team, now)) is None or ego == handover.reference:
             return None
-        located = _located(estimate)
+        located = located_by_odometry(estimate)
         for key, path in handover.paths.items():
             segment, name = current_segment(store, key.robot, now), key.robot
             if segment is None or segment.key != key or is_missing(segment, now) or name not in {ego, *located}:
@@ -147,7 +148,7 @@ class Handovers:
         # A robot that seems silent counts too, because its backlog takes a few seconds to arrive.
         segments = (each.at(estimate.stamp) for each in self._store.trajectories.values())
         others = {each.key.robot for each in segments if each is not None and each.key in found.paths}
-        return bool(others) and others.isdisjoint(_located(estimate))
+        return bool(others) and others.isdisjoint(located_by_odometry(estimate))
 
     def _in_force(self, frame: TeamFrame, team: TeamNow, now: float) -> _Handover | None:
         """Return the handover that applies at ``now`` seconds, unless the reference has returned and is merged."""
@@ -197,10 +198,6 @@ class Handovers:
                 paths[segment.key] = _Path(start, calibrations, np.outer(factors, factors), keyframe, poses, _CERTAIN)
         jumps = frame.count_jumps(self._store, team, estimate)
         return _Handover(name, stamp, carrier.pose, paths, jumps, team.jumps) if paths else None
-
-
-def _located(estimate: Estimate) -> set[str]:
-    return {name for name, peer in estimate.items() if peer.status in (Status.TRACKED, Status.POSITION)}
 
 
 def _sample_calibrations(sensors: Sensors, robot: str, configuration: Configuration) -> Array:

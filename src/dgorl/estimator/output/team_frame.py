@@ -126,7 +126,7 @@ class TeamFrame:
             # Ranges correct the prediction of missing odometry, so that prediction would not cancel.
             if segment is None or is_missing(segment, now):
                 continue
-            if name not in estimate or estimate[name].status not in (Status.TRACKED, Status.POSITION):
+            if name not in located_by_odometry(estimate):
                 status = TeamFrameStatus.OWN_ODOMETRY_LATE if is_missing(own, now) else TeamFrameStatus.NOT_LOCATED
             elif carrier := self.carrier(store, team, segment, now):
                 return partial(_through, finish, carrier, estimate[name])
@@ -274,6 +274,14 @@ def _through(
         return TeamFrameStatus.OWN_ODOMETRY_LATE if is_late else TeamFrameStatus.NOT_LOCATED
     uncertain_start = [Step(_ORIGIN, carrier.tangent)] if np.abs(carrier.tangent).max() > 1e-12 else []
     return finish(carrier.pose, [*uncertain_start, step_from(seen, carrier.predicted)])
+
+
+def located_by_odometry(estimate: Estimate) -> set[str]:
+    """Return the located peers, without the tags. A tag has no heading, so it cannot pass on a frame."""
+    located = (Status.TRACKED, Status.POSITION)
+    return {
+        name for name, peer in estimate.items() if peer.status in located and peer.reason_code is not ReasonCode.TAG
+    }
 
 
 def compose_team_pose(

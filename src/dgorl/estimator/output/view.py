@@ -127,8 +127,9 @@ class View:
                 peer, reason = changed(peer, status=Status.UNOBSERVABLE, reason_code=fault.code), fault
             if name in declared or (peer.status is Status.POSITION and _yields_to_tag(peers.get(name))):
                 peer = changed(peer, jumps=self._jumps(name))
+                robot = None if name in declared else peers.get(name)
                 found[name] = defer(
-                    peer, reason=partial(getattr, reason, "text"), resolve_by=partial(_remedy_of, reason)
+                    peer, reason=partial(_text_of, reason, robot), resolve_by=partial(_remedy_of, reason, robot)
                 )
             elif peer.status is Status.POSITION and peers[name].reason_code is ReasonCode.HEADING_OUTDATED:
                 found[name] = changed(peers[name], velocity=peer.velocity)  # Its last twist is outdated too.
@@ -357,7 +358,14 @@ def _yields_to_tag(peer: PeerEstimate | None) -> bool:
     return peer is None or not (peer.status in (Status.POSITION, Status.TRACKED) or peer.reason_code in _FAULTS)
 
 
-def _remedy_of(reason: Reason) -> str:
+def _text_of(reason: Reason, robot: PeerEstimate | None) -> str:
+    """Return the reason of a tag. If it is a ``robot``, add why its odometry does not locate it."""
+    return reason.text if robot is None else f"{reason.text}; {robot.reason}"
+
+
+def _remedy_of(reason: Reason, robot: PeerEstimate | None) -> str:
+    if robot is not None:
+        return robot.resolve_by
     return reason.remedy or ("" if reason.code is ReasonCode.TAG else KEEP_MOVING)
 
 

@@ -211,7 +211,7 @@ def _link_offset_sigma(configuration: Configuration, kind: Kind, provenance: Pro
     if kind.name != "range" or configuration.calibration is not True or provenance is Provenance.DECLARED:
         return 0.0
     name = OFFSETS[kind.name].name
-    return hypot(PARAMETERS[name].own * prior_scale(name, configuration), TRACKING.link_drift_sigma_m)
+    return hypot(PARAMETERS[name].own, TRACKING.link_drift_sigma_m) * prior_scale(name, configuration)
 
 
 def _tag_offset_variance(configuration: Configuration, provenance: Provenance) -> float:
