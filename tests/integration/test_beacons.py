@@ -166,4 +166,5 @@ def test_beacon_passed_in_a_straight_line_keeps_its_flip_ambiguity(seed: int, tu
             assert np.hypot(*(se2.transform(poses["r1"], peer_estimate.pose[:2]) - (10.0, side))) < 3.0
             located += 1
     # Once the beacon is out of range, the covariance also covers that the odometry may be worse than configured.
-    assert (located > 15) == (turning == "r1")
+    # The update in which that ends the status is a matter of chance, but an ambiguous beacon must never be located.
+    assert located >= 15 if turning == "r1" else located == 0

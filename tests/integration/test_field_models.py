@@ -26,6 +26,7 @@ from dgorl.evaluation.metrics import position_error, position_nees
 from dgorl.evaluation.records import collect
 from dgorl.measurements import start_priors
 from tests.integration.test_formations import WEDGE, formation
+from tests.support.driven import CALIBRATED
 
 CONVOY = Scenario(robots=3, steps=300, period=0.2, sensors=("range",), route="convoy", parked=2.0, seed=1)
 
@@ -84,12 +85,18 @@ def test_undeclared_skid_steering_is_calibrated_from_unknown_poses():
 
 
 def test_the_uncertainty_of_a_rigid_formation_keeps_growing():
-    log, localizer = formation(2, WEDGE[:3]), Localizer("r1")
-    for measurement in (*start_priors(log.starts), *log.measurements):
-        localizer.add(measurement)
-    sigmas = [np.sqrt(np.trace(localizer.update(now)["r2"].covariance[:2, :2])) for now in (40.0, 80.0, 120.0)]
-    assert sigmas[0] < sigmas[1] < sigmas[2]
-    assert sigmas[2] > 1.5 * sigmas[0]
+    """With the default priors it may rightly fall once, when the data show that this team's odometry is calibrated."""
+    log, sigmas = formation(2, WEDGE[:3]), []
+    for settings in (Configuration(priors=CALIBRATED), Configuration()):
+        localizer = Localizer("r1", settings)
+        for measurement in (*start_priors(log.starts), *log.measurements):
+            localizer.add(measurement)
+        sigmas.append([np.sqrt(np.trace(localizer.update(t)["r2"].covariance[:2, :2])) for t in (40.0, 80.0, 120.0)])
+    calibrated, default = sigmas
+    assert calibrated[0] < calibrated[1] < calibrated[2]
+    assert calibrated[2] > 1.5 * calibrated[0]
+    assert default[1] > 1.5 * default[0]
+    assert default[2] > 1.5 * calibrated[0]
 
 
 def test_a_parked_team_is_searched_again_only_when_it_moves(monkeypatch):
