@@ -24,6 +24,7 @@ from dgorl import (
     se2,
     simulate,
 )
+from dgorl.cli.main import main
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.evaluation.metrics import position_error, position_nees
 from dgorl.evaluation.records import collect, truth_at
@@ -185,6 +186,14 @@ def test_a_log_folder_keeps_its_tags_and_takes_their_ranges_for_those_of_the_rob
     assert (read.robots, read.tags, read.notes) == (log.robots, ("p1",), ())
     assert {m.robot for m in read.measurements if isinstance(m, Range) and "p1" in robots_of(m)} == set(log.robots)
     assert "p1" in read.truth
+
+
+def test_a_conversion_keeps_the_tags(log, tmp_path):
+    write_folder(log, tmp_path / "log")
+    assert main(["convert", str(tmp_path / "log"), str(tmp_path / "log.mcap")]) == 0
+    assert dgorl.open(tmp_path / "log.mcap").members == log.members
+    assert main(["convert", str(tmp_path / "log"), str(tmp_path / "bare"), "--drop", "sensors"]) == 0
+    assert dgorl.open(tmp_path / "bare").robots == log.members
 
 
 def test_smoothing_keeps_the_estimate_of_a_tag(log):

@@ -132,7 +132,7 @@ def _settings(log: Log, *, sensors: bool) -> list[str]:
 
 def _without_settings(log: Log, *, sensors: bool) -> Log:
     kept = {key: value for key, value in log.configuration.items() if key == "beacons" or (key in SECTIONS) != sensors}
-    return dataclasses.replace(log, configuration=kept)
+    return dataclasses.replace(log, robots=(*log.robots, *log.tags), configuration=kept)  # Undeclared tags are robots.
 
 
 def _beacons(log: Log) -> tuple[str, ...]:

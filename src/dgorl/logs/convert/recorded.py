@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from dgorl.configuration import tags_in
 from dgorl.errors import LogError, MeasurementError
 from dgorl.io.text import brief
 from dgorl.logs.bags.bag import Bag
@@ -50,7 +51,7 @@ def read_exported_log(bag: Bag, watch: Watch) -> Log:
     about = _about(bag)
     takes: dict[str, Callable[[Any], None]] = {}
     parts: dict[int, list[Any]] = defaultdict(list)
-    members = (*about.robots, *about.configuration.get("beacons", ()))
+    members = (*about.robots, *about.configuration.get("beacons", ()), *tags_in(about.configuration))
     truth: dict[str, list[list[float]]] = {name: [] for name in members}
     ticks: list[Any] = []
     kinds = {message_of(kind).name: kind for kind in CLASSES}
