@@ -188,12 +188,14 @@ def test_a_log_folder_keeps_its_tags_and_takes_their_ranges_for_those_of_the_rob
     assert "p1" in read.truth
 
 
-def test_a_conversion_keeps_the_tags(log, tmp_path):
+def test_a_conversion_keeps_the_tags(log, tmp_path, capsys):
     write_folder(log, tmp_path / "log")
     assert main(["convert", str(tmp_path / "log"), str(tmp_path / "log.mcap")]) == 0
     assert dgorl.open(tmp_path / "log.mcap").members == log.members
     assert main(["convert", str(tmp_path / "log"), str(tmp_path / "bare"), "--drop", "sensors"]) == 0
     assert dgorl.open(tmp_path / "bare").robots == log.members
+    assert main(["convert", str(tmp_path / "log"), str(tmp_path / "log.pyfg"), "--drop", "sensors"]) != 0
+    assert "--drop p1" in capsys.readouterr().err
 
 
 def test_smoothing_keeps_the_estimate_of_a_tag(log):

@@ -37,6 +37,7 @@ def unsupported_data(log: Log) -> dict[str, str]:
     """Return the reasons why a log cannot be written as PyFG. Each key is the name to pass to ``--drop``."""
     driven, places = first_odometry(log.measurements), _beacon_positions(log)
     found = {robot: "a robot without odometry" for robot in log.robots if robot not in driven}
+    found |= dict.fromkeys(log.tags, "a tag, which has no odometry")
     if any(not len(log.truth.get(robot, ())) for robot in log.robots):
         found["truth"] = "the log lacks it, so the vertices would be dead reckoned"
     for beacon, place in places.items():
