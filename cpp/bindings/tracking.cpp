@@ -118,6 +118,14 @@ nb::dict tag_jumps(const Run& run) {
   return out;
 }
 
+nb::tuple score(const Tracker& tracker, const Builder& builder, double now) {
+  require(std::isfinite(now), "now: must be finite");
+  auto [track, scores] = tracker.score(matching(builder, tracker.start()->mixture), now);
+  std::vector<std::tuple<int, int, double, bool, int>> rows;
+  for (const Score& s : scores) rows.emplace_back(s.a, s.b, s.log_density, s.is_clear, s.level);
+  return nb::make_tuple(Run{std::make_shared<const Track>(std::move(track))}, rows);
+}
+
 nb::tuple graph_state(const Run& run, const Builder& builder) {
   const Mixture& mixture = run.track->mixture;
   const std::vector<Poses> parts = poses_at(mixture, matching(builder, mixture), run.track->stamp, false);
@@ -228,6 +236,7 @@ void bind_tracking(nb::module_& m) {
             return Run{self.run(matching(builder, self.start()->mixture), now)};
           },
           "component"_a, "now"_a)
+      .def("score", &score, "component"_a, "now"_a)
       .def("start", [](const Tracker& self) { return Run{self.start()}; })
       .def("forget", &Tracker::forget);
 }

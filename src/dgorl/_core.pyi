@@ -698,6 +698,12 @@ class Tracker:
         """Return the mixture at the start."""
     def run(self, component: Component, now: float) -> TrackerRun:
         """Return the mixture at ``now`` seconds. A call repeats only the keyframes whose data has changed."""
+    def score(self, component: Component, now: float) -> tuple[TrackerRun, list[tuple[int, int, float, bool, int]]]:
+        """Run to ``now`` seconds without setting any member aside, and also return a row for each scalar measurement.
+
+        A row holds its two members, its log density given all earlier measurements, whether it was most likely clear,
+        and the higher level of the odometry noise. The returned run has no paths and no labels.
+        """
     def forget(self) -> None:
         """Free the memory that speeds up further runs."""
 

@@ -170,17 +170,18 @@ class Correction {
     }
   }
 
-  bool run() {
+  Verdict run() {
     std::vector<Branch> branches;
     for (std::size_t k = 0; k < parents_.size(); ++k) add_branches(k, branches);
     const Branch likeliest = *std::max_element(branches.begin(), branches.end(), is_less_likely);
-    const bool fits = likeliest.kind == Branch::kContinues &&
-                      likeliest.error <= kExcesses[0].mean + 2.0 * kExcesses[0].sigma;
+    const Verdict verdict{likeliest.kind != Branch::kOutlier && !likeliest.is_blocked,
+                          likeliest.kind == Branch::kContinues &&
+                              likeliest.error <= kExcesses[0].mean + 2.0 * kExcesses[0].sigma};
     TrackedLink& link = mixture_.links[number_];
     link.stamp = z_.stamp, link.height = z_.height,
     link.sigma = z_.type == FactorType::kRange ? z_.sigma : 0.0;
     branch_out(mixture_, std::move(branches), [this](Hypothesis& h, const Branch& b) { follow(h, b); });
-    return fits;
+    return verdict;
   }
 
  private:
@@ -417,13 +418,13 @@ double slow_variance(const SourceModel& model, const SourceBelief& belief) {
   return std::max(belief.slow.variance(guess, kSlowWorth), model.least_slow);
 }
 
-bool correct(Mixture& mixture, const Observation& z, bool is_used) {
+Verdict correct(Mixture& mixture, const Observation& z, bool is_used) {
   activate_parameters(mixture, z);
   Correction correction(mixture, z);
   if (is_used) return correction.run();
   mixture.links[mixture.find_link(z.link)].stamp = z.stamp;
   for (Hypothesis& h : mixture.hypotheses) h.left_out.push_back(z.key);
-  return true;
+  return {};
 }
 
 void correct(Mixture& mixture, const PoseObservation& z, bool is_used) {

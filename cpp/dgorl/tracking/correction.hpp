@@ -5,9 +5,15 @@
 
 namespace dgorl {
 
+// The likeliest meaning of a measurement.
+struct Verdict {
+  bool is_clear = true;   // whether it came over a clear link
+  bool is_steady = true;  // whether it continued a slow error or an excess of the usual size
+};
+
 // A scalar measurement continues its link's error, begins a new one, or is an outlier. Unless it `is_used`,
-// it only feeds the fault test. Returns whether it most likely continues a clear link or a usual excess.
-bool correct(Mixture& mixture, const Observation& observation, bool is_used);
+// it only feeds the fault test.
+Verdict correct(Mixture& mixture, const Observation& observation, bool is_used);
 
 // A relative pose is right or an outlier.
 void correct(Mixture& mixture, const PoseObservation& observation, bool is_used);

@@ -202,7 +202,7 @@ void Tag::observe(Sighting sighting) {
   // A branch inherits the path of its parent, which so carries the position from before the correction.
   if (z.is_polar)
     for (Hypothesis& h : mixture_.hypotheses) h.paths = {{h.pose(kTag).vec()}};
-  sightings_ += 1.0, misfits_ += !correct(mixture_, z, true);
+  sightings_ += 1.0, misfits_ += !correct(mixture_, z, true).is_steady;
   Vector2 center = Vector2::Zero();
   for (const Sighting& each : newest_) center += each.sensor.position() / newest_.size();
   for (Hypothesis& h : mixture_.hypotheses) {

@@ -61,7 +61,7 @@ class Tag {
   int count_observers() const { return static_cast<int>(newest_.size()); }
   // Whether its position has predicted the sightings for long enough.
   bool is_confirmed() const;
-  // Whether most of the recent sightings did not fit, as `correct` defines it.
+  // Whether most of the recent sightings were not steady, as Verdict defines it.
   bool is_contradicted() const { return misfits_ > 0.5 * sightings_; }
 
   std::string name;

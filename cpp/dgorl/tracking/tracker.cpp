@@ -159,9 +159,16 @@ bool update_suspects(Track& track) {
   return is_unchanged;
 }
 
+double log_total_weight(const Mixture& mixture) {
+  double sum = 0.0;
+  for (const Hypothesis& h : mixture.hypotheses) sum += std::exp(h.weight - mixture.best().weight);
+  return mixture.best().weight + std::log(sum);
+}
+
 // Advances a track to the time `to` [s], which is at most the next keyframe. Returns as `update_suspects`
-// does.
-bool advance(Track& track, const Component& component, const Reader& reader, double to) {
+// does. If `scores` is given, it receives those of the scalar measurements.
+bool advance(Track& track, const Component& component, const Reader& reader, double to,
+             std::vector<Score>* scores = nullptr) {
   Mixture& mixture = track.mixture;
   const std::int64_t keyframe = keyframe_before(track.stamp);
   const auto is_used = [&](int a, int b, double stamp) {
@@ -175,8 +182,14 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
     move_members(mixture, component, track.stamp, expected);
     for (const PoseObservation& z : reader.poses(mixture, from, track.stamp))
       correct(mixture, z, is_used(z.link.a, z.link.b, z.link.stamp_b));
-    for (const Observation& z : reader.observations(mixture, from, track.stamp))
-      correct(mixture, z, is_used(z.a.member, z.b.member, z.stamp));
+    for (const Observation& z : reader.observations(mixture, from, track.stamp)) {
+      const double before = scores ? log_total_weight(mixture) : 0.0;
+      const bool is_clear = correct(mixture, z, is_used(z.a.member, z.b.member, z.stamp)).is_clear;
+      if (!scores) continue;
+      const auto [position, heading] = mixture.best().levels;
+      scores->push_back({z.a.member, z.b.member, log_total_weight(mixture) - before, is_clear,
+                         std::max(position, heading)});
+    }
     follow_tags(track, component, reader, from);
   }
   if (has_diverged(mixture)) throw Undetermined("the measurements exceed the tracker's precision");
@@ -300,6 +313,23 @@ std::shared_ptr<const Track> Tracker::run(const Component& component, double now
     }
   }
   return track;
+}
+
+std::pair<Track, std::vector<Score>> Tracker::score(const Component& component, double now) const {
+  const Reader reader(component, start_->mixture);
+  Track track = *start_;
+  std::vector<Score> scores;
+  while (track.stamp < now) {
+    const double to = next_stop(component, track.stamp, now);
+    track.stamp = std::max(track.stamp, time_of(keyframe_before(std::nextafter(to, -INFINITY))));
+    track.aside.assign(track.aside.size(), {});
+    advance(track, component, reader, to, &scores);
+    for (Hypothesis& h : track.mixture.hypotheses) {  // Every branch would copy this growing history.
+      h.left_out.clear();
+      for (std::vector<Vector3>& path : h.paths) path.clear();
+    }
+  }
+  return {std::move(track), std::move(scores)};
 }
 
 Published publish(const Track& track, const Component& component) {

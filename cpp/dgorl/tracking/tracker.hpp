@@ -51,6 +51,14 @@ struct Published {
 // Returns the poses of a track at its time. A member whose odometry is missing has the position of its tag.
 Published publish(const Track& track, const Component& component);
 
+// How well the tracker has predicted one scalar measurement between the members `a` and `b`.
+struct Score {
+  int a, b;
+  double log_density;  // given all earlier measurements, in the unit of its factor
+  bool is_clear;       // whether it was most likely neither blocked nor an outlier
+  int level;           // the higher one of the best hypothesis's levels of odometry noise
+};
+
 class Tracker {
  public:
   explicit Tracker(Track start) : start_(std::make_shared<const Track>(std::move(start))) {}
@@ -61,6 +69,9 @@ class Tracker {
   // A member whose links suggest a fault is set aside from the fault's onset on, and the tracker runs again.
   // Members that cannot be told apart are all set aside.
   std::shared_ptr<const Track> run(const Component& component, double now);
+  // Returns the track at the time `now` [s] without its paths and labels, and the score of each measurement.
+  // No member is set aside, so that the scores of different data can be compared.
+  std::pair<Track, std::vector<Score>> score(const Component& component, double now) const;
   // Frees the cache.
   void forget() { cache_.clear(); }
 
