@@ -31,7 +31,7 @@ from dgorl.evaluation.smoothed import compare_trajectories, summarize_smoothing,
 from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.io import size_limits
 from dgorl.io.output_files import output_folder
-from dgorl.io.text import as_dict, json_line
+from dgorl.io.text import json_line
 from dgorl.logs.account import account_of
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log, measured_in
@@ -117,7 +117,7 @@ def _is_poor(records: Records, configuration: Configuration) -> bool:
         located < POORLY_LOCATED * sum(len(pair.located) for pair in pairs)
         or find_suspicions(pairs, with_cleared=False)
         or describe_late_ranges(rows)
-        or describe_wrong_settings(rows, as_dict(configuration))
+        or describe_wrong_settings(rows, configuration)
     )
 
 

@@ -13,10 +13,10 @@ from rich.text import Text
 from dgorl.cli.terminal import plain_text, print_line
 from dgorl.evaluation.links import describe_outlier_links
 from dgorl.evaluation.sensors import (
+    CALIBRATE,
     describe_late_ranges,
     describe_odometry,
     describe_unexpected_noise,
-    describe_wrong_settings,
 )
 from dgorl.evaluation.suspicions import describe_suspicions
 
@@ -77,8 +77,9 @@ def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:
     yield from describe_odometry(summary.get("odometry", {}))
     yield from (as_sentences(what, advice) for what, advice in describe_unexpected_noise(calibration))
     yield from (f"{line}." for line in describe_outlier_links(summary.get("links", ())))
-    yield from (f"Warning: {line}." for line in describe_wrong_settings(calibration, summary.get("configuration", {})))
-    for what, advice in (*describe_late_ranges(calibration), *describe_suspicions(summary.get("faulty", {}))):
+    yield from (f"Warning: {what}; {CALIBRATE}." for what in summary.get("wrong_settings", ()))
+    suspicions = describe_suspicions(summary.get("faulty", {}), summary.get("configuration", {}).get("beacons", ()))
+    for what, advice in (*describe_late_ranges(calibration), *suspicions):
         yield f"Warning: {what}. {as_sentences(advice)}"
 
 

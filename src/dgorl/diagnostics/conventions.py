@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from math import pi
+from typing import Literal
 
 import numpy as np
 from numpy.typing import NDArray
@@ -30,10 +31,16 @@ _BAD_RAD, _IMPROVEMENT, _LEAST_INTERVALS = 0.3, 2.0, 20
 The reduction must exceed the factor ``_IMPROVEMENT``, and the test needs at least ``_LEAST_INTERVALS`` intervals.
 """
 
+Axis = Literal["forward", "lateral", "turn"]
 _Heading = Callable[[Array], Array]
 _Diagnosis = tuple[str, str]
 """A description of a convention error, and the advice that fixes it."""
 
+_BACKWARD = "points against the direction of travel", "make v positive for forward motion, or add π to theta"
+_CLOCKWISE = (
+    "it turns in the opposite direction to the odometry",
+    "turn rates are positive counterclockwise; change their sign",
+)
 _HEADING_ERRORS: Mapping[_Diagnosis, _Heading] = {
     ("is in degrees", "record radians, or name the column `theta [deg]`"): np.radians,
     ("is measured clockwise from north", "convert it with theta = π/2 − heading"): lambda t: pi / 2 - t,
@@ -41,9 +48,7 @@ _HEADING_ERRORS: Mapping[_Diagnosis, _Heading] = {
         lambda t: pi / 2 - np.radians(t)
     ),
     ("is clockwise", "theta is positive counterclockwise; change its sign"): lambda t: -t,
-    ("points against the direction of travel", "make v positive for forward motion, or add π to theta"): (
-        lambda t: t + pi
-    ),
+    _BACKWARD: lambda t: t + pi,
 }
 """The errors that a ground truth heading may have, each with the function that corrects it."""
 
@@ -80,8 +85,8 @@ def check_bearings(
 
 def check_truth(
     truth: Mapping[str, Array], trajectories: Mapping[str, Trajectory], scales: tuple[float, float]
-) -> Iterator[Finding]:
-    """Report ground truth that does not move like the odometry.
+) -> tuple[list[Finding], dict[Axis, list[str]]]:
+    """Report ground truth that does not move like the odometry. Also return the robots whose axes seem inverted.
 
     ``scales`` are the configured linear and angular scale factors of the odometry.
     """
@@ -89,8 +94,10 @@ def check_truth(
     for robot in sorted(truth.keys() & trajectories.keys()):
         if diagnosis := _truth_error(truth[robot], trajectories[robot], scales):
             found[diagnosis].append(robot)
-    for (what, advice), names in found.items():
-        yield problem(AREA, f"ground truth of {', '.join(names)}: {what}", advice)
+    findings = [
+        problem(AREA, f"ground truth of {', '.join(own)}: {what}", advice) for (what, advice), own in found.items()
+    ]
+    return findings, {"turn": found[_CLOCKWISE], "forward": found[f"its heading {_BACKWARD[0]}", _BACKWARD[1]]}
 
 
 def _truth_error(rows: Array, trajectory: Trajectory, scales: tuple[float, float]) -> _Diagnosis | None:
@@ -126,11 +133,7 @@ def _truth_error(rows: Array, trajectory: Trajectory, scales: tuple[float, float
         return diagnosis
     turn, true_turn = scales[1] * trajectory.turn_between(stamps[first], stamps[last]), theta[last] - theta[first]
     turns = np.abs(turn) > _LEAST_TURN_RAD
-    clockwise = (
-        "it turns in the opposite direction to the odometry",
-        "turn rates are positive counterclockwise; change their sign",
-    )
-    return _best_explanation((true_turn - turn)[turns], {clockwise: (true_turn + turn)[turns]})
+    return _best_explanation((true_turn - turn)[turns], {_CLOCKWISE: (true_turn + turn)[turns]})
 
 
 def _best_explanation(recorded: Array, corrected: Mapping[_Diagnosis, Array]) -> _Diagnosis | None:

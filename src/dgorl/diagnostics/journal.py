@@ -68,7 +68,7 @@ def _all(path: Path, config: Path | None) -> Iterator[Finding]:
         latest = list(takewhile(lambda story: story.run.settings == runs[-1].run.settings, reversed(runs)))
         log = journal_as_log(path, replace(found, runs=tuple(reversed(latest))))
         report = try_repairs(log, log.settings(config))
-        yield from (*report.mistakes, *report.remarks)
+        yield from (*report.mistakes, *report.remarks, *report.untested)
     if not path.with_name(path.name + "-mark").is_file():
         what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"
         yield warning(AREA, what, "copy it along with the journal")

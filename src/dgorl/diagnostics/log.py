@@ -13,18 +13,23 @@ from dgorl.calibration.learned import checkpoint_estimates, last_calibration
 from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.beacons import check_beacons, coincident_beacons
 from dgorl.diagnostics.connectivity import check_connectivity
-from dgorl.diagnostics.conventions import check_bearings, check_truth
+from dgorl.diagnostics.conventions import Axis, check_bearings, check_truth
 from dgorl.diagnostics.findings import Finding, Level, finding_of, note, ok, problem, warning
 from dgorl.diagnostics.heights import check_heights
 from dgorl.diagnostics.initial_poses import check_initial_poses
-from dgorl.diagnostics.plausibility import check_plausibility, check_range_units
+from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns
 from dgorl.diagnostics.repairs.advice import FitReport, try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.diagnostics.timing import check_clocks, check_time_units
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.evaluation.records import LOCATED
-from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_unexpected_noise, describe_wrong_settings
-from dgorl.io.text import as_dict
+from dgorl.evaluation.sensors import (
+    CALIBRATE,
+    as_rows,
+    describe_late_ranges,
+    describe_unexpected_noise,
+    describe_wrong_settings,
+)
 from dgorl.logs.account import account_of
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
@@ -72,11 +77,11 @@ def _try_estimator(log: Log) -> Iterator[Finding]:
         yield note(AREA, what, advice)
     for what, advice in describe_late_ranges(rows):
         yield warning(AREA, what, advice)
-    for line in describe_wrong_settings(rows, as_dict(log.settings(None))):
-        yield warning(AREA, *line.split("; ", 1))
+    for what in describe_wrong_settings(rows, log.settings(None)):
+        yield warning(AREA, f"online calibration suggests that {what}", f"no repair has proved that, so {CALIBRATE}")
 
 
-def _check_data(log: Log, configuration: Configuration, fit: Callable[[], FitReport]) -> Iterator[Finding]:
+def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitReport]) -> Iterator[Finding]:
     if not log.measurements:
         yield problem(AREA, f"{log.path}: the log has no measurements", "record odometry, and ranges or RSSI")
         yield from _account(log)
@@ -98,14 +103,17 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[[], FitRep
             yield from _odometry(robot, steps, log.rows.get(robot, len(steps)), pauses)
         elif robot not in configuration.tags:
             yield _missing_odometry(robot, log, [other for other in odometry if odometry[other]])
-    range_units, time_units = list(check_range_units(log, configuration)), list(check_time_units(log))
+    time_units, uncertainties = list(check_time_units(log)), list(check_uncertainties(log, odometry, configuration))
     # The clocks cannot be compared until the units are right, and no repair can be judged until both are.
     clocks = [] if time_units else list(check_clocks(measured, odometry, configuration.clock == "shared"))
-    report = FitReport() if _has_problem([*range_units, *time_units, *clocks]) else fit()
-    yield from report.mistakes
-    yield from report.remarks
-    yield from check_plausibility(log, configuration, report.change)
-    yield from range_units
+    is_timed = configuration.clock == "shared" and not time_units
+    conventions, inverted = _check_against_odometry(log, odometry, configuration) if is_timed else ([], {})
+    is_unusable = _has_problem([*time_units, *clocks, *uncertainties]) or any(map(has_wrapped_turns, odometry.values()))
+    report = FitReport() if is_unusable else fit(inverted)
+    yield from (*report.mistakes, *report.remarks, *report.untested)
+    repaired = merge(configuration, report.settings, "the repairs")
+    yield from check_plausibility(log, odometry, repaired, is_judged=report.is_judged)
+    yield from uncertainties
     yield from check_connectivity(log, sum(end - start for start, end in spans))
     yield from _initial_poses_and_truth(log)
     if time_units:
@@ -118,7 +126,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[[], FitRep
         yield note(AREA, f"{what} from t = {start:.12g} s", "a replay skips pauses, so no action is needed")
     if configuration.clock == "shared":
         yield from () if report.mistakes else check_heights(log, configuration)
-        yield from _check_against_odometry(log, odometry, configuration)
+        yield from conventions
 
 
 def _count(count: int, noun: str) -> str:
@@ -178,10 +186,11 @@ def _initial_poses_and_truth(log: Log) -> Iterator[Finding]:
 
 def _check_against_odometry(
     log: Log, odometry: Mapping[str, Sequence[Movement]], configuration: Configuration
-) -> Iterator[Finding]:
-    trajectories = {robot: dead_reckon(steps) for robot, steps in odometry.items() if steps}
+) -> tuple[list[Finding], dict[Axis, list[str]]]:
+    """Return the findings on bearings and ground truth, and the robots whose axes point against the latter."""
     scales = configuration.motion.linear_scale, configuration.motion.angular_scale
     bearings = [m for m in log.measurements if isinstance(m, Bearing)]
     bearings = [m for m in bearings if not configuration.bearings.is_mirrored(m.observer)]
-    yield from check_bearings(bearings, trajectories, scales[1])
-    yield from check_truth(log.truth, trajectories, scales)
+    trajectories = {robot: dead_reckon(steps) for robot, steps in odometry.items() if steps and (bearings or log.truth)}
+    findings, inverted = check_truth(log.truth, trajectories, scales)
+    return [*check_bearings(bearings, trajectories, scales[1]), *findings], inverted

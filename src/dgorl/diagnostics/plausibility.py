@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from math import isclose, pi, radians
+from collections.abc import Iterator, Mapping, Sequence
+from math import pi, radians
+from typing import NamedTuple
 
 import numpy as np
 
-from dgorl.configuration import Configuration
+from dgorl.configuration import Configuration, Ranging
 from dgorl.diagnostics.findings import Finding, problem, warning
-from dgorl.diagnostics.repairs.streams import Change
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.io.yaml_files import yaml_line
 from dgorl.logs.log import Log
@@ -37,28 +36,43 @@ _IMPOSSIBLE_SIGMA_M, _BEST_SIGMA_M = 1e-3, 5e-3
 """No radio measures ranges to 1 mm, so a smaller σ causes a warning. A σ below 5 mm is never suggested."""
 _WIDEST_BEARING_SIGMA = 0.5
 """A bearing with a larger standard deviation, in radians, is useless."""
+_MOST_RANGES = 50_000
+"""The unit of the ranges is guessed from at most this many."""
 _RANGE_RATE_SHORTEST_S, _RANGE_RATE_LONGEST_S = 2.0, 10.0
 """The rate of change of a range is computed from measurements that are this many seconds apart."""
 
 
-def check_plausibility(log: Log, configuration: Configuration, repaired: Change) -> Iterator[Finding]:
-    """Report the implausible odometry, RSSI values and bearings of a log. ``repaired`` is what the ranges reveal."""
-    rows: dict[str, list[Odometry | Displacement]] = defaultdict(list)
-    for m in log.measurements:
-        if isinstance(m, Odometry | Displacement):
-            rows[m.robot].append(m)
-    for robot in log.robots:
-        if rows[robot]:
-            yield from _motion(robot, rows[robot], configuration, repaired)
-            yield from _covariances(robot, rows[robot], configuration)
+Steps = Mapping[str, Sequence[Odometry | Displacement]]
+
+
+def check_uncertainties(log: Log, odometry: Steps, configuration: Configuration) -> Iterator[Finding]:
+    """Report stated uncertainties that cannot be right. No repair can be judged with those that are problems."""
+    for robot, steps in odometry.items():
+        yield from _covariances(robot, steps, configuration)
+    if (ranges := [m for m in log.measurements if isinstance(m, Range)]) and not guess_range_scale(
+        ranges, configuration
+    ):
+        yield from _range_sigmas(ranges, configuration.ranging)
+
+
+def check_plausibility(
+    log: Log, odometry: Steps, configuration: Configuration, *, is_judged: bool
+) -> Iterator[Finding]:
+    """Report the implausible measurements of a log.
+
+    If the log ``is_judged``, the repairs have tried the other units, so none is suggested.
+    """
+    for robot, steps in odometry.items():
+        yield from _motion(robot, steps, configuration, is_judged=is_judged) if steps else ()
+    yield from _range_units([m for m in log.measurements if isinstance(m, Range)], configuration, is_judged=is_judged)
     yield from _rssi([m.dbm for m in log.measurements if isinstance(m, Rssi)])
     yield from _bearings([m for m in log.measurements if isinstance(m, Bearing)], configuration)
 
 
 def _motion(
-    robot: str, rows: Sequence[Odometry | Displacement], configuration: Configuration, repaired: Change
+    robot: str, rows: Sequence[Odometry | Displacement], configuration: Configuration, *, is_judged: bool
 ) -> Iterator[Finding]:
-    """Report speeds and turn rates beyond the limits, unless a repair explains them better than a guess at the unit."""
+    """Report speeds and turn rates beyond the limits."""
     motion = motion_settings(configuration, robot)
     moved = np.array([_row_motion(m) for m in rows]) * [motion.linear_scale, motion.angular_scale]
     duration = np.array([m.end - m.start for m in rows])
@@ -70,16 +84,14 @@ def _motion(
         usual = float(np.percentile(rate, _PERCENTILE))
         beyond = moved[:, k] > _JUMP_FACTOR * limits[k] * np.maximum(duration, _SHORTEST_STEP_S)
         if usual > _EXCESS * limits[k]:
-            advice, scale = f"if that is real, set `motion: {{{names[k]}: {usual:.2g}}}`", 1.0
-            if k == 0 and usual > 20 * limits[k]:
+            advice = f"if that is real, set `motion: {{{names[k]}: {usual:.2g}}}`"
+            if is_judged:
+                advice += "; otherwise check the encoders and their wiring"
+            elif k == 0 and usual > 20 * limits[k]:
                 scale, size = (0.001, "mm") if usual > 200 * limits[k] else (0.01, "cm")
                 advice = f"if the odometry is in {size}, set `motion: {{linear_scale: {scale:g}}}`"
             elif k == 1 and usual * pi / 180 < limits[k]:
                 advice = "if the turn rates are in degrees, record radians or set `motion: {angular_scale: 0.0174533}`"
-                scale = pi / 180
-            fitted = (repaired.speed_scales, repaired.turn_scales)[k]
-            if any(name == robot or (name is None and not isclose(factor, scale)) for name, factor in fitted):
-                continue
             report = problem if k == 1 or usual > _JUMP_FACTOR * limits[k] else warning  # Degrees are a common error.
             lost = int(beyond.sum())
             left_out = f"; {lost} of {len(rows)} rows are left out" if lost else ""
@@ -96,6 +108,11 @@ def _motion(
             f"{robot}: the odometry has an impossible step of {what}{more}",
             "the step is far above `motion.maximum_speed` or `maximum_turn_rate`, so it counts as unknown motion",
         )
+
+
+def has_wrapped_turns(steps: Sequence[Odometry | Displacement]) -> bool:
+    """Return whether a quarter of the steps turn by over half a turn. The estimator wraps them before any scale."""
+    return sum(isinstance(m, Displacement) and abs(m.dtheta) > pi for m in steps) > len(steps) / 4
 
 
 def _row_motion(m: Odometry | Displacement) -> tuple[float, float]:
@@ -124,31 +141,42 @@ def _covariances(
         yield problem(AREA, what, advice)
 
 
-def check_range_units(log: Log, configuration: Configuration) -> Iterator[Finding]:
-    """Report ranges and their standard deviations that cannot be in meters."""
-    ranges = [m for m in log.measurements if isinstance(m, Range)]
-    if not ranges:
-        return
-    ranging, motion = configuration.ranging, configuration.motion
+class RangeScale(NamedTuple):
+    """Ranges that do not look like meters: their median, how fast they change in m/s, and the likeliest unit."""
+
+    median: float
+    rate: float
+    factor: float
+
+
+def guess_range_scale(ranges: Sequence[Range], configuration: Configuration) -> RangeScale | None:
+    """Return a guess at the unit if the first ranges are too long, or change too fast, to be in meters."""
+    ranges, ranging, speed = ranges[:_MOST_RANGES], configuration.ranging, configuration.motion.maximum_speed
     meters = ranging.scale * np.array([m.range for m in ranges]) + ranging.offset
-    middle = float(np.median(meters))
-    change = _range_rate(ranges, meters)
-    is_too_fast = change > _RANGE_RATE_FACTOR * motion.maximum_speed
-    if middle > _LONGEST_RANGE_M or is_too_fast:
-        fits = [
-            s
-            for s in (0.3048, 0.01, 0.001)
-            if change * s <= _EXCESS * motion.maximum_speed and middle * s <= _LONGEST_RANGE_M
-        ]
-        scale = ranging.scale * (fits[0] if fits else 0.001)
-        size = f"{middle / 1000:.2g} km" if middle >= 1000 else f"{middle:.3g} m"
-        fast = f", and the ranges change by {change:.3g} m/s" if is_too_fast else ""
-        report = problem if is_too_fast else warning
-        settings = {"ranging": {"scale": float(f"{scale:.4g}"), **_scaled_sigma(ranges, configuration, scale)}}
-        advice = f"if they are not in meters, set `{yaml_line(settings)}`"
-        finding = report(AREA, f"range: the median range is {size}{fast}", advice)
-        yield replace(finding, settings=settings) if is_too_fast else finding
-        return
+    middle, change = float(np.median(meters)), _range_rate(ranges, meters)
+    if middle <= _LONGEST_RANGE_M and change <= _RANGE_RATE_FACTOR * speed:
+        return None
+    fits = (s for s in (0.3048, 0.01) if change * s <= _EXCESS * speed and middle * s <= _LONGEST_RANGE_M)
+    return RangeScale(middle, change, next(fits, 0.001))
+
+
+def _range_units(ranges: Sequence[Range], configuration: Configuration, *, is_judged: bool) -> Iterator[Finding]:
+    """Report ranges that cannot be in meters."""
+    ranging = configuration.ranging
+    if ranges and (guess := guess_range_scale(ranges, configuration)):
+        is_too_fast = guess.rate > _RANGE_RATE_FACTOR * configuration.motion.maximum_speed
+        size = f"{guess.median / 1000:.2g} km" if guess.median >= 1000 else f"{guess.median:.3g} m"
+        fast = f", and the ranges change by {guess.rate:.3g} m/s" if is_too_fast else ""
+        settings = {"scale": float(f"{ranging.scale * guess.factor:.4g}")}
+        settings.update(zip(["sigma"], sigma_for_scale(ranges, configuration, settings["scale"]), strict=False))
+        advice = f"if they are not in meters, set `{yaml_line({'ranging': settings})}`"
+        if is_judged:
+            advice = "no other unit fits; check for radios that send at the same time, or raise `motion.maximum_speed`"
+        yield (problem if is_too_fast else warning)(AREA, f"range: the median range is {size}{fast}", advice)
+
+
+def _range_sigmas(ranges: Sequence[Range], ranging: Ranging) -> Iterator[Finding]:
+    middle = ranging.scale * float(np.median([m.range for m in ranges])) + ranging.offset
     sigma = np.array([m.sigma for m in ranges if m.sigma is not None])
     if ranging.sigma is not None or not len(sigma):
         return
@@ -159,14 +187,14 @@ def check_range_units(log: Log, configuration: Configuration) -> Iterator[Findin
         yield report(AREA, what, "give a standard deviation in meters, not a variance, or set `ranging: {sigma: …}`")
 
 
-def _scaled_sigma(ranges: Sequence[Range], configuration: Configuration, scale: float) -> dict[str, float]:
+def sigma_for_scale(ranges: Sequence[Range], configuration: Configuration, scale: float) -> tuple[float, ...]:
     """Return the setting ``sigma`` that belongs to a new scale of the ranges, if one is needed.
 
     The range scale setting does not rescale the σ that the measurements report, so σ must then be set as well.
     """
     stated = [m.sigma for m in ranges if m.sigma is not None]
     sigma = scale * float(np.median(stated)) if stated else 0.0
-    return {"sigma": float(f"{sigma:.2g}")} if configuration.ranging.sigma is None and sigma >= _BEST_SIGMA_M else {}
+    return (float(f"{sigma:.2g}"),) if configuration.ranging.sigma is None and sigma >= _BEST_SIGMA_M else ()
 
 
 def _rssi(dbm: Sequence[float]) -> Iterator[Finding]:

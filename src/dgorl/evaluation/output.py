@@ -27,7 +27,7 @@ from dgorl.evaluation.exchanges import summarize_exchanges
 from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.records import PairRecord, Records
-from dgorl.evaluation.sensors import as_rows
+from dgorl.evaluation.sensors import as_rows, describe_wrong_settings
 from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.io.text import as_dict
 from dgorl.logs.convert.tum import tum_stem
@@ -84,10 +84,12 @@ def write(
     link_rows = links(records.readings, records.left_out, recorded)
     if link_rows:
         write_lines(directory / "links.csv", links_lines(link_rows))
+    calibration = as_rows(records.calibrations[-1]) if records.calibrations else []
     summary = {
         **about,
         **summarize(records),
-        "calibration": as_rows(records.calibrations[-1]) if records.calibrations else [],
+        "calibration": calibration,
+        **({"wrong_settings": wrong} if (wrong := describe_wrong_settings(calibration, configuration)) else {}),
         "odometry": dict(records.calibrations[-1].odometry) if records.calibrations else {},
         "suspected": find_suspicions(records.between_robots()),
         "faulty": find_suspicions(records.between_robots(), with_cleared=False),

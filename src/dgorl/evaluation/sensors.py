@@ -7,7 +7,9 @@ from operator import mul, sub
 from statistics import median
 from typing import Any, NamedTuple
 
+from dgorl.configuration import Configuration
 from dgorl.estimate import TeamCalibration
+from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.sensing.kinds import BY_NAME
 
 NORMAL_NOISE_FACTORS = 0.5, 1.5
@@ -17,6 +19,7 @@ HIGH_NOISE_ADVICE = "the estimator adapts to this; if you expected better, check
 HIGH_RADIO_NOISE_ADVICE = (
     "the estimator adapts to this; look for obstacles between the robots, and run `dgorl calibrate` if there are none"
 )
+CALIBRATE = "let `dgorl calibrate` measure it over the whole log"
 PLURALS = {"position": "odometry positions", "heading": "odometry headings", "rssi": "RSSI measurements"}
 MAX_UNREPORTED_DELAY_S = 0.25
 """The user is told if ranges lag the odometry by more than this, which is more than a driver's usual latency."""
@@ -101,25 +104,24 @@ def _advise_on_high_noise(kind: str) -> str:
     return HIGH_RADIO_NOISE_ADVICE if kind in ("range", "rssi") else HIGH_NOISE_ADVICE
 
 
-def describe_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Mapping[str, Any]) -> list[str]:
-    """Return a sentence for each configured sensor setting that online calibration found to be far from the truth.
+def describe_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Configuration) -> list[str]:
+    """Return a clause for each sensor setting that online calibration found to be far from the truth.
 
-    ``rows`` come from :func:`as_rows`. ``configuration`` holds the settings of the run by section.
+    ``rows`` come from :func:`as_rows`. They are relative to the scales in effect, which an odometry type may set.
     """
-    learned: dict[str, list[float]] = {}
+    learned: dict[str, list[tuple[float, float]]] = {}
     for row in rows:
-        if row["released"] and row["parameter"] in SETTINGS:
-            learned.setdefault(row["parameter"], []).append(row["value"])
+        setting, robot = SETTINGS.get(row["parameter"]), row["robot"]
+        if row["released"] and setting and setting.name not in configuration.devices.get(robot, {}):
+            is_motion = setting.section == "motion"
+            section = motion_settings(configuration, robot) if is_motion else getattr(configuration, setting.section)
+            used = getattr(section, setting.name)
+            learned.setdefault(row["parameter"], []).append((used, setting.corrected(used, row["value"])))
     found = []
     for parameter, values in learned.items():
-        setting = SETTINGS[parameter]
-        configured = configuration[setting.section][setting.name]
-        suggested = setting.corrected(configured, median(values))
-        if abs(suggested - configured) > setting.threshold * (configured if setting.corrected is mul else 1.0):
-            name = f"{setting.section}.{setting.name}"
-            found.append(
-                f"{name} is about {suggested:.2g}{setting.unit}, not {configured:g}; set it in the configuration"
-            )
+        setting, (used, suggested) = SETTINGS[parameter], map(median, zip(*values, strict=True))
+        if abs(suggested - used) > setting.threshold * (used if setting.corrected is mul else 1.0):
+            found.append(f"{setting.section}.{setting.name} is about {suggested:.2g}{setting.unit}, not {used:g}")
     return found
 
 

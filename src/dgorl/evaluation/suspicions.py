@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from itertools import groupby
 from math import inf
 
@@ -11,6 +11,7 @@ from dgorl.evaluation.records import PairRecord
 
 FAULT_CODES = (ReasonCode.SUSPECTED, ReasonCode.INCONSISTENT)
 ADVICE = "check whether it was stuck, slipped or was moved, and whether obstacles blocked all of its links"
+BEACON_ADVICE = "check whether the beacon was moved, and whether obstacles blocked all of its links"
 
 
 def find_suspicions(records: Iterable[PairRecord], *, with_cleared: bool = True) -> dict[str, float]:
@@ -38,7 +39,10 @@ def _is_cleared(record: PairRecord, start: int, stop: int) -> bool:
     return not has_jumped and record.status[stop] not in (Status.ISOLATED, Status.AMBIGUOUS)
 
 
-def describe_suspicions(first: Mapping[str, float]) -> list[tuple[str, str]]:
-    """Return an observation and advice for the result of :func:`find_suspicions`, unless it is empty."""
-    listed = ", ".join(f"{robot} (first at t = {t:.1f} s)" for robot, t in first.items())
-    return [(f"the measurements contradicted the odometry of {listed}", ADVICE)] if first else []
+def describe_suspicions(first: Mapping[str, float], beacons: Collection[str] = ()) -> list[tuple[str, str]]:
+    """Return observations and advice for the result of :func:`find_suspicions`. Beacons have no odometry to blame."""
+    found = []
+    for is_beacon, what, advice in ((False, "odometry", ADVICE), (True, "fixed position", BEACON_ADVICE)):
+        if own := [f"{name} (first at t = {t:.1f} s)" for name, t in first.items() if (name in beacons) == is_beacon]:
+            found.append((f"the measurements contradicted the {what} of {', '.join(own)}", advice))
+    return found

@@ -12,7 +12,7 @@ from dgorl.diagnostics.findings import Level
 from dgorl.diagnostics.log import check_log
 from dgorl.logs import formats
 from dgorl.logs.log import Log, in_order
-from dgorl.measurements import Bearing, Displacement, Measurement, Odometry, Range, Rssi
+from dgorl.measurements import Bearing, Displacement, Measurement, Odometry, Range, Rssi, known_at
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from tests.support.recordings import recording
@@ -55,14 +55,14 @@ def test_noise_larger_than_the_stated_sigma_is_noted() -> None:
     [
         (
             lambda m: replace(m, range=m.range * 1000) if isinstance(m, Range) else m,
-            "range: the median range",
-            "if they are not in meters, set `ranging: {scale: 0.001}`",
+            "the odometry fits ranges in mm, not in meters",
+            "record ranges in meters; to correct it in team.yaml, set `ranging: {scale: 0.001}`",
             Level.PROBLEM,
         ),
         (
             lambda m: replace(m, range=m.range * 100) if isinstance(m, Range) else m,
-            "range: the median range",
-            "if they are not in meters, set `ranging: {scale: 0.01}`",
+            "the odometry fits ranges in cm, not in meters",
+            "record ranges in meters; to correct it in team.yaml, set `ranging: {scale: 0.01}`",
             Level.PROBLEM,
         ),
         (
@@ -85,14 +85,14 @@ def test_noise_larger_than_the_stated_sigma_is_noted() -> None:
         ),
         (
             lambda m: replace(m, dx=m.dx * 1000) if isinstance(m, Displacement) else m,
-            "r1: drives at ",
-            "if the odometry is in mm, set `motion: {linear_scale: 0.001}`",
+            "the ranges fit odometry in mm, not in m/s",
+            "record speeds in m/s; to correct it in team.yaml, set `motion: {linear_scale: 0.001}`",
             Level.PROBLEM,
         ),
         (
             lambda m: replace(m, dx=m.dx * 100) if isinstance(m, Displacement) else m,
-            "r1: drives at ",
-            "if the odometry is in cm, set `motion: {linear_scale: 0.01}`",
+            "the ranges fit odometry in cm, not in m/s",
+            "record speeds in m/s; to correct it in team.yaml, set `motion: {linear_scale: 0.01}`",
             Level.PROBLEM,
         ),
         (
@@ -139,6 +139,13 @@ def test_wrong_units_are_reported(team: Log, change: object, what: str, advice: 
     lines = complaints(changed(team, change))
     assert any(w.startswith(what) and a.startswith(advice) for _, w, a in lines), lines
     assert {level for level, _, _ in lines} - {Level.NOTE} == {expected_level}
+
+
+def test_a_log_that_is_too_short_to_judge_gets_a_guess_at_the_unit_but_no_settings(team: Log) -> None:
+    short = replace(team, measurements=tuple(m for m in team.measurements if known_at(m) <= 10.0))
+    findings = check_log(changed(short, lambda m: replace(m, range=100 * m.range) if isinstance(m, Range) else m))
+    assert "if they are not in meters, set `ranging: {scale: 0.01}`" in [finding.advice for finding in findings]
+    assert not any(finding.settings for finding in findings)
 
 
 def test_information_matrices_given_as_covariances_are_reported(team: Log) -> None:

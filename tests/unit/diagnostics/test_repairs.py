@@ -4,24 +4,28 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
+from pathlib import Path
 from typing import Any, Literal
 
 import numpy as np
 import pytest
 
-from dgorl import Configuration, Displacement, Range, Scenario, YawRate, simulate
+from dgorl import Configuration, Displacement, Odometry, Range, Scenario, YawRate, simulate
 from dgorl.configuration import Correction, merge
 from dgorl.diagnostics.findings import Level
-from dgorl.diagnostics.repairs import fit, search
-from dgorl.diagnostics.repairs.advice import settings_for, try_repairs
-from dgorl.diagnostics.repairs.candidates import list_repairs
-from dgorl.diagnostics.repairs.streams import Change, Streams
+from dgorl.diagnostics.log import check_log
+from dgorl.diagnostics.repairs import clues, proof, search
+from dgorl.diagnostics.repairs.advice import try_repairs
+from dgorl.diagnostics.repairs.candidates import Repair, When, list_repairs
+from dgorl.diagnostics.repairs.excerpts import choose_windows
+from dgorl.diagnostics.repairs.judge import fit_window
+from dgorl.diagnostics.repairs.streams import Change, Streams, settings_for
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
-from dgorl.diagnostics.repairs.windows import choose_samples, cut_window
 from dgorl.logs.checks import with_checked_sensors
-from dgorl.logs.log import Live, LiveStep, Log, Part
-from dgorl.measurements import ClockReading
+from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
+from dgorl.measurements import ClockReading, Start
 from dgorl.motion.corrections import Corrector
+from dgorl.motion.trajectory import dead_reckon
 from tests.support.sweeps import slow
 from tests.support.wired_team import (
     Mistake,
@@ -36,6 +40,7 @@ from tests.support.wired_team import (
 )
 
 TEAM = wired_team()
+WHEELS = with_mistakes(TEAM, lambda m: None if isinstance(m, YawRate) else m)
 
 
 def noise(m: Range) -> float:
@@ -166,18 +171,153 @@ def test_a_gyro_that_is_rejected_as_noise_stays_out_of_the_fit() -> None:
 def test_frozen_ranges_are_not_corrected_by_a_scale() -> None:
     log = with_mistakes(wired_team(seconds=20.0), change(Range, None, range=lambda _: 5.0))
     (finding,) = try_repairs(log, Configuration()).mistakes
-    assert (finding.what, finding.settings) == ("the ranges do not follow the motion that the odometry reports", {})
+    assert finding.what.endswith("are frozen at one value while the robots move")
+    assert not finding.settings
 
 
 def test_blocked_links_are_no_mistake_and_start_no_search(monkeypatch: pytest.MonkeyPatch) -> None:
-    screened, screen = [], search._Search._screen
-    monkeypatch.setattr(
-        search._Search, "_screen", lambda self, repairs: screened.extend(repairs) or screen(self, repairs)
-    )
+    tried, attempt = list[Repair](), search.Search._try
+    monkeypatch.setattr(search.Search, "_try", lambda self, due, top: tried.extend(due) or attempt(self, due, top))
     blocked = change(Range, None, range=lambda m: m.range + 1.2 * ((m.stamp + 7 * int(m.peer[1])) % 20 < 2.5))
     report = try_repairs(with_mistakes(TEAM, blocked), Configuration())
     assert [finding.level for finding in (*report.mistakes, *report.remarks)] == [Level.OK]
-    assert not screened
+    assert {repair.when for repair in tried} == {When.ALWAYS}
+
+
+def reversed_encoder(m: Displacement) -> Displacement:
+    """Return a step as wheels that are 0.3 m apart report it if one of them counts backward."""
+    return replace(m, dx=0.15 * m.dtheta, dy=0.0, dtheta=m.dx / 0.15)
+
+
+def backward_car(robot: str) -> Mistake:
+    return change(Displacement, robot, dx=lambda m: -m.dx, dtheta=lambda m: -m.dtheta)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("mistakes", "settings"),
+    [
+        (
+            [backward_car("r2")],
+            {"corrections": [{"sensors": ["odometry"], "robot": "r2", "invert": ["forward", "turn"]}]},
+        ),
+        (
+            [scaled_speed("r2", 4.0), change(Displacement, "r2", dtheta=lambda m: 4 * m.dtheta)],
+            {"devices": {"r2": pytest.approx({"linear_scale": 0.25, "angular_scale": 0.25}, rel=0.1)}},
+        ),
+        (
+            [change(Range, None, range=lambda m: float(np.hypot(m.range, 4.0 * (m.peer == "r3"))))],
+            {"antennas": {"r3": pytest.approx([0.0, 0.0, 4.0], rel=0.15)}},
+        ),
+    ],
+    ids=["both signs", "both scales", "height"],
+)
+def test_one_cause_is_repaired_as_a_whole(mistakes: list[Mistake], settings: dict[str, Any]) -> None:
+    (finding,) = try_repairs(
+        with_mistakes(TEAM if "antennas" in settings else WHEELS, *mistakes), Configuration()
+    ).mistakes
+    assert finding.settings == settings
+
+
+@pytest.mark.long
+def test_wild_ranges_get_no_scale() -> None:
+    wild = change(Range, None, range=lambda m: 50 * abs(noise(m)) if int(1e6 * m.range) % 2 else m.range)
+    findings = check_log(with_mistakes(wired_team(seconds=30.0), wild))
+    assert not any(finding.settings or "not in meters" in finding.advice for finding in findings)
+    assert any("radios that send at the same time" in finding.advice for finding in findings)
+
+
+@pytest.mark.long
+def test_a_robot_that_no_repair_explains_is_blamed_alone() -> None:
+    log = with_mistakes(WHEELS, lambda m: reversed_encoder(m) if isinstance(m, Displacement) and m.robot == "r2" else m)
+    complaints = [f for f in check_log(log) if f.level in (Level.WARNING, Level.PROBLEM)]
+    assert any(f.what.startswith("the ranges of r2 do not fit") for f in complaints)
+    assert not any(f.settings or re.search("r1|r3|degrees", f.what + f.advice) for f in complaints)
+
+
+@pytest.mark.long
+def test_a_repair_that_fails_the_replay_is_only_a_suspicion(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(proof, "_replay", lambda _, change: proof.Outcome(0.2 if change.corrections else 0.9, 0.0))
+    report = try_repairs(with_mistakes(wired_team(seconds=30.0), *clockwise("r2")), Configuration())
+    assert not report.mistakes
+    assert not report.settings
+    assert report.remarks[0].what.startswith("it is possible that r2 turns in the opposite direction")
+
+
+@pytest.mark.long
+def test_a_copied_gyro_is_left_out() -> None:
+    rates = {m.stamp: m.yaw_rate for m in TEAM.measurements if isinstance(m, YawRate) and m.robot == "r2"}
+    log = with_mistakes(TEAM, change(YawRate, "r3", yaw_rate=lambda m: rates[m.stamp]))
+    (finding,) = try_repairs(with_checked_sensors(log, Configuration())[0], Configuration()).mistakes
+    assert finding.what.startswith("r3 reads the gyro of r2")
+    assert finding.settings == {"corrections": [{"sensors": ["gyro"], "ignore": ["r3"]}]}
+
+
+def test_copied_odometry_is_named() -> None:
+    log = wired_team(seconds=20.0)
+    steps = {m.start: m for m in log.measurements if isinstance(m, Displacement) and m.robot == "r1"}
+    copied = with_mistakes(
+        log, lambda m: replace(steps[m.start], robot=m.robot) if isinstance(m, Displacement) and m.robot == "r3" else m
+    )
+    report = try_repairs(copied, Configuration())
+    assert [(f.what, f.settings) for f in report.mistakes] == [("r1 and r3 report the same odometry", {})]
+
+
+def test_a_frozen_speed_is_named() -> None:
+    frozen = change(
+        Displacement, "r2", dx=lambda m: 0.03 if m.start > 9.95 else m.dx, dy=lambda m: m.dy * (m.start < 9.95)
+    )
+    report = try_repairs(with_mistakes(wired_team(seconds=30.0), frozen), Configuration())
+    assert [f.what for f in report.mistakes] == ["the speed of r2 is frozen at one value from t = 10.1 to 30.0 s"]
+
+
+def test_commands_and_a_resting_drift_are_not_frozen() -> None:
+    stamps, noisy = np.arange(400) / 10, np.random.default_rng(0).normal(0.5, 0.02, 200)
+    assert clues.frozen_span(stamps, np.append(noisy, np.full(200, 0.5))) == (20.0, 39.9)
+    assert clues.frozen_span(stamps, np.append(noisy, np.full(200, 0.001))) is None
+    assert clues.frozen_span(stamps, np.append(np.linspace(0.0, 0.5, 200), np.full(200, 0.5))) is None
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("turned", "expected"), [((), ""), (("r2",), "pose of r2"), (TEAM.robots, "poses of r1, r2, r3")]
+)
+def test_wrong_initial_headings_are_named(turned: tuple[str, ...], expected: str) -> None:
+    starts = {r: Start(0.0, tuple(rows[0, 1:] + [0.0, 0.0, 1.5 * (r in turned)])) for r, rows in TEAM.truth.items()}
+    report = try_repairs(replace(TEAM, starts=starts), Configuration())
+    warnings = [f.what for f in report.remarks if f.level is Level.WARNING]
+    assert warnings == [f"the first minute of ranges contradicts the initial {expected}"] * bool(turned)
+
+
+@pytest.mark.long
+def test_a_sign_that_only_ground_truth_shows_is_written() -> None:
+    log = with_mistakes(WHEELS, *(mistake for robot in TEAM.robots for mistake in clockwise(robot)))
+    (finding,) = (finding for finding in check_log(log) if finding.settings)
+    assert finding.settings == {
+        "corrections": [{"sensors": ["odometry"], "robot": r, "invert": ["turn"]} for r in TEAM.robots]
+    }
+    assert not any(finding.settings for finding in check_log(replace(log, truth={})))
+
+
+def test_straight_motion_leaves_the_sign_of_the_turns_untested() -> None:
+    steps = [Odometry(r, k / 2, k / 2 + 0.5, v, 0.0) for r, v in (("a", 0.3), ("b", 0.5)) for k in range(60)]
+    ranges = [Range("a", "b", k / 2, float(np.hypot(0.1 * k, 3.0))) for k in range(60)]
+    report = try_repairs(Log(Path("straight"), ("a", "b"), in_order([*steps, *ranges])), Configuration())
+    assert "the motion of a, b could not reveal a wrong sign of the turn rate" in [f.what for f in report.untested]
+
+
+@pytest.mark.long
+def test_a_name_without_odometry_is_left_out() -> None:
+    silent = lambda m: None if m.robot == "r4" and not isinstance(m, Range) else m  # noqa: E731
+    log = with_mistakes(wired_team(4, 40.0), silent, *clockwise("r2"))
+    (finding,) = (finding for finding in check_log(log) if finding.settings)
+    assert finding.what.startswith("r2 turns in the opposite direction")
+
+
+def test_an_offset_cannot_win_by_making_the_ranges_zero() -> None:
+    (window,) = choose_windows(Streams(wired_team(seconds=20.0).measurements, Configuration()))
+    collapsed = Change(speed_scales=((None, 0.01),), range_offsets=((None, -20.0),))
+    assert fit_window(window, collapsed, {}).density < fit_window(window, Change(), {}).density - 1.0
 
 
 def worn_formation(route: Literal["convoy", "formation"], seed: int) -> Log:
@@ -205,40 +345,19 @@ def test_a_robot_that_always_reverses_gets_a_note() -> None:
 
 
 def test_the_sample_of_a_long_log_is_bounded() -> None:
-    samples = choose_samples(Streams(wired_team(2, 600.0).measurements, Configuration()))
-    assert [len(sample) for sample in samples] == [90] * 6
-
-
-def test_a_small_shift_of_the_timestamps_changes_a_window_little() -> None:
-    """The ranges lie on the ends of long odometry steps, so that any shift changes which steps a window needs."""
-    log = simulate(Scenario(robots=3, area=15, sensors=("range",), steps=120, odometry_type="differential"))
-    streams = Streams(log.measurements, Configuration())
-    sample = choose_samples(streams)[-1]
-    before, after = (
-        cut_window(streams, sample, Change((Correction(("range",), time_offset=t),))) for t in (-1e-4, 1e-4)
-    )
-    np.testing.assert_allclose(before.moves, after.moves, atol=1e-2)
+    windows = choose_windows(Streams(wired_team(2, 600.0).measurements, Configuration()))
+    assert [len(window.ranges) for window in windows] == pytest.approx([120] * 4, abs=2)
 
 
 def test_a_delay_that_hardly_drifts_is_reported_as_constant() -> None:
-    repairs = list_repairs(Streams(TEAM.measurements, Configuration()), 60.0)
-    drift = next(repair for repair in repairs if repair.kind.startswith("drift") and not repair.robots)
-    verdict = drift.describe(-1.25, -0.5)
+    repairs = list_repairs(Streams(TEAM.measurements, Configuration()), 60.0, {})
+    drift = next(repair for repair in repairs if len(repair.steps) == 2 and not repair.robots)
+    verdict = drift.describe(-1.5, -0.5)
     assert verdict is not None
     assert verdict.what == "the timestamps of the ranges are 1.50 s too late"
     assert "turn its filter off" in verdict.remedy
     assert verdict.change == Change((Correction(("range",), time_offset=-1.5),))
     assert drift.describe(-0.1, -0.2) is None
-
-
-def test_the_jacobian_matches_finite_differences() -> None:
-    streams = Streams(wired_team(seconds=20.0).measurements, Configuration(antennas={"r1": (0.3, 0.1, 0.5)}))
-    window = cut_window(streams, choose_samples(streams)[0], Change())
-    state = np.random.default_rng(0).normal(size=(1, 3, fit.SIZE))
-    state[..., fit._LAG] = 0.0  # The Jacobian neglects that a turn also rotates the short distance of the lag.
-    excess, jacobian = fit._linearize(window, state)
-    moved = fit._compare(window, state + 1e-6 * np.eye(state.size).reshape(-1, 3, fit.SIZE))[0]
-    np.testing.assert_allclose(jacobian[0], (excess - moved).T / 1e-6, atol=1e-3)
 
 
 @pytest.mark.parametrize(
@@ -256,10 +375,13 @@ def test_a_repair_is_scored_on_the_data_that_its_settings_give(rule: Correction)
     streams, corrected = (
         Streams(m, Configuration()) for m in (log.measurements, Corrector(settings).apply_all(log.measurements))
     )
-    (sample,) = choose_samples(streams)
-    scored, used = cut_window(streams, sample, repair), cut_window(corrected, sample, Change())
-    np.testing.assert_array_equal(scored.ends, used.ends)
-    np.testing.assert_allclose(scored.moves, used.moves, atol=1e-6)
+    scored, used = choose_windows(streams)[0].cut(repair), choose_windows(corrected)[0].cut(Change())
+    assert {(m.robot, m.peer) for m in scored.ranges} == {(m.robot, m.peer) for m in used.ranges}
+    assert (scored.start, scored.end) == pytest.approx((used.start, used.end), abs=0.5)
+    for robot in log.robots:
+        a, b = (dead_reckon([m for m in x.others if m.robot == robot]) for x in (scored, used))
+        times = np.linspace(5.0, 19.0, 8)
+        np.testing.assert_allclose(a.positions_at(times), b.positions_at(times), atol=0.02)
 
 
 def test_settings_build_on_those_that_are_given() -> None:

@@ -11,7 +11,6 @@ from dgorl.configuration import Configuration, merge
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.evaluation.output import calibration_lines
 from dgorl.evaluation.sensors import as_rows, describe_odometry, describe_unexpected_noise, describe_wrong_settings
-from dgorl.io.text import as_dict
 
 
 def noise(kind: str, *factors: float, sigma: float = 0.1, released: bool = True) -> tuple[LearnedParameter, ...]:
@@ -70,12 +69,19 @@ def test_settings_far_from_their_estimates_are_reported(
     name: str, values: tuple[float, ...], expected: list[str]
 ) -> None:
     changes = {"ranging": {"offset": 0.1}, "motion": {"linear_scale": 0.5}}
-    configuration = as_dict(merge(Configuration(), changes, "the test"))
+    configuration = merge(Configuration(), changes, "the test")
     estimated = tuple(LearnedParameter(name, ("r1", f"r{k}"), value, 0.1, True) for k, value in enumerate(values))
     lines = describe_wrong_settings(as_rows(TeamCalibration(5.0, estimated, ())), configuration)
-    assert lines == [f"{line}; set it in the configuration" for line in expected]
+    assert lines == expected
     uncertain = tuple(replace(parameter, released=False) for parameter in estimated)
     assert not describe_wrong_settings(as_rows(TeamCalibration(5.0, uncertain, ())), configuration)
+
+
+def test_a_scale_is_advised_on_top_of_the_odometry_type() -> None:
+    rows = as_rows(TeamCalibration(5.0, (LearnedParameter("turn_scale", ("r1",), 1.65, 0.1, True),), ()))
+    skid = Configuration(odometry={"default": "skid_steer"})
+    assert describe_wrong_settings(rows, skid) == ["motion.angular_scale is about 0.99, not 0.6"]
+    assert not describe_wrong_settings(rows, merge(skid, {"devices": {"r1": {"angular_scale": 0.6}}}, "the test"))
 
 
 def test_the_odometry_types_are_listed_by_robot() -> None:

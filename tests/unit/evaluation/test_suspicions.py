@@ -7,7 +7,7 @@ import pytest
 
 from dgorl import ReasonCode, Status
 from dgorl.evaluation.records import PairRecord
-from dgorl.evaluation.suspicions import find_suspicions
+from dgorl.evaluation.suspicions import describe_suspicions, find_suspicions
 
 STATES = {
     "t": (Status.TRACKED, ReasonCode.NONE),
@@ -35,3 +35,10 @@ def test_only_a_cleared_suspicion_is_omitted(states: str, jumps: str, faulty: di
     record = PairRecord("r1", "r2", *rows, reason_code=codes, jumps=tuple(map(int, jumps)))
     assert find_suspicions([record]) == {"r2": 1.0}
     assert find_suspicions([record], with_cleared=False) == faulty
+
+
+def test_a_beacon_has_no_odometry_to_blame() -> None:
+    assert [what for what, _ in describe_suspicions({"b1": 7.0, "r2": 3.0}, ["b1"])] == [
+        "the measurements contradicted the odometry of r2 (first at t = 3.0 s)",
+        "the measurements contradicted the fixed position of b1 (first at t = 7.0 s)",
+    ]

@@ -1,5 +1,6 @@
-"""Finds installation mistakes by trying their repairs, and testing whether the ranges then fit the odometry.
+"""Finds installation mistakes by trying their repairs. The estimator judges each one.
 
-``streams`` holds a log as arrays, ``windows`` cuts short pieces from it, and ``fit`` fits the team to one of them.
-``candidates`` lists the repairs, ``search`` chooses among them, and ``advice`` turns the result into text and settings.
+``streams`` holds a log by sensor, ``excerpts`` cuts windows from it, and ``judge`` lets the estimator score a window.
+``clues``, ``candidates`` and ``geometry`` propose repairs, and ``search`` chooses among them.
+``proof`` replays the repaired log, and ``advice`` turns the result into findings.
 """

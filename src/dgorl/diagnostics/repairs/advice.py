@@ -1,153 +1,181 @@
-"""Tries the repairs on a log, and turns the result into findings with the settings that correct each mistake."""
+"""Tries the repairs on a log, and turns the result into findings. Only a proved repair has settings to write."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
+from types import MappingProxyType
 from typing import Any
 
+import numpy as np
+
 from dgorl.configuration import Configuration, Correction, merge
-from dgorl.diagnostics.findings import Finding, Level, note, ok, problem
+from dgorl.diagnostics.conventions import Axis
+from dgorl.diagnostics.findings import Finding, Level, note, ok, problem, warning
 from dgorl.diagnostics.repairs import clues
-from dgorl.diagnostics.repairs.candidates import Verdict
-from dgorl.diagnostics.repairs.search import Misfit, diagnose
-from dgorl.diagnostics.repairs.streams import Change, Streams
+from dgorl.diagnostics.repairs.candidates import When, list_repairs
+from dgorl.diagnostics.repairs.excerpts import choose_windows
+from dgorl.diagnostics.repairs.geometry import find_wrong_starts
+from dgorl.diagnostics.repairs.judge import HEALTHY, Grade, overall_grade
+from dgorl.diagnostics.repairs.proof import survives_replay
+from dgorl.diagnostics.repairs.search import Search, Trial
+from dgorl.diagnostics.repairs.streams import Change, Streams, as_entry, settings_for
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
 from dgorl.diagnostics.repairs.tuning import TUNING
-from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.io.text import as_dict
 from dgorl.io.yaml_files import yaml_line
 from dgorl.logs.corrections import apply_corrections, with_agent_corrections
 from dgorl.logs.log import Log
 from dgorl.measurements import YawRate
+from dgorl.motion.corrections import Corrector
+from dgorl.runtime.blas import one_blas_thread
 
 AREA = "fit"
 
 
 @dataclass(frozen=True)
 class FitReport:
-    """The findings on the mistakes that a repair explains, the other findings, and the sum of all repairs."""
+    """The result of trying the repairs.
+
+    Attributes:
+        mistakes: The findings that explain a misfit.
+        remarks: The other findings on the data.
+        untested: The notes on mistakes that the motion could not reveal.
+        settings: The settings of all proved repairs, for the log after its own corrections.
+        is_judged: Whether the log had enough motion and ranges for the judge.
+    """
 
     mistakes: tuple[Finding, ...] = ()
     remarks: tuple[Finding, ...] = ()
-    change: Change = field(default_factory=Change)
+    untested: tuple[Finding, ...] = ()
+    settings: Mapping[str, Any] = field(default_factory=dict)
+    is_judged: bool = False
 
 
-def try_repairs(log: Log, configuration: Configuration) -> FitReport:
-    """Fit the ranges of a log to its odometry, and try the repairs if they disagree. Ground truth is not used."""
+@one_blas_thread
+def try_repairs(
+    log: Log, configuration: Configuration, inverted: Mapping[Axis, Collection[str]] = MappingProxyType({})
+) -> FitReport:
+    """Judge how well the ranges of a log fit its odometry, and try the repairs.
+
+    ``inverted`` names the robots whose axes point against their ground truth, which proposes a repair. Neither the
+    judge nor the replay sees the ground truth itself.
+    """
     streams = _streams_of(log, configuration)
-    configuration = with_agent_corrections(log, configuration)  # The advice replaces that line of the team file.
-    diagnosis = diagnose(streams)
-    mistakes, change = [], Change()
-    for mistake in diagnosis.mistakes:
-        if mistake.verdict is not None:
-            mistakes.append(_describe_mistake(mistake.verdict, mistake.rivals, configuration, streams))
-            configuration = merge(configuration, mistakes[-1].settings, "the repair")
-            change += mistake.verdict.change or Change()
-    remarks = list(_describe_fit(diagnosis.misfits, is_repaired=bool(mistakes)))
-    if not any(rule.invert == ("forward",) for rule in change.corrections):
-        remarks += _note_reversing(streams)
-    return FitReport(tuple(mistakes), tuple(remarks), change)
+    broken = dict(_find_broken_streams(streams))
+    faults = tuple(broken)
+    events = [start for robot in streams.wheels for start, _ in clues.longest_gaps(streams, robot)]
+    if not (windows := choose_windows(streams, events, {name for names in broken.values() for name in names})):
+        return FitReport(faults, tuple(_note_reversing(streams, Change())))
+    repairs = list(list_repairs(streams, max(window.ranges[-1].stamp for window in windows), inverted))
+    search = Search(windows, repairs)
+    search.run()
+    is_proved = _prove(search)
+    # The proof holds only for all repairs together, so one that cannot be written holds back the others.
+    is_written = is_proved and not search.change.edits and not any(mistake.rivals for mistake in search.mistakes)
+    mistakes, remarks, written = list[Finding](), list[Finding](), search.change if is_written else Change()
+    given = with_agent_corrections(log, configuration)  # The advice replaces that line of the team file.
+    for mistake in search.mistakes if is_proved else ():
+        mistakes.append(_describe_mistake(mistake, given, streams, is_written=is_written))
+        given = merge(given, mistakes[-1].settings, "the repair")
+    named = {(m.repair.kind, m.repair.robots) for m in search.mistakes if is_proved}
+    facts = [r.describe() for r in repairs if r.is_plain and (r.kind, r.robots) not in named]
+    remarks += dict.fromkeys(warning(AREA, fact.what, fact.remedy) for fact in facts if fact)
+    remarks += (verdicts := list(_describe_fit(search, is_proved=is_proved)))
+    does_fit = [finding.level for finding in verdicts] == [Level.OK]
+    starts = log.starts if does_fit and log.live is None and configuration.clock == "shared" else {}
+    if wrong := find_wrong_starts(streams, search.change if is_proved else Change(), starts):
+        what = f"the first minute of ranges contradicts the initial pose{'s' * (len(wrong) > 1)} of {', '.join(wrong)}"
+        remarks.append(warning(AREA, what, "check the headings under `start` in team.yaml, or use `--initial unknown`"))
+    remarks += _note_reversing(streams, written)
+    untested = tuple(
+        note(AREA, f"the motion of {', '.join(robots)} could not reveal {what}", "record curves at changing speeds")
+        for what, robots in (search.untested() if does_fit else {}).items()
+    )
+    settings = settings_for(written, streams.configuration, tuple(streams.wheels))
+    return FitReport((*faults, *mistakes), tuple(remarks), untested, settings, overall_grade(search.fits) is not None)
 
 
 def _streams_of(log: Log, configuration: Configuration) -> Streams:
-    """Return the corrected streams, including each gyro that the reader rejected only because of its timestamps."""
-
-    def restore(samples: Iterable[YawRate]) -> Streams:
-        corrected = apply_corrections(replace(log, measurements=(*log.measurements, *samples)), configuration)[0]
-        is_shared = configuration.clock == "shared"
-        return Streams(corrected.measurements if is_shared else on_one_clock(corrected), configuration)
-
-    streams, rejected = restore(log.rejected_gyro), {m.robot for m in log.rejected_gyro}
-    delayed = {robot for robot in rejected & streams.gyros.keys() if clues.gyro_delay(streams, robot, must_match=True)}
-    return streams if delayed == rejected else restore(m for m in log.rejected_gyro if m.robot in delayed)
+    corrected, remaining = apply_corrections(log, configuration)
+    rejected = [m for m in Corrector(configuration).apply_all(log.rejected_gyro) if isinstance(m, YawRate)]
+    measurements = corrected.measurements if remaining.clock == "shared" else on_one_clock(corrected)
+    return Streams(measurements, remaining, rejected)
 
 
-def _describe_mistake(
-    verdict: Verdict, rivals: Sequence[Verdict], configuration: Configuration, streams: Streams
-) -> Finding:
-    what, remedy, change = verdict
-    settings = settings_for(change or Change(), configuration, tuple(streams.wheels))
+def _find_broken_streams(streams: Streams) -> Iterator[tuple[Finding, Collection[str]]]:
+    """Yield the faults that no setting repairs, each with the names that the judge must leave out."""
+    advice = "check the sensor's cable and its driver, which may publish its last value again"
+    for robot, wheels in streams.wheels.items():
+        for name, values in (("speed", np.abs(wheels.move)), ("turn rate", wheels.turn)):
+            if span := clues.frozen_span(wheels.end, wheels.rates(values)):
+                what = f"the {name} of {robot} is frozen at one value from t = {span[0]:.1f} to {span[1]:.1f} s"
+                yield problem(AREA, what, advice), [robot]
+    if frozen := {link.ends: set(link.ends) for link in streams.links if clues.is_frozen(streams, link)}:
+        what = f"the ranges of {'; '.join(map(' and '.join, frozen))} are frozen at one value while the robots move"
+        yield warning(AREA, what, advice), set.intersection(*frozen.values()) or set.union(*frozen.values())
+    for pair in clues.copies({robot: wheels.rates(np.abs(wheels.move)) for robot, wheels in streams.wheels.items()}):
+        yield problem(AREA, f"{' and '.join(pair)} report the same odometry", "give each its own topic or file"), pair
+    if twins := clues.shared_address(streams):
+        what = "the radios of {0} and {1} share an address: some of the ranges of {0} belong to {1}".format(*twins)
+        yield problem(AREA, what, "give each radio its own address"), twins
+
+
+def _prove(search: Search) -> bool:
+    """Return whether the repaired data fit as a healthy team's do, in the windows and in a replay."""
+    grade = overall_grade(search.fits)
+    if not search.mistakes or grade not in HEALTHY:
+        return False
+    if np.median([fit.clear_share for fit in search.fits]) < TUNING.least_clear_share:
+        return False
+    if search.change.edits:  # No setting makes them, so there is nothing to replay.
+        return True
+    gains = [new.gain_over(old) for new, old in zip(search.fits, search.unrepaired, strict=True)]
+    is_fact = all(mistake.repair.when is When.FACT for mistake in search.mistakes)
+    must_improve = grade is Grade.STRAINED and not is_fact
+    return survives_replay(search.windows[int(np.argmax(gains))], search.change, must_improve=must_improve)
+
+
+def _describe_mistake(mistake: Trial, configuration: Configuration, streams: Streams, *, is_written: bool) -> Finding:
+    what, remedy, _ = mistake.verdict
+    settings = settings_for(mistake.change, configuration, tuple(streams.wheels))
     lines = " and ".join(f"`{yaml_line({key: value})}`" for key, value in settings.items())
-    advice = f"{remedy}; to correct it in team.yaml, set {lines}" if settings else remedy
-    if rivals:
-        others = "; or ".join(rival.what for rival in rivals)
-        return problem(
-            AREA, f"{what}; or {others}", f"the ranges fit each alike, so test the robots. First case: {advice}"
-        )
-    return Finding(AREA, Level.PROBLEM, what, advice, settings)
+    if mistake.rivals:
+        what = "; or ".join([what, *(rival.what for rival in mistake.rivals)])
+        advice = f"the ranges fit each alike, so test the robots. In the first case, {remedy}, or set {lines}"
+        return problem(AREA, what, advice)
+    if not is_written or not settings:
+        return problem(AREA, what, remedy)
+    return Finding(AREA, Level.PROBLEM, what, f"{remedy}; to correct it in team.yaml, set {lines}", settings)
 
 
-def settings_for(change: Change, configuration: Configuration, robots: tuple[str, ...]) -> dict[str, Any]:
-    """Return the settings that make a change on top of a configuration. ``robots`` are those with odometry."""
-    devices: dict[str, dict[str, float]] = as_dict(configuration.devices)
-    motion, ranging = dict[str, float](), dict[str, float]()
-    for key, scales in (("linear_scale", change.speed_scales), ("angular_scale", change.turn_scales)):
-        for name, factor in scales:
-            own = {r: getattr(motion_settings(configuration, r), key) for r in robots if name in (None, r)}
-            if name is None and len(set(own.values())) == 1 and not any(key in entry for entry in devices.values()):
-                motion[key] = _rounded(factor * own[robots[0]])
-                continue
-            for robot, scale in own.items():
-                devices.setdefault(robot, {})[key] = _rounded(factor * scale)
-    for name, meters in change.range_offsets:
-        if name is None:
-            ranging["offset"] = round(configuration.ranging.offset + meters, 2)
-        else:
-            entry = devices.setdefault(name, {})
-            entry["range_offset"] = round(entry.get("range_offset", 0.0) + meters, 2)
-    for factor in change.range_scales:
-        ranging["scale"] = _rounded(factor * configuration.ranging.scale)
-    for _, sigma in change.range_sigmas:
-        ranging["sigma"] = round(sigma, 2)
-    settings = {
-        "motion": motion,
-        "ranging": ranging,
-        "devices": devices if devices != as_dict(configuration.devices) else {},
-    }
-    corrections = [*as_dict(configuration.corrections), *map(_as_entry, change.corrections)]
-    return {key: value for key, value in settings.items() if value} | (
-        {"corrections": corrections} if change.corrections else {}
-    )
-
-
-def _rounded(value: float) -> float:
-    return float(f"{value:.4g}")
-
-
-def _as_entry(rule: Correction) -> dict[str, Any]:
-    default, digits = asdict(Correction()), {"since": 3, "time_offset": 2, "time_drift": 6, "yaw_rate_offset": 4}
-    chosen = {key: value for key, value in asdict(rule).items() if value != default[key]}
-    return {key: round(value, digits[key]) if key in digits else as_dict(value) for key, value in chosen.items()}
-
-
-def _describe_fit(misfits: Mapping[str, Misfit], *, is_repaired: bool) -> Iterator[Finding]:
-    bad = {
-        name: misfit
-        for name, misfit in misfits.items()
-        if misfit.cost > TUNING.misfit_cost or misfit.too_long + misfit.too_short > TUNING.misfit_share
-    }
-    after = " after the repair" if is_repaired else ""
-    if not bad:
-        yield from [ok(AREA, f"the ranges fit the odometry{after}")] if misfits else ()
+def _describe_fit(search: Search, *, is_proved: bool) -> Iterator[Finding]:
+    """Say whether the ranges fit. If they do not, blame one robot if possible, and mention the repairs that help."""
+    fits, change = (search.fits, search.change) if is_proved else (search.unrepaired, Change())
+    if (grade := overall_grade(fits)) is None:
         return
-    culprit = max(bad, key=bad.__getitem__)
-    worst, others = bad[culprit], [misfit.cost for name, misfit in bad.items() if name != culprit]
-    names = culprit if others and worst.cost > TUNING.culprit_factor * max(others) else ", ".join(bad)
-    what = (
-        f"the ranges of {names} do not fit the odometry{after}, and no repair explains that: "
-        f"up to {worst.too_long:.0%} are too long and {worst.too_short:.0%} too short"
-    )
+    least = TUNING.suspicion_gains_per_range[overall_grade(search.fits) not in HEALTHY]
+    suspicions = [m for m in search.mistakes if not is_proved and m.gain_per_range >= least]
+    is_misfit = grade >= Grade.DOUBTFUL or bool(suspicions)
+    culprit = search.find_culprit(fits, change) if is_misfit else None
+    for trial in suspicions:
+        if culprit is None or culprit in trial.repair.robots:
+            advice = "this repair helps, but the data still do not fit as a healthy team's do, so it is not written"
+            yield warning(AREA, f"it is possible that {trial.verdict.what}", advice)
+    if not is_misfit:
+        yield ok(AREA, f"the ranges fit the odometry{' after the repair' * is_proved}")
+        return
+    what = f"the ranges{f' of {culprit}' * bool(culprit)} do not fit the odometry, and no repair explains that"
     advice = (
-        "check the clocks and the radios' names, look for obstacles, slipping wheels and wrong antenna positions, "
-        "and let `dgorl calibrate` measure the noise"
+        "check the encoders, the clocks and the radios' names, look for obstacles, slipping wheels and wrong antenna "
+        "positions, and let `dgorl calibrate` measure the noise"
     )
-    yield Finding(AREA, Level.PROBLEM if worst.cost > 2 * TUNING.misfit_cost else Level.WARNING, what, advice)
+    yield Finding(AREA, Level.PROBLEM if grade is Grade.MISFIT else Level.WARNING, what, advice)
 
 
-def _note_reversing(streams: Streams) -> Iterator[Finding]:
+def _note_reversing(streams: Streams, written: Change) -> Iterator[Finding]:
+    turned = {rule.robot for rule in written.corrections if "forward" in rule.invert}
     for robot in streams.wheels:
-        if clues.backward_share(streams, robot) > 0.9:
-            rule = yaml_line({"corrections": [_as_entry(Correction(("odometry",), robot, invert=("forward",)))]})
+        if robot not in turned and clues.backward_share(streams, robot) > 0.9:
+            rule = yaml_line({"corrections": [as_entry(Correction(("odometry",), robot, invert=("forward",)))]})
             advice = f"ranges cannot show whether that is true; if it drove forward, change the sign or add `{rule}`"
             yield note(AREA, f"{robot} nearly always reports driving backward", advice)

@@ -2,53 +2,74 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
-from enum import Enum, auto
-from functools import partial
+import cmath
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from enum import IntEnum, auto
 from itertools import combinations
-from math import degrees, exp, log, pi, remainder, tau
-from typing import Literal, NamedTuple
+from math import exp, log, pi
+from typing import NamedTuple
 
 import numpy as np
 
 from dgorl.configuration import Correction, SensorName
+from dgorl.diagnostics.conventions import Axis
+from dgorl.diagnostics.plausibility import guess_range_scale, sigma_for_scale
 from dgorl.diagnostics.repairs import clues
 from dgorl.diagnostics.repairs.streams import Change, Streams
+from dgorl.estimator.sensors.models import Parameter
+from dgorl.estimator.sensors.odometry import declared_type
+from dgorl.measurements import Displacement, Measurement
 
 _MOTION: tuple[SensorName, ...] = ("odometry", "gyro")
 _FOOT_M = 0.3048
+_RANGE_UNITS = {_FOOT_M: "feet", 0.01: "cm", 0.001: "mm"}
 _SPEED_UNITS = {1 / 3.6: "km/h", 0.44704: "mph", _FOOT_M: "ft/s", 0.01: "cm", 0.001: "mm"}
 _TURN_UNITS = {pi / 180: "degrees", pi / 30: "revolutions per minute"}
 _UNIT_TOLERANCE = 0.07
 """A scale is taken for a unit if it is within this fraction of it."""
-_LEAST_DELAY_S, _LEAST_OFFSET_M, _LEAST_SPEED_FACTOR, _USUAL_TURN_FACTORS = 0.4, 0.7, 1.22, (0.45, 1.4)
-"""Smaller errors are no mistakes, because online calibration corrects them."""
-_LEAST_SPEED_SHARE, _CRAWLING_SPEED = 0.2, 0.05
-"""A smaller scale that leaves less than this speed in m/s only removes the motion, so it is no correction."""
-_LEAST_SHADOW_M = 0.3
+_LEAST_DELAY_S, _LEAST_OFFSET_M, _LEAST_HEIGHT_M, _LEAST_SPEED_FACTOR = 0.4, 0.7, 1.0, 1.22
+_USUAL_TURN_FACTORS, _UNDECLARED_TURN_FACTORS = (0.75, 1.33), (0.45, 1.4)
+"""Smaller errors are no mistakes, because online calibration corrects them. Without a type, that includes skidding."""
+_CRAWLING_SPEED = 0.05
+"""A scale that leaves less than this speed in m/s only removes the motion, so it is no correction."""
 _LARGEST_DRIFT = 0.2
 """A timestamp drifts by at most this many seconds per second. More would distort any path into another."""
+_BACKWARD_SHARE = 0.75
+"""Robots mostly drive forward, so one that reports this share of its travel as backward has the wrong sign."""
+_FORWARD, _LEFT = "make its speed positive when it drives forward", "make counterclockwise turn rates positive"
+_SIGNS: Mapping[tuple[Axis, ...], tuple[str, str]] = {
+    ("turn",): ("{} turns in the opposite direction: its ranges fit the mirror image of its odometry", _LEFT),
+    ("forward", "turn"): ("the forward speed and the turn rate of {} have the wrong sign", f"{_FORWARD}, and {_LEFT}"),
+    ("lateral", "turn"): ("the sideways speed and the turn rate of {} have the wrong sign", "make y point to the left"),
+    ("lateral",): ("the sideways speed of {} has the wrong sign", "make vy positive when it moves to the left"),
+    ("forward",): ("the forward speed of {} has the wrong sign, so that it seems to drive backward", _FORWARD),
+    ("forward", "lateral", "turn"): ("all axes of the odometry of {} have the wrong sign", "follow REP 103"),
+}
+_WHEEL_SIGNS = tuple(_SIGNS)[:2]
 
 
 class Verdict(NamedTuple):
-    """The mistake, the remedy on the robot, and the change that the settings make, if it is not the fitted one."""
+    """The mistake, the remedy on the robot, and the change to judge and write, if it is not the fitted one."""
 
     what: str
     remedy: str
     change: Change | None = None
 
 
-class When(Enum):
-    """The condition under which a repair is tried."""
+class When(IntEnum):
+    """The reason for trying a repair, from the strongest to the weakest."""
 
-    MISFIT = auto()
-    """The ranges of its robots do not fit."""
-    SLOPE = auto()
-    """The same, or the fit improves along its parameters. Wrong poses can hide such a mistake."""
-    ALWAYS = auto()
+    FACT = auto()
+    """The streams or the ground truth show the mistake plainly, so the judge only has to find nothing against it."""
     CLUE = auto()
-    """Always, because one stream shows a sign of the mistake."""
+    """A stream or the tracker's calibration shows a sign of the mistake."""
+    ALWAYS = auto()
+    """Wrong poses can hide the mistake."""
+    STRAIN = auto()
+    """The ranges fit worse than they should."""
+    LAST = auto()
+    """The ranges do not fit, and the commoner repairs have not changed that."""
 
 
 @dataclass(frozen=True)
@@ -56,12 +77,14 @@ class Repair:
     """One way to correct a log. ``change`` and ``describe`` take the values of the parameters.
 
     Attributes:
-        kind: Repairs of one kind differ only in their robots.
+        kind: At most one repair of a kind is accepted for a robot.
         robots: The robots whose data are wrong. It is empty for the whole team.
         describe: Returns None if the values are too small to be a mistake.
         starts: The values from which the parameters are optimized.
-        steps: The largest change of each parameter in one iteration.
-        is_local: Whether the mistake leaves the poses roughly right, so that they need not be searched again.
+        steps: The first change of each parameter in that optimization.
+        hints: The parameters of online calibration that absorb the mistake, each with its factor in the value.
+        probe: The name of the mistake, if the doctor reports that the motion could not reveal the first start.
+        is_plain: Whether the mistake is named even if its repair is not proved.
     """
 
     kind: str
@@ -70,52 +93,69 @@ class Repair:
     describe: Callable[..., Verdict | None]
     starts: Sequence[tuple[float, ...]] = ((),)
     steps: tuple[float, ...] = ()
-    when: When = When.MISFIT
-    is_local: bool = False
+    when: When = When.STRAIN
+    hints: tuple[tuple[str, float], ...] = ()
+    probe: str = ""
+    is_plain: bool = False
+
+    def with_hint(self, calibration: Mapping[Parameter, float]) -> Repair:
+        """Return the repair with a clue if online calibration, whose priors hold it back, gets halfway to a mistake."""
+        value = 0.0
+        for name, factor in self.hints:
+            own = [x for p, x in calibration.items() if p.name == name and p.robots and self.robots in ((), p.robots)]
+            value += factor * float(np.median(own or calibration.get(Parameter(name, ()), 0.0)))
+        if not self.hints or self.when <= When.CLUE or abs(value) > 20 or self.describe(1.5 * value) is None:
+            return self
+        return replace(self, starts=[*self.starts, (value,)], when=When.CLUE)
 
 
-def list_repairs(streams: Streams, last_stamp: float) -> Iterator[Repair]:
-    """Yield the repairs that can apply to a log, the simplest first. The last window ends at ``last_stamp``."""
-    robots, names = tuple(streams.wheels), streams.names
-    authors = [names[k] for k in np.unique(streams.ranges.ends[0])]
-    linked = [names[k] for k in np.unique(streams.ranges.ends)]
-    span = float(streams.ranges.stamp[0]), last_stamp
-    yield from _coarse_stamps(streams)
-    yield from _fixed_frame(streams)
+def list_repairs(streams: Streams, last_stamp: float, inverted: Mapping[Axis, Collection[str]]) -> Iterator[Repair]:
+    """Yield the repairs that can apply to a log, the simplest first. The last window ends at ``last_stamp``.
+
+    ``inverted`` names the robots whose axes point against their ground truth.
+    """
+    robots, span = tuple(streams.wheels), (float(streams.stamps[0]), last_stamp)
+    authors = {link.ends[0] for link in streams.links}
+    linked = [name for name in streams.names if streams.links_of(name)]
+    varying = [name for name in (None, *linked) if not clues.keeps_formation(streams, name)]
+    yield from _range_repairs(streams, linked)
+    yield from _signs_against_truth(streams, inverted)
     for robot in robots:
         yield from _signs(streams, robot)
+    yield from _fixed_frame(streams)
     for a, b in combinations(linked, 2):
         if a in robots:  # The check of beacons compares their positions.
             yield from _swaps(a, b)
-    for name in (None, *linked):
-        yield _range_offset(name)
-        yield from _noise(streams, name)
-    for author in (None, *(authors if len(authors) > 1 else ())):
+    yield from map(_range_offset, varying)
+    for author in (None, *(sorted(authors) if len(authors) > 1 else ())):
         yield from _delays(author, ("range",), span)
-    for name in (None, *robots):
-        yield _speed_scale(streams, name)
-        yield from _turn_scale(streams, name)
-        yield _shadow(name)
+    for name in (None, *robots) if None in varying else robots:
+        yield from _scales(streams, name)
+    copied = clues.copied_gyros(streams)
     for robot in robots:
-        motion = _motion_sensors(streams, robot)
-        delay = clues.recording_delay(streams, robot)
+        motion, delay = _motion_sensors(streams, robot), clues.recording_delay(streams, robot)
         yield from _delays(robot, motion, span, delay)
         if robot in authors:
             yield from _delays(robot, (*motion, "range"), span, delay)
         yield from _clock_steps(streams, robot, motion)
-        yield from _gyro_repairs(streams, robot)
-    for name in linked:
-        if clues.has_two_sources(streams, name):
-            yield from (_shared_address(name, twin) for twin in names if twin != name)
+        if robot in copied:
+            verdict = Verdict(f"{robot} reads the gyro of {copied[robot]}", "give it its own topic or file")
+            change = Change((Correction(("gyro",), ignore=(robot,)),))
+            yield replace(_fixed("copy", (robot,), change, verdict, When.FACT), is_plain=True)
+        elif robot in streams.gyros:
+            yield from _gyro_repairs(streams, robot)
+    flying = {m.robot for m in streams.heights}
+    yield from (_height(name) for name in varying if name and name not in flying)
 
 
-def _fixed(kind: str, robots: tuple[str, ...], change: Change, verdict: Verdict, when: When = When.MISFIT) -> Repair:
+def _fixed(kind: str, robots: tuple[str, ...], change: Change, verdict: Verdict, when: When = When.STRAIN) -> Repair:
+    """Return a repair without parameters."""
     return Repair(kind, robots, lambda: change, lambda: verdict, when=when)
 
 
 def _motion_sensors(streams: Streams, robot: str) -> tuple[SensorName, ...]:
     """Return the sensors behind a robot's path. A journal has no gyro samples, but odometry that includes them."""
-    return _MOTION if robot in streams.gyros or streams.wheels[robot].is_aided.any() else _MOTION[:1]
+    return _MOTION if robot in streams.gyros or streams.wheels[robot].is_aided else _MOTION[:1]
 
 
 def _only(name: str | None) -> tuple[str, ...]:
@@ -130,41 +170,76 @@ def _swaps(a: str, b: str) -> Iterator[Repair]:
     yield _fixed("swap peers", (a, b), change, Verdict(what, "correct the table of addresses"))
 
 
-def _shared_address(name: str, twin: str) -> Repair:
-    what = f"the radios of {name} and {twin} share an address: some of the ranges of {name} belong to {twin}"
-    remedy = f"give each radio its own address; settings can only leave out the ranges of {name}"
-    verdict = Verdict(what, remedy, Change((Correction(("range",), ignore=(name,)),)))
-    change = Change(twins=((name, twin),), range_sigmas=((name, 0.1),))
-    return _fixed("twin", (name, twin), change, verdict, When.CLUE)
+def _invert(streams: Streams, robots: tuple[str, ...], axes: tuple[Axis, ...], verdict: Verdict, when: When) -> Repair:
+    sensors = [_motion_sensors(streams, robot) if "turn" in axes else _MOTION[:1] for robot in robots]
+    rules = tuple(Correction(own, robot, invert=axes) for robot, own in zip(robots, sensors, strict=True))
+    return _fixed("sign", robots, Change(rules), verdict, when)
 
 
 def _signs(streams: Streams, robot: str) -> Iterator[Repair]:
-    def flip(what: str, remedy: str, *axes: Literal["forward", "lateral", "turn"]) -> Repair:
-        sensors = _motion_sensors(streams, robot) if "turn" in axes else _MOTION[:1]
-        return _fixed(
-            " ".join(axes), (robot,), Change((Correction(sensors, robot, invert=axes),)), Verdict(what, remedy)
-        )
+    """Yield the signs that ranges can tell apart. With both speeds inverted, the robot is only turned around."""
+    is_backward = clues.backward_share(streams, robot) > _BACKWARD_SHARE
+    for axes, (what, remedy) in _SIGNS.items():
+        if ("forward" in axes) == is_backward and (clues.moves_sideways(streams, robot) or axes in _WHEEL_SIGNS):
+            repair = _invert(streams, (robot,), axes, Verdict(what.format(robot), remedy), When.ALWAYS)
+            yield replace(repair, probe="a wrong sign of the turn rate" if axes == ("turn",) else "")
 
-    what = f"{robot} turns in the opposite direction: its ranges fit the mirror image of its odometry"
-    yield flip(what, "make counterclockwise turn rates positive", "turn")
-    if not clues.moves_sideways(streams, robot):
-        return
-    what = f"the sideways speed and the turn rate of {robot} have the wrong sign"
-    yield flip(what, "make y point to the left and z point up", "lateral", "turn")
-    # Both signs give the same ranges, with the robot turned around. Robots mostly drive forward.
-    if clues.backward_share(streams, robot) > 0.75:
-        what = f"the forward speed of {robot} has the wrong sign, so that it seems to drive backward"
-        yield flip(what, "make its speed positive when it drives forward", "forward")
-    else:
-        what = f"the sideways speed of {robot} has the wrong sign"
-        yield flip(what, "make vy positive when it moves to the left", "lateral")
+
+def _signs_against_truth(streams: Streams, inverted: Mapping[Axis, Collection[str]]) -> Iterator[Repair]:
+    if robots := tuple(robot for robot in streams.wheels if robot in inverted.get("turn", ())):
+        what = f"{', '.join(robots)} turn{'s' * (len(robots) == 1)} in the opposite direction, as ground truth shows"
+        yield _invert(streams, robots, ("turn",), Verdict(what, _LEFT), When.FACT)
+    for robot in streams.wheels:
+        if robot in inverted.get("forward", ()) and clues.backward_share(streams, robot) > _BACKWARD_SHARE:
+            what = f"the forward speed of {robot} has the wrong sign, as ground truth shows"
+            yield _invert(streams, (robot,), ("forward",), Verdict(what, _FORWARD), When.FACT)
 
 
 def _fixed_frame(streams: Streams) -> Iterator[Repair]:
+    robots = [robot for robot in streams.wheels if clues.moves_sideways(streams, robot)]
+    sideways = {robot: (w.start, w.turn.cumsum() - w.turn) for robot, w in streams.wheels.items() if robot in robots}
+
+    def into_body_frame(m: Measurement) -> Measurement:
+        if not isinstance(m, Displacement) or m.robot not in sideways:
+            return m
+        step = complex(m.dx, m.dy) * cmath.exp(-1j * float(np.interp(m.start, *sideways[m.robot])))
+        return replace(m, dx=step.real, dy=step.imag)
+
     what = "the ranges fit velocities in a fixed frame, not in the robot's body frame"
-    verdict = Verdict(what, "rotate vx and vy into the body frame, or give the odometry as poses", Change())
-    if sideways := [robot for robot in streams.wheels if clues.moves_sideways(streams, robot)]:
-        yield _fixed("fixed frame", (), Change(in_fixed_frame=tuple(sideways)), verdict)
+    verdict = Verdict(what, "rotate vx and vy into the body frame, or give the odometry as poses")
+    yield from [_fixed("fixed frame", (), Change(edits=(into_body_frame,)), verdict)] if sideways else ()
+
+
+def _range_unit(streams: Streams, factor: float) -> Verdict:
+    sigmas = sigma_for_scale(streams.ranges, streams.configuration, factor * streams.configuration.ranging.scale)
+    what = f"the odometry fits ranges in {_RANGE_UNITS[factor]}, not in meters"
+    return Verdict(what, "record ranges in meters", Change(range_scales=(factor,), range_sigmas=sigmas))
+
+
+def _range_repairs(streams: Streams, linked: Sequence[str]) -> Iterator[Repair]:
+    """Yield the repairs that the ranges suggest by themselves."""
+    if guess_range_scale(streams.ranges, streams.configuration) is not None:
+        for factor in _RANGE_UNITS:
+            verdict = _range_unit(streams, factor)
+            yield _fixed("range unit", (), verdict.change or Change(), verdict, When.CLUE)
+    if (coarse := clues.coarse_stamps(streams)) and not streams.configuration.ranging.thinning:
+        step, sigma = coarse
+        resolution = "whole seconds" if step == 1 else f"a resolution of {step:g} s"
+        what = f"the timestamps of the ranges are rounded to {resolution}"
+        verdict = Verdict(what, "record them with three decimals")
+        sigmas = (sigma,) * bool(sigma > 1.2 * np.median(streams.links[0].sigma))
+        for rules in ((), (Correction(("range",), time_offset=step / 2),)):  # They are rounded or cut off.
+            change = Change(rules, range_sigmas=sigmas, range_thinnings=(step / 2,))
+            yield replace(_fixed("coarse", (), change, verdict, When.FACT), is_plain=True)
+    for name in (None, *linked):
+        if (noise := clues.excess_noise(streams, name)) and not clues.shared_address(streams):
+            whose = "the ranges" if name is None else f"the ranges of {name}"
+            what = f"{whose} are noisier than assumed: they scatter by {noise[0]:.2f} m, not {noise[1]:.2g} m"
+            verdict = Verdict(what, "check the radio if you expected better")
+            # Errors that change slowly do not show in the scatter, so the judge chooses how much to add for them.
+            for factor in (1.1, 1.5):
+                yield _fixed("noise", (), Change(range_sigmas=(factor * noise[0],)), verdict, When.CLUE)
+            break
 
 
 def _range_offset(name: str | None) -> Repair:
@@ -176,35 +251,17 @@ def _range_offset(name: str | None) -> Repair:
     def change(offset: float) -> Change:
         return Change(range_offsets=((name, offset),))
 
-    return Repair("offset", _only(name), change, describe, [(-1.5,), (-4.0,), (-10.0,), (1.5,)], (1.0,), When.SLOPE)
+    starts, hint = [(-1.5,), (-4.0,), (-10.0,), (1.5,)], ("range_bias", -1.0 if name else -2.0)
+    return Repair("offset", _only(name), change, describe, starts, (0.8,), When.ALWAYS, (hint,))
 
 
-def _noise(streams: Streams, name: str | None) -> Iterator[Repair]:
-    if (noise := clues.excess_noise(streams, name)) is None:
-        return
-    whose = "the ranges" if name is None else f"the ranges of {name}"
-    what = f"{whose} are noisier than assumed: they scatter by {noise[0]:.2f} m, not {noise[1]:.2g} m"
-    # Errors that change slowly do not show in the scatter, and such radios have about as much of them.
-    verdict = Verdict(what, "check the radio if you expected better", Change(range_sigmas=((name, 1.6 * noise[0]),)))
-    yield _fixed("noise", _only(name), Change(range_sigmas=((name, 1.2 * noise[0]),)), verdict, When.CLUE)
+def _height(name: str) -> Repair:
+    def describe(meters: float) -> Verdict | None:
+        what = f"the antenna of {name} is about {meters:.1f} m higher than stated"
+        remedy = "measure its height; it may also be as much lower than the others, or fly without reporting heights"
+        return Verdict(what, remedy) if meters >= _LEAST_HEIGHT_M else None
 
-
-def _coarse_stamps(streams: Streams) -> Iterator[Repair]:
-    if (coarse := clues.coarse_stamps(streams)) is None:
-        return
-    step, sigma = coarse
-
-    def change(offset: float) -> Change:
-        return Change((Correction(("range",), time_offset=offset),), range_sigmas=((None, sigma),))
-
-    resolution = "whole seconds" if step == 1 else f"a resolution of {step:g} s"
-    verdict = Verdict(f"the timestamps of the ranges are rounded to {resolution}", "record them with three decimals")
-    is_noisy = sigma > 1.2 * np.median(streams.ranges.sigma)
-
-    def describe(offset: float) -> Verdict | None:
-        return verdict if is_noisy or abs(offset) > step / 4 else None
-
-    yield Repair("coarse", (), change, describe, [(step / 2,)], (step / 4,), When.CLUE)
+    return Repair("height", (name,), lambda z: Change(heights=((name, z),)), describe, [(1.6,)], (0.8,), When.ALWAYS)
 
 
 def _whose(robot: str | None, sensors: Sequence[SensorName]) -> str:
@@ -214,7 +271,7 @@ def _whose(robot: str | None, sensors: Sequence[SensorName]) -> str:
     return f"the timestamps of the {', '.join(others) + ' and ' if others else ''}{last} of {robot}"
 
 
-def _constant_delay(robot: str | None, sensors: tuple[SensorName, ...], starts: Sequence[float], when: When) -> Repair:
+def _constant_delay(robot: str | None, sensors: tuple[SensorName, ...], starts: Sequence[float]) -> Repair:
     def describe(offset: float) -> Verdict | None:
         what = f"{_whose(robot, sensors)} are {abs(offset):.2f} s too {'late' if offset < 0 else 'early'}"
         remedy = "synchronize the clocks, and stamp each measurement when it is taken"
@@ -225,38 +282,40 @@ def _constant_delay(robot: str | None, sensors: tuple[SensorName, ...], starts: 
     def change(offset: float) -> Change:
         return Change((Correction(sensors, robot, time_offset=offset),))
 
-    return Repair(f"delay {sensors}", _only(robot), change, describe, [(t,) for t in starts], (0.5,), when)
+    return Repair(f"delay {sensors}", _only(robot), change, describe, [(t,) for t in starts], (0.6,))
 
 
 def _delays(
     robot: str | None, sensors: tuple[SensorName, ...], span: tuple[float, float], likely: float | None = None
 ) -> Iterator[Repair]:
     is_common = robot is None or "range" not in sensors
-    sizes = (1.0, 2.5, 4.5, 7.0) if is_common else (1.0, 3.0)
-    when = When.SLOPE if is_common else When.MISFIT
-    offsets = [sign * size for size in sizes for sign in (-1, 1)] + ([] if likely is None else [-likely])
-    constant = _constant_delay(robot, sensors, offsets, when)
-    yield constant
+    offsets = [sign * size for size in ((1.0, 2.5, 4.5, 7.0) if is_common else (1.0, 3.0)) for sign in (-1, 1)]
+    constant = _constant_delay(robot, sensors, offsets + ([] if likely is None else [-likely]))
+    if robot is None:
+        constant = replace(constant, hints=(("lag", -1.0), ("range_delay", -1.0)))
+    elif is_common:
+        constant = replace(constant, hints=(("lag", 1.0),), probe="a clock error of 1 s")
+    yield constant if likely is None else replace(constant, when=When.ALWAYS)
     since, duration = float(np.floor(span[0])), span[1] - span[0]
 
-    def change(first: float, growth: float) -> Change:
+    def change(middle: float, growth: float) -> Change:
         drift = float(np.clip(growth / duration, -_LARGEST_DRIFT, _LARGEST_DRIFT))
-        return Change((Correction(sensors, robot, since, time_offset=first, time_drift=drift),))
+        return Change((Correction(sensors, robot, since, time_offset=middle - growth / 2, time_drift=drift),))
 
-    def describe(first: float, growth: float) -> Verdict | None:
+    def describe(middle: float, growth: float) -> Verdict | None:
         if abs(growth) < 2 * _LEAST_DELAY_S:  # So small a drift is no mistake, but the mean delay may be one.
-            verdict = constant.describe(mean := first + growth / 2)
-            return verdict and verdict._replace(change=constant.change(mean))
+            verdict = constant.describe(middle)
+            return verdict and verdict._replace(change=constant.change(middle))
         what = (
             f"{_whose(robot, sensors)} drift: their delay {'grows' if growth < 0 else 'falls'} by "
-            f"{60 * abs(growth) / duration:.2f} s per minute, to {-first - growth:.1f} s at t = {span[1]:.0f} s"
+            f"{60 * abs(growth) / duration:.2f} s per minute, to {-middle - growth / 2:.1f} s at t = {span[1]:.0f} s"
         )
         remedy = "read the sensor as fast as it sends, and synchronize the clocks; settings fit only this recording"
         return Verdict(what, remedy)
 
-    growths = (-1.5, -3.5, -6.0, -10.0, 1.5, 3.5) if is_common else (-2.0, -5.0, 2.0)
-    starts = [(0.0, growth) for growth in growths]
-    yield Repair(f"drift {sensors}", _only(robot), change, describe, starts, (0.4, 1.0), when)
+    starts = [(x / 2, x) for x in ((-1.5, -3.5, -6.0, -10.0, 1.5, 3.5) if is_common else (-2.0, -5.0, 2.0))]
+    when = When.STRAIN if robot is None else When.LAST
+    yield Repair(constant.kind, _only(robot), change, describe, starts, (0.4, 1.0), when)
 
 
 def _clock_steps(streams: Streams, robot: str, motion: tuple[SensorName, ...]) -> Iterator[Repair]:
@@ -268,85 +327,77 @@ def _clock_steps(streams: Streams, robot: str, motion: tuple[SensorName, ...]) -
         verdict = Verdict(what, "set the clock before you record; settings fit only this recording")
         for sensors in (motion, (*motion, "range")):
             change = Change((Correction(sensors, robot, (start + end) / 2, time_offset=start - end),))
-            yield _fixed(f"step {sensors}", (robot,), change, verdict, When.ALWAYS)
+            yield _fixed(f"step {start}", (robot,), change, verdict, When.ALWAYS)
 
 
 def _gyro_repairs(streams: Streams, robot: str) -> Iterator[Repair]:
-    if robot not in streams.gyros:
-        return
     if delay := clues.gyro_delay(streams, robot):
-        yield _constant_delay(robot, ("gyro",), [-delay], When.CLUE)
-        yield _constant_delay(robot, ("odometry",), [delay], When.CLUE)
+        for sensor, offset in zip(_MOTION, (delay, -delay), strict=True):
+            shift = _constant_delay(robot, (sensor,), ())
+            if verdict := shift.describe(offset):
+                # The wheels stand in for a rejected gyro, so the ranges may gain little from its repair.
+                is_rejected = robot in streams.rejected and sensor == "gyro"
+                yield _fixed("gyro", (robot,), shift.change(offset), verdict, When.FACT if is_rejected else When.CLUE)
     if jump := clues.bias_jump(streams, robot):
         since, size = jump
         what = f"the bias of the gyro of {robot} jumps by {size:.3f} rad/s at t = {since:.0f} s"
         remedy = "let the robot rest now and then, so that the bias is measured; settings fit only this recording"
         change = Change((Correction(("gyro",), robot, since, yaw_rate_offset=-size),))
-        yield _fixed("bias", (robot,), change, Verdict(what, remedy), When.CLUE)
+        yield _fixed("gyro", (robot,), change, Verdict(what, remedy), When.CLUE)
 
 
-def _unit_of(factor: float, units: Sequence[float]) -> float | None:
+def _unit_of(factor: float, units: Collection[float]) -> float | None:
     nearest = min(units, key=lambda unit: abs(log(factor / unit)))
     return nearest if abs(log(factor / nearest)) < _UNIT_TOLERANCE else None
 
 
-def _speed_scale(streams: Streams, robot: str | None) -> Repair:
-    def change(logarithm: float) -> Change:
+def _scales(streams: Streams, robot: str | None) -> Iterator[Repair]:
+    """Yield the scales of the speed, of the turns, and of both, which a wrong wheel radius or time step changes."""
+    whose, who, speed = "" if robot is None else f" of {robot}", robot or "all robots", clues.top_speed(streams, robot)
+    turning = [name for name in (_only(robot) or streams.wheels) if _motion_sensors(streams, name) != _MOTION]
+    is_declared = all(declared_type(streams.configuration, name) for name in turning)
+    low, high = _USUAL_TURN_FACTORS if is_declared else _UNDECLARED_TURN_FACTORS
+
+    def scale_speed(logarithm: float) -> Change:
         return Change(speed_scales=((robot, exp(logarithm)),))
 
-    def describe(logarithm: float) -> Verdict | None:
-        factor, whose = exp(logarithm), "" if robot is None else f" of {robot}"
-        if unit := _unit_of(factor, list(_SPEED_UNITS)):
-            what = f"the ranges fit odometry{whose} in {_SPEED_UNITS[unit]}, not in m/s"
-            return Verdict(what, "record speeds in m/s", change(log(unit)))
-        if robot is None and _unit_of(factor, [1 / _FOOT_M]):  # Only the ratio of the two scales can be seen.
-            what = "the odometry fits ranges in feet, not in meters"
-            return Verdict(what, "record ranges in meters", Change(range_scales=(_FOOT_M,)))
-        if factor < _LEAST_SPEED_SHARE and factor * clues.top_speed(streams, robot) < _CRAWLING_SPEED:
-            what = f"the ranges{whose} do not follow the motion that the odometry reports"
-            return Verdict(what, "check for a radio that repeats one value, and for wheels off the ground", Change())
-        what = f"the odometry of {robot or 'all robots'} reports {1 / factor:.2f} times the speed that fits the ranges"
-        remedy = "check the wheel radius and the encoder resolution" + ("" if robot else ", and the unit of the ranges")
-        return Verdict(what, remedy) if abs(logarithm) >= log(_LEAST_SPEED_FACTOR) else None
-
-    starts = [(log(f),) for f in (0.29, 0.47, 0.7, 1.45, 2.1, 3.28, *clues.speed_factors(streams, robot))]
-    return Repair("speed", _only(robot), change, describe, starts, (0.15,), When.SLOPE)
-
-
-def _turn_scale(streams: Streams, robot: str | None) -> Iterator[Repair]:
-    def change(logarithm: float) -> Change:
+    def scale_turns(logarithm: float) -> Change:
         return Change(turn_scales=((robot, exp(logarithm)),))
 
-    def describe(logarithm: float) -> Verdict | None:
-        factor, whose = exp(logarithm), "" if robot is None else f" of {robot}"
-        what = f"the wheels of {robot or 'all robots'} report {1 / factor:.2f} times the turn that fits the ranges"
-        is_usual = _USUAL_TURN_FACTORS[0] <= factor <= _USUAL_TURN_FACTORS[1]
-        if unit := _unit_of(factor, list(_TURN_UNITS)):
+    def describe_speed(logarithm: float) -> Verdict | None:
+        if unit := _unit_of(factor := exp(logarithm), _SPEED_UNITS):
+            what = f"the ranges fit odometry{whose} in {_SPEED_UNITS[unit]}, not in m/s"
+            return Verdict(what, "record speeds in m/s", scale_speed(log(unit)))
+        if robot is None and _unit_of(factor, [1 / _FOOT_M]):  # Only the ratio of the two scales can be seen.
+            return _range_unit(streams, _FOOT_M)
+        what = f"the odometry of {who} reports {1 / factor:.2f} times the speed that fits the ranges"
+        remedy = "check the wheel radius and the encoder resolution" + ("" if robot else ", and the unit of the ranges")
+        is_mistake = abs(logarithm) >= log(_LEAST_SPEED_FACTOR) and factor * speed >= _CRAWLING_SPEED
+        return Verdict(what, remedy) if is_mistake else None
+
+    def describe_turns(logarithm: float) -> Verdict | None:
+        if unit := _unit_of(factor := exp(logarithm), _TURN_UNITS):
             what = f"the ranges fit turn rates{whose} in {_TURN_UNITS[unit]}, not in rad/s"
-            return Verdict(what, "record turn rates in rad/s", change(log(unit)))
-        return None if is_usual else Verdict(what, "check the distance between the wheels")
+            return Verdict(what, "record turn rates in rad/s", scale_turns(log(unit)))
+        what = f"the wheels of {who} report {1 / factor:.2f} times the turn that fits the ranges"
+        return None if low <= factor <= high else Verdict(what, "check the distance between the wheels")
 
-    turning = [name for name in (_only(robot) or streams.wheels) if name not in streams.gyros]
+    def describe_both(logarithm: float) -> Verdict | None:
+        what = f"the odometry of {who} reports {exp(-logarithm):.2f} times the speed and the turn that fit the ranges"
+        return describe_speed(logarithm) and Verdict(what, "check the wheel radius, the encoders and their time step")
+
+    # A team's robots mostly have similar speeds, of the order of 1 m/s.
+    factors = [f for f in (0.001, 0.01, 0.1, 10.0) if 0.15 < f * speed < 2.5]
+    if (usual := clues.top_speed(streams, None)) > 0 < speed and abs(log(usual / speed)) > log(4):
+        factors.append(usual / speed)
+    starts = [(log(f),) for f in (1.45, 0.7, 0.47, 0.29, 0.18, 2.1, 3.28, *factors)]
+    when = When.ALWAYS if speed > 2 * streams.configuration.motion.maximum_speed else When.STRAIN
+    hints, probe = (("speed_scale", 1.0),), "a wrong scale of the speed" * (robot is not None)
+    yield Repair("speed", _only(robot), scale_speed, describe_speed, starts, (0.15,), when, hints, probe)
     if turning:
+        both = Repair("speed", _only(robot), lambda x: scale_speed(x) + scale_turns(x), describe_both, starts, (0.15,))
+        yield replace(both, when=when, hints=hints)
         # Dividing sound turn rates by 57 only removes them, so their size must show the unit.
-        units = _TURN_UNITS if any(map(partial(clues.turns_too_fast, streams), turning)) else ()
-        yield Repair("turns", _only(robot), change, describe, [(log(f),) for f in (0.35, 1.9, *units)], (0.1,))
-
-
-def _shadow(robot: str | None) -> Repair:
-    def describe(direction: float, excess: float) -> Verdict | None:
-        angle = degrees(remainder(direction, tau))
-        side = ("front", "left side", "rear", "right side")[round(angle / 90) % 4]
-        what = (
-            f"the antenna of {robot or 'every robot'} has a shadow at its {side}: ranges in the direction "
-            f"{angle:.0f}° are up to {excess:.1f} m too long"
-        )
-        remedy = "mount the antenna above the robot's body; settings can only allow for the error"
-        verdict = Verdict(what, remedy, Change(range_sigmas=((robot, excess / 2),)))
-        return verdict if excess >= _LEAST_SHADOW_M else None
-
-    def change(direction: float, excess: float) -> Change:
-        return Change(shadows=((robot, direction, excess),))
-
-    starts = [(k * pi / 4, 0.7) for k in range(8)]
-    return Repair("shadow", _only(robot), change, describe, starts, (0.2, 0.4), is_local=True)
+        units = list(_TURN_UNITS) * any(clues.turns_too_fast(streams, name) for name in turning)
+        starts, when = [(log(f),) for f in (0.3, 0.5, 1.7, 2.8, *units)], When.ALWAYS if units else When.STRAIN
+        yield Repair("turns", _only(robot), scale_turns, describe_turns, starts, (0.15,), when, (("turn_scale", 1.0),))

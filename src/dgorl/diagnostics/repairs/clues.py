@@ -1,10 +1,14 @@
-"""Reads from single streams which repairs are worth trying, and at what size. The ranges decide about them."""
+"""Reads from single streams which repairs are worth trying, and at what size. The judge decides about them."""
 
 from __future__ import annotations
 
-import numpy as np
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import combinations
 
-from dgorl.diagnostics.repairs.streams import Streams
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+
+from dgorl.diagnostics.repairs.streams import Link, Streams
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import DEFAULT_RANGE_SIGMA
@@ -17,25 +21,31 @@ _LEAST_BIAS, _LEAST_BIAS_SIGMAS = 0.01, 6.0
 """A jump of a gyro's bias is tried from this size in rad/s, and from this many standard errors."""
 _COMPARED_S = 120.0
 """A gyro's delay is measured over this many seconds."""
-_TREND_S = 8.0
-"""Over this many seconds, motion changes a range far more than noise does."""
 _SAME_DELAY_S = 3.0
 """The search for a delay converges from about this many seconds away."""
 _LEAST_MATCH = 0.7
 """The least covariance of a sound gyro and its wheels, relative to their mean variance. Skid steering gives 0.85."""
+_FROZEN_S, _FROZEN_COUNT = 8.0, 20
+"""A noisy sensor is frozen if it repeats a value to the last digit for this long, and this often."""
+_LEAST_NOISE = 1e-3
+"""The third differences of a real sensor exceed this, whereas those of smooth or rounded values do not."""
+_RESTING = 0.03
+"""A robot that rests may report a constant drift up to this size, in m/s and rad/s."""
+_FORMATION_M = 1.0
+"""Ranges that vary by less than this cannot measure an offset, a height, or a scale that all robots share."""
+_JUMPY_SHARE = 0.25
+"""A link has another source than its distance if this share of its ranges jumps. NLOS jumps only at its ends."""
 
 
 def moves_sideways(streams: Streams, robot: str) -> bool:
     """Return whether a notable part of a robot's reported motion is lateral."""
-    wheels = streams.wheels[robot]
-    lateral = (wheels.move * np.exp(-0.5j * wheels.turn * ~wheels.is_twist)).imag
-    return bool(np.abs(lateral).sum() > 0.1 * np.abs(wheels.move).sum())
+    move = streams.wheels[robot].move
+    return bool(np.abs(move.imag).sum() > 0.1 * np.abs(move).sum())
 
 
 def backward_share(streams: Streams, robot: str) -> float:
     """Return the share of its forward and backward travel that a robot drove backward, or 0 if it hardly drove."""
-    wheels = streams.wheels[robot]
-    forward = wheels.move.real[~wheels.is_break]
+    forward = streams.wheels[robot].move.real
     return float(-forward[forward < 0].sum() / total) if (total := np.abs(forward).sum()) > 3.0 else 0.0
 
 
@@ -47,14 +57,7 @@ def turns_too_fast(streams: Streams, robot: str) -> bool:
 
 def top_speed(streams: Streams, robot: str | None) -> float:
     """Return the speed in m/s that a robot, or the team's median robot, reports when it drives fast."""
-    chosen = [wheels for name, wheels in streams.wheels.items() if robot in (None, name)]
-    return float(np.median([np.percentile(np.abs(w.move) / (w.end - w.start), 90) for w in chosen]))
-
-
-def speed_factors(streams: Streams, robot: str | None) -> list[float]:
-    """Return the powers of ten that bring a robot's or the team's speed near 1 m/s, if it is far from that."""
-    speed = top_speed(streams, robot)
-    return [factor for factor in (0.001, 0.01, 0.1, 10.0) if 0.15 < factor * speed < 2.5]
+    return float(np.median([wheels.top_speed for name, wheels in streams.wheels.items() if robot in (None, name)]))
 
 
 def longest_gaps(streams: Streams, robot: str) -> list[tuple[float, float]]:
@@ -75,59 +78,100 @@ def recording_delay(streams: Streams, robot: str) -> float | None:
 
 def excess_noise(streams: Streams, name: str | None) -> tuple[float, float] | None:
     """Return the scatter and the assumed σ of a robot's or the team's ranges in meters, if nearly all are too noisy."""
-    rows = streams.involves(name) & np.isfinite(streams.scatter)
-    scatter, assumed = streams.scatter[rows], streams.ranges.sigma[rows]
-    if not rows.any() or np.mean(scatter > _NOISY_FACTOR * np.maximum(assumed, DEFAULT_RANGE_SIGMA)) < 0.8:
+    rows = np.array([(link.scatter, np.median(link.sigma)) for link in streams.links_of(name)]).reshape(-1, 2)
+    found, assumed = rows[np.isfinite(rows[:, 0])].T
+    if not len(found) or np.mean(found > _NOISY_FACTOR * np.maximum(assumed, DEFAULT_RANGE_SIGMA)) < 0.8:
         return None
-    return float(np.median(scatter)), float(np.median(assumed))
+    return float(np.median(found)), float(np.median(assumed))
 
 
-def _successive(streams: Streams, name: str | None) -> tuple[Array, Array]:
-    """Return the changes of the timestamp and of the value between successive ranges of a robot's links."""
-    rows = np.flatnonzero(streams.involves(name))
-    rows = rows[np.argsort(streams.series[rows], kind="stable")]
-    is_same = np.diff(streams.series[rows]) == 0
-    return np.diff(streams.ranges.stamp[rows])[is_same], np.diff(streams.ranges.meters[rows])[is_same]
+def keeps_formation(streams: Streams, name: str | None) -> bool:
+    """Return whether a name's or the team's ranges hardly change. A smaller or slower team would fit them too."""
+    spreads = [np.ptp(np.percentile(link.meters, [10, 90])) for link in streams.links_of(name)]
+    return bool(np.percentile(spreads, 75) < _FORMATION_M)
 
 
-def has_two_sources(streams: Streams, name: str) -> bool:
-    """Return whether a robot's ranges often jump further than robots can drive."""
-    seconds, meters = _successive(streams, name)
-    return bool(len(meters)) and bool(np.mean(np.abs(meters) > 0.8 + 2.0 * seconds) > 0.1)
+def jumpy_links(streams: Streams) -> list[Link]:
+    """Return the links whose ranges often jump farther than the two robots can drive."""
+
+    def is_jumpy(link: Link) -> bool:
+        speed = 2.0 + sum(streams.wheels[end].top_speed for end in link.ends if end in streams.wheels)
+        limit = 0.8 + 4 * link.sigma[1:] + speed * np.diff(link.stamp)
+        return len(limit) >= _FROZEN_COUNT and bool(np.mean(np.abs(np.diff(link.meters)) > limit) > _JUMPY_SHARE)
+
+    return list(filter(is_jumpy, streams.links))
 
 
-def relative_motion_share(streams: Streams) -> float:
-    """Return how fast the ranges change in the team's livelier moments, as a share of the speed that it reports."""
-    stamp, meters, rates = streams.ranges.stamp, streams.smoothed, [np.zeros(1)]
-    for link in np.unique(streams.link):
-        rows = np.flatnonzero(streams.link == link)
-        later = rows[np.minimum(np.searchsorted(stamp[rows], stamp[rows] + _TREND_S), len(rows) - 1)]
-        rates.append(np.abs(meters[later] - meters[rows]) / np.maximum(stamp[later] - stamp[rows], _TREND_S))
-    return float(np.percentile(np.concatenate(rates), 75)) / max(top_speed(streams, None), 1e-9)
+def shared_address(streams: Streams) -> tuple[str, str] | None:
+    """Return a name whose ranges jump between two distances, and the only robot that its peers never measure."""
+    jumpy, linked = jumpy_links(streams), {frozenset(link.ends) for link in streams.links}
+    for name in streams.names:
+        if (peers := {end for link in jumpy for end in link.ends} - {name}) and all(name in x.ends for x in jumpy):
+            twins = [x for x in streams.names if x != name and not any({x, peer} in linked for peer in peers - {x})]
+            if len(twins := [twin for twin in twins if peers != {twin}]) == 1:
+                return name, twins[0]
+    return None
 
 
 def coarse_stamps(streams: Streams) -> tuple[float, float] | None:
     """Return the resolution of the ranges' timestamps in seconds and the noise that it causes in meters, if coarse."""
-    seconds, meters = _successive(streams, None)
+    seconds, stamps = np.concatenate([np.diff(link.stamp) for link in streams.links]), streams.stamps
     if not (seconds > 0).any() or np.mean(seconds == 0) < 0.3:
         return None
-    stamps = streams.ranges.stamp
     step = round(float(np.median(np.diff(np.unique(stamps)))), 3)
     if step < 0.5 or np.mean(np.abs(stamps / step - np.round(stamps / step)) < 1e-3) < 0.99:
         return None
-    batch = np.append(0, np.cumsum(seconds != 0))
-    values = np.append(0.0, np.cumsum(meters * (seconds == 0)))
-    deviation = values - (np.bincount(batch, values) / np.bincount(batch))[batch]
-    return step, max(float(np.percentile(np.abs(deviation), 90)) / 1.645, float(np.median(streams.ranges.sigma)))
+    batches = [(link.meters, np.unique(link.stamp, return_inverse=True)[1]) for link in streams.links]
+    deviation = np.concatenate([x - (np.bincount(batch, x) / np.bincount(batch))[batch] for x, batch in batches])
+    return step, float(np.percentile(np.abs(deviation), 90)) / 1.645
 
 
-def _turns(streams: Streams, robot: str, times: Array) -> tuple[Array, Array, Array]:
+def _is_noisy(values: Array) -> bool:
+    """Return whether values go up and down from one to the next, unlike commands or an ideal simulation."""
+    changes = np.diff(values[np.abs(values) > _RESTING], 3)
+    if len(changes) < _FROZEN_COUNT or np.percentile(np.abs(changes), 75) < _LEAST_NOISE:
+        return False
+    return bool(np.mean(changes[1:] * changes[:-1] < 0) > 0.6)
+
+
+def frozen_span(stamps: Array, values: Array, *, if_noisy: bool = True) -> tuple[float, float] | None:
+    """Return the first and the last time of the longest run of one value, if the sensor is frozen."""
+    firsts = np.flatnonzero(np.append(True, np.abs(np.diff(values)) > 1e-9 * np.abs(values[1:])))
+    lasts = np.append(firsts[1:], len(values)) - 1
+    counts = (lasts - firsts) * (np.abs(values[firsts]) > _RESTING)
+    first, last = firsts[counts.argmax()], lasts[counts.argmax()]
+    if counts.max() < _FROZEN_COUNT or stamps[last] - stamps[first] < _FROZEN_S:
+        return None
+    is_frozen = not if_noisy or _is_noisy(np.append(values[:first], values[last:]))
+    return (float(stamps[first]), float(stamps[last])) if is_frozen else None
+
+
+def is_frozen(streams: Streams, link: Link) -> bool:
+    """Return whether a link repeats one range while its robots turn differently, which a formation does not."""
+    if not (span := frozen_span(link.stamp, link.meters, if_noisy=False)):
+        return False
+    ends, times = [streams.wheels[end] for end in link.ends if end in streams.wheels], np.linspace(*span, 20)
+    travel = sum(np.ptp(wheels.total(np.abs(wheels.move), times)) for wheels in ends)
+    turns = [np.zeros(len(times)), *(wheels.total(wheels.turn, times) for wheels in ends)]
+    return len(ends) > 0 and bool(travel > 4.0 and np.ptp(turns[-1] - turns[-2]) > 1.0)
+
+
+def copies(signals: Mapping[str, Array]) -> Iterator[tuple[str, str]]:
+    """Yield the pairs of robots whose noisy signals are mostly the same to the last digit, whatever their times."""
+    runs = {}
+    for robot, values in signals.items():
+        if _is_noisy(values := values[np.abs(values) > _RESTING][:5000]):
+            runs[robot] = set(map(bytes, sliding_window_view(np.abs(values).round(9), 8)))
+    for a, b in combinations(runs, 2):
+        if len(runs[a] & runs[b]) > max(min(len(runs[a]), len(runs[b])) / 2, _FROZEN_COUNT):
+            yield a, b
+
+
+def _turns(streams: Streams, robot: str, times: Array) -> Sequence[Array]:
     """Return the turns by the wheels and by the gyro, and the distance driven, between successive times."""
     wheels, gyro = streams.wheels[robot], streams.gyros[robot]
     angle = np.append(0.0, np.cumsum(gyro.rate[:-1] * np.minimum(np.diff(gyro.stamp), 0.5)))
-    turn, driven = (
-        np.interp(times, wheels.end, np.cumsum(x * ~wheels.is_break)) for x in (wheels.turn, wheels.move.real)
-    )
+    turn, driven = wheels.total(wheels.turn, times), wheels.total(wheels.move.real, times)
     return np.diff(turn), np.diff(np.interp(times, gyro.stamp, angle)), np.diff(driven)
 
 
@@ -136,11 +180,19 @@ def _common_span(streams: Streams, robot: str) -> tuple[float, float]:
     return float(max(wheels.end[0], gyro.stamp[0])), float(min(wheels.end[-1], gyro.stamp[-1]))
 
 
-def gyro_delay(streams: Streams, robot: str, *, must_match: bool = False) -> float | None:
-    """Return by how many seconds a robot's gyro is later than its wheels, if that is over a quarter of a second.
+def copied_gyros(streams: Streams) -> dict[str, str]:
+    """Return the robots that report another's gyro, each with the owner, whose wheels match the samples better."""
 
-    With ``must_match``, the result is also None unless the delay explains most of the difference between the two.
-    """
+    def match(robot: str) -> float:
+        turn, measured, _ = _turns(streams, robot, np.linspace(*_common_span(streams, robot), 2000))
+        return float(abs(turn @ measured) / (np.linalg.norm(turn) * np.linalg.norm(measured) + 1e-12))
+
+    pairs = list(copies({robot: gyro.rate for robot, gyro in streams.gyros.items()}))
+    return {min(pair, key=match): max(pair[::-1], key=match) for pair in pairs}
+
+
+def gyro_delay(streams: Streams, robot: str) -> float | None:
+    """Return by how many seconds a robot's gyro is later than its wheels, if that explains how the two differ."""
     (first, last), tick, reach = _common_span(streams, robot), 0.05, 200
     wheels = streams.wheels[robot]
     first = max(first, wheels.end[np.argmax(np.abs(wheels.turn).cumsum() > 0.5)] - 10.0)
@@ -149,9 +201,8 @@ def gyro_delay(streams: Streams, robot: str, *, must_match: bool = False) -> flo
     turn, measured, _ = _turns(streams, robot, np.arange(first, min(last, first + _COMPARED_S), tick))
     match = np.correlate(np.pad(measured - measured.mean(), reach), turn - turn.mean())
     delay = tick * (int(match.argmax()) - reach)
-    if must_match and match.max() <= _LEAST_MATCH * len(turn) * (turn.var() + measured.var()) / 2:
-        return None
-    return delay if abs(delay) > 0.25 else None
+    is_match = match.max() > _LEAST_MATCH * len(turn) * (turn.var() + measured.var()) / 2
+    return delay if is_match and abs(delay) > 0.25 else None
 
 
 def bias_jump(streams: Streams, robot: str) -> tuple[float, float] | None:

@@ -1,338 +1,293 @@
-"""Scores the repairs by fitting the team after each, and accepts the simplest one that fits decisively better."""
+"""Chooses among the repairs. The search's evidence screens them and finds their sizes, and the tracker accepts one."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
-from functools import cached_property
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from functools import partial
+from operator import attrgetter
 from typing import NamedTuple
 
 import numpy as np
 
-from dgorl.diagnostics.repairs.candidates import Repair, Verdict, When, list_repairs
-from dgorl.diagnostics.repairs.clues import relative_motion_share
-from dgorl.diagnostics.repairs.fit import SIZE, Fit, ParameterStep, guess_states, refine
-from dgorl.diagnostics.repairs.streams import Change, Indices, Streams
+from dgorl.diagnostics.repairs.candidates import Repair, Verdict, When
+from dgorl.diagnostics.repairs.excerpts import Window
+from dgorl.diagnostics.repairs.geometry import find_shadow
+from dgorl.diagnostics.repairs.judge import HEALTHY, Fit, Paths, Score, fit_window, overall_grade, search_window
+from dgorl.diagnostics.repairs.streams import Change
 from dgorl.diagnostics.repairs.tuning import TUNING
-from dgorl.diagnostics.repairs.windows import Window, choose_samples, cut_window
-from dgorl.runtime.blas import one_blas_thread
+from dgorl.estimator.sensors.models import Parameter
 from dgorl.se2 import Array
 
-_SLACKS, _ROUGH_SLACKS = (0.6, 0.4, 0.25, 0.15, 0.08, 0.04, 0.0, 0.0), (0.6, 0.4, 0.25, 0.15, 0.15)
-"""The meters added to σ in successive iterations. A rough fit tolerates parameters that are not yet optimized."""
-_SCREENED_WINDOWS, _SHORTLIST, _FINALISTS = 2, 6, 4
-"""All repairs are compared on the worst windows, a shortlist is optimized there, and the best on all windows."""
+Values = tuple[float, ...]
+_GAIN = attrgetter("gain")
 
 
-@dataclass(frozen=True)
-class Mistake:
-    """An accepted repair. ``rivals`` are those of other robots that fit as well, so that the culprit is unknown.
+class Guess(NamedTuple):
+    """A repair with its best values so far, and the gain and the poses that the search found in one window."""
 
-    ``misfits`` are those before the repair. It ``stands_alone`` if it is certain even if the data never come to fit.
-    """
-
-    verdict: Verdict | None
-    """It is None for an error that is small enough for online calibration."""
-    rivals: tuple[Verdict, ...]
-    misfits: dict[str, Misfit]
-    stands_alone: bool
+    gain: float
+    repair: Repair
+    values: Values
+    window: int
+    paths: Paths
 
 
-class Misfit(NamedTuple):
-    """The mean unexplained cost of a robot's ranges, and the shares that are over 3σ too long and too short."""
+class Trial(NamedTuple):
+    """A repair with its final change, the tracker's fit of each window after it, and its gain in the search."""
 
-    cost: float
-    too_long: float
-    too_short: float
-
-
-@dataclass(frozen=True)
-class Diagnosis:
-    """The mistakes in a log, and how well the ranges of each name fit after their repair.
-
-    ``misfits`` is empty if the log has too little motion or too few usable ranges to be tested.
-    """
-
-    mistakes: tuple[Mistake, ...]
-    misfits: dict[str, Misfit]
-
-
-@dataclass(frozen=True)
-class _Trial:
-    """The fits of some windows after a repair with certain values, or after none."""
-
+    repair: Repair
+    verdict: Verdict
+    change: Change
     fits: Sequence[Fit]
-    repair: Repair | None = None
-    values: tuple[float, ...] = ()
+    values: Values
+    evidence: float
+    rivals: tuple[Verdict, ...] = ()
+    """Once it is accepted: the repairs of other robots that fit as well, so that the culprit is unknown."""
+    gain_per_range: float = 0.0
 
-    @cached_property
-    def costs(self) -> Array:
-        """The cost of each range, including its share of the costs of its robots' sensor errors."""
-        return np.concatenate([_with_priors(fit) for fit in self.fits])
 
-    @property
-    def excess_costs(self) -> Array:
-        """The part of each cost that white noise does not explain."""
-        return np.asarray(self.costs - np.concatenate([fit.noise_costs for fit in self.fits]))
+class Search:
+    """The windows of a log, and their ``fits`` after the ``mistakes`` that were repaired so far."""
 
-    @property
-    def has_clue(self) -> bool:
-        return self.repair is not None and self.repair.when is When.CLUE
-
-    @property
-    def errors(self) -> Array:
-        return np.concatenate([fit.errors for fit in self.fits])
+    def __init__(self, windows: Sequence[Window], repairs: Iterable[Repair]) -> None:
+        self.windows, self._repairs, self.mistakes, self._work = windows, list(repairs), list[Trial](), 0
+        self.fits = [self._fit(k, Change(), {}) for k in range(len(windows))]
+        self.unrepaired = list(self.fits)
+        self._scores: dict[tuple[Change, int], Score] = {}
 
     @property
-    def unexplained_costs(self) -> Array:
-        """The excess costs, of which little is left where a blocked link is a likely cause."""
-        return self.excess_costs * np.where(self.errors > TUNING.outlier_sigmas, TUNING.blocked_weight, 1.0)
+    def change(self) -> Change:
+        """The sum of the accepted repairs."""
+        return sum((mistake.change for mistake in self.mistakes), Change())
 
-    @cached_property
-    def ends(self) -> Indices:
-        return np.hstack([fit.ends for fit in self.fits])
+    def run(self) -> None:
+        """Accept one repair after another, and drop those that the later ones make unnecessary."""
+        while len(self.mistakes) < TUNING.most_repairs and (trials := self._try_round()):
+            self._accept(trials)
+        for mistake in self.mistakes[:-1]:
+            others = sum((each.change for each in self.mistakes if each is not mistake), Change())
+            fits = [self._fit(k, others, fit.paths) for k, fit in enumerate(self.fits)]
+            if mistake.repair.when is not When.FACT and _gains(self.fits, fits).sum() < TUNING.backed_gain:
+                self.mistakes, self.fits = [each for each in self.mistakes if each is not mistake], fits
+                self._scores.clear()
 
-    def gain_over(self, other: _Trial) -> float:
-        """Return how much lower the cost is than that of another trial, over the ranges that both could use."""
-        return float(np.nansum(other.costs - self.costs))
+    def untested(self) -> dict[str, list[str]]:
+        """Return the common mistakes that would not make the ranges fit worse, each with its robots."""
+        found = defaultdict[str, list[str]](list)
+        for repair in self._repairs:
+            if repair.probe and abs(self._screen_everywhere(repair, TUNING.backed_gain)) < TUNING.backed_gain:
+                found[repair.probe] += repair.robots
+        return found
 
-
-def _with_priors(fit: Fit) -> Array:
-    ends, is_used = np.searchsorted(fit.window.members, fit.ends), np.isfinite(fit.costs)
-    counts = np.bincount(ends[:, is_used].ravel(), minlength=len(fit.prior_costs))
-    return np.asarray(fit.costs + (fit.prior_costs / np.maximum(counts, 1))[ends].sum(axis=0))
-
-
-@one_blas_thread
-def diagnose(streams: Streams) -> Diagnosis:
-    """Return the mistakes that the ranges of a log reveal. The result depends only on the measurements."""
-    samples = choose_samples(streams)
-    if not samples:
-        return Diagnosis((), {})
-    search, mistakes = _Search(streams, samples), list[Mistake]()
-    while len(mistakes) < TUNING.most_repairs and (mistake := search.accept_best_repair()):
-        mistakes.append(mistake)
-    # The settings leave out the ranges of a shared address, so their fit says nothing.
-    misfits = {} if search.has_twins else search.measure_misfits()
-    if any(misfit.cost > TUNING.misfit_cost for misfit in misfits.values()):
-        for count, mistake in enumerate(mistakes):
-            if not mistake.stands_alone:  # Some repair improves nearly any wrong data a little.
-                return Diagnosis(tuple(mistakes[:count]), mistake.misfits)
-    return Diagnosis(tuple(mistakes), misfits)
-
-
-class _Search:
-    """The windows of a log, and their fit ``current`` after the repairs that were accepted so far."""
-
-    def __init__(self, streams: Streams, samples: Sequence[Indices]) -> None:
-        self._streams, self._samples, self._accepted = streams, samples, Change()
-        self._random, self._all = np.random.default_rng(0), range(len(samples))
-        self._repairs = list(list_repairs(streams, float(streams.ranges.stamp[samples[-1][-1]])))
-        self._is_formation = relative_motion_share(streams) < TUNING.formation_share
-        self.current = self._improve(self._improve(_Trial(())))
-
-    @property
-    def has_twins(self) -> bool:
-        return bool(self._accepted.twins)
-
-    def measure_misfits(self) -> dict[str, Misfit]:
-        """Return the misfit of each name that has enough sampled ranges to be judged."""
-        costs, errors, limit = self.current.unexplained_costs, self.current.errors, TUNING.outlier_sigmas
-        misfits = {}
-        for k, name in enumerate(self._streams.names):
-            rows = (self.current.ends == k).any(axis=0) & np.isfinite(costs)
-            if rows.sum() >= 2 * TUNING.least_ranges:
-                misfits[name] = Misfit(*(float(each[rows].mean()) for each in (costs, errors > limit, errors < -limit)))
-        return misfits
-
-    def accept_best_repair(self) -> Mistake | None:
-        """Try the repairs, and make the best one part of the current fit if it is decisive."""
-        if self._suspects(TUNING.suspect_cost / 2):  # Perhaps the poses are just not found yet.
-            self.current = self._improve(self._improve(self.current))
-        repairs, decisive = self._worth_trying(), list[_Trial]()
-        for tier in range(4 if self._accepted == Change() else 3):  # The last tier takes longest.
-            finalists = [self._finish(trial) for trial in self._screen([r for r in repairs if _tier_of(r) == tier])]
-            for trial in finalists:  # A repair must not win merely because its search was luckier.
-                self.current = self._improve(self.current, trial)
-            finalists = [self._improve(trial, max(finalists, key=self._score)) for trial in finalists]
-            decisive = list(filter(self._is_decisive, decisive + finalists))
-            if any(map(self._ends_search, decisive)):
-                break
-        if not decisive:
+    def find_culprit(self, fits: Sequence[Fit], change: Change) -> str | None:
+        """Return the name without which the worst window fits, if no other name comes close."""
+        k = _worst_first(fits)[0]
+        suspects = sorted(fits[k].by_name, key=fits[k].by_name.__getitem__)
+        if len(suspects) < 3:
             return None
-        return self._accept_simplest(decisive)
+        without = {name: fit_window(self.windows[k].without([name]), change, {}) for name in suspects[:3]}
+        first, second, *_ = sorted(without, key=lambda name: -without[name].density)
+        is_clear = without[first].density - without[second].density > TUNING.culprit_gain_per_range
+        return first if is_clear and without[first].grade in HEALTHY else None
 
-    def _accept_simplest(self, decisive: Sequence[_Trial]) -> Mistake:
-        """Accept the simplest of the repairs that fit about as well as the best."""
-        top = max(map(self._score, decisive))
-        # A single link cannot show which of its ends has the shared address, so such scores differ by chance.
-        is_twin = all(trial.repair and trial.repair.kind == "twin" for trial in decisive)
-        margin = max(TUNING.parameter_cost / 2, (0.2 if is_twin else 0.03) * top)
-        close = [trial for trial in decisive if self._score(trial) >= top - margin]
-        listed = [trial for repair in self._repairs for trial in close if trial.repair is repair]
-        best, *others = sorted(listed, key=lambda trial: len(trial.values))
-        repair, verdict = best.repair, _verdict_of(best)
-        assert repair is not None
-        rivals = [t for t in others if repair.robots and t.repair and t.repair.kind == repair.kind and t.repair.robots]
-        share = self._explained_share(best, best.unexplained_costs, repair.robots)
-        stands_alone, rival_verdicts = (
-            verdict is None or best.has_clue or share >= TUNING.fully_explained,
-            map(_verdict_of, rivals),
-        )
-        mistake = Mistake(verdict, tuple(filter(None, rival_verdicts)), self.measure_misfits(), stands_alone)
-        self._accepted += repair.change(*best.values)
-        # The ranges of a shared address are left out, so no further repair can be judged by them.
-        self._repairs = [] if self.has_twins else [r for r in self._repairs if _is_independent(r, repair)]
-        self.current = _Trial(best.fits)
-        return mistake
+    def _try_round(self) -> list[Trial]:
+        """Return the decisive repairs. The cheap and the common ones come first, and may end the round."""
+        is_strained = any(fit.grade for fit in self.fits)
+        calibration = _median_calibration(self.fits)
+        waiting, trials = [self._probe(repair.with_hint(calibration)) for repair in self._repairs], list[Trial]()
+        if not self.mistakes:
+            waiting += find_shadow(self.windows, self.fits)
 
-    def _suspects(self, least_cost: float) -> set[str]:
-        """Return the names whose ranges fit worst, or none if all are below a mean unexplained cost."""
-        misfits = self.measure_misfits()
-        worst = sorted(misfits, key=misfits.__getitem__, reverse=True)[: TUNING.most_suspects]
-        return set(worst) if worst and misfits[worst[0]].cost > least_cost else set()
+        def attempt(is_due: Callable[[Repair], object]) -> None:
+            due, waiting[:] = list(filter(is_due, waiting)), [repair for repair in waiting if not is_due(repair)]
+            trials.extend(self._try(due, max((trial.evidence for trial in trials), default=0.0)))
 
-    def _worth_trying(self) -> list[Repair]:
-        slight, clear = (self._suspects(cost) for cost in (TUNING.suspect_cost / 2, TUNING.suspect_cost))
-        fits = self.current.fits
-        slope = ParameterStep([fit.window for fit in fits], [fit.state for fit in fits], 0.0)
+        def best() -> Trial:
+            return max(trials, key=self._merit)
 
-        def is_promising(repair: Repair) -> bool:
-            suspects = clear if repair.steps else slight  # A repair without parameters is quick to try.
-            if repair.when in (When.ALWAYS, When.CLUE) or (
-                suspects and (not repair.robots or suspects & set(repair.robots))
-            ):
-                return True
-            # The ranges of a formation hardly see what all robots share, so such a repair would only fit their noise.
-            if repair.when is not When.SLOPE or (self._is_formation and not repair.robots):
-                return False
-            steps = np.array(repair.steps)
-            values, _, gain = slope.solve(lambda at: self._cut(repair, at, self._all), 0 * steps, steps)
-            return gain > TUNING.least_backed_gain / 2 and repair.describe(*2 * values) is not None
+        def is_settled() -> bool:
+            return _is_good(best()) and not best().values if trials else not is_strained
 
-        return list(filter(is_promising, self._repairs))
+        attempt(lambda repair: repair.when <= When.ALWAYS)
+        if not is_settled():
+            attempt(lambda repair: not repair.steps)
+        if is_settled():
+            return trials
+        by_name = self.fits[_worst_first(self.fits)[0]].by_name
+        suspects = {*sorted(by_name, key=by_name.__getitem__)[: TUNING.most_suspects]}
+        suspects.update(best().repair.robots if trials else ())
+        attempt(lambda repair: repair.when is When.STRAIN and suspects.issuperset(repair.robots))
+        if not _is_good(best()) if trials else overall_grade(self.fits) not in HEALTHY:
+            attempt(lambda _: True)
+        elif trials:  # Another robot may explain the misfit as well.
+            kind = best().repair.kind
+            attempt(lambda repair: repair.kind == kind and repair.when is When.STRAIN)
+        return trials
 
-    def _screen(self, repairs: Sequence[Repair]) -> list[_Trial]:
-        """Return the most promising repairs with rough values, judged by the windows that fit worst."""
-        if not repairs:
-            return []
-        misfits = [np.nansum(_Trial([fit]).unexplained_costs) for fit in self.current.fits]
-        worst = np.argsort(misfits)[::-1][:_SCREENED_WINDOWS].tolist()
-        known = [self.current.fits[k] for k in worst]
-        rough = _Trial([refine(fit.window, fit.state[None], _ROUGH_SLACKS[-2:]) for fit in known])
+    def _probe(self, repair: Repair) -> Repair:
+        """Return a common repair as due if a step in either direction helps, because wrong poses can hide it."""
+        is_open = repair.probe and repair.when is When.STRAIN and self._work < TUNING.most_work
+        steps = (self._screen(repair, k, values) for k in self._windows_of(repair)[:1] for values in repair.starts[:2])
+        is_due = is_open and any(step.gain > TUNING.least_evidence for step in steps)
+        return replace(repair, when=When.ALWAYS) if is_due else repair
 
-        def try_roughly(repair: Repair, values: tuple[float, ...]) -> _Trial:
-            fits = []
-            for window, old in zip(self._cut(repair, values, worst), known, strict=True):
-                start = _state_for(window, old)
-                states = start[None] if repair.is_local else guess_states(window, start, self._random, 12, 1)
-                fits.append(refine(window, states, _ROUGH_SLACKS))
-            return _Trial(fits, repair, values)
-
-        trials = [max((try_roughly(r, v) for v in r.starts), key=lambda t: t.gain_over(rough)) for r in repairs]
-        trials.sort(key=lambda trial: -trial.gain_over(rough))
-        shortlist = [trial for k, trial in enumerate(trials) if k < _SHORTLIST or trial.has_clue]
-        tuned = [self._tune(self._improve(trial, chosen=worst), worst) for trial in shortlist]
-        least = max(1.0, TUNING.least_explained / 3 * float(np.nansum(_Trial(known).unexplained_costs)))
-        tuned = [trial for trial in tuned if trial.gain_over(_Trial(known)) > least or trial.has_clue]
-        tuned.sort(key=lambda trial: TUNING.parameter_cost * len(trial.values) - trial.gain_over(_Trial(known)))
-        best = max((trial.gain_over(_Trial(known)) for trial in tuned), default=0.0)
-        return [t for t in tuned[:_FINALISTS] if t.gain_over(_Trial(known)) > best / 3 or t.has_clue]
-
-    def _finish(self, trial: _Trial) -> _Trial:
-        """Fit all windows after a repair, and optimize its parameters on them."""
-        trial = self._improve(_Trial(self.current.fits, trial.repair, trial.values))
-        for _ in range(2 if trial.values else 1):
-            trial = self._improve(self._tune(trial, self._all))
-        return trial
-
-    def _cut(self, repair: Repair | None, values: Sequence[float] | Array, chosen: Sequence[int]) -> list[Window]:
-        change = self._accepted if repair is None else self._accepted + repair.change(*map(float, values))
-        return [cut_window(self._streams, self._samples[k], change) for k in chosen]
-
-    def _improve(self, trial: _Trial, other: _Trial | None = None, chosen: Sequence[int] | None = None) -> _Trial:
-        """Search for better poses around those of a trial, or of another one. No window gets worse."""
-        fits = []
-        for k, window in enumerate(self._cut(trial.repair, trial.values, chosen or self._all)):
-            if not trial.fits:
-                fits.append(refine(window, guess_states(window, None, self._random, 24, 3), _SLACKS))
+    def _try(self, repairs: Sequence[Repair], top: float) -> list[Trial]:
+        """Return the decisive repairs among some. ``top`` is the evidence of the best one so far."""
+        plain, guesses = list[Guess](), list[Guess]()
+        for repair in repairs:
+            if not (windows := self._windows_of(repair)):
                 continue
-            old = refine(window, _state_for(window, trial.fits[k])[None], (0.0,))
-            start = _state_for(window, other.fits[k]) if other else old.state
-            new = refine(window, start[None] if other else guess_states(window, start, self._random, 24, 2), _SLACKS)
-            fits.append(min(old, new, key=lambda fit: np.nansum(fit.costs) + fit.prior_costs.sum()))
-        return _Trial(fits, trial.repair, trial.values)
+            k, first = windows[0], repair.starts[0]
+            if repair.when <= When.CLUE and not repair.steps:
+                plain.append(self._screen(repair, k, ()))
+            elif self._work > TUNING.most_work and repair.when > When.CLUE:
+                continue
+            elif repair.when is When.ALWAYS and not repair.steps:
+                gain = self._screen_everywhere(repair, 2 * TUNING.least_gain)
+                guesses.append(self._screen(repair, k, first)._replace(gain=gain))
+            else:
+                guesses.append(max((self._screen(repair, k, values) for values in repair.starts), key=_GAIN))
+        trials = list(filter(None, map(self._judge, plain)))
+        refined, top = list[Guess](), max([top, *(trial.evidence for trial in trials)])
+        for guess in sorted(guesses, key=_GAIN, reverse=True)[: 2 * TUNING.finalists]:
+            if guess.gain > max([top / 3, TUNING.least_evidence / 2, *(each.gain / 3 for each in refined)]):
+                better = self._refine(guess)
+                refined += [better] * bool(better.repair.describe(*better.values))
+        least = max([TUNING.least_evidence, top / 2, *(guess.gain / 2 for guess in refined)])
+        finalists = sorted((guess for guess in refined if guess.gain >= least), key=_GAIN, reverse=True)
+        return [*trials, *filter(None, map(self._judge, finalists[: TUNING.finalists]))]
 
-    def _tune(self, trial: _Trial, chosen: Sequence[int]) -> _Trial:
-        repair, values, states = trial.repair, np.array(trial.values), [fit.state for fit in trial.fits]
-        if repair is None or not repair.steps:
-            return trial
-        windows = [fit.window for fit in trial.fits]
-        for slack in (0.15, 0.1, 0.05, 0.0, 0.0):
-            step = ParameterStep(windows, states, slack)
-            values, states, _ = step.solve(lambda at: self._cut(repair, at, chosen), values, np.array(repair.steps))
-            windows = self._cut(repair, values, chosen)
-        fits = [refine(window, state[None], _SLACKS[-3:]) for window, state in zip(windows, states, strict=True)]
-        return _Trial(fits, repair, tuple(values.tolist()))
+    def _windows_of(self, repair: Repair) -> list[int]:
+        """Return the windows that a repair affects, the worst first."""
+        return [k for k in _worst_first(self.fits) if not repair.robots or self.windows[k].members & {*repair.robots}]
 
-    def _score(self, trial: _Trial) -> float:
-        return trial.gain_over(self.current) - TUNING.parameter_cost * len(trial.values)
+    def _fit(self, k: int, change: Change, guess: Paths) -> Fit:
+        fit = fit_window(self.windows[k], change, guess)
+        self._work += TUNING.tracker_work * (fit.count + TUNING.setup_work)
+        return fit
 
-    def _explained_share(self, trial: _Trial, remaining: Array, robots: Sequence[str]) -> float:
-        """Return a repair's gain relative to its sum with the remaining costs of some robots' ranges, or of all."""
-        rows = np.isin(trial.ends, [self._streams.names.index(name) for name in robots]).any(axis=0) | (not robots)
-        gain = max(trial.gain_over(self.current), 1e-9)
-        return gain / (gain + max(float(np.nansum(remaining[rows])), 0.0))
+    def _search(self, k: int, change: Change, guess: Paths, *, from_scratch: bool = True) -> Score:
+        if (change, k) not in self._scores:
+            whole = self.change + change
+            self._scores[change, k] = search_window(self.windows[k], whole, guess, from_scratch=from_scratch)
+            self._work += self.fits[k].count + TUNING.setup_work
+        return self._scores[change, k]
 
-    def _ends_search(self, trial: _Trial) -> bool:
-        """Return whether a repair explains so much that no later tier can do better."""
-        enough = 2 * TUNING.least_explained if trial.has_clue else TUNING.fully_explained
-        return self._explained_share(trial, trial.unexplained_costs, ()) >= enough
+    def _screen(self, repair: Repair, k: int, values: Values, near: Paths | None = None) -> Guess:
+        """Score a repair by the search's evidence. With poses that are ``near``, it starts only from those."""
+        score = self._search(k, repair.change(*values), near or self.fits[k].paths, from_scratch=not near)
+        return Guess(score.gain_over(self._search(k, Change(), self.fits[k].paths)), repair, values, k, score.paths)
 
-    def _is_decisive(self, trial: _Trial) -> bool:
-        repair, pairs = trial.repair, zip(self.current.fits, trial.fits, strict=True)
-        assert repair is not None
-        gains = np.array([np.nansum(_with_priors(old) - _with_priors(new)) for old, new in pairs])
-        is_complete = self._explained_share(trial, trial.excess_costs, repair.robots) >= TUNING.fully_explained
-        is_complete &= not self._is_formation  # There, even a large change of the data can fit by chance.
-        # The further a size is from being no mistake at all, the less evidence it needs.
-        is_large, is_clear = (repair.describe(*(f * v for v in trial.values)) is not None for f in (0.5, 0.7))
-        least = 2 * TUNING.least_backed_gain if is_complete and is_clear else TUNING.least_gain
-        if trial.has_clue or (is_complete and is_large):
-            least = TUNING.least_backed_gain
-        if least == TUNING.least_gain and len(gains) > 1 and gains.max() > 0.9 * gains.sum():
-            least *= 3  # The poses of a single window may just not have been found.
-        is_plain = trial.has_clue and not repair.robots  # All ranges show it, whatever one window's poses do.
-        return bool(
-            gains.sum() >= least
-            and (is_plain or -gains[gains < 0].sum() <= TUNING.most_lost * gains.sum())
-            and self._explained_share(trial, trial.unexplained_costs, repair.robots) >= TUNING.least_explained
-        )
+    def _screen_everywhere(self, repair: Repair, enough: float) -> float:
+        """Return the gain of a repair's first start, summed over as many windows as it takes to be clear."""
+        total = 0.0
+        for k in self._windows_of(repair):
+            if abs(total := total + self._screen(repair, k, repair.starts[0]).gain) >= enough:
+                break
+        return total
+
+    def _refine(self, guess: Guess) -> Guess:
+        """Optimize the parameters one by one, with a parabola through three points and ever smaller steps."""
+        repair, windows = guess.repair, self._windows_of(guess.repair)
+        # A drift shows between windows, so the farthest one counts too.
+        far = [max(windows, key=lambda k: abs(k - guess.window))] * (len(repair.steps) > 1 and len(windows) > 1)
+
+        def move(start: Guess, axis: int, step: float, *, is_near: bool = True) -> Guess:
+            values = tuple(value + step * (n == axis) for n, value in enumerate(start.values))
+            moved = self._screen(repair, start.window, values, start.paths if is_near else None)
+            return moved._replace(gain=moved.gain + sum(self._screen(repair, k, values).gain for k in far))
+
+        guess = move(guess, 0, 0.0)
+        for share in (1.0, 0.4, 0.15)[: 1 + len(repair.steps)]:
+            for axis, size in enumerate(repair.steps):
+                near = partial(move, is_near=share < 1)
+                low, high = near(guess, axis, -share * size), near(guess, axis, share * size)
+                for _ in range(3):
+                    if high.gain > max(low.gain, guess.gain):
+                        low, guess, high = guess, high, near(high, axis, share * size)
+                    elif low.gain > guess.gain:
+                        low, guess, high = near(low, axis, -share * size), low, guess
+                if guess.gain >= max(low.gain, high.gain) and (bend := 2 * guess.gain - low.gain - high.gain) > 0:
+                    top = move(guess, axis, share * size * (high.gain - low.gain) / (2 * bend))
+                    guess = max(guess, top, key=_GAIN)
+            if repair.describe(*(1.2 * value for value in guess.values)) is None:
+                break
+        return guess._replace(gain=self._screen(repair, guess.window, guess.values).gain) if far else guess
+
+    def _judge(self, guess: Guess) -> Trial | None:
+        """Let the tracker follow the repaired windows, and return the trial if it is decisive."""
+        repair, verdict, fits = guess.repair, guess.repair.describe(*guess.values), list(self.fits)
+        assert verdict is not None
+        change = verdict.change or repair.change(*guess.values)
+        for k in self._windows_of(repair):
+            fits[k] = self._fit(k, self.change + change, guess.paths if k == guess.window else fits[k].paths)
+            if _gains(fits, self.fits).sum() < -TUNING.least_gain:
+                return None
+        evidence = self._screen(repair, guess.window, guess.values).gain
+        trial = Trial(repair, verdict, change, fits, guess.values, evidence)
+        if not self._is_decisive(trial):
+            return None
+        for k in self._windows_of(repair):  # A repair must not win merely because its search was luckier.
+            if fits[k].gain_over(self.fits[k]) > 0:
+                again = search_window(self.windows[k], self.change, fits[k].paths, from_scratch=False)
+                if again.gain_over(self._search(k, Change(), self.fits[k].paths)) > 1.0:
+                    self._scores[Change(), k] = again
+                    self.fits[k] = max(self.fits[k], self._fit(k, self.change, again.paths), key=lambda f: f.density)
+        return trial if self._is_decisive(trial) else None
+
+    def _is_decisive(self, trial: Trial) -> bool:
+        repair, windows = trial.repair, self._windows_of(trial.repair)
+        gains, counts = _gains(trial.fits, self.fits)[windows], np.array([self.fits[k].count for k in windows])
+        if repair.when is When.FACT:
+            return bool(gains.sum() > -TUNING.backed_gain)
+        least = max(TUNING.least_gain, TUNING.least_gain_per_range * counts.sum())
+        is_clean = trial.values and gains.min() > 0 and all(fit.is_clean for fit in trial.fits)
+        if repair.when is When.CLUE and not trial.values:
+            least = TUNING.backed_gain
+        elif is_clean and (repair.when is When.CLUE or repair.describe(*(value / 2 for value in trial.values))):
+            least = max(TUNING.backed_gain, TUNING.least_gain_per_range * counts.sum() / 2)
+        # A swap is wrong at all times. In one window, it may only exchange a blocked robot for another.
+        if repair.kind.startswith("swap") and np.mean(gains > TUNING.least_gain_per_range * counts) <= 0.5:
+            return False
+        return bool(gains.sum() >= least and -gains[gains < 0].sum() <= TUNING.most_loss * gains.sum())
+
+    def _merit(self, trial: Trial) -> float:
+        return float(_gains(trial.fits, self.fits).sum()) - TUNING.parameter_cost * len(trial.repair.steps)
+
+    def _accept(self, trials: Sequence[Trial]) -> None:
+        """Accept the simplest of the repairs that fit about as well as the best."""
+        top = max(map(self._merit, trials))
+        close = [t for t in trials if self._merit(t) >= top - max(TUNING.parameter_cost, TUNING.tie_share * top)]
+
+        def complexity(trial: Trial) -> tuple[int, int, bool]:
+            repair = trial.repair
+            return len(repair.steps), When.ALWAYS if repair.steps else repair.when, bool(repair.robots)
+
+        simplest = [trial for trial in close if complexity(trial) == min(map(complexity, close))]
+        best = max(simplest, key=self._merit)
+        kind, robots = best.repair.kind, {*best.repair.robots}
+        rivals = tuple(t.verdict for t in simplest if t.repair.kind == kind and {*t.repair.robots} != robots)
+        gain = float(_gains(best.fits, self.fits).sum()) / max(sum(fit.count for fit in self.fits), 1)
+        self.mistakes.append(best._replace(rivals=rivals * (best.repair.when is not When.FACT), gain_per_range=gain))
+        self._repairs = [r for r in self._repairs if r.kind != kind or (r.robots and robots.isdisjoint(r.robots))]
+        self.fits = list(best.fits)
+        self._scores.clear()
 
 
-def _tier_of(repair: Repair) -> int:
-    """Return the round in which a repair is tried. The cheap and the common ones come first, and may end the search."""
-    if repair.when is When.CLUE or not repair.steps:
-        return 0
-    return 1 if not repair.robots else 2 if repair.when is When.SLOPE else 3
+def _gains(new: Sequence[Fit], old: Sequence[Fit]) -> Array:
+    return np.array([a.gain_over(b) for a, b in zip(new, old, strict=True)])
 
 
-def _verdict_of(trial: _Trial) -> Verdict | None:
-    """Return what to say of a repair, with the change that the settings make, or None if it shows no mistake."""
-    if trial.repair is None or (verdict := trial.repair.describe(*trial.values)) is None:
-        return None
-    return verdict if verdict.change is not None else verdict._replace(change=trial.repair.change(*trial.values))
+def _is_good(trial: Trial) -> bool:
+    return not any(fit.grade for fit in trial.fits)
 
 
-def _is_independent(repair: Repair, accepted: Repair) -> bool:
-    if repair.kind != accepted.kind:
-        return True
-    is_covered = repair.kind == "noise" and not accepted.robots  # The settings have one σ for the whole team.
-    return repair.robots not in ((), accepted.robots) and not is_covered
+def _worst_first(fits: Sequence[Fit]) -> list[int]:
+    return sorted(range(len(fits)), key=lambda k: (fits[k].grade is None, -(fits[k].grade or 0), fits[k].density))
 
 
-def _state_for(window: Window, fit: Fit) -> Array:
-    """Return the state of a fit for a window that may have other members. New members begin at the origin."""
-    state = np.zeros((len(window.members), SIZE))
-    state[np.isin(window.members, fit.window.members)] = fit.state[np.isin(fit.window.members, window.members)]
-    return state
+def _median_calibration(fits: Sequence[Fit]) -> dict[Parameter, float]:
+    parameters = {parameter: None for fit in fits for parameter in fit.calibration}
+    return {p: float(np.median([fit.calibration[p] for fit in fits if p in fit.calibration])) for p in parameters}

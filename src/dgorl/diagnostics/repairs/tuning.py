@@ -1,4 +1,4 @@
-"""The thresholds and noise levels with which repairs are tried."""
+"""The thresholds with which repairs are tried and accepted. A gain is a log likelihood ratio, in nats."""
 
 from __future__ import annotations
 
@@ -7,72 +7,85 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Tuning:
-    """The priors are wide enough for any working robot, so that only a mistake leaves the ranges unexplained."""
+    """The noise models are the estimator's. These values only bound the work and say how much evidence is enough."""
 
-    window_travel_m: float = 12.0
-    aided_travel_m: float = 20.0
-    """A window lasts until a typical robot has driven this far, without and with gyros. Longer paths drift too much."""
-    shortest_window_s: float = 18.0
-    longest_window_s: float = 60.0
+    window_s: float = 60.0
+    """A window is about this long. On shorter paths, a mirror image often fits as well."""
     shortest_log_s: float = 12.0
-    most_windows: int = 6
-    """This bounds the work, however long the log is."""
-    most_members: int = 6
-    """A larger team is fitted in groups of this many robots and beacons."""
-    ranges_per_link: int = 90
-    most_ranges: int = 300
+    most_windows: int = 4
+    most_members: int = 5
+    """These two bound the work, however long the log and however large the team is."""
+    range_period_s: float = 0.5
+    """A window keeps one range of each link in this time. The errors of closer ones are mostly shared."""
     least_ranges: int = 20
-    """A window uses a sample of its ranges. With fewer than the least number, any poses would fit."""
     least_travel_m: float = 1.0
-    """Ranges say nothing about the odometry unless a robot drives this far in the window."""
+    """A window says nothing about the odometry without this many ranges, and a robot that drives this far."""
+    margin_s: float = 15.0
+    """A window holds this much more odometry at both ends, for the repairs that shift timestamps."""
+    start_sigmas: tuple[float, float, float] = (0.3, 0.3, 0.15)
+    """The tracker starts from the poses of the search with this uncertainty, in meters and radians."""
+    least_sigma_m: float = 0.005
+    """Ranges that state a smaller σ get the usual one, because another check reports them."""
+    least_coverage: float = 0.7
+    """A repair may leave some ranges without odometry. Below this share, the missing ones count as unexplained."""
 
-    model_sigma_m: float = 0.07
-    """Multipath, and antennas that are slightly off center, add this error to every range."""
-    speed_scale_sigma: float = 0.06
-    lag_sigma_s: float = 0.1
-    radio_offset_sigma_m: float = 0.15
-    wheel_scale_sigma: float = 0.25
-    """Skid-steer robots turn a third less than their wheels report, and online calibration finds that."""
-    gyro_scale_sigma: float = 0.02
-    measured_bias_sigma: float = 0.003
-    unmeasured_bias_sigma: float = 0.012
-    """The bias of a gyro in rad/s, with and without a standstill at which it was measured."""
-    wheel_heading_per_radian: float = 0.07
-    wheel_heading_per_meter: float = 0.025
-    heading_per_second: float = 0.003
-    position_per_meter: float = 0.04
-    """The random walks of the odometry, as standard deviations after one radian, meter or second."""
-    long_outlier_density: float = 0.05
-    short_outlier_density: float = 0.005
-    """The densities of outliers relative to the peak of the noise. Blocked links are long, and never short."""
+    strained_level: float = 0.6
+    healthy_level: float = 1.4
+    misfit_level: float = 2.3
+    """The tracker multiplies the odometry noise by two to the power of its level, which is at most 3.
 
-    outlier_sigmas: float = 3.0
-    blocked_weight: float = 0.15
-    """A long outlier counts this much as evidence of a mistake, because healthy teams have blocked links."""
-    suspect_cost: float = 0.4
-    """Repairs are tried if the ranges of a robot have this mean unexplained cost. Noise alone costs 0.5."""
-    misfit_cost: float = 0.8
-    misfit_share: float = 0.3
-    """The data do not fit if a robot's ranges have this mean unexplained cost, or this share of outliers."""
-    culprit_factor: float = 1.6
-    """A robot that fits this many times worse than all others is named alone. They share at most half its ranges."""
-    formation_share: float = 0.2
-    """The ranges of a formation change at less than this share of its speed. Those of other teams reach 0.5 or more."""
-    least_gain: float = 55.0
-    """A repair must lower the cost, which is a negative log likelihood, by this much. Blocked links give up to 45."""
-    least_backed_gain: float = 8.0
-    """This gain, which is four standard deviations, suffices if a clue backs the repair, or if it explains all."""
-    most_lost: float = 0.2
-    """The windows that a repair makes worse may lose only this share of its gain."""
-    least_explained: float = 0.3
-    """A repair must also remove this share of the unexplained cost of the ranges that it affects."""
-    fully_explained: float = 0.9
-    """A repair that removes this share explains all, so that no more complex one is tried."""
-    parameter_cost: float = 6.0
-    """A more complex repair must be better by this cost for each further parameter."""
+    Above the first mean level, all repairs are tried. Above the second, none is written. The third is a problem.
+    """
+    slow_errors_m: tuple[float, float, float] = (0.15, 0.25, 0.35)
+    """The same three limits for the slow error of clear ranges, unless their white noise is larger."""
+    clear_shares: tuple[float, float, float] = (0.7, 0.3, 0.15)
+    """The same for the share of a robot's ranges that are neither blocked nor outliers."""
+    shortfalls: tuple[float, float, float] = (1.25, 1.6, 2.4)
+    usual_scatter_m: float = 0.1
+    """The same for the log density that a range loses against pure white noise, which counts as at least this σ."""
+    clean_share: float = 0.95
+    """A good fit is clean if this share of every robot's ranges is clear."""
+    least_clear_share: float = 0.45
+    """Below this share, the ranges prove no repair, because the model of NLOS can explain nearly any error."""
+
+    least_evidence: float = 1.5
+    """The tracker judges a repair from this gain in the search on, whose noise models are wider."""
+    least_gain: float = 20.0
+    """A repair must make the ranges this much likelier, which allows for the hundreds that are tried."""
+    backed_gain: float = 6.0
+    """This gain, or 3.5 σ, suffices with a clue, and for a large error in a clean fit. Such a loss refutes a repair."""
+    least_gain_per_range: float = 0.02
+    """Errors of the noise model add up with the number of ranges, so a repair without a clue must also gain this."""
+    parameter_cost: float = 4.0
+    """A more complex repair must gain this much more for each further parameter."""
+    suspicion_gains_per_range: tuple[float, float] = (0.1, 0.3)
+    """An unproved repair is mentioned from these gains on, if the windows fit after it and if they do not."""
+    most_loss: float = 0.25
+    """The windows that a repair makes worse may lose this share of its gain."""
+    least_shadow_m: float = 0.3
+    """An antenna has a shadow if its ranges are this much too long in one direction."""
+    culprit_gain_per_range: float = 0.15
+    """One robot is blamed if the others fit without it, and this much better than without any other."""
+    tie_share: float = 0.03
+    """Repairs fit alike if their gains differ by less than this share, or than the cost of a parameter."""
+    wrong_start_loss_per_range: float = 0.15
+    """Initial poses are wrong if the ranges fit this much worse from them than from the best poses."""
+    most_work: int = 600_000
+    setup_work: int = 500
+    tracker_work: int = 6
+    """After this much work, only clues are followed. A search costs its ranges and the setup, and a fit more."""
     most_repairs: int = 3
-    most_suspects: int = 3
-    """Repairs of a single robot are tried only for this many robots, whose ranges fit worst."""
+    most_suspects: int = 2
+    """Repairs with parameters are tried for this many robots, whose ranges fit worst."""
+    finalists: int = 3
+    """The search scores all repairs of a round, and the tracker this many of the best."""
+
+    replay_s: float = 120.0
+    """The proof replays this much of the log, and judges its second half."""
+    most_faults: float = 0.2
+    """At most this share of the repaired estimates may report a faulty robot or a model mismatch."""
+    most_lost: float = 0.15
+    """The repairs may lower the share of sound, located estimates by this much, as a later first fix does by chance."""
 
 
 TUNING = Tuning()
