@@ -103,7 +103,8 @@ def find_wrong_starts(streams: Streams, change: Change, starts: Mapping[str, Sta
         if free.grade not in HEALTHY or len(free.paths) != len(window.members):
             return np.nan
         given = {key: path._replace(poses=np.array([starts[key.robot].pose])) for key, path in free.paths.items()}
-        return free.density - fit_window(window, change, given, searches=False).density
+        gain = free.gain_over(fit_window(window, change, given, searches=False))
+        return (gain - 2 * TUNING.least_gain) / free.count  # The best poses also fit the noise.
 
     if not loss(window) > TUNING.wrong_start_loss_per_range:
         return []

@@ -243,11 +243,15 @@ class Search:
         if repair.when is When.FACT:
             return bool(gains.sum() > -TUNING.backed_gain)
         least = max(TUNING.least_gain, TUNING.least_gain_per_range * counts.sum())
-        is_clean = trial.values and gains.min() > 0 and all(fit.is_clean for fit in trial.fits)
+        is_large = repair.describe(*(value / 2 for value in trial.values))
         if repair.when is When.CLUE and not trial.values:
             least = TUNING.backed_gain
-        elif is_clean and (repair.when is When.CLUE or repair.describe(*(value / 2 for value in trial.values))):
-            least = max(TUNING.backed_gain, TUNING.least_gain_per_range * counts.sum() / 2)
+        elif repair.hints and is_large and gains.min() > 0 and all(fit.is_clean for fit in trial.fits):
+            least = max(
+                TUNING.backed_gain, TUNING.least_gain_per_range * counts.sum() / 2
+            )  # Calibration caps the gain.
+        elif not is_large and not repair.robots:
+            least = max(least, TUNING.common_gain_per_range * counts.sum())
         # A swap is wrong at all times. In one window, it may only exchange a blocked robot for another.
         if repair.kind.startswith("swap") and np.mean(gains > TUNING.least_gain_per_range * counts) <= 0.5:
             return False

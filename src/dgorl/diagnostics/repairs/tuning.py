@@ -56,6 +56,8 @@ class Tuning:
     """This gain, or 3.5 σ, suffices with a clue, and for a large error in a clean fit. Such a loss refutes a repair."""
     least_gain_per_range: float = 0.02
     """Errors of the noise model add up with the number of ranges, so a repair without a clue must also gain this."""
+    common_gain_per_range: float = 0.1
+    """A small error of the whole team must gain this. A smaller speed also means less noise, which gains a little."""
     parameter_cost: float = 4.0
     """A more complex repair must gain this much more for each further parameter."""
     suspicion_gains_per_range: tuple[float, float] = (0.1, 0.3)
