@@ -13,7 +13,7 @@ from dgorl import ClosedLoop, Configuration, Estimate, Person, Status
 ANTENNAS = {"front": (0.3, 0.0, 0.0), "left": (-0.15, 0.26, 0.0), "right": (-0.15, -0.26, 0.0)}
 DISTANCE_M, TOP_SPEED, TOP_TURN_RATE = 2.0, 1.4, 1.5
 OLDEST_S = 1.0
-"""The robot stops if the tag has not answered for this long, even while its predicted position is still precise."""
+"""The robot stops if the tag has not been measured for this long, even while its prediction is still precise."""
 
 
 def follow(estimate: Estimate) -> tuple[float, float]:
@@ -40,7 +40,7 @@ def main() -> None:
     for step in loop.run(follow, seconds=60.0):
         if step.stamp % 10 == 0:
             person, distance = step.estimates["robot"]["person"], dist(*(at[:2] for at in step.truth.values()))
-            action = "drives" if step.commands["robot"][0] else "stands"
+            action = "drives" if step.commands["robot"][0] else "stops"
             status = f"{person.status} ({person.reason_code})"
             print(f"{step.stamp:2.0f} s: {status}, {distance:.1f} m away, the robot {action}")
 

@@ -504,6 +504,10 @@ def _convert(value: Any, hint: Any, name: str) -> Any:
         return MappingProxyType({_named(k, name): _convert(v, place, f"{name}.{k}") for k, v in value.items()})
     if name == "odometry" and isinstance(value, Mapping | str):
         types = {"default": value} if isinstance(value, str) else value
+        for robot in (k for k, v in types.items() if v is None):
+            raise ConfigurationError(
+                f"`{name}.{robot}` is empty; for a tag, write the word `none`, in Python as a string"
+            )
         return MappingProxyType({_named(k, name): _convert(v, DeclaredType, f"{name}.{k}") for k, v in types.items()})
     if name == "devices" and isinstance(value, Mapping):
         return MappingProxyType({_named(k, name): _device(v, f"{name}.{k}") for k, v in value.items()})

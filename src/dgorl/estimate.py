@@ -67,7 +67,7 @@ class ReasonCode(StrEnum):
     PREDICTION_CONTRADICTED = "prediction_contradicted"
     TAG = "tag"
     ONE_ANTENNA = "one_antenna"
-    MIRROR_IMAGE = "mirror_image"
+    FLIP_AMBIGUITY = "flip_ambiguity"
     NOT_MEASURED = "not_measured"
     OBSERVERS_NOT_LOCATED = "observers_not_located"
 

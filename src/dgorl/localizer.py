@@ -20,7 +20,7 @@ from warnings import warn
 import numpy as np
 
 from dgorl.configuration import Configuration, roles_of
-from dgorl.errors import expect, expect_distinct_names, expect_members
+from dgorl.errors import ConfigurationError, expect, expect_distinct_names, expect_members
 from dgorl.estimate import Estimate, TeamFrameStatus, TeamPose
 from dgorl.estimator.arrivals import Arrivals, RecentOdometry
 from dgorl.estimator.checkpoint import Checkpoint
@@ -342,6 +342,10 @@ class Localizer:
         self.team = team or Team(config, around=robot)
         self._predictor: Predictor | None = None
         expect_distinct_names({robot, *self.robots}, self.team.configuration.beacons)
+        if robot in self.team.configuration.tags:
+            raise ConfigurationError(
+                f"`{robot}` is a tag, which has no frame; give the name of a robot that measures it"
+            )
         if self.robots:
             expect_members(roles_of(self.team.configuration), {robot, *self.robots})
             warn_of_unknown_names(self.team.configuration, {robot, *self.robots})

@@ -94,7 +94,7 @@ def test_the_follow_me_example_follows_and_stops():
     *following, lost = program("follow_me.py").splitlines()
     assert all(re.search(r"position \(tag\), [23]\.\d m away, the robot drives", line) for line in following)
     assert len(following) == 5
-    assert lost.endswith("the robot stands")
+    assert lost.endswith("the robot stops")
 
 
 def test_the_notebook_shows_maps():

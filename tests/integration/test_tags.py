@@ -114,7 +114,7 @@ def test_a_tag_has_a_velocity_and_a_prediction():
 def test_two_parked_robots_keep_both_mirror_images():
     localizer = standing({"r1": (0, 0), "r2": (8, 0)}, lambda t: (3 + sin(t / 2), 4.0), 20.0, odometry={"tag": "none"})
     tag = localizer.update(20.0)["tag"]
-    assert (tag.status, tag.reason_code) == (Status.AMBIGUOUS, ReasonCode.MIRROR_IMAGE)
+    assert (tag.status, tag.reason_code) == (Status.AMBIGUOUS, ReasonCode.FLIP_AMBIGUITY)
     assert sorted(round(each.pose[1]) for each in tag.hypotheses) == [-4, 4]
 
 
@@ -169,6 +169,27 @@ def test_one_robot_with_three_antennas_does_not_drift_away_from_a_tag():
     errors = [dist(tag.pose[:2], se2.between(*step.truth.values())[:2]) for tag, step in zip(tags, steps, strict=True)]
     assert {tag.status for tag in tags} == {Status.POSITION}
     assert np.sqrt(np.mean(np.square(errors))) < 0.35
+
+
+@pytest.mark.parametrize("speed", [1.6, 1.9])
+def test_the_estimate_keeps_up_with_a_tag_that_circles_one_robot(speed):
+    settings, rng = Configuration(odometry={"tag": "none"}, antennas={"r1": TRIANGLE}), np.random.default_rng(0)
+    localizer, inside = Localizer("r1", settings), []
+    for k in range(1, 300):
+        at = 3.0 * np.array([np.cos(speed * k / 30), np.sin(speed * k / 30)])
+        localizer.add(Odometry("r1", (k - 1) / 10, k / 10, 0.0, 0.0))
+        for name, mount in TRIANGLE.items():
+            localizer.add(Range("r1", "tag", k / 10, dist(at, mount[:2]) + rng.normal(0, 0.04), from_antenna=name))
+        if k % 2 == 0 and (tag := localizer.update(k / 10)["tag"]).status is Status.POSITION:
+            error = tag.pose[:2] - at
+            inside.append(error @ np.linalg.solve(tag.covariance[:2, :2], error) < 5.99)
+    assert len(inside) > 100
+    assert np.mean(inside) > 0.9
+
+
+def test_a_tag_has_no_localizer():
+    with pytest.raises(ConfigurationError, match="is a tag"):
+        Localizer("tag", Configuration(odometry={"tag": "none"}))
 
 
 def test_a_body_lengthens_only_the_ranges_behind_it():

@@ -18,6 +18,9 @@ constexpr int kOffset = 2, kVelocityState = 6, kOffsetState = kVelocityState + k
 // The velocity is a Gauss-Markov process with this correlation time [s]. The top speed is this many of its
 // standard deviations.
 constexpr double kVelocityTime = 10.0, kTopSpeedSigmas = 2.0;
+// The accelerations of a tag that curves are up to 2^level times as large, as in Hypothesis::levels. One
+// robot cannot tell a lag from slow errors of its links, so they are twice as large again.
+constexpr int kHighestLevel = 1;
 constexpr std::size_t kBudget = 8;
 constexpr double kRecent = 1.0;  // Sightings count as simultaneous within this time [s].
 // Any place that fits the newest sightings is a hypothesis that is at most this far behind the best [nats].
@@ -33,7 +36,7 @@ constexpr double kLostSigma = 2.0, kLostAngle = 0.5;
 
 std::shared_ptr<const TrackerModel> model_of_tag(const TrackerModel& members, double speed_variance) {
   TrackerModel model = members;
-  model.learns = true;
+  model.learns = true, model.lowest_level = 0, model.highest_level = kHighestLevel;
   model.parameters.clear();
   for (const double variance : {speed_variance, speed_variance, members.tag_offset})
     model.parameters.push_back({kNoParameter, 0.0, variance, 0.0, 1.0, 0.0, 0.0});
@@ -177,11 +180,12 @@ void Tag::predict(double stamp) {
   for (Hypothesis& h : mixture_.hypotheses) {
     Gaussian& g = h.gaussian;
     g.transform(rows);
+    const double variance = speed_variance_ * std::ldexp(1.0, 2 * (h.levels[0] + mixture_.holds_offsets));
     for (int axis = 0, v = kVelocityState; axis < 2; ++axis, ++v) {
       g[axis] += reach * g[v], g[v] *= 1.0 - lost;
-      g.add_covariance(axis, axis, speed_variance_ * square(kVelocityTime) * of_position);
-      g.add_covariance(axis, v, speed_variance_ * reach * lost);
-      g.add_covariance(v, v, speed_variance_ * lost * (2.0 - lost));
+      g.add_covariance(axis, axis, variance * square(kVelocityTime) * of_position);
+      g.add_covariance(axis, v, variance * reach * lost);
+      g.add_covariance(v, v, variance * lost * (2.0 - lost));
     }
   }
 }
@@ -239,6 +243,8 @@ void Tag::conclude(double stamp) {
 }
 
 void Tag::branch() {
+  // One robot measures the direction so poorly that the estimate would lag behind a curve by meters.
+  if (is_found() && (has_one_observer() || mixture_.best().levels[0] > 0)) try_other_levels(mixture_, 0);
   reflect();
   split();
   search();

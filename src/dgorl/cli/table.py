@@ -99,7 +99,7 @@ def _describe_smoothing(smoothed: Mapping[str, Any], robots: Sequence[str]) -> I
     parts = smoothed["other_parts"]
     written = {*smoothed["robots"], *(robot for part in parts.values() for robot in part["robots"])}
     if smoothed["frame"] is None:
-        yield "No robot was ever located, so nothing was smoothed and the results are those of the replay."
+        yield "No robot was ever located, and tags are not smoothed, so the results are those of the replay."
     elif missing := [robot for robot in robots if robot not in written]:
         yield f"There is no trajectory of {', '.join(missing)}, which could not be located in the common frame."
     for name, part in parts.items():

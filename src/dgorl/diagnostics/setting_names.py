@@ -45,6 +45,12 @@ def check_setting_names(log: Log, configuration: Configuration) -> Iterator[Find
                     f"did you mean `{similar}`?" if similar else f"the names are {brief(', '.join(members))}",
                 )
     yield from _misspelled_beacons(log, configuration)
+    measured = {name for m in log.measurements for name in robots_of(m)} if configuration.tags else set()
+    for tag in sorted(configuration.tags - measured):
+        similar = similar_name(tag, measured)
+        yield warning(
+            AREA, f"the tag {tag} is never measured", f"did you mean `{similar}`?" if similar else "check its name"
+        )
 
 
 def _misspelled_beacons(log: Log, configuration: Configuration) -> Iterator[Finding]:

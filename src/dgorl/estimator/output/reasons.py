@@ -99,12 +99,18 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ),
     ReasonCode.BEACON: ("a beacon has no heading", ""),
     ReasonCode.TAG: ("{robot} is located by its radio alone, which gives no heading", ""),
-    ReasonCode.ONE_ANTENNA: ("only one antenna measures {robot}, so it may be anywhere on a ring", _MORE_ANTENNAS),
-    ReasonCode.MIRROR_IMAGE: (
+    ReasonCode.ONE_ANTENNA: (
+        "only one antenna measures {robot}, so it may be anywhere on a ring",
+        _MORE_ANTENNAS + ", and name the antenna of each range in `from_antenna`",
+    ),
+    ReasonCode.FLIP_AMBIGUITY: (
         "a flip ambiguity remains: a mirror image of {robot} fits its ranges too",
         _MORE_ANTENNAS,
     ),
-    ReasonCode.NOT_MEASURED: ("no robot measures {robot}", "come into range"),
+    ReasonCode.NOT_MEASURED: (
+        "no robot measures {robot}",
+        "come into range, and check the names of the tag and of the antennas",
+    ),
     ReasonCode.OBSERVERS_NOT_LOCATED: (
         "the robots that measure {robot} are not located relative to this one yet, or too close together",
         "keep moving within range",

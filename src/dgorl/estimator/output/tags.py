@@ -31,7 +31,8 @@ def estimate_tag(
     ``places`` holds the tag's places relative to the robot ``ego``, whose velocity is ``twist``.
     """
     whole, *modes = map(_without_heading, places)
-    status, reason = classify(ego, whole.pose, whole.covariance, configuration)
+    # A tag has no heading that could be its least certain part.
+    status, reason = classify(ego, whole.pose, whole.covariance, configuration, whole.covariance * _POSITIONS)
     hypotheses: tuple[PeerHypothesis, ...] = ()
     index, probability = 0, 1.0
     if tag.is_contradicted:
@@ -47,7 +48,7 @@ def estimate_tag(
     elif modes and tag.observers:
         shares = [(1.0 - OUTPUT.missed_mode_probability) * share for share, _, _ in tag.places[1:]]
         hypotheses = tuple(PeerHypothesis(share, *mode) for share, mode in zip(shares, modes, strict=True))
-        status, reason = Status.AMBIGUOUS, because(ReasonCode.MIRROR_IMAGE, robot=tag.name)
+        status, reason = Status.AMBIGUOUS, because(ReasonCode.FLIP_AMBIGUITY, robot=tag.name)
         index, probability, whole = 1, shares[0], modes[0]
     velocity = relative_velocity(places[index].pose, twist, (*tag.places[index][1:], 0.0)) * _POSITION
     peer = PeerEstimate(

@@ -366,7 +366,7 @@ def _text_of(reason: Reason, robot: PeerEstimate | None) -> str:
 def _remedy_of(reason: Reason, robot: PeerEstimate | None) -> str:
     if robot is not None:
         return robot.resolve_by
-    return reason.remedy or ("" if reason.code is ReasonCode.TAG else KEEP_MOVING)
+    return reason.remedy or ("" if reason.code is ReasonCode.TAG else "come closer, or add antennas or robots")
 
 
 def _as_relative(mode: PeerHypothesis) -> Relative:
