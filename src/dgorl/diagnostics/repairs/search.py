@@ -274,7 +274,9 @@ class Search:
             return len(repair.steps), When.ALWAYS if repair.steps else repair.when, bool(repair.robots)
 
         simplest = [trial for trial in close if complexity(trial) == min(map(complexity, close))]
-        best = max(simplest, key=self._merit)
+        most = max(map(self._merit, simplest))
+        # Two kinds can give the same data, as both swaps do if one robot measures all. Rounding must not choose.
+        best = min(simplest, key=lambda trial: (self._merit(trial) < most - 0.1, trial.repair.kind))
         kind, robots = best.repair.kind, {*best.repair.robots}
         rivals = tuple(t.verdict for t in simplest if t.repair.kind == kind and {*t.repair.robots} != robots)
         gain = float(_gains(best.fits, self.fits).sum()) / max(sum(fit.count for fit in self.fits), 1)
