@@ -27,7 +27,7 @@ constexpr double kRecent = 1.0;  // Sightings count as simultaneous within this 
 constexpr double kRebirthCost = 12.0;
 // A near mirror image costs less, because a sharp turn, which costs this many nats, reaches it in this time
 // [s].
-constexpr double kTurnCost = 4.0, kTurnTime = 1.0;
+constexpr double kTurnCost = 3.0, kTurnTime = 1.5;
 constexpr double kNearLine = 1.0;   // A sensor further from a line [m] soon tells its sides apart.
 constexpr double kSamePlace = 4.0;  // Within this squared Mahalanobis distance, a hypothesis covers a place.
 // A hypothesis is lost if its standard deviation exceeds both of these: a length [m], and a share of its
