@@ -336,3 +336,23 @@ def test_the_relay_script_is_compatible_with_humble() -> None:
     """ROS 2 Humble uses Python 3.10, in which DGORL is not installed."""
     tree = ast.parse(Path(rclpy_node.__file__).read_text("utf-8"), feature_version=(3, 10))
     assert not [node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom) and "dgorl" in str(node.module)]
+
+
+def test_a_tag_is_measured_published_and_avoided(tmp_path: Path) -> None:
+    """The tag starts each exchange, so its topic names it as the radio that measures."""
+    (tmp_path / "map.yaml").write_text(
+        "robots: {r1: {odometry: /odom}}\nranges: {/uwb: {from: worker, to: r1, value: range}}\n"
+    )
+    bag_map = read_live_map(tmp_path / "map.yaml", "r1", ["r1", "worker"], "/", tags=["worker"])
+    node, lines = FakeNode({"/odom": messages.ODOMETRY, "/uwb": RANGE}), list[bytes]()
+    settings = BridgeSettings("r1", ["worker"], bag_map, now=lambda: 11.9)
+    tag = replace(TRACKED, status=Status.POSITION, reason_code=ReasonCode.TAG)
+    with closing(bridge.Bridge(settings, node, lines.append, subscribe_early=False)) as running:
+        Inbox().until(lambda _: "/uwb" in node.callbacks)
+        node.deliver("/uwb", message(TYPES, RANGE, {"header.stamp": 118 * 10**8, "range": 3.25}))
+        node.callbacks["/dgorl/r1/carried"](b"")
+        running.estimate(report({"worker": tag}).line())
+    sent = {line["type"]: line for line in map(json.loads, lines)}
+    assert (sent["range"]["peer"], sent["range"]["range"], sent["carried"]["stamp"]) == ("worker", 3.25, 11.9)
+    assert node.published["/dgorl/r1/worker/pose"][0]["pose"]["pose"]["position"]["x"] == 3.0
+    assert node.published["/dgorl/r1/obstacles"][0]["width"] > 0
