@@ -190,7 +190,8 @@ class Scenario:
 
     def _check_values(self) -> None:
         _require(self.people >= 0, "people", "0 or more", self.people)
-        _require(self.robots >= (1 if self.people else 2), "robots", "at least 2, or 1 with people", self.robots)
+        least = 1 if self.people else 2
+        _require(self.robots >= least, "robots", f"at least {least}", self.robots)
         _require(self.beacons >= 0, "beacons", "0 or more", self.beacons)
         _require(1 <= self.antennas <= 8, "antennas", "1 to 8", self.antennas)
         _require(self.steps >= 1, "steps", "at least 1", self.steps)

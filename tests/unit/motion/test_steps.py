@@ -12,8 +12,7 @@ import pytest
 import dgorl
 from dgorl import Bearing, Configuration, se2
 from dgorl.configuration import Bearings
-from dgorl.diagnostics.repairs.search import diagnose
-from dgorl.diagnostics.repairs.streams import Streams
+from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Displacement, Movement, Range
@@ -132,8 +131,9 @@ def test_twists_in_a_fixed_frame_are_not_taken_for_degrees() -> None:
         return [Displacement(robot, *row) for row in rows.tolist()]
 
     ranges = [m for m in measurements() if isinstance(m, Range)]
-    (mistake,) = diagnose(Streams([*steps(ROBOTS[0]), *steps(ROBOTS[1]), *ranges], Configuration())).mistakes
-    assert "body frame" in mistake.verdict.remedy
+    log = Log(Path("made"), ROBOTS, in_order([*steps(ROBOTS[0]), *steps(ROBOTS[1]), *ranges]))
+    (mistake,) = try_repairs(log, Configuration()).mistakes
+    assert "body frame" in mistake.advice
 
 
 @pytest.mark.parametrize(

@@ -207,7 +207,8 @@ def _fixed_frame(streams: Streams) -> Iterator[Repair]:
 
     what = "the ranges fit velocities in a fixed frame, not in the robot's body frame"
     verdict = Verdict(what, "rotate vx and vy into the body frame, or give the odometry as poses")
-    yield from [_fixed("fixed frame", (), Change(edits=(into_body_frame,)), verdict)] if sideways else ()
+    if sideways:  # It must compete with the signs, which explain much of such a misfit.
+        yield _fixed("fixed frame", (), Change(edits=(into_body_frame,)), verdict, When.ALWAYS)
 
 
 def _range_unit(streams: Streams, factor: float) -> Verdict:
