@@ -19,7 +19,7 @@ from dgorl.logs.appender import FolderAppender
 from dgorl.logs.log import in_order
 from dgorl.logs.odometry_timeline import OdometryTimeline, as_displacement
 from dgorl.logs.team_yaml import SECTIONS, TeamYaml
-from dgorl.measurements import WORLD, Displacement, Measurement, Movement, Range, RelativePose, Rssi, valid_name
+from dgorl.measurements import WORLD, Displacement, Height, Measurement, Movement, Range, RelativePose, Rssi, valid_name
 from dgorl.runtime.resources import before_termination
 from dgorl.sensing.kinds import robots_of
 from dgorl.sensing.radio import antennas_of
@@ -162,6 +162,8 @@ def _find_problem(m: Measurement, names: Sequence[str], configuration: Configura
     is_start = isinstance(m, RelativePose) and m.reference == WORLD
     if names[0] in configuration.beacons and not (is_start or isinstance(m, Range | Rssi)):
         return f"each {type(m).__name__} of {names[0]} is left out, because it is a beacon; check the setting `beacons`"
+    if names[0] in configuration.tags and not (is_start or isinstance(m, Range | Rssi | Height)):
+        return f"each {type(m).__name__} of {names[0]} is left out, because it is a tag; check the setting `odometry`"
     antennas: Mapping[str, str | None] = {m.robot: m.from_antenna, m.peer: m.to_antenna} if isinstance(m, Range) else {}
     for name, antenna in antennas.items():
         if antenna and antenna not in antennas_of(configuration, name):

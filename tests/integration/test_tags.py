@@ -209,6 +209,16 @@ def test_a_log_folder_keeps_its_tags_and_takes_their_ranges_for_those_of_the_rob
     assert "p1" in read.truth
 
 
+def test_a_recording_leaves_out_what_a_tag_cannot_measure(tmp_path):
+    localizer = Localizer("r1", Configuration(odometry={"tag": "none"}))
+    with pytest.warns(UserWarning, match="because it is a tag"), dgorl.record(localizer, tmp_path / "log"):  # noqa: PT031
+        for k in range(20):
+            localizer.add(Odometry("r1", k / 10, (k + 1) / 10, 0.1, 0.0))
+            localizer.add(Range("r1", "tag", (k + 1) / 10, 3 + k / 100, 0.05))
+        localizer.add(dgorl.Bearing("tag", "r1", 1.0, 0.3, 0.05))
+    assert dgorl.open(tmp_path / "log").members == ("r1", "tag")
+
+
 def test_a_conversion_keeps_the_tags(log, tmp_path, capsys):
     write_folder(log, tmp_path / "log")
     assert main(["convert", str(tmp_path / "log"), str(tmp_path / "log.mcap")]) == 0
