@@ -39,7 +39,8 @@ def main() -> None:
     )
     for step in loop.run(follow, seconds=60.0):
         if step.stamp % 10 == 0:
-            person, distance = step.estimates["robot"]["person"], dist(*(at[:2] for at in step.truth.values()))
+            person = step.estimates["robot"]["person"]
+            distance = dist(step.truth["robot"][:2], step.truth["person"][:2])
             action = "drives" if step.commands["robot"][0] else "stops"
             status = f"{person.status} ({person.reason_code})"
             print(f"{step.stamp:2.0f} s: {status}, {distance:.1f} m away, the robot {action}")

@@ -103,11 +103,11 @@ nb::tuple publish_run(const Run& run, const Builder& builder) {
   for (const auto& [share, team] : found.modes) modes.append(nb::make_tuple(share, team_of(team)));
   for (std::size_t k = 0; k < found.tags.size(); ++k) {
     const Tag& tag = run.track->tags[k];
-    std::vector<std::array<double, 3>> places;
+    std::vector<std::array<double, 3>> modes_of_tag;
     for (const TagMode& mode : found.tags[k])
-      places.push_back({mode.share, mode.velocity.x(), mode.velocity.y()});
+      modes_of_tag.push_back({mode.share, mode.velocity.x(), mode.velocity.y()});
     tags.append(nb::make_tuple(name_of(tag.name), tag.measured, tag.count_observers(), tag.is_confirmed(),
-                               tag.is_contradicted(), places));
+                               tag.is_contradicted(), modes_of_tag));
   }
   return nb::make_tuple(team_of(found.team), modes, team_of(found.with_tags), tags);
 }

@@ -649,7 +649,7 @@ class TrackerRun:
     def publish(self, component: Component) -> tuple[_Team, list[tuple[float, _Team]], _Team, list[Any]]:
         """Return the poses and covariance of ``Window.propagate``, the distinct modes, and the tags.
 
-        The last two results are the poses of the members and of the tags' places, and the fields of each ``TagState``.
+        The last two results are the poses of the members and of the tags' modes, and the fields of each ``TagState``.
         """
     def tag_jumps(self) -> dict[str, int]:
         """Return how often each tag has been found or has jumped since the tracker's start."""

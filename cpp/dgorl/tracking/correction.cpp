@@ -270,8 +270,9 @@ class Correction {
         return weigh({Branch::kBegins, k, h.weight, true, excess.mean, square(excess.sigma)},
                      jumps * share * excess.probability, 0.0);
       };
-      const double anew = link.is_blocked ? 1.0 - kPartialJumps : 1.0;
-      out.push_back(std::max(begins(kExcesses[0], anew), begins(kExcesses[1], anew), is_less_likely));
+      const double unrelated_share = link.is_blocked ? 1.0 - kPartialJumps : 1.0;
+      out.push_back(std::max(begins(kExcesses[0], unrelated_share), begins(kExcesses[1], unrelated_share),
+                             is_less_likely));
       if (link.is_blocked) {
         const double excess = state_ == kNoState ? link.error : h.gaussian[state_];
         out.back() =

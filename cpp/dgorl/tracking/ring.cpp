@@ -9,11 +9,12 @@ constexpr int kSamples = 64;
 constexpr double kStep = 2.0 * kPi / kSamples;
 // A measurement costs at most this many nats. An obstacle explains only a range that is too long.
 constexpr double kLongCost = 3.0, kWrongCost = 6.0;
-constexpr double kMargin = 4.0;         // Places that cost more nats than the best one are left out.
+constexpr double kMargin = 4.0;         // Candidates that cost more nats than the best one are left out.
 constexpr double kLeastContrast = 2.0;  // If no direction costs this much more, all of them fit.
-// The ring's own range may be blocked or have an offset, so a place has at least this standard deviation [m].
+// The ring's own range may be blocked or have an offset, so a candidate has at least this standard deviation
+// [m].
 constexpr double kLeastSigma = 0.5;
-constexpr double kWidestAngle = 0.4;  // the largest standard deviation of a place along the ring [rad]
+constexpr double kWidestAngle = 0.4;  // the largest standard deviation of a candidate along the ring [rad]
 
 double planar_range(const Observation& z) {
   return std::sqrt(std::max(square(z.value) - square(z.height), square(Range::kNearest)));

@@ -23,13 +23,15 @@ constexpr double kVelocityTime = 10.0, kTopSpeedSigmas = 2.0;
 constexpr int kHighestLevel = 1;
 constexpr std::size_t kBudget = 8;
 constexpr double kRecent = 1.0;  // Sightings count as simultaneous within this time [s].
-// Any place that fits the newest sightings is a hypothesis that is at most this far behind the best [nats].
+// Any position that fits the newest sightings is a hypothesis that is at most this far behind the best
+// [nats].
 constexpr double kRebirthCost = 12.0;
 // A near mirror image costs less, because a sharp turn, which costs this many nats, reaches it in this time
 // [s].
 constexpr double kTurnCost = 3.0, kTurnTime = 1.5;
-constexpr double kNearLine = 1.0;   // A sensor further from a line [m] soon tells its sides apart.
-constexpr double kSamePlace = 4.0;  // Within this squared Mahalanobis distance, a hypothesis covers a place.
+constexpr double kNearLine = 1.0;  // A sensor further from a line [m] soon resolves the flip.
+constexpr double kSameCandidate =
+    4.0;  // Within this squared Mahalanobis distance, a hypothesis covers a candidate.
 // A hypothesis is lost if its standard deviation exceeds both of these: a length [m], and a share of its
 // distance from the nearest sensor. It then lies on a ring, which a few Gaussians cannot cover.
 constexpr double kLostSigma = 2.0, kLostAngle = 0.5;
@@ -159,7 +161,7 @@ void Tag::add_hypothesis(const TagMode& at, double weight) {
   mixture_.hypotheses.push_back(std::move(h));
 }
 
-void Tag::place(const TagMode& known) {
+void Tag::start_from(const TagMode& known) {
   add_hypothesis(known, 0.0);
   expected_ = known.position, velocity_ = known.velocity;
 }
@@ -270,7 +272,7 @@ void Tag::reflect() {
       0.5 * (position - best.position).squaredNorm() / (speed_variance_ * square(kTurnTime));
   image.weight -= std::min(kRebirthCost, kTurnCost + by_turn);
   for (const Hypothesis& h : mixture_.hypotheses)
-    if (h.weight >= image.weight && squared_distance(mode_of(h, 1.0), position) <= kSamePlace) return;
+    if (h.weight >= image.weight && squared_distance(mode_of(h, 1.0), position) <= kSameCandidate) return;
   std::vector<LinearForm> rows(kOffsetState);
   for (int k = 2; k < kVelocityState; ++k) rows[k].add(k, 1.0);
   for (int axis = 0; axis < 2; ++axis) {
@@ -301,12 +303,12 @@ void Tag::split() {
 void Tag::search() {
   const bool was_found = is_found();
   const double least = was_found ? mixture_.best().weight - kRebirthCost : 0.0;
-  for (const TagMode& place : search_ring(newest_, speed_variance_)) {
+  for (const TagMode& candidate : search_ring(newest_, speed_variance_)) {
     const auto covers = [&](const Hypothesis& h) {
-      return h.weight >= least - 1.0 && squared_distance(place, h.position(kTag)) <= kSamePlace;
+      return h.weight >= least - 1.0 && squared_distance(candidate, h.position(kTag)) <= kSameCandidate;
     };
     if (!was_found || std::none_of(mixture_.hypotheses.begin(), mixture_.hypotheses.end(), covers))
-      add_hypothesis(place, was_found ? least : std::log(place.share));
+      add_hypothesis(candidate, was_found ? least : std::log(candidate.share));
   }
   if (was_found || !is_found()) return;
   found_at_ = stamp_, sightings_ = misfits_ = 0.0, ++jumps;

@@ -31,7 +31,7 @@ class SensorLocator {
   std::vector<Doubt> doubts_;
 };
 
-// One place where a tag may be.
+// One mode of the position and velocity of a tag.
 struct TagMode {
   double share;
   Vector2 position, velocity;
@@ -43,13 +43,13 @@ class Tag {
   // Starts a tag that may be anywhere. `members` is the model of the members' tracker.
   Tag(const TrackerModel& members, std::string name, double top_speed, double stamp);
 
-  // Places the tag, as for a robot whose odometry has just ended.
-  void place(const TagMode& known);
+  // Starts the tag from a known state, as for a robot whose odometry has just ended.
+  void start_from(const TagMode& known);
   // Applies a sighting. They must come in time order.
   void observe(Sighting sighting);
   // Moves the tag to a time [s], which ends a keyframe interval or an update.
   void conclude(double stamp);
-  // Splits the hypotheses that are too wide, and adds the other places that fit the newest sightings.
+  // Splits the hypotheses that are too wide, and adds the other positions that fit the newest sightings.
   void branch();
   // Drops the links that have been silent since before this time [s].
   void forget_links(double before);

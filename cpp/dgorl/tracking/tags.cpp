@@ -20,7 +20,7 @@ bool lacks_odometry(const Track& track, const Radio& radio) {
 }
 
 // Returns the last position and velocity of a member.
-TagMode last_place(const Track& track, const Component& component, int member) {
+TagMode last_state(const Track& track, const Component& component, int member) {
   const Mixture& mixture = track.mixture;
   const double reached = mixture.members[member].stamp;
   const Poses poses = mix(poses_at(mixture, component, -INFINITY, true), mixture.shares());
@@ -49,7 +49,7 @@ void follow_tags(Track& track, const Component& component, const Reader& reader,
     if (from - reached > kMaxBridgedGap || track.aside[radio.member].holds_at(track.stamp)) continue;
     if (find_named(track.tags, radio.name)) continue;
     track.tags.emplace_back(*mixture.model, radio.name, radio.top_speed, reached)
-        .place(last_place(track, component, radio.member));
+        .start_from(last_state(track, component, radio.member));
     first = std::min(first, reached);
   }
   if (!is_needed) return;

@@ -61,7 +61,7 @@ class Checkpoint:
     """The segments whose earlier poses a challenge has contradicted at this checkpoint."""
     failed: frozenset[SegmentKey] = frozenset()
     """The segments whose estimate an internal error has cost at this checkpoint."""
-    strays: frozenset[str] = frozenset()
+    tagged_robots: frozenset[str] = frozenset()
     """The robots that have lost their odometry and are not merged again yet."""
     alone: tuple[Track, ...] = ()
     """A track for each robot without a team that can locate tags by itself."""
@@ -106,5 +106,7 @@ class Checkpoint:
                 share = shadowing / (fading + shadowing)
             odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
             left_out = left_out_of(self.tracks)
-            self._sensors.append(Sensors(self.calibration, factors, share, left_out, odometry, self.noise, self.strays))
+            self._sensors.append(
+                Sensors(self.calibration, factors, share, left_out, odometry, self.noise, self.tagged_robots)
+            )
         return self._sensors[0]

@@ -26,7 +26,7 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.follow import left_out_of, merge_linked
 from dgorl.estimator.tracking.handover import hand_over
-from dgorl.estimator.tracking.tags import find_strays, follow_alone
+from dgorl.estimator.tracking.tags import find_tagged_robots, follow_alone
 from dgorl.estimator.tracking.track import Run, Track
 from dgorl.runtime.resources import EXPANSION, FORMATION, stage
 
@@ -65,8 +65,12 @@ def _advance(previous: Checkpoint, store: MeasurementStore, failures: Failures) 
         new = run_challenges(new, runs, store, failures)
         new = _search(new, store.with_calibration(new.sensors(configuration)), disowned, failures)
     jumps = count_jumps(new.jumps, [*followed, *searched], new.best_components, configuration.status)
-    new = replace(new, jumps=jumps, strays=find_strays(store, previous.strays, [*runs, *alone], new.tracks, g))
-    return replace(new, alone=tuple(follow_alone(store, configuration.tags | new.strays, alone, new.tracks, g)))
+    new = replace(
+        new,
+        jumps=jumps,
+        tagged_robots=find_tagged_robots(store, previous.tagged_robots, [*runs, *alone], new.tracks, g),
+    )
+    return replace(new, alone=tuple(follow_alone(store, configuration.tags | new.tagged_robots, alone, new.tracks, g)))
 
 
 def _conclude(checkpoint: Checkpoint, runs: list[Run], step: Step) -> tuple[Checkpoint, list[Component]]:

@@ -71,7 +71,7 @@ def with_second_order(poses: Array, covariance: Array) -> Array:
 class TagState(NamedTuple):
     """What the tracker knows of a tag, which was last ``measured`` at that time in seconds.
 
-    ``places`` holds the probability and the velocity (m/s) of all its hypotheses together, followed by those of each
+    ``modes`` holds the probability and the velocity (m/s) of all its hypotheses together, followed by those of each
     distinct mode if there are several. It is empty if the tag is not found. ``observers`` counts the antennas and
     cameras that have just measured it.
     """
@@ -81,11 +81,11 @@ class TagState(NamedTuple):
     observers: int
     is_confirmed: bool
     is_contradicted: bool
-    places: Sequence[tuple[float, float, float]]
+    modes: Sequence[tuple[float, float, float]]
 
 
 class Tags(NamedTuple):
-    """The tags of a track. ``poses`` and ``covariance`` cover its ``members``, and then the places of each tag."""
+    """The tags of a track. ``poses`` and ``covariance`` cover its ``members``, and then the modes of each tag."""
 
     members: tuple[SegmentKey, ...]
     states: tuple[TagState, ...]
@@ -93,9 +93,9 @@ class Tags(NamedTuple):
     covariance: Array
 
     def relative(self, ego: SegmentKey) -> dict[str, tuple[TagState, list[Relative]]]:
-        """Return each tag that has been found, with its places in the frame of a member."""
+        """Return each tag that has been found, with its modes in the frame of a member."""
         seen = iter(relative_to(self.poses, self.covariance, self.members.index(ego))[len(self.members) :])
-        return {tag.name: (tag, list(islice(seen, len(tag.places)))) for tag in self.states if tag.places}
+        return {tag.name: (tag, list(islice(seen, len(tag.modes)))) for tag in self.states if tag.modes}
 
 
 @dataclass(frozen=True)

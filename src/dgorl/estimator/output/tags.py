@@ -24,13 +24,13 @@ _POSITIONS = np.outer(_POSITION, _POSITION)
 
 
 def estimate_tag(
-    tag: TagState, places: list[Relative], ego: str, twist: Twist, configuration: Configuration, now: float
+    tag: TagState, relative: list[Relative], ego: str, twist: Twist, configuration: Configuration, now: float
 ) -> tuple[PeerEstimate, Reason]:
     """Return the estimate of a tag that has been found, without its texts, and the reason for its status.
 
-    ``places`` holds the tag's places relative to the robot ``ego``, whose velocity is ``twist``.
+    ``relative`` holds the tag's modes relative to the robot ``ego``, whose velocity is ``twist``.
     """
-    whole, *modes = map(_without_heading, places)
+    whole, *modes = map(_without_heading, relative)
     # A tag has no heading that could be its least certain part.
     status, reason = classify(ego, whole.pose, whole.covariance, configuration, whole.covariance * _POSITIONS)
     hypotheses: tuple[PeerHypothesis, ...] = ()
@@ -46,11 +46,11 @@ def estimate_tag(
     elif tag.observers == 1:
         reason = because(ReasonCode.ONE_ANTENNA, robot=tag.name)
     elif modes and tag.observers:
-        shares = [(1.0 - OUTPUT.missed_mode_probability) * share for share, _, _ in tag.places[1:]]
+        shares = [(1.0 - OUTPUT.missed_mode_probability) * share for share, _, _ in tag.modes[1:]]
         hypotheses = tuple(PeerHypothesis(share, *mode) for share, mode in zip(shares, modes, strict=True))
         status, reason = Status.AMBIGUOUS, because(ReasonCode.FLIP_AMBIGUITY, robot=tag.name)
         index, probability, whole = 1, shares[0], modes[0]
-    velocity = relative_velocity(places[index].pose, twist, (*tag.places[index][1:], 0.0)) * _POSITION
+    velocity = relative_velocity(relative[index].pose, twist, (*tag.modes[index][1:], 0.0)) * _POSITION
     peer = PeerEstimate(
         whole.pose,
         whole.covariance,
@@ -84,7 +84,7 @@ def explain_unfound_tag(store: MeasurementStore, name: str, now: float) -> tuple
 
 
 def _without_heading(seen: Relative) -> Relative:
-    """Return a place with a heading of zero and the variance of a uniform angle."""
+    """Return a pose with a heading of zero and the variance of a uniform angle."""
     rotation = se2.adjoint(seen.pose * (1.0 - _POSITION))
     tangent = rotation @ seen.tangent @ rotation.T
     return Relative(

@@ -246,7 +246,7 @@ class Sensors:
     odometry_factors: Mapping[str, tuple[float, float, float]] = field(default_factory=dict)
     estimated_noise: Mapping[str, Noise] = field(default_factory=dict)
     """The estimates behind ``noise``, by kind of measurement."""
-    strays: frozenset[str] = frozenset()
+    tagged_robots: frozenset[str] = frozenset()
     """The robots that have lost their odometry and are not merged again yet. The tracker follows them as tags."""
     _tables: dict[tuple[str, tuple[str, ...]], Array] = field(default_factory=dict, repr=False, compare=False)
     _applied: list[Configuration] = field(default_factory=list, repr=False, compare=False)

@@ -17,20 +17,20 @@ from dgorl.estimator.tracking.handover import hand_over
 from dgorl.estimator.tracking.track import Run, Track, clip
 
 
-def find_strays(
+def find_tagged_robots(
     store: MeasurementStore, before: Collection[str], runs: Iterable[Run], tracks: Sequence[Track], now: float
 ) -> frozenset[str]:
-    """Return the strays at ``now`` seconds: the robots that have lost their odometry, and are not merged again yet.
+    """Return the robots that have lost their odometry, and are not merged again by ``now`` seconds.
 
     ``before`` holds those of the last checkpoint. The ``runs`` know of gaps that have ended since then.
     """
-    strays = {*before, *(name for run in runs for name in run.core.tag_jumps())}
+    tagged_robots = {*before, *(name for run in runs for name in run.core.tag_jumps())}
     for segment in _current_segments(store, now):
         if is_missing(segment, now):
-            strays.add(segment.key.robot)
+            tagged_robots.add(segment.key.robot)
         elif any(segment.key in track.paths for track in tracks):
-            strays.discard(segment.key.robot)
-    return frozenset(strays - store.configuration.tags)
+            tagged_robots.discard(segment.key.robot)
+    return frozenset(tagged_robots - store.configuration.tags)
 
 
 def follow_alone(

@@ -84,13 +84,13 @@ class Track:
 
     def load(self, store: MeasurementStore, links: Sequence[Link]) -> _core.Component:
         """Return the component in the core, with the last poses, whose residuals an estimate's graph shows."""
-        inputs = store.sensors.strays, *map(store.core_of, self.component.segments)
+        inputs = store.sensors.tagged_robots, *map(store.core_of, self.component.segments)
         if not links and not store.heights and inputs in self._loaded:
             return self._loaded[inputs]
         recent = Component(clip(self.paths, floor((self.stamp - OUTPUT.edge_age_s) * KEYFRAMES_PER_SECOND)))
         loaded = load_into_core(store.leaving_out(self.left_out), replace(recent, links=links_within(recent, links)))
         members = {key.robot: k for k, key in enumerate(recent.segments) if not key.beacon}
-        for name in sorted({*members, *store.sensors.strays, *store.configuration.tags}):
+        for name in sorted({*members, *store.sensors.tagged_robots, *store.configuration.tags}):
             heights = store.heights[name].since(recent.start) if name in store.heights else None
             speed, antennas = top_speed(store.configuration, name), list(store.mounted(name).values())
             loaded.add_radio(name, members.get(name, -1), speed, antennas, heights)
@@ -239,7 +239,7 @@ class Run:
         if not tags:
             return state
         found = Tags(keys, tuple(map(TagState._make, tags)), with_tags[0], factor * with_tags[1])
-        contradicted = frozenset(tag.name for tag in found.states if tag.places and tag.is_contradicted)
+        contradicted = frozenset(tag.name for tag in found.states if tag.modes and tag.is_contradicted)
         return replace(state, contradicted=contradicted, tags=found)
 
 
