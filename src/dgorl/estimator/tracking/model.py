@@ -282,6 +282,6 @@ def _choose_widths(name: str, configuration: Configuration, provenance: Provenan
     if name not in ("gyro_start_bias", "creep"):
         if provenance is Provenance.DECLARED:  # The other hypothesis stands for a declaration that is wrong.
             narrow = DECLARED_SHARE / wide
-        elif name in MOTION_PARAMETERS:
+        elif name in MOTION_PARAMETERS and PARAMETERS[name].scaled_by != TURN_SCALE.name:
             narrow = TRACKING.calibrated_share
     return wide * prior_scale(name, configuration) * TRACKING.prior_factors.get(name, 1.0), narrow**2

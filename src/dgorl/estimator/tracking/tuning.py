@@ -27,7 +27,10 @@ class TrackingTuning:
     calibrated_probabilities: tuple[float, float] = (0.03, 0.98)
     """The prior probability that a team is calibrated: usually, and if its noise and calibration are all supplied."""
     calibrated_share: float = 0.15
-    """The odometry errors of a calibrated team have this share of their usual standard deviation."""
+    """The odometry errors of a calibrated team have this share of their usual standard deviation.
+
+    The turn scales are exempt. They depend on the ground, so accurate straight driving says nothing about them.
+    """
     prior_factors: Mapping[str, float] = field(
         default_factory=lambda: {
             "gyro_bias": 0.3,
