@@ -30,6 +30,7 @@ def formation(
     sway: float = 0.0,
     until: float = np.inf,
     seconds: float = 120.0,
+    range_sigma: float = 0.1,
 ) -> Log:
     """Return the log of a formation.
 
@@ -47,8 +48,8 @@ def formation(
         reported = twists[:, ::2] + noise * rng.normal(0.0, (0.06, 0.04), (len(t), 2)) * (SPEED / STEP) ** 0.5
         measurements += [Odometry(name, *row) for row in np.column_stack([t, stamps[1:], reported]).tolist()]
     for a, b in combinations(truth, 2):
-        ranges = np.abs(np.hypot(*(truth[a] - truth[b])[:, 1:3].T) + rng.normal(0.0, 0.1, len(stamps)))
-        measurements += [Range(a, b, t, r, 0.1) for t, r in np.column_stack([stamps, ranges])[::2].tolist()]
+        ranges = np.abs(np.hypot(*(truth[a] - truth[b])[:, 1:3].T) + rng.normal(0.0, range_sigma, len(stamps)))
+        measurements += [Range(a, b, t, r, range_sigma) for t, r in np.column_stack([stamps, ranges])[::2].tolist()]
     starts = {name: Start(0.0, tuple(trajectory[0, 1:].tolist())) for name, trajectory in truth.items()}
     return Log(Path(f"formation-{seed}"), tuple(truth), in_order(measurements), truth, starts=starts)
 
@@ -81,6 +82,13 @@ def test_a_long_straight_run_does_not_turn_the_formation_to_fit_noise() -> None:
     for record in collect(replay(log, Configuration(period=5.0), egos=("r1",)), log.truth).between_robots():
         assert (position_nees(record)[record.t > 0] < 6.0).all()
         assert (np.linalg.eigvalsh(record.covariance[record.t > 250.0, :2, :2])[:, 1] > 0.25**2).all()
+
+
+def test_precise_ranges_do_not_find_the_rotation_of_a_column_in_its_odometry_noise() -> None:
+    """The mean NEES is ideally 2, but the errors of one run are correlated. With noisy derivatives, it is about 50."""
+    logs = (formation(seed, COLUMN, 1.0, range_sigma=0.03) for seed in range(8))
+    records = (collect(replay(log, Configuration(period=5.0), egos=("r1",)), log.truth) for log in logs)
+    assert np.mean([position_nees(pair)[1:] for each in records for pair in each.between_robots()]) < 8.0
 
 
 @pytest.mark.parametrize(("positions", "noise"), [(ABREAST, 0.35), (COLUMN, 1.0)])

@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 from benchmarks import population
 from benchmarks.population import Team, draw_team
+from benchmarks.scoring import run
 
 from dgorl import Odometry, ReasonCode, Scenario, Status, localize
 from dgorl.evaluation.records import PairRecord, collect
@@ -69,13 +70,22 @@ def test_random_healthy_teams_are_located_and_rarely_misled() -> None:
         assert summary.median_rmse_m <= 0.5, summary
 
 
-def test_the_heading_of_a_parked_robot_stays_unknown_between_checkpoints():
-    """No range observes it, whatever the tracker does to the poses of the others."""
+@pytest.mark.long
+@pytest.mark.parametrize("number", [40, 42, 58])
+def test_parallel_lanes_do_not_make_the_turn_scales_seem_known(number):
+    """Neither the noise of a straight lane nor its accurate speeds say how far these teams turn at its end."""
+    assert population.judge(run(draw_team(number).simulate(), "known").between_robots()).misled_s == 0.0
+
+
+@pytest.mark.parametrize("changes", [{}, {"range_sigma": 0.03, "gyro": True, "period": 0.1, "steps": 800}])
+def test_the_heading_of_a_parked_robot_stays_unknown(changes):
+    """No range observes it, whatever the tracker does to the others. A uniform angle has a σ of 1.81 rad."""
     scenario = Scenario(robots=4, route="warehouse", area=15.0, period=0.25, steps=320, sensors=("range",), seed=2)
+    scenario = replace(scenario, **changes)
     log = Team(scenario, late_start_s=90.0, states_sigma=True).simulate()
     parked = collect(localize(log, egos=["r1"]), log.truth).between_robots()[-1]
     assert parked.located.any()
-    assert np.sqrt(parked.covariance[parked.located, 2, 2]).min() > 1.0
+    assert np.sqrt(parked.covariance[parked.located, 2, 2]).min() > 1.8
 
 
 def test_a_formation_that_turns_without_relative_motion_is_never_located():

@@ -122,6 +122,9 @@ struct Hypothesis {
     if (formations.empty()) return 1;
     return static_cast<int>(std::count(formations.begin(), formations.end(), formations[member]));
   }
+  bool are_in_formation(std::size_t a, std::size_t b) const {
+    return std::max(a, b) < formations.size() && formations[a] == formations[b];
+  }
   double share_of(const ParameterModel& prior) const { return is_calibrated ? prior.calibrated_share : 1.0; }
   Vector3 noise_factors() const {
     return {std::ldexp(1.0, levels[0]), std::ldexp(1.0, levels[0]), std::ldexp(1.0, levels[1])};
@@ -187,7 +190,8 @@ struct Mixture {
 
 // The published odds are raised to this power, because the models behind them are not exact.
 constexpr double kTempering = 0.5;
-constexpr double kDriving = 0.02;  // A slower robot [m/s] does not show its heading.
+constexpr double kUnknownHeading = 0.5;  // A heading with a larger variance [rad^2] is unknown.
+constexpr double kDriving = 0.02;        // A slower robot [m/s] does not show its heading.
 
 // Hypotheses this far behind the best are dropped [nats]. The second limit is for those with the same poses.
 constexpr double kPruning = 15.0;

@@ -8,6 +8,9 @@ namespace {
 
 using Calibration = OdometryCalibration;
 
+// Robots with the same velocity whose headings differ by more than this [rad] really face different ways.
+constexpr double kAlikeHeadings = 0.6;
+
 // Adds the derivatives of `by` . (x, y, heading) of a sensor. Its three rows list the same states.
 void add_sensor(LinearForm& to, const SensorPose& sensor, const Vector3& by) {
   for (int k = 0; k < sensor.rows[0].size; ++k)
@@ -23,30 +26,46 @@ double offset_variance(const Hypothesis& h, int a, int b, const Vector2& directi
   return std::max(h.gaussian.variance(form), 0.0);
 }
 
-}  // namespace
+// How a member moves from its pose in the mixture to the time of a measurement, in the common frame.
+struct Displacement {
+  Vector2 moved, velocity;
+  double turned, rate;
+  double heading;  // at that time
+};
 
-SensorPose locate_sensor(const Mixture& mixture, const Hypothesis& h, const SensorPlace& place, int delay,
-                         bool has_lever_arm) {
-  const Gaussian& g = h.gaussian;
-  const int x = 3 * place.member;
-  const auto state = [&](int k) {
-    const bool exists = place.member < mixture.size() && (has_lever_arm || k <= Calibration::kLag);
-    return exists ? mixture.state_of(mixture.members[place.member].odometry[k]) : kNoState;
-  };
-  const int speed = state(Calibration::kForward), turn = state(place.turn_scale),
-            lag = state(Calibration::kLag);
-  const int ahead = state(Calibration::kLag + 1), left = state(Calibration::kLag + 2);
-  const int late = mixture.state_of(delay);
+int odometry_state(const Mixture& mixture, const SensorPlace& place, int parameter) {
+  if (place.member == mixture.size()) return kNoState;
+  return mixture.state_of(mixture.members[place.member].odometry[parameter]);
+}
 
-  const double speed_scale = std::exp(g.value(speed)), turn_scale = std::exp(g.value(turn));
-  const double earlier = g.value(lag) + g.value(late) - place.shift;
-  const double turned = turn_scale * (place.offset.z() - earlier * place.twist.z());
-  const Pose member = h.pose(place.member), body(0.0, 0.0, member.theta + turned);
+Displacement displace(const Mixture& mixture, const Hypothesis& h, const SensorPlace& place, int delay) {
+  const auto value = [&](int k) { return h.gaussian.value(odometry_state(mixture, place, k)); };
+  const double speed_scale = std::exp(value(Calibration::kForward)),
+               turn_scale = std::exp(value(place.turn_scale));
+  const double earlier = value(Calibration::kLag) + h.gaussian.value(mixture.state_of(delay)) - place.shift;
+  const Pose member = h.pose(place.member);
   const Vector2 velocity =
       speed_scale * member.rotate(Pose(0.0, 0.0, place.offset.z()).rotate(place.twist.head<2>()));
-  const Vector2 moved = speed_scale * member.rotate(place.offset.head<2>()) - earlier * velocity;
+  const double turned = turn_scale * (place.offset.z() - earlier * place.twist.z());
+  return {speed_scale * member.rotate(place.offset.head<2>()) - earlier * velocity, velocity, turned,
+          turn_scale * place.twist.z(), member.theta + turned};
+}
+
+// The pose follows from the `own` displacement, and the derivatives from the `denoised` one.
+SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPlace& place, int delay,
+                     bool has_lever_arm, const Displacement& own, const Displacement& denoised) {
+  const Gaussian& g = h.gaussian;
+  const int x = 3 * place.member;
+  // Each correction of a lever arm would seem to show an unknown heading, so such a member lies at its
+  // sensor.
+  has_lever_arm &= g.covariance(x + 2, x + 2) <= kUnknownHeading;
+  const auto state = [&](int k) {
+    return has_lever_arm || k <= Calibration::kLag ? odometry_state(mixture, place, k) : kNoState;
+  };
+  const int ahead = state(Calibration::kLag + 1), left = state(Calibration::kLag + 2);
+  const Pose body(0.0, 0.0, own.heading);
   const Vector2 arm = body.rotate(place.antenna + Vector2(g.value(ahead), g.value(left)));
-  const Vector2 position = member.position() + moved + arm;
+  const Vector2 position = h.position(place.member) + own.moved + arm;
 
   SensorPose out{body, {}};
   out.pose.x = position.x(), out.pose.y = position.y();
@@ -58,14 +77,43 @@ SensorPose locate_sensor(const Mixture& mixture, const Hypothesis& h, const Sens
       row.index[row.size] = at, row.factor[row.size++] = by[axis];
     }
   };
-  add(x, {1.0, 0.0}, 0.0), add(x + 1, {0.0, 1.0}, 0.0), add(x + 2, quarter_turn(moved + arm), 1.0);
-  add(speed, moved, 0.0), add(turn, turned * quarter_turn(arm), turned);
-  const double rate = turn_scale * place.twist.z();
-  for (const int each : {lag, late}) add(each, -velocity - rate * quarter_turn(arm), -rate);
-  add(ahead, body.rotate({1.0, 0.0}), 0.0), add(left, body.rotate({0.0, 1.0}), 0.0);
+  const Pose axes = denoised.heading == own.heading ? body : Pose(0.0, 0.0, denoised.heading);
+  add(x, {1.0, 0.0}, 0.0), add(x + 1, {0.0, 1.0}, 0.0), add(x + 2, quarter_turn(denoised.moved + arm), 1.0);
+  add(state(Calibration::kForward), denoised.moved, 0.0);
+  add(state(place.turn_scale), own.turned * quarter_turn(arm), own.turned);
+  for (const int each : {state(Calibration::kLag), mixture.state_of(delay)})
+    add(each, -denoised.velocity - own.rate * quarter_turn(arm), -own.rate);
+  add(ahead, axes.rotate({1.0, 0.0}), 0.0), add(left, axes.rotate({0.0, 1.0}), 0.0);
   out.rest = place.noise * square(h.noise_factors().x()) + square(place.detour) +
-             (moved + arm).squaredNorm() * std::min(0.5 * square(g.covariance(x + 2, x + 2)), 2.0);
+             (own.moved + arm).squaredNorm() * std::min(0.5 * square(g.covariance(x + 2, x + 2)), 2.0);
   return out;
+}
+
+// Returns the sensors at both ends of a measurement. Two members of a formation get the same translation in
+// the derivatives, as in the prediction, and the same heading if theirs are alike. The noise of their
+// odometry would otherwise shrink their speed scales, pass for a lever arm, and seem to show the formation's
+// rotation.
+std::pair<SensorPose, SensorPose> locate_ends(const Mixture& mixture, const Hypothesis& h,
+                                              const SensorPlace& a, const SensorPlace& b, int delay,
+                                              bool has_lever_arm) {
+  const Displacement of_a = displace(mixture, h, a, delay), of_b = displace(mixture, h, b, delay);
+  Displacement for_a = of_a, for_b = of_b;
+  if (h.are_in_formation(a.member, b.member)) {
+    for_a.moved = for_b.moved = 0.5 * (of_a.moved + of_b.moved);
+    for_a.velocity = for_b.velocity = 0.5 * (of_a.velocity + of_b.velocity);
+    if (const double gap = wrap(of_b.heading - of_a.heading); std::abs(gap) < kAlikeHeadings)
+      for_a.heading = for_b.heading = of_a.heading + 0.5 * gap;
+  }
+  return {linearize(mixture, h, a, delay, has_lever_arm, of_a, for_a),
+          linearize(mixture, h, b, delay, has_lever_arm, of_b, for_b)};
+}
+
+}  // namespace
+
+SensorPose locate_sensor(const Mixture& mixture, const Hypothesis& h, const SensorPlace& place, int delay,
+                         bool has_lever_arm) {
+  const Displacement own = displace(mixture, h, place, delay);
+  return linearize(mixture, h, place, delay, has_lever_arm, own, own);
 }
 
 void activate_parameters(Mixture& mixture, const Observation& z) {
@@ -80,8 +128,7 @@ void activate_parameters(Mixture& mixture, const Observation& z) {
 
 Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observation& z) {
   const SourceModel& source = mixture.model->sources[z.source];
-  const SensorPose a = locate_sensor(mixture, h, z.a, source.delay, true),
-                   b = locate_sensor(mixture, h, z.b, source.delay, true);
+  const auto [a, b] = locate_ends(mixture, h, z.a, z.b, source.delay, true);
   const Vector2 apart = b.pose.position() - a.pose.position();
   const double planar = std::max(apart.norm(), Range::kNearest);
   const double distance = std::sqrt(square(planar) + square(z.height));
@@ -130,8 +177,7 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
 }
 
 std::array<Expectation, 3> expect(const Mixture& mixture, const Hypothesis& h, const PoseObservation& z) {
-  const SensorPose a = locate_sensor(mixture, h, z.a, kNoParameter, false),
-                   b = locate_sensor(mixture, h, z.b, kNoParameter, false);
+  const auto [a, b] = locate_ends(mixture, h, z.a, z.b, kNoParameter, false);
   const Vector2 seen = a.pose.unrotate(b.pose.position() - a.pose.position());
   const Vector2 origin = z.a.member == mixture.size() ? mixture.anchor : Vector2(0.0, 0.0);
   Vector3 residual = z.link.delta - Vector3(seen.x() + origin.x(), seen.y() + origin.y(), 0.0);

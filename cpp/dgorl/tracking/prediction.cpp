@@ -12,6 +12,9 @@ using Calibration = OdometryCalibration;
 constexpr double kRecent = 2.0;  // Motion is told from noise over this time [s].
 // Motion within this many standard deviations of none is noise.
 constexpr double kSignificant = 3.0;
+// The same for a turn. Each noisy step that passes for one shrinks the turn scales, and a straight path has
+// hundreds of steps and nothing that corrects them.
+constexpr double kSignificantTurn = 4.0;
 // Headings that differ by more than this standard deviation [rad] do not make two velocities count as equal.
 constexpr double kLargestHeadingGap = 0.1;
 // A parameter gets a state once it changes a step by this much [m, rad] per unit.
@@ -33,10 +36,12 @@ std::vector<Vector2> denoise_moves(Hypothesis& h, const std::vector<OdometryStep
   std::vector<int>& group = h.formations;
   group.resize(n);
   std::vector<double> noise(n);
+  // A stationary robot shares no move, because that would seem to show its heading.
+  const auto is_driving = [&](int k) { return recent[k].norm() > kDriving * kRecent; };
   for (int a = 0; a < n; ++a) {
     group[a] = a, noise[a] = limit * steps[a].recent.measured.diagonal().head<2>().maxCoeff();
-    for (int b = 0; b < a && steps[a].duration > 0.0; ++b) {
-      if (steps[b].duration != steps[a].duration || group[a] == group[b]) continue;
+    for (int b = 0; b < a && is_driving(a); ++b) {
+      if (steps[b].duration != steps[a].duration || !is_driving(b) || group[a] == group[b]) continue;
       const Gaussian& g = h.gaussian;
       const double gap = g.covariance(3 * a + 2, 3 * a + 2) + g.covariance(3 * b + 2, 3 * b + 2) -
                          2.0 * g.covariance(3 * a + 2, 3 * b + 2);
@@ -54,8 +59,9 @@ std::vector<Vector2> denoise_moves(Hypothesis& h, const std::vector<OdometryStep
 }
 
 // Returns whether a turn stands out from the noise. Otherwise a smaller scale would explain the noise away.
+// A lowered level does not count, because a scale that has shrunk would lower it further.
 bool is_significant_turn(const OdometryStep& step, double factor) {
-  const double limit = square(kSignificant * factor);
+  const double limit = square(kSignificantTurn * std::max(factor, 1.0));
   return square(step.recent.motion.z()) >= limit * step.recent.measured(2, 2) ||
          square(step.sum.motion.z()) >= limit * step.sum.measured(2, 2);
 }

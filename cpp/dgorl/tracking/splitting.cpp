@@ -10,8 +10,7 @@ constexpr double kRaisingCost = 1.5;
 constexpr double kLoweringCost = 5.0;
 // More noise than the user has supplied costs this much more. Such noise is the lowest level.
 constexpr double kSuppliedCost = 3.0;
-constexpr double kUnknownHeading = 0.5;     // A heading with a larger variance [rad^2] is unknown.
-constexpr int kHeadings = 8;                // It is split into this many, ...
+constexpr int kHeadings = 8;                // An unknown heading is split into this many, ...
 constexpr double kHeadingSigma = 0.4;       // ... each with this standard deviation [rad].
 constexpr double kLeastHeadingOdds = -3.0;  // No heading gets lower log odds, because the tails are heavy.
 // The second-order term of a range, or of the path that a robot drives in kBendTime [s], may reach this
