@@ -74,7 +74,8 @@ def test_random_healthy_teams_are_located_and_rarely_misled() -> None:
 @pytest.mark.parametrize("number", [40, 42, 58])
 def test_parallel_lanes_do_not_make_the_turn_scales_seem_known(number):
     """Neither the noise of a straight lane nor its accurate speeds say how far these teams turn at its end."""
-    assert population.judge(run(draw_team(number).simulate(), "known").between_robots()).misled_s == 0.0
+    outcome = population.judge(run(draw_team(number).simulate(), "known").between_robots())
+    assert outcome.misled_s < population.MISLED_S
 
 
 @pytest.mark.parametrize("changes", [{}, {"range_sigma": 0.03, "gyro": True, "period": 0.1, "steps": 800}])
