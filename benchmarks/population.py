@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from math import ceil
@@ -160,20 +161,20 @@ def survey(teams: Sequence[Team]) -> dict[str, Summary]:
 
 
 def measure(options: Options) -> str:
-    """Return the table of the population, followed by the numbers of the teams that fail."""
+    """Return the table of the population, and print the numbers of the teams that fail."""
     numbers = options.seed_range(TEAMS)
     teams = [
         replace(team, scenario=options.scenario(team.scenario, team.scenario.seed)) for team in map(draw_team, numbers)
     ]
-    rows, sentences = [], [f"Teams {numbers[0]} to {numbers[-1]}."]
+    rows = []
     for initial, found in survey(teams).items():
         misled, excluding = (100 * len(failing) / len(teams) for failing in (found.misled, found.excluding))
         values = misled, found.mean_misled_s, found.longest_misled_s, excluding, 100 * found.located
         cells = (number(value, 1) for value in (*values, 100 * found.coverage))
         rows.append([initial, *cells, number(found.median_rmse_m)])
         for title, failing in (("Misled for 2 s or more", found.misled), ("Long exclusions", found.excluding)):
-            sentences.append(f"{title}, from {initial} poses: {', '.join(map(str, failing)) or 'none'}.")
-    return f"{table(COLUMNS, rows)}\n\n{' '.join(sentences)}"
+            print(f"{title}, from {initial} poses: {', '.join(map(str, failing)) or 'none'}.", file=sys.stderr)
+    return f"{table(COLUMNS, rows)}\n\nTeams {numbers[0]} to {numbers[-1]}."
 
 
 def _delay_last_robot(team: Trajectories, steps: int) -> Trajectories:
