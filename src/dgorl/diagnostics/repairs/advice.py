@@ -16,7 +16,7 @@ from dgorl.diagnostics.repairs import clues
 from dgorl.diagnostics.repairs.candidates import When, list_repairs
 from dgorl.diagnostics.repairs.excerpts import choose_windows
 from dgorl.diagnostics.repairs.geometry import find_wrong_starts
-from dgorl.diagnostics.repairs.judge import HEALTHY, Grade, overall_grade
+from dgorl.diagnostics.repairs.judge import HEALTHY, Grade, least_clear_share, overall_grade
 from dgorl.diagnostics.repairs.proof import survives_replay
 from dgorl.diagnostics.repairs.search import Search, Trial
 from dgorl.diagnostics.repairs.streams import Change, Streams, as_entry, settings_for
@@ -125,7 +125,7 @@ def _prove(search: Search) -> bool:
     grade = overall_grade(search.fits)
     if not search.mistakes or grade not in HEALTHY:
         return False
-    if np.median([fit.clear_share for fit in search.fits]) < TUNING.least_clear_share:
+    if least_clear_share(search.fits) < TUNING.least_clear_share:
         return False
     if search.change.edits:  # No setting makes them, so there is nothing to replay.
         return True

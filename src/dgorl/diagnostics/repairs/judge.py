@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from math import e, log, sqrt, tau
+from statistics import fmean
 from typing import NamedTuple
 
 import numpy as np
@@ -73,27 +74,39 @@ class Score:
 
 @dataclass(frozen=True)
 class Fit(Score):
-    """The tracker's score. ``grade`` is None if it could predict too few ranges to tell.
+    """The tracker's score. ``noise_grade`` ignores NLOS, and is None if too few ranges could be predicted to tell.
 
     ``by_name`` holds the mean log density of each name's ranges, and ``calibration`` the final estimates.
-    ``clear_share`` is the lowest share of a name's ranges that are neither blocked nor outliers.
+    ``clear_shares`` holds the share of each name's ranges that are neither blocked nor outliers.
     """
 
-    grade: Grade | None = None
-    clear_share: float = 1.0
+    noise_grade: Grade | None = None
+    clear_shares: Mapping[str, float] = field(default_factory=dict)
     by_name: Mapping[str, float] = field(default_factory=dict)
     calibration: Mapping[Parameter, float] = field(default_factory=dict)
 
     @property
+    def grade(self) -> Grade | None:
+        """The grade of this window alone."""
+        return overall_grade([self])
+
+    @property
     def is_clean(self) -> bool:
         """Whether nearly no range is blocked. The score then changes smoothly, so that small gains mean something."""
-        return not self.grade and self.clear_share >= TUNING.clean_share
+        return not self.grade and least_clear_share([self]) >= TUNING.clean_share
+
+
+def least_clear_share(fits: Sequence[Fit]) -> float:
+    """Return the lowest share of clear ranges that a name has over all windows. Obstacles pass, but a mistake lasts."""
+    names = {name for fit in fits for name in fit.clear_shares}
+    return min((fmean(f.clear_shares[name] for f in fits if name in f.clear_shares) for name in names), default=1.0)
 
 
 def overall_grade(fits: Sequence[Fit]) -> Grade | None:
     """Return the worst grade of some windows. Among three or more, one may hold a mishap, such as a stuck robot."""
-    grades = sorted(fit.grade for fit in fits if fit.grade is not None)
-    return grades[-1 - (len(grades) > 2)] if grades else None
+    grades = sorted(fit.noise_grade for fit in fits if fit.noise_grade is not None)
+    by_nlos = Grade(sum(least_clear_share(fits) < limit for limit in TUNING.clear_shares))
+    return max(grades[-1 - (len(grades) > 2)], by_nlos) if grades else None
 
 
 class _Data(NamedTuple):
@@ -124,7 +137,7 @@ def fit_window(window: Window, change: Change, guess: Paths, *, searches: bool =
         try:
             return _track(data, paths)
         except Undetermined:  # The data are so absurd that the filter diverges.
-            return Fit(*data.score(0.0, 0), grade=Grade.MISFIT)
+            return Fit(*data.score(0.0, 0), noise_grade=Grade.MISFIT)
     return Fit(*data.score(0.0, 0))
 
 
@@ -223,17 +236,15 @@ def _track(data: _Data, paths: Paths) -> Fit:
     own = {str(name): (names == name).any(axis=0) for name in np.unique(names)}
     own = {name: mask for name, mask in own.items() if mask.sum() >= TUNING.least_ranges}
     noise = Noise(*run.noise()[KINDS.index(_RANGE)])
-    slow, clear = sqrt(noise.slow), min((is_clear[mask].mean() for mask in own.values()), default=1.0)
-    white = sqrt(noise.white * noise.stated)
+    slow, white = sqrt(noise.slow), sqrt(noise.white * noise.stated)
     scatter = np.fmin(white, data.scatter * configuration.ranging.scale)
     shortfall = -log(sqrt(tau * e) * max(scatter, TUNING.usual_scatter_m)) - densities.mean()
     grade = max(
         sum(shortfall > limit for limit in TUNING.shortfalls),
         sum(levels.mean() > limit for limit in (TUNING.strained_level, TUNING.healthy_level, TUNING.misfit_level)),
         sum(slow > limit * max(white / TUNING.slow_errors_m[0], 1) for limit in TUNING.slow_errors_m),
-        sum(clear < limit for limit in TUNING.clear_shares),
     )
     (known, values, _), parameters = run.parameters(), tuple(model.priors)
-    by_name = {name: float(densities[mask].mean()) for name, mask in own.items()}
+    clear, by_name = ({name: float(x[mask].mean()) for name, mask in own.items()} for x in (is_clear, densities))
     calibration = {parameters[k]: value for k, value in zip(known, values.tolist(), strict=True)}
-    return Fit(*data.score(float(densities.mean()), len(rows)), paths, Grade(grade), float(clear), by_name, calibration)
+    return Fit(*data.score(float(densities.mean()), len(rows)), paths, Grade(grade), clear, by_name, calibration)
