@@ -207,8 +207,8 @@ def _fixed_frame(streams: Streams) -> Iterator[Repair]:
 
     what = "the ranges fit velocities in a fixed frame, not in the robot's body frame"
     verdict = Verdict(what, "rotate vx and vy into the body frame, or give the odometry as poses")
-    if sideways:  # It must compete with the signs, which explain much of such a misfit.
-        yield _fixed("fixed frame", (), Change(edits=(into_body_frame,)), verdict, When.ALWAYS)
+    if sideways:
+        yield _fixed("fixed frame", (), Change(edits=(into_body_frame,)), verdict)
 
 
 def _range_unit(streams: Streams, factor: float) -> Verdict:

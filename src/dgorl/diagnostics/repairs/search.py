@@ -53,6 +53,7 @@ class Search:
 
     def __init__(self, windows: Sequence[Window], repairs: Iterable[Repair]) -> None:
         self.windows, self._repairs, self.mistakes, self._work = windows, list(repairs), list[Trial](), 0
+        self._most_work = TUNING.most_work
         self.fits = [self._fit(k, Change(), {}) for k in range(len(windows))]
         self.unrepaired = list(self.fits)
         self._scores: dict[tuple[Change, int], Score] = {}
@@ -93,8 +94,7 @@ class Search:
         return first if is_clear and without[first].grade in HEALTHY else None
 
     def _try_round(self) -> list[Trial]:
-        """Return the decisive repairs. The cheap and the common ones come first, and may end the round."""
-        is_strained = any(fit.grade for fit in self.fits)
+        """Return the decisive repairs. None ends the round early, because a rarer mistake may explain more."""
         calibration = _median_calibration(self.fits)
         waiting, trials = [self._probe(repair.with_hint(calibration)) for repair in self._repairs], list[Trial]()
         if not self.mistakes:
@@ -104,26 +104,25 @@ class Search:
             due, waiting[:] = list(filter(is_due, waiting)), [repair for repair in waiting if not is_due(repair)]
             trials.extend(self._try(due, max((trial.evidence for trial in trials), default=0.0)))
 
-        def best() -> Trial:
-            return max(trials, key=self._merit)
-
-        def is_settled() -> bool:
-            return _is_good(best()) and not best().values if trials else not is_strained
-
+        self._most_work = TUNING.most_work
         attempt(lambda repair: repair.when <= When.ALWAYS)
-        if not is_settled():
-            attempt(lambda repair: not repair.steps)
-        if is_settled():
+        if not trials and not any(fit.grade for fit in self.fits):
             return trials
+        attempt(lambda repair: not repair.steps)
         by_name = self.fits[_worst_first(self.fits)[0]].by_name
         suspects = {*sorted(by_name, key=by_name.__getitem__)[: TUNING.most_suspects]}
-        suspects.update(best().repair.robots if trials else ())
+        if best := max(trials, key=self._merit, default=None):
+            suspects = {*best.repair.robots} if _is_good(best) else suspects.union(best.repair.robots)
+            if not _is_good(best):  # A second mistake needs its share of the work.
+                self._most_work = (self._work + TUNING.most_work) // 2
         attempt(lambda repair: repair.when is When.STRAIN and suspects.issuperset(repair.robots))
-        if not _is_good(best()) if trials else overall_grade(self.fits) not in HEALTHY:
+        if (best := max(trials, key=self._merit, default=None)) and _is_good(best):
+            kind, robots = best.repair.kind, {*best.repair.robots}  # Another robot or another cause may fit as well.
+            attempt(
+                lambda repair: robots.issuperset(repair.robots) or (repair.kind, repair.when) == (kind, When.STRAIN)
+            )
+        elif best or overall_grade(self.fits) not in HEALTHY:
             attempt(lambda _: True)
-        elif trials:  # Another robot may explain the misfit as well.
-            kind = best().repair.kind
-            attempt(lambda repair: repair.kind == kind and repair.when is When.STRAIN)
         return trials
 
     def _probe(self, repair: Repair) -> Repair:
@@ -142,7 +141,7 @@ class Search:
             k, first = windows[0], repair.starts[0]
             if repair.when <= When.CLUE and not repair.steps:
                 plain.append(self._screen(repair, k, ()))
-            elif self._work > TUNING.most_work and repair.when > When.CLUE:
+            elif self._work > self._most_work and repair.when > When.CLUE:
                 continue
             elif repair.when is When.ALWAYS and not repair.steps:
                 gain = self._screen_everywhere(repair, 2 * TUNING.least_gain)

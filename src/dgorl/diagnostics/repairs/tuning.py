@@ -74,7 +74,7 @@ class Tuning:
     """Initial poses are wrong if the ranges fit this much worse from them than from the best poses."""
     most_work: int = 600_000
     setup_work: int = 500
-    tracker_work: int = 6
+    tracker_work: int = 3
     """After this much work, only clues are followed. A search costs its ranges and the setup, and a fit more."""
     most_repairs: int = 3
     most_suspects: int = 2
