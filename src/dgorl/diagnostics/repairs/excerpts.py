@@ -7,6 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
+from itertools import chain
 from math import inf
 from typing import NamedTuple
 
@@ -50,10 +51,11 @@ class Window:
     members: frozenset[str]
     ranges: Sequence[Range]
     _fused: dict[tuple[Correction, ...], Excerpt] = field(default_factory=dict, repr=False)
+    _steps: dict[object, tuple[list[Movement], float]] = field(default_factory=dict, repr=False)
 
     def without(self, names: Collection[str]) -> Window:
         """Return the window of the other members."""
-        return Window(self.streams, self.members - set(names), self.ranges, self._fused)
+        return Window(self.streams, self.members - set(names), self.ranges, self._fused, self._steps)
 
     def cut(self, change: Change) -> Excerpt:
         """Return the measurements after a change. Fusion is slow, so most corrections are applied to its result."""
@@ -88,36 +90,50 @@ class Window:
         return keeps_turns or rule.robot not in self.streams.gyros
 
     def _fuse(self, rules: Sequence[Correction]) -> Excerpt:
-        streams, corrector = self.streams, _corrector(rules)
-        ranges = [m for m in corrector.apply_all(self.ranges) if isinstance(m, Range)]
+        """Return the window after some corrections. A robot is fused again only if they change its own streams."""
+        streams, robots = self.streams, sorted(self.members & self.streams.wheels.keys())
+        ranges = [m for m in _corrector(rules).apply_all(self.ranges) if isinstance(m, Range)]
         start, end = _span(ranges, self.ranges[0].stamp)
-        low, high, raw = start - TUNING.margin_s, end + TUNING.margin_s, dict[str, list[Measurement]]()
-        for robot in sorted(self.members & streams.wheels.keys()):
-            wheels, gyro = streams.wheels[robot], streams.gyros.get(robot)
-            ends, spans = _corrected(wheels.end, rules, "odometry", robot), [(low, high)]
-            is_still = np.abs(wheels.move) + np.abs(wheels.turn) < GYRO.stationary_speed * (wheels.end - wheels.start)
-            if gyro is not None and len(rests := ends[is_still & (ends < low)]):
-                spans.append((rests[-1] - _REST_S, rests[-1]))
-            chosen: list[Measurement] = [wheels.steps[k] for k in _within(ends, spans)]
-            if gyro is not None:
-                samples = [gyro.samples[k] for k in _within(_corrected(gyro.stamp, rules, "gyro", robot), spans)]
-                chosen = [*streams.usable(samples, rules), *chosen]
-            raw[robot] = list(corrector.apply_all(chosen))
-        team = cache(lambda: CollectedData(streams.configuration, [*ranges, *(m for own in raw.values() for m in own)]))
+        low, high = start - TUNING.margin_s, end + TUNING.margin_s
+        raw = cache(lambda robot: _raw_motion(streams, robot, rules, low, high))
+        team = cache(lambda: CollectedData(streams.configuration, chain(ranges, *map(raw, robots))))
         others: list[Measurement] = [m for m in streams.heights if low <= m.stamp <= high]
         rested_at = {}
-        for robot, own in raw.items():
-            fusion = GyroFusion(Context(motion_settings(streams.configuration, robot), team))
-            steps = list[Movement]()
-            for m in own:
-                if isinstance(m, YawRate):
-                    fusion.add(m)
-                elif isinstance(m, Movement):
-                    step = fusion.fuse(m)
-                    steps[-1:] = _merged(steps[-1], step) if steps else [step]
+        for robot in robots:
+            key = robot, low, high, *(r for r in rules if r.robot in (None, robot) and r.sensors != ("range",))
+            if key not in self._steps:
+                self._steps[key] = _fuse_gyro(raw(robot), Context(motion_settings(streams.configuration, robot), team))
+            steps, rested_at[robot] = self._steps[key]
             others += steps
-            rested_at[robot] = fusion.state.rested_at
         return Excerpt(start, end, others, ranges, rested_at)
+
+
+def _raw_motion(
+    streams: Streams, robot: str, rules: Sequence[Correction], low: float, high: float
+) -> list[Measurement]:
+    """Return a robot's corrected gyro samples and odometry from ``low`` to ``high``, and at its last rest before."""
+    wheels, gyro = streams.wheels[robot], streams.gyros.get(robot)
+    ends, spans = _corrected(wheels.end, rules, "odometry", robot), [(low, high)]
+    is_still = np.abs(wheels.move) + np.abs(wheels.turn) < GYRO.stationary_speed * (wheels.end - wheels.start)
+    if gyro is not None and len(rests := ends[is_still & (ends < low)]):
+        spans.append((rests[-1] - _REST_S, rests[-1]))
+    chosen: list[Measurement] = [wheels.steps[k] for k in _within(ends, spans)]
+    if gyro is not None:
+        samples = [gyro.samples[k] for k in _within(_corrected(gyro.stamp, rules, "gyro", robot), spans)]
+        chosen = [*streams.usable(samples, rules), *chosen]
+    return list(_corrector(rules).apply_all(chosen))
+
+
+def _fuse_gyro(raw: Sequence[Measurement], context: Context) -> tuple[list[Movement], float]:
+    """Return a robot's fused steps, and the time from which the bias of its gyro is known."""
+    fusion, steps = GyroFusion(context), list[Movement]()
+    for m in raw:
+        if isinstance(m, YawRate):
+            fusion.add(m)
+        elif isinstance(m, Movement):
+            step = fusion.fuse(m)
+            steps[-1:] = _merged(steps[-1], step) if steps else [step]
+    return steps, fusion.state.rested_at
 
 
 def _merged(a: Movement, b: Movement) -> list[Movement]:

@@ -34,11 +34,13 @@ def survives_replay(window: Window, change: Change, *, must_improve: bool) -> bo
 
     The replay covers the members of a window and the time up to its end.
     """
-    before, after = _replay(window, Change()), _replay(window, change)
-    gain = after.sound - before.sound
-    if must_improve and max(gain, before.faulty - after.faulty) <= 0:
+    if (after := _replay(window, change)).faulty > TUNING.most_faults:
         return False
-    return after.faulty <= TUNING.most_faults and gain >= -TUNING.most_lost
+    if after.sound >= 1 - TUNING.most_lost and not must_improve:  # No result without the change could refute it.
+        return True
+    before = _replay(window, Change())
+    gain = after.sound - before.sound
+    return gain >= -TUNING.most_lost and (not must_improve or max(gain, before.faulty - after.faulty) > 0)
 
 
 def _replay(window: Window, change: Change) -> Outcome:
