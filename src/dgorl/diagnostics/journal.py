@@ -16,6 +16,7 @@ from pathlib import Path
 from dgorl.diagnostics.findings import Finding, finding_of, note, ok, problem, warning
 from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.errors import LogError
+from dgorl.io.text import counted
 from dgorl.logs.journal import journal_as_log
 from dgorl.protocol.bundles.bundle import Ranges
 from dgorl.protocol.journal.journal import LIMIT
@@ -85,15 +86,16 @@ def _updates(found: Contents) -> Iterator[Finding]:
     runs = len(found.runs)
     ticks = [tick.now for story in found.runs for tick in story.ticks]
     if not ticks:
-        what = f"its agent was started {runs} times and never produced an estimate"
+        what = f"its agent was started {counted(runs, 'time')} and never produced an estimate"
         yield problem(AREA, what, "the agent's log gives the reason; the journal holds nothing to replay")
         return
-    yield ok(AREA, f"{len(ticks)} estimates in {runs} runs, from {ticks[0]:.1f} to {ticks[-1]:.1f} s of its clock")
+    span = f"from {ticks[0]:.1f} to {ticks[-1]:.1f} s of its clock"
+    yield ok(AREA, f"{counted(len(ticks), 'estimate')} in {counted(runs, 'run')}, {span}")
     if found.dropped:
         yield ok(AREA, f"{found.dropped} older entries were dropped to save disk space")
     back = [a for a, b in pairwise(ticks) if b < a]
     if back:
-        what = f"its clock went back {len(back)} times, first at {back[0]:.1f} s"
+        what = f"its clock went back {counted(len(back), 'time')}, first at {back[0]:.1f} s"
         yield warning(AREA, what, "set the clock before the agent starts")
 
 
@@ -104,7 +106,7 @@ def _bundles(found: Contents) -> Iterator[Finding]:
     for (robot, epoch), ranges in sorted(held.items()):
         total = sum(last - first + 1 for first, last in ranges)
         missing = ranges.high - ranges.low + 1 - total
-        what = f"{robot}:{hexadecimal(epoch)}: {total} bundles, {ranges.low} to {ranges.high}"
+        what = f"{robot}:{hexadecimal(epoch)}: {counted(total, 'bundle')}, {ranges.low} to {ranges.high}"
         if missing:
             yield note(AREA, f"{what}, {missing} of these missing")
         else:

@@ -30,7 +30,8 @@ from dgorl.evaluation.sensors import (
     describe_unexpected_noise,
     describe_wrong_settings,
 )
-from dgorl.logs.account import account_of
+from dgorl.io.text import counted
+from dgorl.logs.account import KIDNAPPED, account_of
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
 from dgorl.logs.names import similar_name
@@ -95,8 +96,8 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     spans = active_spans(np.array([known_at(m) for m in log.measurements]))
     pauses = [(before[1], after[0]) for before, after in pairwise(spans)]
     first, last = spans[0][0], spans[-1][1]
-    names = ", ".join(log.robots)
-    yield ok(AREA, f"{log.path}: {len(log.robots)} robots ({names}), {last - first:.1f} s from t = {first:.12g} s")
+    team = f"{counted(len(log.robots), 'robot')} ({', '.join(log.robots)})"
+    yield ok(AREA, f"{log.path}: {team}, {last - first:.1f} s from t = {first:.12g} s")
     yield from _account(log)
     for robot, steps in odometry.items():
         if steps:
@@ -122,22 +123,18 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     yield from clocks
     if pauses and all(finding.level != Level.PROBLEM for finding in clocks):
         start, end = max(pauses, key=lambda pause: pause[1] - pause[0])
-        what = f"the recording has {_count(len(pauses), 'pause')}; the longest lasts {end - start:.0f} s"
+        what = f"the recording has {counted(len(pauses), 'pause')}; the longest lasts {end - start:.0f} s"
         yield note(AREA, f"{what} from t = {start:.12g} s", "a replay skips pauses, so no action is needed")
     if configuration.clock == "shared":
         yield from () if report.mistakes else check_heights(log, configuration)
         yield from conventions
 
 
-def _count(count: int, noun: str) -> str:
-    return f"{count} {noun}{'' if count == 1 else 's'}"
-
-
 def _account(log: Log) -> Iterator[Finding]:
     account = account_of(log)
     yield ok("input", f"used: {account.used_text}")
     for reason, count in account.left_out.items():
-        yield warning("input", f"{count} left out: {reason}")
+        yield (note if reason.startswith(KIDNAPPED) else warning)("input", f"{count} left out: {reason}")
     for name, reason in account.unread.items():
         yield warning("input", f"{name} is not read: {reason}")
     yield from map(finding_of, log.faults)
@@ -155,20 +152,20 @@ def _missing_odometry(robot: str, log: Log, with_odometry: Sequence[str]) -> Fin
 
 
 def _odometry(robot: str, steps: Sequence[Movement], row_count: int, pauses: Sequence[Span]) -> Iterator[Finding]:
-    """Describe a robot's odometry and report its gaps, except for those that are pauses of the whole recording."""
+    """Describe a robot's odometry and report its gaps, except for pauses of the recording and declared moves."""
     gaps: list[tuple[float, float]] = []
     end, paused = steps[0].end, 0.0
-    for step in steps[1:]:
+    for before, step in pairwise(steps):
         if (length := step.start - end) > MAX_ODOMETRY_GAP_S:
             in_pause = sum(max(min(step.start, b) - max(end, a), 0.0) for a, b in pauses)
             paused += in_pause
-            if in_pause < length / 2:
+            if in_pause < length / 2 and step.epoch == before.epoch:
                 gaps.append((length, end))
         end = max(end, step.end)
     yield ok(AREA, f"{robot}: {row_count} rows of odometry at {row_count / (end - steps[0].start - paused):.1f} Hz")
     if gaps:
         length, start = max(gaps)
-        what = f"{robot}: the odometry has {_count(len(gaps), 'gap')} of more than {MAX_ODOMETRY_GAP_S:g} s"
+        what = f"{robot}: the odometry has {counted(len(gaps), 'gap')} of more than {MAX_ODOMETRY_GAP_S:g} s"
         longest = f"the longest lasts {length:.1f} s from t = {start:.12g} s"
         yield warning(AREA, f"{what}; {longest}", "the robot has to be relocalized after each gap")
 

@@ -107,7 +107,7 @@ def _periods(spans: Mapping[str, tuple[float, float]]) -> Iterator[Finding]:
 
 
 def _odometry_offsets(measured: ByRobot, odometry: Mapping[str, Sequence[Movement]]) -> Iterator[tuple[str, Finding]]:
-    """Yield a finding for each robot whose odometry does not overlap in time with the measurements that involve it."""
+    """Yield a finding for each robot whose odometry misses the time of the measurements that involve it."""
     involved: dict[str, list[float]] = defaultdict(list)
     for m in chain.from_iterable(measured.values()):
         if isinstance(m, Scalar):
@@ -119,6 +119,9 @@ def _odometry_offsets(measured: ByRobot, odometry: Mapping[str, Sequence[Movemen
             continue
         begin, end = min(involved[robot]), max(involved[robot])
         if begin <= last + MAX_ODOMETRY_GAP_S and end >= first - MAX_ODOMETRY_GAP_S:
+            if end > last + _TOLERANCE_S:
+                what = f"{robot}: its odometry ends at t = {last:.12g} s, {end - last:.0f} s before its measurements"
+                yield robot, warning(AREA, what, "check its driver and its clock; its heading is lost from then on")
             continue
         others = [span for name, span in spans.items() if name != robot] or [(begin, end)]
         offset = (first + last - median(a for a, _ in others) - median(b for _, b in others)) / 2

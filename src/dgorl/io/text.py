@@ -64,6 +64,11 @@ def quoted(text: object) -> str:
     return f"`{brief(text)}`"
 
 
+def counted(count: int, noun: str) -> str:
+    """Return a count with its noun, which takes an s unless the count is 1."""
+    return f"{count} {noun}{'' if count == 1 else 's'}"
+
+
 LONGEST_WORD = 80
 """Only this many characters of a word are compared with the known words, which keeps the comparison fast."""
 

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from dgorl.io.text import counted
 from dgorl.logs.log import Log
 from dgorl.logs.text import with_location
 from dgorl.measurements import Bearing, Displacement, Height, Odometry, Range, RelativePose, Rssi, YawRate
@@ -24,6 +25,8 @@ _LABELS: Mapping[type, str] = {
     Height: "heights",
 }
 
+KIDNAPPED = "odometry while the robot was kidnapped"
+"""The reason for leaving out the odometry that team.yaml declares invalid, which is no mistake of the recording."""
 MOST_LISTED = 8
 """The printed summary lists at most this many reasons for skipping data, and this many unread files."""
 
@@ -95,11 +98,10 @@ class Account:
 
         They may contain text from the input, which is not escaped.
         """
-        robots = f"{len(self.robots)} robot{'' if len(self.robots) == 1 else 's'}"
         left_out = [f"Left out {count:,}: {reason}." for reason, count in Counter(self.left_out).most_common()]
         unread = [f"Not read: {name} ({reason})." for name, reason in self.unread.items()]
         return [
-            f"Input: {self.used_text} from {robots}.",
+            f"Input: {self.used_text} from {counted(len(self.robots), 'robot')}.",
             *_shortened(left_out, "reasons"),
             *_shortened(unread, "unread items"),
         ]

@@ -13,7 +13,7 @@ from dgorl.configuration import tags_in
 from dgorl.errors import LogError
 from dgorl.io.size_limits import LOG_DURATION_S
 from dgorl.logs import layouts, sensor_tables
-from dgorl.logs.account import ReadReport
+from dgorl.logs.account import KIDNAPPED, ReadReport
 from dgorl.logs.columns import Layout
 from dgorl.logs.folder_files import TableFile, find_files
 from dgorl.logs.log import Log, in_order
@@ -131,7 +131,7 @@ class _FolderReader:
         for step in steps:
             if self._team.is_kidnapped_within(robot, step.start, step.end):
                 line = self._team.lines.get(f"carried.{robot}") or self._team.lines[f"epochs.{robot}"]
-                self._report.leave_out("odometry while the robot was kidnapped", self._team_path, line)
+                self._report.leave_out(KIDNAPPED, self._team_path, line)
             else:
                 kept.append(replace(step, epoch=self._team.epoch(robot, step.start)))
         return kept

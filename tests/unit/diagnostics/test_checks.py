@@ -247,7 +247,7 @@ class TestJournal:
         assert during[0].what.endswith("in use by an agent")
         assert after[0].what.endswith("no agent has it open")
         assert after[0].what.startswith(f"{journal.path}: journal of r1 in team lab")
-        assert after[1].what == "2 estimates in 1 runs, from 0.5 to 1.0 s of its clock"
+        assert after[1].what == "2 estimates in 1 run, from 0.5 to 1.0 s of its clock"
         assert after[2].what == f"r1:{journal.epoch:016x}: 2 bundles, 0 to 1"
 
     def test_a_damaged_journal_is_reported_and_left_unchanged(self, tmp_path: Path) -> None:
@@ -273,7 +273,7 @@ class TestJournal:
         journal.close()
         (tmp_path / "r1.journal-mark").unlink()
         notes = texts(check_journal(journal.path), Level.WARNING)
-        assert notes[0] == "its clock went back 1 times, first at 5.5 s"
+        assert notes[0] == "its clock went back 1 time, first at 5.5 s"
         assert "-mark is missing, so the agent cannot resume" in notes[1]
 
     def test_a_full_disk(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -21,7 +21,7 @@ from dgorl.configuration import Configuration, merge
 from dgorl.errors import DgorlError
 from dgorl.evaluation.sightings import of_folder, of_records
 from dgorl.io.output_files import check_new
-from dgorl.io.text import json_line, printable
+from dgorl.io.text import counted, json_line, printable
 from dgorl.logs.convert.targets import REMEDY, TARGETS, prepare_for_format, target_of, write
 
 MCAP = TARGETS["mcap"]
@@ -81,4 +81,4 @@ def main(options: Options) -> None:
     if options.json:
         print(json_line({"log": str(options.out), "robots": list(log.robots), "measurements": count}))
     else:
-        print(printable(f"{options.out}: {len(log.robots)} robots, {count} measurements"))
+        print(printable(f"{options.out}: {counted(len(log.robots), 'robot')}, {count} measurements"))

@@ -31,7 +31,7 @@ from dgorl.diagnostics.log import check_log
 from dgorl.diagnostics.repairs.advice import AREA as FIT
 from dgorl.errors import ConfigurationError, DgorlError, LogError
 from dgorl.io.output_files import check_output, output_file
-from dgorl.io.text import json_line, printable
+from dgorl.io.text import counted, json_line, printable
 from dgorl.io.yaml_files import yaml_text
 from dgorl.protocol.releases import Settings, overlay
 
@@ -99,7 +99,7 @@ def main(options: Options) -> None:
         found = [dataclasses.asdict(finding) for finding in findings]
         print(json_line({"well": not counts[Level.PROBLEM] and not counts[Level.WARNING], "findings": found}))
     if counts[Level.PROBLEM]:
-        what = _count(counts[Level.PROBLEM], "problem")
+        what = counted(counts[Level.PROBLEM], "problem")
         if console.is_terminal and not options.json:  # The findings are on the screen already.
             raise DgorlError(f"{what} found: see above")
         first = next(finding for finding in findings if finding.level == Level.PROBLEM)
@@ -119,7 +119,7 @@ def _write_settings(findings: Sequence[Finding], path: Path, config: Path | None
     with output_file(path, remedy=OTHER_PATH) as staged:
         staged.write_text(text, encoding="utf-8")
     unchanged = "only the settings of --config" if settings else "no correction, because none is known"
-    done = f"the settings for {_count(len(mistakes), 'mistake')}" if mistakes else unchanged
+    done = f"the settings for {counted(len(mistakes), 'mistake')}" if mistakes else unchanged
     print_line(console, f"Wrote {done}: {path}")
 
 
@@ -129,12 +129,8 @@ def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:
     if counts[Level.WARNING]:
         is_misfit = any((finding.area, finding.level) == (FIT, Level.WARNING) for finding in findings)
         opening = "The data do not fit:" if is_misfit else "No problem was found, but"
-        return f"{opening} see the {_count(counts[Level.WARNING], 'warning')} marked with ! above{notes}."
+        return f"{opening} see the {counted(counts[Level.WARNING], 'warning')} marked with ! above{notes}."
     return f"No problem was found{notes}."
-
-
-def _count(count: int, what: str) -> str:
-    return f"{count} {what}" if count == 1 else f"{count} {what}s"
 
 
 def examine(options: Options) -> Iterator[Finding]:
