@@ -18,7 +18,7 @@ from dgorl.diagnostics.repairs import clues, proof, search
 from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.diagnostics.repairs.candidates import Repair, When, list_repairs
 from dgorl.diagnostics.repairs.excerpts import choose_windows
-from dgorl.diagnostics.repairs.judge import fit_window
+from dgorl.diagnostics.repairs.judge import Fit, Grade, fit_window, overall_grade
 from dgorl.diagnostics.repairs.streams import Change, Streams, settings_for
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
 from dgorl.logs.checks import with_checked_sensors
@@ -182,6 +182,32 @@ def test_blocked_links_are_no_mistake_and_start_no_search(monkeypatch: pytest.Mo
     report = try_repairs(with_mistakes(TEAM, blocked), Configuration())
     assert [finding.level for finding in (*report.mistakes, *report.remarks)] == [Level.OK]
     assert {repair.when for repair in tried} == {When.ALWAYS}
+
+
+def test_obstacles_in_one_window_are_no_misfit_but_lasting_ones_are() -> None:
+    def fits(*shares: dict[str, float]) -> list[Fit]:
+        return [Fit(0.0, 900, noise_grade=Grade.GOOD, clear_shares=each) for each in shares]
+
+    assert overall_grade(fits({"r1": 0.9, "r2": 0.27}, {"r1": 0.9, "r2": 0.86})) is Grade.STRAINED
+    assert overall_grade(fits({"r1": 0.9, "r2": 0.27}, {"r1": 0.9, "r2": 0.27})) is Grade.DOUBTFUL
+    assert overall_grade(fits({"r1": 0.9, "r2": 0.27}, {"r1": 0.9, "r3": 0.86})) is Grade.DOUBTFUL
+
+
+@pytest.mark.long
+def test_a_sign_that_fits_competes_with_all_other_repairs_of_its_robot(monkeypatch: pytest.MonkeyPatch) -> None:
+    streams = Streams(with_mistakes(wired_team(seconds=30.0), *clockwise("r2")).measurements, Configuration())
+    repairs = list(list_repairs(streams, 30.0, {}))
+    tried, attempt = list[Repair](), search.Search._try
+    monkeypatch.setattr(search.Search, "_try", lambda self, due, top: tried.extend(due) or attempt(self, due, top))
+    trials = search.Search(choose_windows(streams), repairs)._try_round()
+    assert [(t.repair.kind, t.repair.robots) for t in trials if search._is_good(t)] == [("sign", ("r2",))]
+    assert {r.change for r in repairs if r.robots in ((), ("r2",))} <= {r.change for r in tried}
+
+
+def test_a_repair_of_one_robot_reuses_the_fused_odometry_of_the_others() -> None:
+    (window,) = choose_windows(Streams(wired_team(seconds=20.0).measurements, Configuration()))
+    plain, shifted = (window.cut(Change(rules)) for rules in ((), (Correction(("gyro",), "r2", time_offset=1.0),)))
+    assert {m.robot for m in shifted.others if id(m) not in set(map(id, plain.others))} == {"r2"}
 
 
 def reversed_encoder(m: Displacement) -> Displacement:
