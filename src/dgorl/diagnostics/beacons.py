@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations
+from math import dist
 
 import numpy as np
 
@@ -129,9 +130,7 @@ def _mirrored(maps: Sequence[Sequence[Map]], positions: Positions) -> bool:
         for found in checkpoint:
             for three in combinations(found, 3):
                 stated = _area(*(np.array(positions[name]) for name in three))
-                longest = max(
-                    float(np.hypot(*np.subtract(positions[a], positions[b]))) for a, b in combinations(three, 2)
-                )
+                longest = max(dist(positions[a], positions[b]) for a, b in combinations(three, 2))
                 if abs(stated) > _COLLINEAR_M * longest:
                     votes += stated * np.sign(_area(*(found[name] for name in three)))
     return votes < 0.0
@@ -147,8 +146,7 @@ def _misfits(found: Distances, positions: Positions) -> set[tuple[str, str]]:
     """Return the pairs of beacons whose estimated distance contradicts their positions."""
     wrong = set()
     for (a, b), (distance, known) in found.items():
-        stated = float(np.hypot(*np.subtract(positions[a], positions[b])))
-        if abs(stated - distance) > max(_TOLERANCE_M, _TOLERANCE_SHARE * distance) + known:
+        if abs(dist(positions[a], positions[b]) - distance) > max(_TOLERANCE_M, _TOLERANCE_SHARE * distance) + known:
             wrong.add((a, b))
     return wrong
 
@@ -157,12 +155,10 @@ def _diagnosis(found: Distances, positions: Positions) -> Finding:
     """Return a finding with the simplest mistake in the beacon positions that explains the estimated distances."""
     names = sorted({name for pair in found for name in pair})
     for factor, unit in _UNITS.items():
-        if len(names) > 2 and not _misfits(
-            found, {name: (factor * x, factor * y) for name, (x, y) in positions.items()}
-        ):
-            return problem(
-                AREA, f"the configured positions seem to be in {unit}", f"multiply them by {factor:g} to get meters"
-            )
+        in_meters = {name: (factor * x, factor * y) for name, (x, y) in positions.items()}
+        if len(names) > 2 and not _misfits(found, in_meters):
+            what = f"the configured positions seem to be in {unit}"
+            return problem(AREA, what, f"multiply them by {factor:g} to get meters")
     for a, b in combinations(names, 2):
         if len(names) > 2 and not _misfits(found, {**positions, a: positions[b], b: positions[a]}):
             what = f"the positions of {a} and {b} are swapped"
@@ -173,14 +169,9 @@ def _diagnosis(found: Distances, positions: Positions) -> Finding:
             position = _trilaterated(name, found, positions)
             where = "" if position is None else f"; the measurements put it at [{position[0]:.1f}, {position[1]:.1f}]"
             return problem(AREA, f"{name} is not at its configured position", f"measure its position again{where}")
-    (a, b), stated = max(
-        (
-            (pair, float(np.hypot(*np.subtract(positions[pair[0]], positions[pair[1]]))))
-            for pair in _misfits(found, positions)
-        ),
-        key=lambda each: abs(each[1] - found[each[0]][0]),
-    )
-    what = f"{a} and {b} are {found[a, b][0]:.1f} m apart, but {stated:.1f} m according to `beacons`"
+    stated = {(a, b): dist(positions[a], positions[b]) for a, b in sorted(_misfits(found, positions))}
+    a, b = max(stated, key=lambda pair: abs(stated[pair] - found[pair][0]))
+    what = f"{a} and {b} are {found[a, b][0]:.1f} m apart, but {stated[a, b]:.1f} m according to `beacons`"
     return problem(AREA, what, "check `ranging.scale`, measure the positions again, or set them to `null`")
 
 

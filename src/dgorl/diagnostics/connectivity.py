@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 from itertools import chain
 from statistics import median
 
 from dgorl.diagnostics.findings import Finding, note, ok, problem
+from dgorl.estimator.formation.connectivity import component_labels
 from dgorl.estimator.store.selection import second
 from dgorl.estimator.store.tuning import STORE
 from dgorl.logs.log import Log
@@ -65,9 +66,7 @@ def _excess_rates(per_second: Counter[tuple[str, _Pair, int]]) -> Iterator[Findi
     for kind, (count, (a, b)) in busiest.items():
         if count > (limit := STORE.max_rate_per_pair):
             what = f"{kind}: {a} measured {b} up to {count} times in a second, but only {limit} per second are used"
-            yield note(
-                AREA, what, ("no action is needed, because measurements this close in time have correlated errors")
-            )
+            yield note(AREA, what, "no action is needed, because the errors of such close measurements are shared")
 
 
 def _missing_links(robots: list[str], links: set[_Pair]) -> Iterator[Finding]:
@@ -80,15 +79,12 @@ def _missing_links(robots: list[str], links: set[_Pair]) -> Iterator[Finding]:
             yield note(AREA, f"{robot} never measures {', '.join(one_way)}; only the opposite direction is measured")
 
 
-def _components(members: Iterable[str], links: set[_Pair]) -> Iterator[Finding]:
+def _components(members: Sequence[str], links: set[_Pair]) -> Iterator[Finding]:
     """Report every connected component of the measurement graph except the largest."""
-    component = {member: {member} for member in members}
-    for a, b in links:
-        if a in component and b in component and component[a] is not component[b]:
-            component[a] |= component[b]
-            for member in component[a]:
-                component[member] = component[a]
-    by_size = sorted({frozenset(names) for names in component.values()}, key=lambda c: (-len(c), sorted(c)))
+    index = {member: k for k, member in enumerate(members)}
+    labels = component_labels(len(members), ((index[a], index[b]) for a, b in links if a in index and b in index))
+    components = ([m for m in members if labels[index[m]] == label] for label in set(labels))
+    by_size = sorted(components, key=lambda names: (-len(names), sorted(names)))
     for names in by_size[1:]:
         what = f"no measurement links {', '.join(sorted(names))} to the rest of the team"
         advice = "check the radios, and that all files spell the names alike; a robot without a link cannot be located"

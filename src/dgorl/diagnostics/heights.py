@@ -11,7 +11,7 @@ raised and varies more than the best bias and the range noise can explain. The t
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations, islice
 from math import sqrt
 
@@ -20,6 +20,7 @@ import numpy as np
 from dgorl.calibration.statistics import FEWEST, jackknife
 from dgorl.configuration import Configuration
 from dgorl.diagnostics.findings import Finding, note, warning
+from dgorl.diagnostics.repairs.streams import Link, split_into_links
 from dgorl.estimator.sensors.height import Heights, heights_of
 from dgorl.logs.log import Log
 from dgorl.logs.stamps import active_spans
@@ -65,81 +66,50 @@ def check_heights(log: Log, configuration: Configuration) -> Iterator[Finding]:
 
 def _height_error(log: Log, configuration: Configuration, heights: Mapping[str, Heights]) -> float:
     """Return by how many meters the ranges suggest that the robots' assumed heights are wrong, or 0 if they do not."""
-    planar = _planar_distances(log, configuration, heights)
-    table = np.concatenate([np.zeros((0, 4)), *_third_eigenvalues(log, planar)])
+    if not (links := split_into_links(log.measurements, configuration)):
+        return 0.0
+    spans = active_spans(np.concatenate([link.stamp for link in links]))
+    grid = np.concatenate([np.arange(first, last, _SAMPLE_PERIOD_S) for first, last in spans])
+    z = {robot: np.full(len(grid), antennas_of(configuration, robot)[""][2]) for robot in log.robots}
+    z |= {robot: z[robot] + heights[robot].at(grid, np.inf)[0] for robot in z.keys() & heights.keys()}
+    by_pair = defaultdict[Pair, list[Link]](list)
+    for link in (link for link in links if z.keys() >= {*link.ends}):
+        by_pair[min(link.ends), max(link.ends)].append(link)
+    planar = {(a, b): _interpolate(grid, own) ** 2 - (z[a] - z[b]) ** 2 for (a, b), own in by_pair.items()}
+    table = np.concatenate([np.zeros((0, 4)), *_third_eigenvalues(grid, planar)])
     if len(table) < FEWEST:
         return 0.0
     stamps, raised, by_bias, sigma = table.T
-    found, half = jackknife(lambda keep: _bias(raised[keep] / sigma[keep], by_bias[keep] / sigma[keep]), stamps)
-    scatter = 1.4826 * float(np.median(np.abs(raised - found * by_bias) / sigma))
-    return sqrt(max(float(raised.mean()), 0.0)) if found > half and scatter > _LEAST_SCATTER else 0.0
+    y, x = raised / sigma, by_bias / sigma
+    bias, half = jackknife(lambda keep: np.atleast_1d(x[keep] @ y[keep] / (x[keep] @ x[keep])), stamps)
+    scatter = 1.4826 * float(np.median(np.abs(y - bias * x)))
+    return sqrt(max(float(raised.mean()), 0.0)) if bias > half and scatter > _LEAST_SCATTER else 0.0
 
 
-def _bias(raised: Array, by_bias: Array) -> Array:
-    """Return the constant range bias (1,) in meters that best explains why the robots do not seem to lie in a plane.
+def _third_eigenvalues(grid: Array, planar: Mapping[Pair, Array]) -> Iterator[Array]:
+    """Yield an array (N, 4) for each set of four robots, from the squared horizontal distances at the times ``grid``.
 
-    ``raised`` holds the third eigenvalues from multidimensional scaling of the ranges, which are zero on a plane.
-    ``by_bias`` holds their derivatives with respect to the bias.
+    The columns are the time, the third eigenvalue in m², its derivative by a range bias in m, and its σ in m².
     """
-    return np.atleast_1d(by_bias @ raised / (by_bias @ by_bias))
-
-
-def _planar_distances(
-    log: Log, configuration: Configuration, heights: Mapping[str, Heights]
-) -> dict[Pair, tuple[Array, Array]]:
-    """Return each pair's timestamps and squared horizontal distances, given the known heights and antennas."""
-    pairs: dict[Pair, list[tuple[float, float]]] = defaultdict(list)
-    ranging = configuration.ranging
-    for m in log.measurements:
-        if isinstance(m, Range):
-            a, b = sorted((m.robot, m.peer))
-            pairs[a, b].append((m.stamp, ranging.scale * m.range + ranging.offset))
-    found = {}
-    for pair, rows in pairs.items():
-        stamps, meters = np.array(sorted(rows)).T
-        z = [np.full(len(stamps), antennas_of(configuration, robot)[""][2]) for robot in pair]
-        for k, robot in enumerate(pair):
-            if robot in heights:
-                z[k] = z[k] + heights[robot].at(stamps, np.inf)[0]
-        found[pair] = stamps, meters**2 - (z[0] - z[1]) ** 2
-    return found
-
-
-def _third_eigenvalues(log: Log, planar: Mapping[Pair, tuple[Array, Array]]) -> Iterator[Array]:
-    """Yield an array (N, 4) for each set of four robots, which shows over time how far they are from lying in a plane.
-
-    The columns are the time, the third eigenvalue of classical multidimensional scaling in m² (zero on a plane), its
-    derivative by a range bias in m, and its standard deviation in m².
-    """
-    if not planar:
-        return
-    spans = active_spans(np.concatenate([stamps for stamps, _ in planar.values()]))
-    grid = np.concatenate([np.arange(first, last, _SAMPLE_PERIOD_S) for first, last in spans])
-    at = {pair: _interpolated(grid, *series) for pair, series in planar.items()}
-    centered = np.eye(4) - 0.25
-    ranged = sorted({robot for pair in planar for robot in pair}.intersection(log.robots))
-    candidates = islice(combinations(ranged, 4), _MOST_CANDIDATES)
-    whole = (f for f in candidates if all(pair in at for pair in combinations(f, 2)))
+    basis = np.linalg.eigh(np.eye(4) - 0.25)[1][:, 1:]  # It omits the vector of ones, whose eigenvalue is always 0.
+    candidates = islice(combinations(sorted({robot for pair in planar for robot in pair}), 4), _MOST_CANDIDATES)
+    whole = (four for four in candidates if all(pair in planar for pair in combinations(four, 2)))
     for four in islice(whole, _MOST_QUADRUPLES):
         squares = np.zeros((len(grid), 4, 4))
         for (i, a), (j, b) in combinations(enumerate(four), 2):
-            squares[:, i, j] = squares[:, j, i] = at[a, b]
+            squares[:, i, j] = squares[:, j, i] = planar[a, b]
         known = np.isfinite(squares).all(axis=(1, 2))
-        values, vectors = np.linalg.eigh(-centered @ squares[known] @ centered / 2)
-        # The vector of ones always has the eigenvalue 0, so take the smallest of the other three.
-        of_ones = np.abs(vectors.sum(axis=1)).argmax(axis=1)
-        values[np.arange(len(values)), of_ones] = np.inf
-        third = values.argmin(axis=1)
-        rows = np.arange(len(values))
-        u = vectors[rows, :, third]
-        distance = np.sqrt(np.maximum(squares[known], 0.0))
+        values, vectors = np.linalg.eigh(-basis.T @ squares[known] @ basis / 2)
+        u, distance = vectors[:, :, 0] @ basis.T, np.sqrt(np.maximum(squares[known], 0.0))
         by_each = u[:, :, None] * distance * u[:, None]  # The derivative by the range d_ij is −2 d_ij u_i u_j.
         sigma = _RANGE_ERROR_M * np.sqrt(2 * (by_each**2).sum(axis=(1, 2)))
-        yield np.column_stack([grid[known], values[rows, third], -by_each.sum(axis=(1, 2)), sigma])[sigma > 0]
+        yield np.column_stack([grid[known], values[:, 0], -by_each.sum(axis=(1, 2)), sigma])[sigma > 0]
 
 
-def _interpolated(grid: Array, stamps: Array, values: Array) -> Array:
-    """Interpolate values at the times of a grid. The result is NaN where no measurement is near."""
+def _interpolate(grid: Array, links: Sequence[Link]) -> Array:
+    """Interpolate the ranges of a pair's links at the times of a grid. The result is NaN where no range is near."""
+    rows = np.hstack([(link.stamp, link.meters) for link in links])
+    stamps, meters = rows[:, rows[0].argsort()]
     after = np.searchsorted(stamps, grid).clip(1, len(stamps) - 1) if len(stamps) > 1 else np.zeros(len(grid), int)
     near = (np.abs(stamps[after] - grid) <= _NEAREST_RANGE_S) & (np.abs(grid - stamps[after - 1]) <= _NEAREST_RANGE_S)
-    return np.where(near, np.interp(grid, stamps, values), np.nan)
+    return np.where(near, np.interp(grid, stamps, meters), np.nan)

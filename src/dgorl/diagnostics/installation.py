@@ -32,12 +32,8 @@ Even exact measurements leave millimeters, because the tracker's mean also cover
 """
 
 
-def installation() -> tuple[Finding, ...]:
-    """Check the compiled core, the installed packages and the system limits, and return the findings."""
-    return tuple(_all())
-
-
-def _all() -> Iterator[Finding]:
+def installation() -> Iterator[Finding]:
+    """Check the compiled core, the installed packages and the system limits."""
     yield _core()
     yield from _versions()
     for module, use in OPTIONAL.items():

@@ -28,16 +28,12 @@ MIN_FREE_BYTES = 2 * LIMIT
 """Less free disk space than this many bytes is reported as a problem."""
 
 
-def check_journal(path: Path, config: Path | None = None) -> tuple[Finding, ...]:
+def check_journal(path: Path, config: Path | None = None) -> Iterator[Finding]:
     """Check a robot's journal for damage, content, installation mistakes and free disk space.
 
     The companion file, whose name ends in ``-mark``, is checked too. The settings in the YAML file ``config``
     override those of the journal.
     """
-    return tuple(_all(path, config))
-
-
-def _all(path: Path, config: Path | None) -> Iterator[Finding]:
     if not path.is_file():
         yield problem(AREA, f"{path}: no such file", "the agent's first log line gives the path of its journal")
         return
@@ -51,12 +47,8 @@ def _all(path: Path, config: Path | None) -> Iterator[Finding]:
             raise sqlite3.DatabaseError("; ".join(" ".join(line.split()) for line in said))
         found = contents(path)
     except (sqlite3.Error, LogError) as error:
-        what = str(error).removeprefix(f"{path}: ")
-        yield problem(
-            AREA,
-            f"{path}: damaged: {what}",
-            ("the agent will move it aside at its next start, and begin a new journal"),
-        )
+        what = f"{path}: damaged: {str(error).removeprefix(f'{path}: ')}"
+        yield problem(AREA, what, "the agent will move it aside at its next start, and begin a new journal")
         return
     size = sum(_size(path.with_name(path.name + suffix)) for suffix in ("", "-wal"))
     used = "in use by an agent" if _locked(path) else "no agent has it open"
@@ -75,11 +67,8 @@ def _all(path: Path, config: Path | None) -> Iterator[Finding]:
         yield warning(AREA, what, "copy it along with the journal")
     free = shutil.disk_usage(path.parent).free
     if free < MIN_FREE_BYTES:
-        yield problem(
-            AREA,
-            f"{free / 2**20:.0f} MiB are left on its disk",
-            ("free some space, because the agent cannot send data that it cannot store"),
-        )
+        advice = "free some space, because the agent cannot send data that it cannot store"
+        yield problem(AREA, f"{free / 2**20:.0f} MiB are left on its disk", advice)
 
 
 def _updates(found: Contents) -> Iterator[Finding]:

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 from itertools import pairwise
 
 import numpy as np
 
-from dgorl.calibration.learned import checkpoint_estimates, last_calibration
 from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.beacons import check_beacons, coincident_beacons
 from dgorl.diagnostics.connectivity import check_connectivity
@@ -20,16 +18,8 @@ from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns
 from dgorl.diagnostics.repairs.advice import FitReport, try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
-from dgorl.diagnostics.timing import check_clocks, check_time_units
+from dgorl.diagnostics.timing import check_clocks
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
-from dgorl.evaluation.records import LOCATED
-from dgorl.evaluation.sensors import (
-    CALIBRATE,
-    as_rows,
-    describe_late_ranges,
-    describe_unexpected_noise,
-    describe_wrong_settings,
-)
 from dgorl.io.text import counted
 from dgorl.logs.account import KIDNAPPED, account_of
 from dgorl.logs.corrections import apply_corrections
@@ -41,12 +31,10 @@ from dgorl.motion.trajectory import dead_reckon
 from dgorl.sensing.kinds import robots_of
 
 AREA = "log"
-_TRIAL_S = 60.0
-"""The number of seconds at the beginning of a log on which the estimator is run as a test."""
 
 
 def check_log(log: Log) -> tuple[Finding, ...]:
-    """Check a log. If its data show no problem, also try the estimator on its first minute."""
+    """Check a log. Its initial poses and beacons are tested only if its data show no problem."""
     configuration = merge(Configuration(), log.configuration, str(log.path))
     names, fit = tuple(check_setting_names(log, configuration)), partial(try_repairs, log, configuration)
     log, configuration = apply_corrections(log, configuration)
@@ -55,31 +43,11 @@ def check_log(log: Log) -> tuple[Finding, ...]:
         findings += tuple(check_initial_poses(log, configuration))
     if log.live is not None or _has_problem(findings):
         return (*findings, *coincident_beacons(configuration))
-    return (*findings, *check_beacons(log, configuration), *_try_estimator(log))
+    return (*findings, *check_beacons(log, configuration))
 
 
 def _has_problem(findings: Sequence[Finding]) -> bool:
     return any(finding.level == Level.PROBLEM for finding in findings)
-
-
-def _try_estimator(log: Log) -> Iterator[Finding]:
-    """Run the estimator on the first minute of a log.
-
-    Report if it locates no peer, or finds unexpected sensor errors.
-    """
-    until = min(map(known_at, log.measurements)) + _TRIAL_S
-    beginning = replace(log, measurements=tuple(m for m in log.measurements if known_at(m) <= until))
-    estimates = list(checkpoint_estimates(beginning))
-    peers, calibration = [peer for estimate in estimates for peer in estimate.values()], last_calibration(estimates)
-    if peers and len(beginning.measurements) < len(log.measurements) and all(p.status not in LOCATED for p in peers):
-        yield note(AREA, f"no peer is located in the first minute: {peers[-1].reason}", peers[-1].resolve_by)
-    rows = as_rows(calibration) if calibration is not None else []
-    for what, advice in describe_unexpected_noise(rows):
-        yield note(AREA, what, advice)
-    for what, advice in describe_late_ranges(rows):
-        yield warning(AREA, what, advice)
-    for what in describe_wrong_settings(rows, log.settings(None)):
-        yield warning(AREA, f"online calibration suggests that {what}", f"no repair has proved that, so {CALIBRATE}")
 
 
 def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitReport]) -> Iterator[Finding]:
@@ -104,30 +72,25 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
             yield from _odometry(robot, steps, log.rows.get(robot, len(steps)), pauses)
         elif robot not in configuration.tags:
             yield _missing_odometry(robot, log, [other for other in odometry if odometry[other]])
-    time_units, uncertainties = list(check_time_units(log)), list(check_uncertainties(log, odometry, configuration))
-    # The clocks cannot be compared until the units are right, and no repair can be judged until both are.
-    clocks = [] if time_units else list(check_clocks(measured, odometry, configuration.clock == "shared"))
-    is_timed = configuration.clock == "shared" and not time_units
-    conventions, inverted = _check_against_odometry(log, odometry, configuration) if is_timed else ([], {})
-    is_unusable = _has_problem([*time_units, *clocks, *uncertainties]) or any(map(has_wrapped_turns, odometry.values()))
+    is_shared = configuration.clock == "shared"
+    uncertainties = list(check_uncertainties(log, odometry, configuration))
+    clocks = list(check_clocks(measured, odometry)) if is_shared else []
+    conventions, inverted = _check_against_odometry(log, odometry, configuration) if is_shared else ([], {})
+    is_unusable = _has_problem([*clocks, *uncertainties]) or any(map(has_wrapped_turns, odometry.values()))
     report = FitReport() if is_unusable else fit(inverted)
     yield from (*report.mistakes, *report.remarks, *report.untested)
     repaired = merge(configuration, report.settings, "the repairs")
-    yield from check_plausibility(log, odometry, repaired, is_judged=report.is_judged)
+    yield from check_plausibility(log, odometry, repaired)
     yield from uncertainties
     yield from check_connectivity(log, sum(end - start for start, end in spans))
     yield from _initial_poses_and_truth(log)
-    if time_units:
-        yield from time_units
-        return
     yield from clocks
-    if pauses and all(finding.level != Level.PROBLEM for finding in clocks):
+    if pauses and not _has_problem(clocks):
         start, end = max(pauses, key=lambda pause: pause[1] - pause[0])
         what = f"the recording has {counted(len(pauses), 'pause')}; the longest lasts {end - start:.0f} s"
         yield note(AREA, f"{what} from t = {start:.12g} s", "a replay skips pauses, so no action is needed")
-    if configuration.clock == "shared":
-        yield from () if report.mistakes else check_heights(log, configuration)
-        yield from conventions
+    yield from check_heights(log, configuration) if is_shared and not report.mistakes else ()
+    yield from conventions
 
 
 def _account(log: Log) -> Iterator[Finding]:

@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from math import pi, radians
-from typing import NamedTuple
 
 import numpy as np
 
 from dgorl.configuration import Configuration, Ranging
 from dgorl.diagnostics.findings import Finding, problem, warning
+from dgorl.diagnostics.repairs.streams import Link, measure_steps, split_into_links
 from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.io.yaml_files import yaml_line
 from dgorl.logs.log import Log
-from dgorl.measurements import Bearing, Displacement, Odometry, Range, Rssi
-from dgorl.se2 import Array, wrap
+from dgorl.measurements import Bearing, Displacement, Movement, Range, Rssi
+from dgorl.se2 import Array
 
 AREA = "log"
 _PERCENTILE = 90.0
@@ -37,45 +35,37 @@ _IMPOSSIBLE_SIGMA_M, _BEST_SIGMA_M = 1e-3, 5e-3
 _WIDEST_BEARING_SIGMA = 0.5
 """A bearing with a larger standard deviation, in radians, is useless."""
 _MOST_RANGES = 50_000
-"""The unit of the ranges is guessed from at most this many."""
+"""The size of the ranges is checked on at most this many."""
 _RANGE_RATE_SHORTEST_S, _RANGE_RATE_LONGEST_S = 2.0, 10.0
 """The rate of change of a range is computed from measurements that are this many seconds apart."""
 
 
-Steps = Mapping[str, Sequence[Odometry | Displacement]]
+Steps = Mapping[str, Sequence[Movement]]
 
 
 def check_uncertainties(log: Log, odometry: Steps, configuration: Configuration) -> Iterator[Finding]:
     """Report stated uncertainties that cannot be right. No repair can be judged with those that are problems."""
     for robot, steps in odometry.items():
         yield from _covariances(robot, steps, configuration)
-    if (ranges := [m for m in log.measurements if isinstance(m, Range)]) and not guess_range_scale(
-        ranges, configuration
-    ):
+    ranges = [m for m in log.measurements if isinstance(m, Range)]
+    if not check_range_size(ranges, configuration):
         yield from _range_sigmas(ranges, configuration.ranging)
 
 
-def check_plausibility(
-    log: Log, odometry: Steps, configuration: Configuration, *, is_judged: bool
-) -> Iterator[Finding]:
-    """Report the implausible measurements of a log.
-
-    If the log ``is_judged``, the repairs have tried the other units, so none is suggested.
-    """
+def check_plausibility(log: Log, odometry: Steps, configuration: Configuration) -> Iterator[Finding]:
+    """Report the implausible measurements of a log. Only a repair can tell which unit they have instead."""
     for robot, steps in odometry.items():
-        yield from _motion(robot, steps, configuration, is_judged=is_judged) if steps else ()
-    yield from _range_units([m for m in log.measurements if isinstance(m, Range)], configuration, is_judged=is_judged)
+        yield from _motion(robot, steps, configuration) if steps else ()
+    yield from check_range_size([m for m in log.measurements if isinstance(m, Range)], configuration)
     yield from _rssi([m.dbm for m in log.measurements if isinstance(m, Rssi)])
     yield from _bearings([m for m in log.measurements if isinstance(m, Bearing)], configuration)
 
 
-def _motion(
-    robot: str, rows: Sequence[Odometry | Displacement], configuration: Configuration, *, is_judged: bool
-) -> Iterator[Finding]:
+def _motion(robot: str, rows: Sequence[Movement], configuration: Configuration) -> Iterator[Finding]:
     """Report speeds and turn rates beyond the limits."""
     motion = motion_settings(configuration, robot)
-    moved = np.array([_row_motion(m) for m in rows]) * [motion.linear_scale, motion.angular_scale]
-    duration = np.array([m.end - m.start for m in rows])
+    start, end, move, turn = measure_steps(rows, motion)
+    moved, duration = np.abs([move, turn]).T, end - start
     limits = motion.maximum_speed, motion.maximum_turn_rate
     names = "maximum_speed", "maximum_turn_rate"
     impossible = np.zeros(len(rows), dtype=bool)
@@ -85,13 +75,7 @@ def _motion(
         beyond = moved[:, k] > _JUMP_FACTOR * limits[k] * np.maximum(duration, _SHORTEST_STEP_S)
         if usual > _EXCESS * limits[k]:
             advice = f"if that is real, set `motion: {{{names[k]}: {usual:.2g}}}`"
-            if is_judged:
-                advice += "; otherwise check the encoders and their wiring"
-            elif k == 0 and usual > 20 * limits[k]:
-                scale, size = (0.001, "mm") if usual > 200 * limits[k] else (0.01, "cm")
-                advice = f"if the odometry is in {size}, set `motion: {{linear_scale: {scale:g}}}`"
-            elif k == 1 and usual * pi / 180 < limits[k]:
-                advice = "if the turn rates are in degrees, record radians or set `motion: {angular_scale: 0.0174533}`"
+            advice += f"; otherwise check the encoders, and that the odometry is in {unit}"
             report = problem if k == 1 or usual > _JUMP_FACTOR * limits[k] else warning  # Degrees are a common error.
             lost = int(beyond.sum())
             left_out = f"; {lost} of {len(rows)} rows are left out" if lost else ""
@@ -103,28 +87,16 @@ def _motion(
     for j in where[:_MOST_LISTED]:
         what = f"{moved[j, 0]:.3g} m and {moved[j, 1]:.2g} rad in {duration[j]:.3g} s at t = {rows[j].start:.12g} s"
         more = f", and {len(where) - 1} more such rows" if len(where) > _MOST_LISTED and j == where[0] else ""
-        yield warning(
-            AREA,
-            f"{robot}: the odometry has an impossible step of {what}{more}",
-            "the step is far above `motion.maximum_speed` or `maximum_turn_rate`, so it counts as unknown motion",
-        )
+        advice = "the step is far above `motion.maximum_speed` or `maximum_turn_rate`, so it counts as unknown motion"
+        yield warning(AREA, f"{robot}: the odometry has an impossible step of {what}{more}", advice)
 
 
-def has_wrapped_turns(steps: Sequence[Odometry | Displacement]) -> bool:
+def has_wrapped_turns(steps: Sequence[Movement]) -> bool:
     """Return whether a quarter of the steps turn by over half a turn. The estimator wraps them before any scale."""
     return sum(isinstance(m, Displacement) and abs(m.dtheta) > pi for m in steps) > len(steps) / 4
 
 
-def _row_motion(m: Odometry | Displacement) -> tuple[float, float]:
-    """Return the distance in meters and the absolute turn in radians of one odometry step."""
-    if isinstance(m, Odometry):
-        return abs(m.v) * (m.end - m.start), abs(m.omega) * (m.end - m.start)
-    return float(np.hypot(m.dx, m.dy)), abs(float(wrap(m.dtheta)))
-
-
-def _covariances(
-    robot: str, rows: Sequence[Odometry | Displacement], configuration: Configuration
-) -> Iterator[Finding]:
+def _covariances(robot: str, rows: Sequence[Movement], configuration: Configuration) -> Iterator[Finding]:
     stated = [m for m in rows if isinstance(m, Displacement) and m.covariance is not None]
     motion = configuration.motion
     if not stated or not motion.stated_covariance:
@@ -141,46 +113,33 @@ def _covariances(
         yield problem(AREA, what, advice)
 
 
-class RangeScale(NamedTuple):
-    """Ranges that do not look like meters: their median, how fast they change in m/s, and the likeliest unit."""
-
-    median: float
-    rate: float
-    factor: float
-
-
-def guess_range_scale(ranges: Sequence[Range], configuration: Configuration) -> RangeScale | None:
-    """Return a guess at the unit if the first ranges are too long, or change too fast, to be in meters."""
-    ranges, ranging, speed = ranges[:_MOST_RANGES], configuration.ranging, configuration.motion.maximum_speed
-    meters = ranging.scale * np.array([m.range for m in ranges]) + ranging.offset
-    middle, change = float(np.median(meters)), _range_rate(ranges, meters)
-    if middle <= _LONGEST_RANGE_M and change <= _RANGE_RATE_FACTOR * speed:
-        return None
-    fits = (s for s in (0.3048, 0.01) if change * s <= _EXCESS * speed and middle * s <= _LONGEST_RANGE_M)
-    return RangeScale(middle, change, next(fits, 0.001))
+def check_range_size(ranges: Sequence[Range], configuration: Configuration) -> list[Finding]:
+    """Return a finding if the first ranges are too long, or change too fast, to be in meters."""
+    if not (links := split_into_links(ranges[:_MOST_RANGES], configuration)):
+        return []
+    middle = float(np.median(np.concatenate([link.meters for link in links])))
+    rate = float(np.percentile([rate for link in links for rate in _range_rates(link)] or [0.0], 75.0))
+    advice = "check their unit and `ranging.scale`, and look for radios that send at the same time"
+    what = "range: the median range is " + (f"{middle / 1000:.2g} km" if middle >= 1000 else f"{middle:.3g} m")
+    if rate > _RANGE_RATE_FACTOR * configuration.motion.maximum_speed:
+        what += f", and the ranges change by {rate:.3g} m/s"
+        return [problem(AREA, what, f"{advice}; if that speed is real, raise `motion.maximum_speed`")]
+    return [warning(AREA, what, advice)] if middle > _LONGEST_RANGE_M else []
 
 
-def _range_units(ranges: Sequence[Range], configuration: Configuration, *, is_judged: bool) -> Iterator[Finding]:
-    """Report ranges that cannot be in meters."""
-    ranging = configuration.ranging
-    if ranges and (guess := guess_range_scale(ranges, configuration)):
-        is_too_fast = guess.rate > _RANGE_RATE_FACTOR * configuration.motion.maximum_speed
-        size = f"{guess.median / 1000:.2g} km" if guess.median >= 1000 else f"{guess.median:.3g} m"
-        fast = f", and the ranges change by {guess.rate:.3g} m/s" if is_too_fast else ""
-        settings = {"scale": float(f"{ranging.scale * guess.factor:.4g}")}
-        settings.update(zip(["sigma"], sigma_for_scale(ranges, configuration, settings["scale"]), strict=False))
-        advice = f"if they are not in meters, set `{yaml_line({'ranging': settings})}`"
-        if is_judged:
-            advice = "no other unit fits; check for radios that send at the same time, or raise `motion.maximum_speed`"
-        yield (problem if is_too_fast else warning)(AREA, f"range: the median range is {size}{fast}", advice)
+def _range_rates(link: Link) -> Array:
+    """Return how fast a link's ranges change, in m/s."""
+    later = np.searchsorted(link.stamp, link.stamp + _RANGE_RATE_SHORTEST_S).clip(max=len(link.stamp) - 1)
+    seconds = link.stamp[later] - link.stamp
+    is_near = (seconds >= _RANGE_RATE_SHORTEST_S) & (seconds <= _RANGE_RATE_LONGEST_S)
+    return np.asarray(np.abs(link.meters[later] - link.meters)[is_near] / seconds[is_near])
 
 
 def _range_sigmas(ranges: Sequence[Range], ranging: Ranging) -> Iterator[Finding]:
-    middle = ranging.scale * float(np.median([m.range for m in ranges])) + ranging.offset
-    sigma = np.array([m.sigma for m in ranges if m.sigma is not None])
-    if ranging.sigma is not None or not len(sigma):
+    if ranging.sigma is not None or not (stated := [m.sigma for m in ranges if m.sigma is not None]):
         return
-    usual = float(np.median(sigma))
+    middle = ranging.scale * float(np.median([m.range for m in ranges])) + ranging.offset
+    usual = float(np.median(stated))
     if usual > max(0.5 * middle, 1.0) or usual < _IMPOSSIBLE_SIGMA_M:
         what = f"range: the median σ is {usual:.3g} m, for a median range of {middle:.3g} m"
         report = warning if usual < _IMPOSSIBLE_SIGMA_M else problem  # Simulated ranges may be exact.
@@ -213,32 +172,10 @@ def _bearings(bearings: Sequence[Bearing], configuration: Configuration) -> Iter
         return
     most = max(abs(m.bearing) for m in bearings)
     if most > 2 * pi:
-        yield problem(
-            AREA,
-            f"bearing: the largest is {most:.4g} rad, more than a full turn",
-            "record bearings and their σ in radians",
-        )
+        what = f"bearing: the largest is {most:.4g} rad, more than a full turn"
+        yield problem(AREA, what, "record bearings and their σ in radians")
     stated = [m.sigma for m in bearings if m.sigma is not None]
     usual = float(np.median(stated)) if stated and configuration.bearings.sigma is None else 0.0
     if usual > _WIDEST_BEARING_SIGMA:
         advice = f"if σ is in degrees, record radians or set `bearings: {{sigma: {radians(usual):.2g}}}`"
         yield problem(AREA, f"bearing: the median σ is {usual:.3g} rad", advice)
-
-
-def _range_rate(ranges: Sequence[Range], meters: Array) -> float:
-    """Return the 75th percentile of how fast the ranges change, in m/s, or 0 if there are too few."""
-    pairs: dict[frozenset[str], list[int]] = defaultdict(list)
-    for k, m in enumerate(ranges):
-        pairs[frozenset((m.robot, m.peer))].append(k)
-    parts = []
-    for members in pairs.values():
-        stamps, values = np.array([ranges[k].stamp for k in members]), meters[members]
-        order = np.argsort(stamps, kind="stable")
-        stamps, values = stamps[order], values[order]
-        later = np.searchsorted(stamps, stamps + _RANGE_RATE_SHORTEST_S)
-        at = np.flatnonzero(later < len(stamps))
-        apart = stamps[later[at]] - stamps[at]
-        near = apart <= _RANGE_RATE_LONGEST_S
-        parts.append(np.abs(values[later[at]] - values[at])[near] / apart[near])
-    rates = np.concatenate(parts)
-    return float(np.percentile(rates, 75.0)) if len(rates) else 0.0

@@ -44,27 +44,20 @@ def check_setting_names(log: Log, configuration: Configuration) -> Iterator[Find
                     f"{what} the log has no {noun} of that name",
                     f"did you mean `{similar}`?" if similar else f"the names are {brief(', '.join(members))}",
                 )
-    yield from _misspelled_beacons(log, configuration)
-    measured = {name for m in log.measurements for name in robots_of(m)} if configuration.tags else set()
-    for tag in sorted(configuration.tags - measured):
-        similar = similar_name(tag, measured)
-        yield warning(
-            AREA, f"the tag {tag} is never measured", f"did you mean `{similar}`?" if similar else "check its name"
-        )
+    yield from _unmeasured_names(log, configuration) if configuration.tags or configuration.beacons else ()
 
 
-def _misspelled_beacons(log: Log, configuration: Configuration) -> Iterator[Finding]:
-    """Warn of a beacon that is never measured while the log has a similar name without odometry.
+def _unmeasured_names(log: Log, configuration: Configuration) -> Iterator[Finding]:
+    """Warn of a tag that is never measured, and of such a beacon if the log has a similar name without odometry.
 
     Other unmeasured beacons are normal, because the robots may not have come near them.
     """
-    if not configuration.beacons:
-        return
-    moving = {m.robot for m in log.measurements if isinstance(m, Movement)}
-    if not (without_odometry := [robot for robot in log.robots if robot not in moving]):
-        return
     measured = {name for m in log.measurements for name in robots_of(m)}
+    without_odometry = {*log.robots} - {m.robot for m in log.measurements if isinstance(m, Movement)}
     for name in configuration.beacons:
         if name not in measured and (similar := similar_name(name, without_odometry)):
             what = f"`beacons.{name}` has no effect, because no measurement in the log has that name"
             yield warning(AREA, what, f"did you mean `{similar}`?")
+    for tag in sorted(configuration.tags - measured):
+        advice = f"did you mean `{similar}`?" if (similar := similar_name(tag, measured)) else "check its name"
+        yield warning(AREA, f"the tag {tag} is never measured", advice)

@@ -1,4 +1,4 @@
-"""Checks a log's timestamps for wrong units, clocks that jump, and robots that are on different clocks."""
+"""Checks a log's timestamps for clocks that jump, odometry that ends early, and robots that are on different clocks."""
 
 from __future__ import annotations
 
@@ -7,11 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain, pairwise
 from statistics import median
 
-from dgorl.diagnostics.findings import Finding, note, problem, warning
+from dgorl.diagnostics.findings import Finding, Level, note, problem, warning
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
-from dgorl.io.text import UNITS
-from dgorl.logs.log import Log
-from dgorl.measurements import Measurement, Movement, RelativePose, Scalar, known_at
+from dgorl.measurements import Measurement, Movement, Scalar, known_at
 from dgorl.sensing.kinds import robots_of
 
 AREA = "log"
@@ -19,53 +17,23 @@ _LONG_GAP_S = 3600.0
 """If a robot records nothing for this many seconds, it was switched off or its clock was changed."""
 _TOLERANCE_S = 10.0
 """The recordings of different robots may begin or end this many seconds apart without being reported."""
-_LEAST_STAMPS = 10
 
 ByRobot = Mapping[str, Sequence[Measurement]]
 """The measurements that each robot made."""
 
 
-def check_time_units(log: Log) -> Iterator[Finding]:
-    """Report sensors whose timestamps seem to be in ms, µs or ns, judging by the time span of the other data."""
-    kinds: dict[str, set[float]] = defaultdict(set)
-    for m in log.measurements:
-        if not isinstance(m, RelativePose):
-            kinds["odometry" if isinstance(m, Movement) else type(m).__name__.lower()].add(known_at(m))
-    stamps = {kind: sorted(own) for kind, own in kinds.items() if len(own) > _LEAST_STAMPS}
-    for kind in sorted(stamps.keys() - {"odometry"}) if "odometry" in stamps else ():
-        for long, short in ((kind, "odometry"), ("odometry", kind)):
-            span, other_span = (stamps[name][-1] - stamps[name][0] for name in (long, short))
-            if median(b - a for a, b in pairwise(stamps[long])) < 2.0:
-                continue  # The span is long because of a pause.
-            for factor, unit in UNITS:
-                if 0.7 * factor < span / other_span < 1.4 * factor:
-                    what = f"{long}: the timestamps span {span:.4g} s, {factor:.0e} times as long as the other data"
-                    yield problem(AREA, what, f"if they are in {unit}, divide them by {factor:.0e}")
-
-
-def check_clocks(measured: ByRobot, odometry: Mapping[str, Sequence[Movement]], is_shared: bool) -> Iterator[Finding]:
-    """Report clocks that jump and, if the robots are meant to share a clock, clocks that differ."""
-    outliers = _disjoint_from_majority(measured)
-    trusted = {robot: own for robot, own in measured.items() if robot not in outliers}
-    offsets = dict(_odometry_offsets(trusted, odometry)) if is_shared else {}
-    stamps = {robot: sorted(map(known_at, own)) for robot, own in measured.items() if own and robot not in offsets}
-    jumps = dict(_jumps(stamps)) if is_shared else {}
+def check_clocks(measured: ByRobot, odometry: Mapping[str, Sequence[Movement]]) -> Iterator[Finding]:
+    """Report clocks that jump or differ, in a log whose robots are meant to share a clock."""
+    stamps = {robot: sorted(map(known_at, own)) for robot, own in measured.items() if own}
+    begin, end = median(own[0] for own in stamps.values()), median(own[-1] for own in stamps.values())
+    # A recording outside the period of the majority is on a wrong clock, so it must not judge another robot's clock.
+    outliers = {robot for robot, own in stamps.items() if len(stamps) > 2 and (own[0] > end or own[-1] < begin)}
+    offsets = dict(_odometry_offsets({r: own for r, own in measured.items() if r not in outliers}, odometry))
+    stamps = {r: own for r, own in stamps.items() if r not in offsets or offsets[r].level is not Level.PROBLEM}
+    jumps = dict(_jumps(stamps))
     yield from jumps.values()
-    if is_shared:
-        yield from _periods({robot: (own[0], own[-1]) for robot, own in stamps.items() if robot not in jumps})
+    yield from _periods({robot: (own[0], own[-1]) for robot, own in stamps.items() if robot not in jumps})
     yield from offsets.values()
-
-
-def _disjoint_from_majority(measured: ByRobot) -> set[str]:
-    """Return the robots whose recordings lie entirely before or after the team's median recording period.
-
-    Their clocks are probably wrong, so their timestamps must not be used to judge another robot's clock.
-    """
-    spans = {robot: (min(map(known_at, own)), max(map(known_at, own))) for robot, own in measured.items() if own}
-    if len(spans) < 3:
-        return set()
-    begin, end = median(a for a, _ in spans.values()), median(b for _, b in spans.values())
-    return {robot for robot, (first, last) in spans.items() if first > end or last < begin}
 
 
 def _jumps(stamps: Mapping[str, Sequence[float]]) -> Iterator[tuple[str, Finding]]:

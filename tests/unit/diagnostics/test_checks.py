@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -14,12 +16,14 @@ from dgorl.diagnostics.journal import check_journal
 from dgorl.diagnostics.log import check_log
 from dgorl.logs import formats
 from dgorl.logs.log import Log
-from dgorl.measurements import Odometry, Range, Rssi, Start
+from dgorl.logs.writer import write_folder
+from dgorl.measurements import Odometry, Range, Rssi, Start, known_at
 from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster
 from dgorl.protocol.bundles.wire import seal
 from dgorl.protocol.journal.journal import Journal
 from tests.support.driven import log_of
+from tests.support.wired_team import wired_team, with_mistakes
 
 ROBOTS = "r1", "r2", "r3"
 
@@ -43,7 +47,7 @@ def log(*measurements: object, robots: tuple[str, ...] = ROBOTS, **changes: obje
     return Log(Path("lab"), robots, tuple(measurements), **{"starts": starts, **changes})
 
 
-def texts(findings: tuple[Finding, ...], level: Level) -> list[str]:
+def texts(findings: Iterable[Finding], level: Level) -> list[str]:
     return [f.what for f in findings if f.level == level]
 
 
@@ -78,6 +82,12 @@ def test_a_clean_log_is_only_described() -> None:
             "rssi: r2 measured r1 up to 80 times in a second, but only 50 per second are used",
         ),
         (log(*odometry("r1"), robots=("r1",)), Level.PROBLEM, "the log has only one robot"),
+        (log(*odometry("r1"), robots=("r1",)), Level.OK, "lab: 1 robot (r1)"),
+        (
+            log(*odometry("r1"), *odometry("r2", 0.0, 5.0), *odometry("r3"), *RSSI),
+            Level.WARNING,
+            "r2: its odometry ends at t = 5 s, 14 s before its measurements",
+        ),
         (log(*ODOMETRY), Level.PROBLEM, "the log has no measurements between robots"),
         (log(*ODOMETRY, *rssi("r1", "r2")), Level.PROBLEM, "no measurement links r3 to the rest"),
         (
@@ -156,7 +166,6 @@ def test_odometry_of_all_robots_on_a_different_clock_is_reported(by: float) -> N
 BOTH = [*rssi("r1", "r2"), *rssi("r2", "r1")]
 LATER_ODOMETRY = odometry("r3", 1000.0, 1020.0)
 LATER = [*odometry("r2", 95.0, 115.0), *rssi("r1", "r2", 95.0, 115.0)]
-IN_MS = [Odometry(m.robot, 1e3 * m.start, 1e3 * m.start + 1.0, m.v, m.omega) for m in ODOMETRY]
 
 
 @pytest.mark.parametrize(
@@ -172,8 +181,6 @@ IN_MS = [Odometry(m.robot, 1e3 * m.start, 1e3 * m.start + 1.0, m.v, m.omega) for
         ),
         # With two robots, neither is the majority.
         (log(*odometry("r1"), *rssi("r2", "r1"), *LATER, robots=("r1", "r2")), "r1: recorded from 0 to 20 s"),
-        # The odometry is compared with several kinds of measurements.
-        (log(*IN_MS, *RSSI, *(Range(m.receiver, m.transmitter, m.stamp, 3.0) for m in RSSI)), "odometry: "),
     ],
 )
 def test_one_error_gives_one_finding(faulty_log: Log, what: str) -> None:
@@ -215,7 +222,7 @@ class TestInstallation:
         monkeypatch.setattr(installation, "OPTIONAL", {"no_such_module": "pictures"})
         monkeypatch.setattr(installation, "REQUIRED", ("numpy", "no-such-package"))
         monkeypatch.setattr(installation, "DESCRIPTORS", 10**9)
-        result = installation.installation()
+        result = tuple(installation.installation())
         assert [f.advice for f in result if f.level == Level.NOTE] == [
             f"{sys.executable} -m pip install no_such_module"
         ]
@@ -240,9 +247,9 @@ class TestJournal:
 
     def test_an_intact_journal_is_described_while_open_and_after_closing(self, tmp_path: Path) -> None:
         journal = self.written(tmp_path / "r1.journal")
-        during = check_journal(journal.path)
+        during = tuple(check_journal(journal.path))
         journal.close()
-        after = check_journal(journal.path)
+        after = tuple(check_journal(journal.path))
         assert texts(during, Level.PROBLEM) == texts(during, Level.NOTE) == []
         assert during[0].what.endswith("in use by an agent")
         assert after[0].what.endswith("no agent has it open")
@@ -256,7 +263,7 @@ class TestJournal:
         data = bytearray(journal.path.read_bytes())
         data[4096:8192] = b"\x55" * 4096
         journal.path.write_bytes(data)
-        (finding,) = check_journal(journal.path)
+        (finding,) = tuple(check_journal(journal.path))
         assert finding.level == Level.PROBLEM
         assert "damaged" in finding.what
         assert journal.path.read_bytes() == data
@@ -282,6 +289,24 @@ class TestJournal:
         assert "MiB are left on its disk" in texts(check_journal(tmp_path / "r1.journal"), Level.PROBLEM)[0]
 
 
-def test_the_reason_is_given_if_no_peer_is_localized() -> None:
+def test_a_team_that_does_not_move_is_reported_as_untested() -> None:
     stationary = log_of(np.array([[0.0, 0.0, 0.0], [5.0, 0.0, 1.0]]), np.zeros((130, 2, 2)))
-    assert any("no peer is located in the first minute: " in each.what for each in check_log(stationary))
+    assert any("too little motion" in line for line in texts(check_log(stationary), Level.NOTE))
+
+
+@pytest.mark.long
+def test_a_declared_carry_is_no_mistake(tmp_path: Path) -> None:
+    write_folder(replace(wired_team(), truth={}), tmp_path / "log")
+    with (tmp_path / "log" / "team.yaml").open("a") as team:
+        team.write("carried: {r2: [[20, 35]]}\n")
+    findings = check_log(formats.read(tmp_path / "log"))
+    assert texts(findings, Level.PROBLEM) == texts(findings, Level.WARNING) == []
+    assert any("left out: odometry while the robot was kidnapped" in line for line in texts(findings, Level.NOTE))
+
+
+@pytest.mark.long
+def test_odometry_that_ends_is_the_only_complaint() -> None:
+    ends = lambda m: None if m.robot == "r2" and not isinstance(m, Range) and known_at(m) > 25.05 else m  # noqa: E731
+    findings = check_log(with_mistakes(wired_team(), ends))
+    assert texts(findings, Level.PROBLEM) == []
+    assert texts(findings, Level.WARNING) == ["r2: its odometry ends at t = 25 s, 35 s before its measurements"]

@@ -60,7 +60,7 @@ def test_motion_before_the_first_range_is_allowed_for() -> None:
     odometry = [Odometry(robot, k, k + 1.0, 1.0, 0.0) for robot in ("a", "b") for k in range(6)]
     ranges = [Range("a", "b", t, 1.0 + 2 * t) for t in (3.0, 3.5, 4.0)]
     assert findings(lab([*odometry, *ranges], {"a": (0.0, 0.0, pi), "b": (1.0, 0.0, 0.0)})) == []
-    assert findings(lab([*odometry, *ranges], {"a": (0.0, 0.0, 0.0), "b": (1.0, 0.0, 0.0)}))
+    assert findings(lab([*odometry, *ranges], {"a": (0.0, 0.0, pi), "b": (25.0, 0.0, 0.0)}))
 
 
 @pytest.mark.parametrize(

@@ -42,14 +42,6 @@ def test_a_clean_log_is_plausible(team: Log) -> None:
     assert complaints(team) == []
 
 
-def test_noise_larger_than_the_stated_sigma_is_noted() -> None:
-    log = simulate(replace(TEAM, robots=5, steps=120))
-    lines = complaints(changed(log, lambda m: replace(m, sigma=m.sigma / 3) if isinstance(m, Range) else m))
-    assert [level for level, _, _ in lines] == [Level.NOTE]
-    assert "range" in lines[0][1].lower()
-    assert "dgorl calibrate" in lines[0][2]
-
-
 @pytest.mark.parametrize(
     ("change", "what", "advice", "expected_level"),
     [
@@ -80,7 +72,7 @@ def test_noise_larger_than_the_stated_sigma_is_noted() -> None:
         (
             lambda m: replace(m, dtheta=m.dtheta * 57.3) if isinstance(m, Displacement) else m,
             "r1: turns at ",
-            "if the turn rates are in degrees",
+            "if that is real, set `motion: {maximum_turn_rate: ",
             Level.PROBLEM,
         ),
         (
@@ -141,10 +133,10 @@ def test_wrong_units_are_reported(team: Log, change: object, what: str, advice: 
     assert {level for level, _, _ in lines} - {Level.NOTE} == {expected_level}
 
 
-def test_a_log_that_is_too_short_to_judge_gets_a_guess_at_the_unit_but_no_settings(team: Log) -> None:
+def test_a_log_that_is_too_short_to_judge_gets_a_hint_at_the_unit_but_no_settings(team: Log) -> None:
     short = replace(team, measurements=tuple(m for m in team.measurements if known_at(m) <= 10.0))
     findings = check_log(changed(short, lambda m: replace(m, range=100 * m.range) if isinstance(m, Range) else m))
-    assert "if they are not in meters, set `ranging: {scale: 0.01}`" in [finding.advice for finding in findings]
+    assert any(finding.advice.startswith("check their unit and `ranging.scale`") for finding in findings)
     assert not any(finding.settings for finding in findings)
 
 

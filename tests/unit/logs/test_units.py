@@ -7,11 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from dgorl.diagnostics.findings import Level
-from dgorl.diagnostics.log import check_log
 from dgorl.errors import LogError, MeasurementError
 from dgorl.logs import formats
-from dgorl.logs.log import Log
 from dgorl.measurements import Odometry, Range
 
 UNITS = [(1e3, "ms"), (1e6, "µs"), (1e9, "ns")]
@@ -31,14 +28,11 @@ def folder(path: Path, odometry: Callable[[float], str], ranges: Callable[[float
     return path
 
 
-@pytest.mark.parametrize(("factor", "unit"), UNITS[:2])
-def test_the_doctor_reports_the_unit(factor: float, unit: str) -> None:
-    """A log that was built in memory bypasses the readers, so the doctor must notice the unit."""
-    odometry = [Odometry(robot, t, t + 0.1, 0.3, 0.1) for t in TIMES for robot in ("a", "b")]
-    ranges = [Range("a", "b", t * factor, 3.0, 0.1) for t in TIMES]
-    log = Log(Path("lab"), ("a", "b"), (*odometry, *ranges))
-    advice = [f.advice for f in check_log(log) if f.level == Level.PROBLEM]
-    assert f"if they are in {unit}, divide them by {factor:.0e}" in advice
+@pytest.mark.parametrize(("factor", "unit"), UNITS)
+def test_the_doctor_sees_ranges_in_seconds(tmp_path: Path, factor: float, unit: str) -> None:
+    log = formats.read(folder(tmp_path / "log", repr, lambda t: repr(t * factor), held=False))
+    assert [m.stamp for m in log.measurements if isinstance(m, Range)] == pytest.approx(TIMES)
+    assert any("ranges.csv: the timestamps are read as" in note for note in log.notes)
 
 
 @pytest.mark.parametrize(("factor", "unit"), UNITS)

@@ -30,6 +30,7 @@ from dgorl.motion.corrections import Corrector
 from dgorl.runtime.blas import one_blas_thread
 
 AREA = "fit"
+_DRIVE = "record curves at changing speeds"
 
 
 @dataclass(frozen=True)
@@ -41,14 +42,12 @@ class FitReport:
         remarks: The other findings on the data.
         untested: The notes on mistakes that the motion could not reveal.
         settings: The settings of all proved repairs, for the log after its own corrections.
-        is_judged: Whether the log had enough motion and ranges for the judge.
     """
 
     mistakes: tuple[Finding, ...] = ()
     remarks: tuple[Finding, ...] = ()
     untested: tuple[Finding, ...] = ()
     settings: Mapping[str, Any] = field(default_factory=dict)
-    is_judged: bool = False
 
 
 @one_blas_thread
@@ -65,7 +64,8 @@ def try_repairs(
     faults = tuple(broken)
     events = [start for robot in streams.wheels for start, _ in clues.longest_gaps(streams, robot)]
     if not (windows := choose_windows(streams, events, {name for names in broken.values() for name in names})):
-        return FitReport(faults, tuple(_note_reversing(streams, Change())))
+        untested = note(AREA, "the log has too little motion or too few ranges to test the installation", _DRIVE)
+        return FitReport(faults, tuple(_note_reversing(streams, Change())), (untested,) * bool(streams.ranges))
     repairs = list(list_repairs(streams, max(window.ranges[-1].stamp for window in windows), inverted))
     search = Search(windows, repairs)
     search.run()
@@ -88,11 +88,11 @@ def try_repairs(
         remarks.append(warning(AREA, what, "check the headings under `start` in team.yaml, or use `--initial unknown`"))
     remarks += _note_reversing(streams, written)
     untested = tuple(
-        note(AREA, f"the motion of {', '.join(robots)} could not reveal {what}", "record curves at changing speeds")
+        note(AREA, f"the motion of {', '.join(robots)} could not reveal {what}", _DRIVE)
         for what, robots in (search.untested() if does_fit else {}).items()
     )
     settings = settings_for(written, streams.configuration, tuple(streams.wheels))
-    return FitReport((*faults, *mistakes), tuple(remarks), untested, settings, overall_grade(search.fits) is not None)
+    return FitReport((*faults, *mistakes), tuple(remarks), untested, settings)
 
 
 def _streams_of(log: Log, configuration: Configuration) -> Streams:

@@ -14,7 +14,7 @@ import numpy as np
 
 from dgorl.configuration import Correction, SensorName
 from dgorl.diagnostics.conventions import Axis
-from dgorl.diagnostics.plausibility import guess_range_scale, sigma_for_scale
+from dgorl.diagnostics.plausibility import check_range_size, sigma_for_scale
 from dgorl.diagnostics.repairs import clues
 from dgorl.diagnostics.repairs.streams import Change, Streams
 from dgorl.estimator.sensors.models import Parameter
@@ -219,7 +219,7 @@ def _range_unit(streams: Streams, factor: float) -> Verdict:
 
 def _range_repairs(streams: Streams, linked: Sequence[str]) -> Iterator[Repair]:
     """Yield the repairs that the ranges suggest by themselves."""
-    if guess_range_scale(streams.ranges, streams.configuration) is not None:
+    if check_range_size(streams.ranges, streams.configuration):
         for factor in _RANGE_UNITS:
             verdict = _range_unit(streams, factor)
             yield _fixed("range unit", (), verdict.change or Change(), verdict, When.CLUE)

@@ -91,20 +91,16 @@ def keeps_formation(streams: Streams, name: str | None) -> bool:
     return bool(np.percentile(spreads, 75) < _FORMATION_M)
 
 
-def jumpy_links(streams: Streams) -> list[Link]:
-    """Return the links whose ranges often jump farther than the two robots can drive."""
-
-    def is_jumpy(link: Link) -> bool:
-        speed = 2.0 + sum(streams.wheels[end].top_speed for end in link.ends if end in streams.wheels)
-        limit = 0.8 + 4 * link.sigma[1:] + speed * np.diff(link.stamp)
-        return len(limit) >= _FROZEN_COUNT and bool(np.mean(np.abs(np.diff(link.meters)) > limit) > _JUMPY_SHARE)
-
-    return list(filter(is_jumpy, streams.links))
+def _is_jumpy(streams: Streams, link: Link) -> bool:
+    """Return whether a link's ranges often jump farther than the two robots can drive."""
+    speed = 2.0 + sum(streams.wheels[end].top_speed for end in link.ends if end in streams.wheels)
+    limit = 0.8 + 4 * link.sigma[1:] + speed * np.diff(link.stamp)
+    return len(limit) >= _FROZEN_COUNT and bool(np.mean(np.abs(np.diff(link.meters)) > limit) > _JUMPY_SHARE)
 
 
 def shared_address(streams: Streams) -> tuple[str, str] | None:
     """Return a name whose ranges jump between two distances, and the only robot that its peers never measure."""
-    jumpy, linked = jumpy_links(streams), {frozenset(link.ends) for link in streams.links}
+    jumpy, linked = [x for x in streams.links if _is_jumpy(streams, x)], {frozenset(x.ends) for x in streams.links}
     for name in streams.names:
         if (peers := {end for link in jumpy for end in link.ends} - {name}) and all(name in x.ends for x in jumpy):
             twins = [x for x in streams.names if x != name and not any({x, peer} in linked for peer in peers - {x})]

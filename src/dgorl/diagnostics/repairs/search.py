@@ -117,10 +117,9 @@ class Search:
                 self._most_work = (self._work + TUNING.most_work) // 2
         attempt(lambda repair: repair.when is When.STRAIN and suspects.issuperset(repair.robots))
         if (best := max(trials, key=self._merit, default=None)) and _is_good(best):
-            kind, robots = best.repair.kind, {*best.repair.robots}  # Another robot or another cause may fit as well.
-            attempt(
-                lambda repair: robots.issuperset(repair.robots) or (repair.kind, repair.when) == (kind, When.STRAIN)
-            )
+            # Another cause, or the same cause on another robot, may fit as well.
+            alike, robots = (best.repair.kind, When.STRAIN), {*best.repair.robots}
+            attempt(lambda repair: robots.issuperset(repair.robots) or (repair.kind, repair.when) == alike)
         elif best or overall_grade(self.fits) not in HEALTHY:
             attempt(lambda _: True)
         return trials
@@ -246,9 +245,8 @@ class Search:
         if repair.when is When.CLUE and not trial.values:
             least = TUNING.backed_gain
         elif repair.hints and is_large and gains.min() > 0 and all(fit.is_clean for fit in trial.fits):
-            least = max(
-                TUNING.backed_gain, TUNING.least_gain_per_range * counts.sum() / 2
-            )  # Calibration caps the gain.
+            # Online calibration absorbs a part of such an error, which caps the gain.
+            least = max(TUNING.backed_gain, TUNING.least_gain_per_range * counts.sum() / 2)
         elif not is_large and not repair.robots:
             least = max(least, TUNING.common_gain_per_range * counts.sum())
         # A swap is wrong at all times. In one window, it may only exchange a blocked robot for another.

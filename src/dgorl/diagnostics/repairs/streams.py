@@ -169,11 +169,7 @@ class Streams:
         known = set(self.names)
         self.ranges = sorted((m for m in ranges if m.robot in known and m.peer in known), key=lambda m: m.stamp)
         self.stamps = np.array([m.stamp for m in self.ranges])
-        rows, calibrated = defaultdict[tuple[str, str, object], list[Any]](list), BY_NAME["range"].calibrated
-        for m in self.ranges:
-            rows[m.robot, m.peer, (m.from_antenna, m.to_antenna)].append((m.stamp, *calibrated(m, configuration)))
-        tables = {key: np.array(own).T for key, own in rows.items()}
-        self.links = [Link(key[:2], t, x, sigma, _scatter(t, x)) for key, (t, x, sigma) in tables.items()]
+        self.links = split_into_links(self.ranges, configuration)
         self.scatter = float(np.median([link.scatter for link in self.links if link.scatter >= 0] or np.nan))
 
     def usable(self, samples: Sequence[YawRate], rules: Sequence[Correction]) -> list[YawRate]:
@@ -186,8 +182,18 @@ class Streams:
         return [link for link in self.links if name in (None, *link.ends)]
 
 
-def _wheels(unsorted: Iterable[Movement], motion: Motion) -> Wheels:
-    steps = sorted(unsorted, key=lambda m: m.end)
+def split_into_links(measurements: Iterable[Measurement], configuration: Configuration) -> list[Link]:
+    """Return the links of the ranges among some measurements, which must be in the order of time."""
+    rows, calibrated = defaultdict[tuple[str, str, object], list[Any]](list), BY_NAME["range"].calibrated
+    for m in measurements:
+        if isinstance(m, Range):
+            rows[m.robot, m.peer, (m.from_antenna, m.to_antenna)].append((m.stamp, *calibrated(m, configuration)))
+    tables = {key: np.array(own).T for key, own in rows.items()}
+    return [Link(key[:2], t, x, sigma, _scatter(t, x)) for key, (t, x, sigma) in tables.items()]
+
+
+def measure_steps(steps: Sequence[Movement], motion: Motion) -> tuple[Array, Array, NDArray[np.complex128], Array]:
+    """Return the start, the end, the move and the turn of each step, as in :class:`Wheels` but with their jumps."""
     start, end, x, y, turn, is_twist, is_aided = np.array(
         [
             (m.start, m.end, m.dx, m.dy, m.dtheta, False, m.gyro_aided)
@@ -199,12 +205,17 @@ def _wheels(unsorted: Iterable[Movement], motion: Motion) -> Wheels:
     if np.percentile(np.abs(turn), 95) < 1.0:  # Differences of headings may wrap around, unless they are in degrees.
         turn = np.where(is_twist, turn, turn - tau * np.round(turn / tau))
     move = motion.linear_scale * (x + 1j * y) * np.exp(-0.5j * turn * (1 - is_twist))
-    turn *= np.where(is_aided, 1.0, motion.angular_scale)
+    return start, end, move, turn * np.where(is_aided, 1.0, motion.angular_scale)
+
+
+def _wheels(unsorted: Iterable[Movement], motion: Motion) -> Wheels:
+    steps = sorted(unsorted, key=lambda m: m.end)
+    start, end, move, turn = measure_steps(steps, motion)
     for values, limit in ((move, motion.maximum_speed), (turn, motion.maximum_turn_rate)):
         usual = max(limit, float(np.percentile(np.abs(values) / (end - start), 95)))
         values[np.abs(values) > _JUMP_FACTOR * usual * np.maximum(end - start, 0.1)] = 0.0
     top_speed = float(np.percentile(np.abs(move) / (end - start), 90))
-    return Wheels(steps, start, end, move, turn, bool(is_aided.any()), top_speed)
+    return Wheels(steps, start, end, move, turn, any(m.gyro_aided for m in steps), top_speed)
 
 
 def _gyro(unsorted: Iterable[YawRate]) -> Gyro:
