@@ -64,8 +64,8 @@ def try_repairs(
     faults = tuple(broken)
     events = [start for robot in streams.wheels for start, _ in clues.longest_gaps(streams, robot)]
     if not (windows := choose_windows(streams, events, {name for names in broken.values() for name in names})):
-        untested = note(AREA, "the log has too little motion or too few ranges to test the installation", _DRIVE)
-        return FitReport(faults, tuple(_note_reversing(streams, Change())), (untested,) * bool(streams.ranges))
+        unjudged = note(AREA, "the log has too little motion or too few ranges to test the installation", _DRIVE)
+        return FitReport(faults, tuple(_note_reversing(streams, Change())), (unjudged,) * bool(streams.ranges))
     repairs = list(list_repairs(streams, max(window.ranges[-1].stamp for window in windows), inverted))
     search = Search(windows, repairs)
     search.run()

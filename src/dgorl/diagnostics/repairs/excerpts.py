@@ -50,21 +50,21 @@ class Window:
     streams: Streams
     members: frozenset[str]
     ranges: Sequence[Range]
-    _fused: dict[tuple[Correction, ...], Excerpt] = field(default_factory=dict, repr=False)
-    _steps: dict[object, tuple[list[Movement], float]] = field(default_factory=dict, repr=False)
+    _fused: dict[object, tuple[list[Movement], float]] = field(default_factory=dict, repr=False)
+    _cuts: dict[object, Excerpt] = field(default_factory=dict, repr=False)
 
     def without(self, names: Collection[str]) -> Window:
         """Return the window of the other members."""
-        return Window(self.streams, self.members - set(names), self.ranges, self._fused, self._steps)
+        return Window(self.streams, self.members - set(names), self.ranges, self._fused)
 
     def cut(self, change: Change) -> Excerpt:
         """Return the measurements after a change. Fusion is slow, so most corrections are applied to its result."""
+        if (key := (change.corrections, change.edits)) in self._cuts:
+            return self._cuts[key]
         rules, count = change.corrections, len(change.corrections)
         while count and self._can_follow_fusion(rules[count - 1 :]):
             count -= 1
-        if rules[:count] not in self._fused:
-            self._fused[rules[:count]] = self._fuse(rules[:count])
-        fused = self._fused[rules[:count]]
+        fused = self._fuse(rules[:count])
         data = _corrector(rules[count:]).apply_all(m for m in (*fused.others, *fused.ranges))
         for edit in change.edits:
             data = map(edit, data)
@@ -78,7 +78,7 @@ class Window:
                 others.append(m)
         start, end = _span(ranges, fused.start)
         others = [m for m in others if start - 1.0 <= known_at(m) and getattr(m, "start", start) <= end]
-        return Excerpt(start, end, others, ranges, fused.rested_at)
+        return self._cuts.setdefault(key, Excerpt(start, end, others, ranges, fused.rested_at))
 
     def _can_follow_fusion(self, rules: Sequence[Correction]) -> bool:
         rule, ends = rules[0], np.array([self.ranges[0].stamp, self.ranges[-1].stamp])
@@ -101,9 +101,9 @@ class Window:
         rested_at = {}
         for robot in robots:
             key = robot, low, high, *(r for r in rules if r.robot in (None, robot) and r.sensors != ("range",))
-            if key not in self._steps:
-                self._steps[key] = _fuse_gyro(raw(robot), Context(motion_settings(streams.configuration, robot), team))
-            steps, rested_at[robot] = self._steps[key]
+            if key not in self._fused:
+                self._fused[key] = _fuse_gyro(raw(robot), Context(motion_settings(streams.configuration, robot), team))
+            steps, rested_at[robot] = self._fused[key]
             others += steps
         return Excerpt(start, end, others, ranges, rested_at)
 

@@ -72,7 +72,7 @@ class Tuning:
     """Repairs fit alike if their gains differ by less than this share, or than the cost of a parameter."""
     wrong_start_loss_per_range: float = 0.15
     """Initial poses are wrong if the ranges fit this much worse from them than from the best poses."""
-    most_work: int = 600_000
+    most_work: int = 540_000
     setup_work: int = 500
     tracker_work: int = 3
     """After this much work, only clues are followed. A search costs its ranges and the setup, and a fit more."""
