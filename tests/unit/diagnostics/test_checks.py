@@ -17,7 +17,7 @@ from dgorl.diagnostics.log import check_log
 from dgorl.logs import formats
 from dgorl.logs.log import Log
 from dgorl.logs.writer import write_folder
-from dgorl.measurements import Odometry, Range, Rssi, Start, known_at
+from dgorl.measurements import Displacement, Odometry, Range, Rssi, Start, known_at
 from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster
 from dgorl.protocol.bundles.wire import seal
@@ -130,6 +130,11 @@ def test_a_clean_log_is_only_described() -> None:
 )
 def test_findings_about_a_log(faulty_log: Log, level: Level, what: str) -> None:
     assert any(line.startswith(what) for line in texts(check_log(faulty_log), level)), check_log(faulty_log)
+
+
+def test_a_heading_that_wraps_around_is_no_impossible_step() -> None:
+    steps = [Displacement("r1", k / 2, k / 2 + 0.5, 0.1, 0.0, 0.1 - 2 * np.pi * (k % 12 == 0)) for k in range(40)]
+    assert texts(check_log(log(*steps, *odometry("r2"), *odometry("r3"), *RSSI)), Level.WARNING) == []
 
 
 def test_a_range_links_two_robots_in_both_directions() -> None:

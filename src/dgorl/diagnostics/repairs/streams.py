@@ -202,8 +202,7 @@ def measure_steps(steps: Sequence[Movement], motion: Motion) -> tuple[Array, Arr
             for m in steps
         ]
     ).T.copy()
-    if np.percentile(np.abs(turn), 95) < 1.0:  # Differences of headings may wrap around, unless they are in degrees.
-        turn = np.where(is_twist, turn, turn - tau * np.round(turn / tau))
+    turn = np.where(is_twist, turn, turn - tau * np.round(turn / tau))  # Differences of headings may wrap around.
     move = motion.linear_scale * (x + 1j * y) * np.exp(-0.5j * turn * (1 - is_twist))
     return start, end, move, turn * np.where(is_aided, 1.0, motion.angular_scale)
 
