@@ -61,7 +61,7 @@ def check_heights(log: Log, configuration: Configuration) -> Iterator[Finding]:
         yield warning(AREA, what, "give z in meters above the ground plane; a robot without heights is on that plane")
     elif error > 0.0:
         what = f"the ranges do not fit robots on one plane: some are about {error:.1f} m higher than others"
-        yield warning(AREA, what, "record heights (heights.csv: t,robot,z,sigma), or set `antennas` if they are fixed")
+        yield warning(AREA, what, "record heights in heights.csv, or set `antennas`; on a level floor, suspect NLOS")
 
 
 def _height_error(log: Log, configuration: Configuration, heights: Mapping[str, Heights]) -> float:

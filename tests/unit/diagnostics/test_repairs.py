@@ -210,6 +210,27 @@ def test_a_repair_of_one_robot_reuses_the_fused_odometry_of_the_others() -> None
     assert {m.robot for m in shifted.others if id(m) not in set(map(id, plain.others))} == {"r2"}
 
 
+def test_the_odometry_of_a_parked_robot_gets_no_delay() -> None:
+    parked = change(Displacement, "r1", dx=lambda _: 0.0, dy=lambda _: 0.0, dtheta=lambda _: 0.0)
+    repairs = list_repairs(Streams(with_mistakes(WHEELS, parked).measurements, Configuration()), 60.0, {})
+    assert {repair.robots for repair in repairs if repair.kind == "delay ('odometry',)"} == {("r2",), ("r3",)}
+
+
+@pytest.mark.parametrize(
+    ("grade", "second_gain", "is_decisive"),
+    [(Grade.STRAINED, 0.0, False), (Grade.STRAINED, 0.1, True), (Grade.DOUBTFUL, 0.0, True)],
+)
+def test_a_repair_of_a_healthy_log_must_gain_in_two_windows(
+    grade: Grade, second_gain: float, is_decisive: bool
+) -> None:
+    streams = Streams(wired_team(2, 120.0).measurements, Configuration())
+    delay = next(repair for repair in list_repairs(streams, 120.0, {}) if repair.probe.startswith("a clock"))
+    judge = search.Search(choose_windows(streams), ())
+    judge.fits = [Fit(0.9, 450, noise_grade=grade), Fit(0.9, 450, noise_grade=Grade.GOOD)]
+    fits = [Fit(0.9 + gain, 450, noise_grade=Grade.GOOD) for gain in (0.13, second_gain)]
+    assert judge._is_decisive(search.Trial(delay, delay.describe(5.0), Change(), fits, (5.0,), 10.0)) == is_decisive
+
+
 def reversed_encoder(m: Displacement) -> Displacement:
     """Return a step as wheels that are 0.3 m apart report it if one of them counts backward."""
     return replace(m, dx=0.15 * m.dtheta, dy=0.0, dtheta=m.dx / 0.15)

@@ -17,6 +17,7 @@ from dgorl.diagnostics.conventions import Axis
 from dgorl.diagnostics.plausibility import check_range_size, sigma_for_scale
 from dgorl.diagnostics.repairs import clues
 from dgorl.diagnostics.repairs.streams import Change, Streams
+from dgorl.diagnostics.repairs.tuning import TUNING
 from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.sensors.odometry import declared_type
 from dgorl.measurements import Displacement, Measurement
@@ -134,7 +135,8 @@ def list_repairs(streams: Streams, last_stamp: float, inverted: Mapping[Axis, Co
     copied = clues.copied_gyros(streams)
     for robot in robots:
         motion, delay = _motion_sensors(streams, robot), clues.recording_delay(streams, robot)
-        yield from _delays(robot, motion, span, delay)
+        if np.abs(streams.wheels[robot].move).sum() >= TUNING.least_travel_m:  # Standing still fits any delay.
+            yield from _delays(robot, motion, span, delay)
         if robot in authors:
             yield from _delays(robot, (*motion, "range"), span, delay)
         yield from _clock_steps(streams, robot, motion)

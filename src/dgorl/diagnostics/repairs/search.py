@@ -252,8 +252,8 @@ class Search:
         # A swap is wrong at all times. In one window, it may only exchange a blocked robot for another.
         if repair.kind.startswith("swap") and np.mean(gains > TUNING.least_gain_per_range * counts) <= 0.5:
             return False
-        # A lasting error shows in more than one window. If all of them fit well, one alone may have had a poor start.
-        is_healthy = not any(self.fits[k].grade for k in windows)
+        # A lasting error shows in more than one window. In a healthy log, one alone may have had bad luck.
+        is_healthy = all(self.fits[k].grade in (None, *HEALTHY) for k in windows)
         if is_healthy and trial.values and len(gains) > 1 and gains.sum() <= gains.max():
             return False
         return bool(gains.sum() >= least and -gains[gains < 0].sum() <= TUNING.most_loss * gains.sum())
