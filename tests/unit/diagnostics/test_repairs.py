@@ -118,6 +118,17 @@ def test_other_mistakes_are_named(log: Log, mistake: Mistake, expected: str) -> 
     assert expected in finding.what
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("pair", [("r1", "r3"), ("r2", "r3")])
+def test_one_long_link_is_not_blamed_on_the_third_robot(pair: tuple[str, str]) -> None:
+    """Lengthening that robot's ranges would make all links equally wrong, which longer distances nearly explain."""
+    longer = change(Range, None, range=lambda m: m.range + 1.5 * ((m.robot, m.peer) == pair))
+    report = try_repairs(with_mistakes(TEAM, longer), Configuration())
+    (finding,) = report.mistakes
+    assert_names(finding.what, f"between {' and '.join(pair)} are <1.5> m too long")
+    assert not report.settings
+
+
 @pytest.mark.slow
 def test_two_mistakes_in_a_team_of_five_are_both_named() -> None:
     log = with_mistakes(wired_team(5), swapped_radios("r2", "r4"), scaled_speed("r5", 1.6))

@@ -118,14 +118,14 @@ def _write_settings(findings: Sequence[Finding], path: Path, config: Path | None
     text = "".join(f"# {printable(line)}\n" for line in comments) + (yaml_text(settings) if settings else "")
     with output_file(path, remedy=OTHER_PATH) as staged:
         staged.write_text(text, encoding="utf-8")
-    unchanged = "only the settings of --config" if settings else "no correction, because none is known"
+    unchanged = "only the settings of --config" if settings else "no correction, because none is needed or proved"
     done = f"the settings for {counted(len(mistakes), 'mistake')}" if mistakes else unchanged
     print_line(console, f"Wrote {done}: {path}")
 
 
 def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:
     """Return the summary sentence that ends the output when no finding is a problem."""
-    notes = f"; notes: {counts[Level.NOTE]}" if counts[Level.NOTE] else ""
+    notes = f", with {counted(counts[Level.NOTE], 'note')}" if counts[Level.NOTE] else ""
     if counts[Level.WARNING]:
         is_misfit = any((finding.area, finding.level) == (FIT, Level.WARNING) for finding in findings)
         opening = "The data do not fit:" if is_misfit else "No problem was found, but"

@@ -128,6 +128,7 @@ def list_repairs(streams: Streams, last_stamp: float, inverted: Mapping[Axis, Co
         if a in robots:  # The check of beacons compares their positions.
             yield from _swaps(a, b)
     yield from map(_range_offset, varying)
+    yield from (_link_offset(streams, pair) for pair in combinations(linked, 2) if len(linked) > 2)
     for author in (None, *(sorted(authors) if len(authors) > 1 else ())):
         yield from _delays(author, ("range",), span)
     for name in (None, *robots) if None in varying else robots:
@@ -256,6 +257,19 @@ def _range_offset(name: str | None) -> Repair:
 
     starts, hint = [(-1.5,), (-4.0,), (-10.0,), (1.5,)], ("range_bias", -1.0 if name else -2.0)
     return Repair("offset", _only(name), change, describe, starts, (0.8,), When.ALWAYS, (hint,))
+
+
+def _link_offset(streams: Streams, pair: tuple[str, str]) -> Repair:
+    """Return the rival of a radio's offset. Among few robots, lengthening the sound links fits almost as well."""
+
+    def change(excess: float) -> Change:
+        return streams.shortened(lambda m: excess * ({m.robot, m.peer} == {*pair}))
+
+    def describe(excess: float) -> Verdict | None:
+        what = f"the ranges between {' and '.join(pair)} are {excess:.2f} m too long"
+        return Verdict(what, "look for an obstacle between them") if excess >= _LEAST_OFFSET_M else None
+
+    return Repair("offset", pair, change, describe, [(1.5,), (4.0,)], (0.8,))
 
 
 def _height(name: str) -> Repair:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
 from math import degrees, remainder, tau
 
 import numpy as np
@@ -14,7 +13,7 @@ from dgorl.diagnostics.repairs.judge import HEALTHY, Fit, Paths, fit_window
 from dgorl.diagnostics.repairs.streams import Change, Streams
 from dgorl.diagnostics.repairs.tuning import TUNING
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from dgorl.measurements import Measurement, Range, Start
+from dgorl.measurements import Range, Start
 from dgorl.se2 import Array, wrap
 from dgorl.sensing.kinds import BY_NAME
 
@@ -62,12 +61,7 @@ def find_shadow(windows: Sequence[Window], fits: Sequence[Fit]) -> Iterator[Repa
 
     def change(direction: float, excess: float) -> Change:
         meters = dict(zip(ranges, (excess * shade(robot, direction)).tolist(), strict=True))
-
-        def shorten(m: Measurement) -> Measurement:
-            scale = streams.configuration.ranging.scale
-            return replace(m, range=max(m.range - meters.get(m, 0.0) / scale, 0.0)) if isinstance(m, Range) else m
-
-        return Change(edits=(shorten,))
+        return streams.shortened(lambda m: meters.get(m, 0.0))
 
     def describe(direction: float, excess: float) -> Verdict | None:
         angle = degrees(remainder(direction, tau))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import asdict, dataclass, fields
+from dataclasses import asdict, dataclass, fields, replace
 from math import tau
 from typing import Any, NamedTuple
 
@@ -176,6 +176,15 @@ class Streams:
         """Return the gyro samples that the reader keeps, or would check again after some corrections."""
         shifted = {rule.robot for rule in rules if rule.sensors in (("gyro",), ("odometry",)) and rule.time_offset}
         return [m for m in samples if m.robot not in self.rejected - shifted or m not in self._left_out]
+
+    def shortened(self, excess: Callable[[Range], float]) -> Change:
+        """Return the change that shortens each range by its excess in meters."""
+
+        def edit(m: Measurement) -> Measurement:
+            scale = self.configuration.ranging.scale
+            return replace(m, range=max(m.range - excess(m) / scale, 0.0)) if isinstance(m, Range) else m
+
+        return Change(edits=(edit,))
 
     def links_of(self, name: str | None) -> list[Link]:
         """Return the links that have a name at either end. All links involve None, which is the whole team."""
