@@ -226,13 +226,12 @@ def test_a_robot_that_joins_late_gets_the_same_frame(tmp_path: Path, clock: str)
 
 def test_a_robot_that_missed_the_initial_poses_gets_the_world_from_a_peer(tmp_path: Path) -> None:
     log = without(team_log(75), "r3", 0.0, 45.5)
-    with live(log, tmp_path, has_starts=True, **SHORT) as team:
+    # The world drifts to the default limits by then, at which chance would decide how many poses are published.
+    with live(log, tmp_path, has_starts=True, status={"accuracy": 2.0}, **SHORT) as team:
         reports = list(with_downtime(team, tmp_path / "later", "r3", 0.0, 45.0, 75.0))
     assert not any("world" in report.peers for report in reports if report.robot == "r3")
     poses = reported(reports)
-    # The world has drifted to the status limits by then, so chance decides whether the pose counts as `uncertain`.
-    assert sum(each.robot == "r3" and each.team_frame_status in ("valid", "uncertain") for each in reports) > 30
-    assert len(poses["r3"]) > 10
+    assert len(poses["r3"]) > 30
     assert {each.frame for each in poses["r3"].values()} == {"world"}
     assert errors(log, poses, "r3", None)[1] < 8.0
     assert errors(log, poses, "r3")[0] < 0.3
