@@ -278,10 +278,11 @@ def _choose_widths(name: str, configuration: Configuration, provenance: Provenan
     expected = expected_share(name, configuration, provenance)
     wide = expected_share(name, configuration, Provenance.UNKNOWN) if configuration.calibration is True else expected
     narrow = expected / wide
+    is_fitted = not supplied_groups(configuration).isdisjoint(("speed_scale", TURN_SCALE.name))
     # Users calibrate their wheels far more often than their radios and mounts, and nobody can calibrate a turn-on bias.
     if name not in ("gyro_start_bias", "creep"):
         if provenance is Provenance.DECLARED:  # The other hypothesis stands for a declaration that is wrong.
             narrow = DECLARED_SHARE / wide
-        elif name in MOTION_PARAMETERS and PARAMETERS[name].scaled_by != TURN_SCALE.name:
+        elif name in MOTION_PARAMETERS and (is_fitted or PARAMETERS[name].scaled_by != TURN_SCALE.name):
             narrow = TRACKING.calibrated_share
     return wide * prior_scale(name, configuration) * TRACKING.prior_factors.get(name, 1.0), narrow**2

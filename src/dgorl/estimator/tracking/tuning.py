@@ -29,7 +29,7 @@ class TrackingTuning:
     calibrated_share: float = 0.15
     """The odometry errors of a calibrated team have this share of their usual standard deviation.
 
-    The turn scales are exempt. They depend on the ground, so accurate straight driving says nothing about them.
+    The turn scales are exempt unless the user has supplied a scale. Accurate straight driving says nothing about them.
     """
     prior_factors: Mapping[str, float] = field(
         default_factory=lambda: {
