@@ -27,7 +27,7 @@ double offset_variance(const Hypothesis& h, int a, int b, const Vector2& directi
 }
 
 // How a member moves from its pose in the mixture to the time of a measurement, in the common frame.
-struct Displacement {
+struct SensorMotion {
   Vector2 moved, velocity;
   double turned, rate;
   double heading;  // at that time
@@ -38,7 +38,7 @@ int odometry_state(const Mixture& mixture, const SensorPlace& place, int paramet
   return mixture.state_of(mixture.members[place.member].odometry[parameter]);
 }
 
-Displacement displace(const Mixture& mixture, const Hypothesis& h, const SensorPlace& place, int delay) {
+SensorMotion move_sensor(const Mixture& mixture, const Hypothesis& h, const SensorPlace& place, int delay) {
   const auto value = [&](int k) { return h.gaussian.value(odometry_state(mixture, place, k)); };
   const double speed_scale = std::exp(value(Calibration::kForward)),
                turn_scale = std::exp(value(place.turn_scale));
@@ -51,9 +51,9 @@ Displacement displace(const Mixture& mixture, const Hypothesis& h, const SensorP
           turn_scale * place.twist.z(), member.theta + turned};
 }
 
-// The pose follows from the `own` displacement, and the derivatives from the `denoised` one.
+// The pose follows from the `own` motion, and the derivatives from the `denoised` one.
 SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPlace& place, int delay,
-                     bool has_lever_arm, const Displacement& own, const Displacement& denoised) {
+                     bool has_lever_arm, const SensorMotion& own, const SensorMotion& denoised) {
   const Gaussian& g = h.gaussian;
   const int x = 3 * place.member;
   // Each correction of a lever arm would seem to show an unknown heading, so such a member lies at its
@@ -96,8 +96,8 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
 std::pair<SensorPose, SensorPose> locate_ends(const Mixture& mixture, const Hypothesis& h,
                                               const SensorPlace& a, const SensorPlace& b, int delay,
                                               bool has_lever_arm) {
-  const Displacement of_a = displace(mixture, h, a, delay), of_b = displace(mixture, h, b, delay);
-  Displacement for_a = of_a, for_b = of_b;
+  const SensorMotion of_a = move_sensor(mixture, h, a, delay), of_b = move_sensor(mixture, h, b, delay);
+  SensorMotion for_a = of_a, for_b = of_b;
   if (h.are_in_formation(a.member, b.member)) {
     for_a.moved = for_b.moved = 0.5 * (of_a.moved + of_b.moved);
     for_a.velocity = for_b.velocity = 0.5 * (of_a.velocity + of_b.velocity);
@@ -112,7 +112,7 @@ std::pair<SensorPose, SensorPose> locate_ends(const Mixture& mixture, const Hypo
 
 SensorPose locate_sensor(const Mixture& mixture, const Hypothesis& h, const SensorPlace& place, int delay,
                          bool has_lever_arm) {
-  const Displacement own = displace(mixture, h, place, delay);
+  const SensorMotion own = move_sensor(mixture, h, place, delay);
   return linearize(mixture, h, place, delay, has_lever_arm, own, own);
 }
 
