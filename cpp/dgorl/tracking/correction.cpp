@@ -328,16 +328,17 @@ class Correction {
   void update(Hypothesis& h, const Branch& b) const {
     const Parent& parent = parents_[b.parent];
     LinkBelief& link = h.links[number_];
-    std::vector<double> gain = parent.gain;
+    std::vector<double> gain(parent.gain.size());
     double innovation = b.innovation, variance = b.variance;
     if (state_ != kNoState) {
-      if (b.kind == Branch::kBegins) gain[state_] = 0.0;
-      const double* of_link = h.gaussian.row(state_);
-      for (std::size_t k = 0; k < gain.size(); ++k) gain[k] += of_link[k];
+      h.gaussian.times(LinearForm().add(state_, 1.0), gain.data());
+      for (int k = 0; k < h.gaussian.size(); ++k)
+        gain[k] += k == state_ && b.kind == Branch::kBegins ? 0.0 : parent.gain[k];
     } else {
       const double share = link.variance / b.variance;
       link.error += share * b.innovation, link.variance *= 1.0 - share;
       if (b.is_blocked) return;
+      gain = parent.gain;
       const double run = std::min(1.0 / std::tanh(0.5 * decay_), kLongestRun);
       innovation = parent.expected.residual;
       variance += run * slow_variance(model_, h.sources[z_.source]) - b.error_variance;

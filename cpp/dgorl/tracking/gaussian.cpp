@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
 
 #include "dgorl/elimination/vectors.hpp"
 
@@ -15,16 +16,51 @@ DGORL_INLINE void add_scaled(double* __restrict to, const double* __restrict fro
   for (int k = 0; k < count; ++k) to[k] += factor * from[k];
 }
 
-DGORL_CLONES void add_outer(double* matrix, const double* g, double sign, int rows, int stride) {
-  for (int i = 0; i < rows; ++i, matrix += stride) {
-    const double factor = sign * g[i];
-    for (int k = 0; k < stride; k += kPadding) store(matrix + k, load(matrix + k) + factor * load(g + k));
+// Adds to the tiles of 4 rows and `kWidth` vectors at (i, j), and copies them to their mirror image.
+template <int kWidth>
+DGORL_INLINE void add_to_tiles(double* matrix, int stride, int i, int j, const double* factors,
+                               const double* roots, int count) {
+  Vector4 sums[kWidth][4];
+  for (int w = 0; w < kWidth; ++w)
+    for (int r = 0; r < 4; ++r) sums[w][r] = load(matrix + (i + r) * stride + j + 4 * w);
+  for (int k = 0; k < count; ++k)
+    for (int w = 0; w < kWidth; ++w)
+      for (int r = 0; r < 4; ++r) sums[w][r] += factors[4 * k + r] * load(roots + k * stride + j + 4 * w);
+  for (int w = 0; w < kWidth; ++w) {
+    const auto& [a, b, c, d] = sums[w];
+    for (int r = 0; r < 4; ++r) {
+      store(matrix + (i + r) * stride + j + 4 * w, sums[w][r]);
+      store(matrix + (j + 4 * w + r) * stride + i, Vector4{a[r], b[r], c[r], d[r]});
+    }
   }
 }
 
-DGORL_CLONES void combine_rows(const Gaussian& gaussian, const LinearForm& h, double* out) {
-  std::fill_n(out, gaussian.size(), 0.0);
-  for (int k = 0; k < h.size; ++k) add_scaled(out, gaussian.row(h.index[k]), h.factor[k], gaussian.size());
+// `factors` is room for four numbers per product.
+DGORL_CLONES void add_products(double* matrix, int stride, const double* roots, const double* signs, int count,
+                               double* factors) {
+  for (int i = 0; i < stride; i += 4) {
+    for (int k = 0; k < count; ++k) store(factors + 4 * k, signs[k] * load(roots + k * stride + i));
+    int j = i;
+    for (; j + 8 <= stride; j += 8) add_to_tiles<2>(matrix, stride, i, j, factors, roots, count);
+    if (j < stride) add_to_tiles<1>(matrix, stride, i, j, factors, roots, count);
+  }
+}
+
+// Writes a weighted sum of some padded rows to `out`, which has `size` entries.
+DGORL_CLONES void combine_rows(const double* const* rows, const double* factors, int count, int size,
+                               double* out) {
+  int j = 0;
+  for (; j + 16 <= size; j += 16) {
+    Vector4 sums[4] = {};
+    for (int k = 0; k < count; ++k)
+      for (int w = 0; w < 4; ++w) sums[w] += factors[k] * load(rows[k] + j + 4 * w);
+    for (int w = 0; w < 4; ++w) store(out + j + 4 * w, sums[w]);
+  }
+  for (; j < size; j += 4) {
+    Vector4 sum = {};
+    for (int k = 0; k < count; ++k) sum += factors[k] * load(rows[k] + j);
+    for (int w = 0; w < std::min(4, size - j); ++w) out[j + w] = sum[w];
+  }
 }
 
 DGORL_CLONES void interpolate(double* __restrict to, const double* __restrict from, double share,
@@ -51,17 +87,37 @@ void Gaussian::allocate(int size) {
 double Gaussian::covariance(const LinearForm& a, const LinearForm& b) const {
   double sum = 0.0;
   for (int k = 0; k < a.size; ++k) sum += a.factor[k] * b.dot(row(a.index[k]));
+  for (int k = 0; k < pending_; ++k) sum += signs_[k] * a.dot(root(k)) * b.dot(root(k));
   return sum;
 }
 
-void Gaussian::times(const LinearForm& h, double* out) const { combine_rows(*this, h, out); }
+void Gaussian::times(const LinearForm& h, double* out) const {
+  std::array<const double*, LinearForm::kCapacity + kMaxPending> rows;
+  std::array<double, LinearForm::kCapacity + kMaxPending> factors;
+  for (int k = 0; k < h.size; ++k) rows[k] = row(h.index[k]), factors[k] = h.factor[k];
+  for (int k = 0; k < pending_; ++k)
+    rows[h.size + k] = root(k), factors[h.size + k] = signs_[k] * h.dot(root(k));
+  combine_rows(rows.data(), factors.data(), h.size + pending_, size(), out);
+}
 
 void Gaussian::shift(const double* g, double by_mean, double by_covariance) {
   add_scaled(mean_.data(), g, by_mean, size());
-  if (by_covariance == 0.0) return;
-  std::vector<double> root(stride_);
-  add_scaled(root.data(), g, std::sqrt(std::abs(by_covariance)), size());
-  add_outer(covariance_.data(), root.data(), std::copysign(1.0, by_covariance), size(), stride_);
+  if (by_covariance != 0.0) add_product(g, by_covariance);
+}
+
+void Gaussian::add_product(const double* g, double factor) {
+  if (pending_ == kMaxPending) settle();
+  roots_.reserve(kMaxPending * stride_);
+  roots_.resize((pending_ + 1) * stride_);
+  add_scaled(&roots_[pending_ * stride_], g, std::sqrt(std::abs(factor)), size());
+  signs_[pending_++] = std::copysign(1.0, factor);
+}
+
+void Gaussian::settle() {
+  if (pending_ == 0) return;
+  std::array<double, 4 * kMaxPending> factors;
+  add_products(covariance_.data(), stride_, roots_.data(), signs_.data(), pending_, factors.data());
+  pending_ = 0, roots_.clear();
 }
 
 void Gaussian::add_covariance(int a, int b, double amount) { open_row(b)[a] = open_row(a)[b] += amount; }
@@ -71,6 +127,7 @@ void Gaussian::fade(int state, double kept, double variance) {
   double* own = open_row(state);
   for (int j = 0; j < size(); ++j) open_row(j)[state] = own[j] *= kept;
   own[state] = kept * own[state] + variance;
+  for (int k = 0; k < pending_; ++k) roots_[k * stride_ + state] *= kept;
 }
 
 void Gaussian::mirror(int rows) {
@@ -79,6 +136,7 @@ void Gaussian::mirror(int rows) {
 }
 
 void Gaussian::transform(const std::vector<LinearForm>& rows) {
+  settle();
   const int count = static_cast<int>(rows.size());
   std::vector<double> products(static_cast<std::size_t>(count) * size());
   for (int i = 0; i < count; ++i) times(rows[i], &products[i * size()]);
@@ -92,6 +150,7 @@ void Gaussian::transform(const std::vector<LinearForm>& rows) {
 
 void Gaussian::remove(const Eigen::MatrixX3d& motions, const Eigen::Matrix3Xd& fit) {
   // The result is P - N D - D' N', where D = L P - (L P L') N' / 2.
+  settle();
   const int count = static_cast<int>(motions.rows());
   Eigen::Matrix<double, 3, Eigen::Dynamic, Eigen::RowMajor> d(3, size());
   d.setZero();
@@ -109,13 +168,16 @@ void Gaussian::remove(const Eigen::MatrixX3d& motions, const Eigen::Matrix3Xd& f
 
 void Gaussian::blend(const Gaussian& other, const double* offset, double share) {
   interpolate(covariance_.data(), other.covariance_.data(), share, covariance_.size());
+  for (double& each : roots_) each *= std::sqrt(1.0 - share);
+  for (int k = 0; k < other.pending_; ++k) add_product(other.root(k), share * other.signs_[k]);
   shift(offset, share, share * (1.0 - share));
 }
 
 int Gaussian::append(int parent, double weight, double variance) {
+  settle();
   const int state = size();
   if (state == stride_) {
-    const Gaussian smaller = std::move(*this);
+    const Gaussian smaller = std::exchange(*this, {});
     allocate(state + 1);
     mean_ = smaller.mean_;
     for (int i = 0; i < state; ++i) std::copy_n(smaller.row(i), state, open_row(i));

@@ -29,6 +29,10 @@ struct LinearForm {
 };
 
 // Every operation keeps the covariance P exactly symmetric.
+//
+// A correction changes P by an outer product, and a pass over the matrix for each would be bound by memory. P
+// is therefore a stored matrix plus a few pending products, which are added as one block. Reading never adds
+// them, so it cannot affect the rounding of later results.
 class Gaussian {
  public:
   Gaussian() = default;
@@ -38,8 +42,11 @@ class Gaussian {
   double& operator[](int state) { return mean_[state]; }
   double operator[](int state) const { return mean_[state]; }
   double value(int state) const { return state == kNoState ? 0.0 : mean_[state]; }
-  const double* row(int state) const { return &covariance_[static_cast<std::size_t>(state) * stride_]; }
-  double covariance(int a, int b) const { return row(a)[b]; }
+  double covariance(int a, int b) const {
+    double sum = row(a)[b];
+    for (int k = 0; k < pending_; ++k) sum += signs_[k] * root(k)[a] * root(k)[b];
+    return sum;
+  }
   double covariance(const LinearForm& a, const LinearForm& b) const;
   double variance(const LinearForm& form) const { return covariance(form, form); }
   // Writes P h' to `out`, which has one entry for each state.
@@ -47,6 +54,8 @@ class Gaussian {
 
   // Adds `by_mean` g to the mean and `by_covariance` g g' to the covariance.
   void shift(const double* g, double by_mean, double by_covariance);
+  // Adds the pending products to the stored matrix, which makes reading faster.
+  void settle();
   void add_covariance(int a, int b, double amount);
   // Multiplies a state by `kept`, and adds independent noise. With `kept` = 0, the state is drawn anew.
   void fade(int state, double kept, double variance);
@@ -65,13 +74,23 @@ class Gaussian {
   Gaussian select(const std::vector<int>& states) const;
 
  private:
+  static constexpr int kMaxPending = 16;
+
+  const double* root(int k) const { return &roots_[static_cast<std::size_t>(k) * stride_]; }
+  const double* row(int state) const { return &covariance_[static_cast<std::size_t>(state) * stride_]; }
   double* open_row(int state) { return &covariance_[static_cast<std::size_t>(state) * stride_]; }
   void allocate(int size);
+  // Adds `factor` g g' to P.
+  void add_product(const double* g, double factor);
   // Copies the first rows of P to its first columns.
   void mirror(int rows);
 
   int stride_ = 0;
   std::vector<double> mean_, covariance_;
+  // Each pending product is a sign times the outer product of a row of `roots_`.
+  int pending_ = 0;
+  std::array<double, kMaxPending> signs_ = {};
+  std::vector<double> roots_;
 };
 
 }  // namespace dgorl

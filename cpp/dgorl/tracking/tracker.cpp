@@ -192,6 +192,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
     }
     follow_tags(track, component, reader, from);
   }
+  for (Hypothesis& h : mixture.hypotheses) h.gaussian.settle();
   if (has_diverged(mixture)) throw Undetermined("the measurements exceed the tracker's precision");
   for (Hypothesis& h : mixture.hypotheses)
     for (int k = 0; k < mixture.size(); ++k)
