@@ -369,10 +369,7 @@ class Correction {
     if (h.formation_size(0) < n || z_.a.twist.head<2>().norm() <= kDriving ||
         z_.type == FactorType::kBearing || !z_.a.antenna.isZero() || !z_.b.antenna.isZero())
       return false;
-    double sum = 0.0;
-    for (int a = 0; a < n; ++a)
-      for (int b = 0; b < n; ++b) sum += h.gaussian.covariance(3 * a + 2, 3 * b + 2);
-    return sum > square(n * kLinearRotation);
+    return h.gaussian.variance_of_sum(2, 3, n) > square(n * kLinearRotation);
   }
 
   // Each sample counts with the share of its information that is about the variance in question.

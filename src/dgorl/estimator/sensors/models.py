@@ -195,6 +195,8 @@ class Calibration:
 
     def completed_by(self, other: Calibration) -> Calibration:
         """Return this estimate together with the parameters that only another one has, which count as independent."""
+        if not self.parameters:
+            return other
         more = other.marginal([parameter for parameter in other.parameters if parameter not in self._index])
         if not more.parameters:
             return self

@@ -7,13 +7,14 @@ offset for each robot. And the part that all robots have in common is a paramete
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import combinations, compress
 from math import hypot, log, radians, sqrt
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from dgorl import _core
 from dgorl.configuration import Configuration, supplied_names
@@ -71,6 +72,15 @@ class Prior(NamedTuple):
     """With these odds, the noise has the mean ``other_mean`` instead of zero."""
 
 
+class _Conversion(NamedTuple):
+    """How the ``parameters`` of a factor graph follow from the tracker's, once the ``wanted`` ones are added."""
+
+    wanted: Sequence[Parameter]
+    parameters: tuple[Parameter, ...]
+    parts: NDArray[np.int64]
+    prior_variances: Array
+
+
 @dataclass(frozen=True)
 class TrackerModel:
     """The priors of all parameters that a track may estimate, parents first, and its model in the core."""
@@ -78,6 +88,8 @@ class TrackerModel:
     priors: Mapping[Parameter, Prior]
     core: _core.TrackerModel
     beacons: frozenset[str]
+    _conversions: list[tuple[object, _Conversion]] = field(default_factory=list, init=False, repr=False, compare=False)
+    """The last conversion, with what it depends on. That rarely changes between checkpoints."""
 
     @cached_property
     def index(self) -> Mapping[Parameter, int]:
@@ -102,30 +114,46 @@ class TrackerModel:
         new = [parameter for parameter in self.priors if parameter in needed and parameter not in have]
         parameters, old = (*known.parameters, *new), len(known.parameters)
         index = {parameter: k for k, parameter in enumerate(parameters)}
-        # Each row is a parameter as a linear function of the known ones and of the new ones' own noise.
-        rows, noise = np.eye(len(parameters)), np.diag([0.0] * old + [self.priors[each].variance for each in new])
+        values, covariance = np.pad(known.values, (0, len(new))), np.pad(known.covariance, (0, len(new)))
         for k, parameter in enumerate(new, old):
-            parent, weight, *_ = self.priors[parameter]
+            parent, weight, variance, *_ = self.priors[parameter]
             if parent is not None:
-                rows[k] += weight * rows[index[parent]]
-        noise[:old, :old] = known.covariance
-        return Calibration(parameters, rows[:, :old] @ known.values, rows @ noise @ rows.T)
+                j = index[parent]
+                values[k], variance = weight * values[j], variance + weight**2 * covariance[j, j]
+                covariance[k, :k] = covariance[:k, k] = weight * covariance[j, :k]
+            covariance[k, k] = variance
+        return Calibration(parameters, values, covariance)
 
     def for_graph(self, known: Calibration, robots: Set[str]) -> Calibration:
         """Convert the tracker's estimate to the parameters of a factor graph. All ``robots`` get theirs."""
-        names = {parameter.name for parameter in known.parameters} | set(ODOMETRY_PARAMETERS) - set(GYRO_PARAMETERS)
-        whole = self.extend(known, [p for p in self.priors if p.name in names and robots >= set(p.robots)])
-        shared = {name for each in SHARED.values() for name in each}
-        own = [p for p in whole.parameters if (p.robots and p.name not in _PAIR_OFFSETS) or p.name in shared]
-        for name in sorted(_PAIR_OFFSETS):
-            ends = sorted(p.robots[0] for p in whole.parameters if p.name == name and p.robots)
-            own += [Parameter(name, pair) for pair in combinations(ends, 2) if not self.beacons >= set(pair)]
-        parameters = tuple(sorted(own))
-        rows = graph_rows(parameters, whole.parameters)
-        covariance = rows @ whole.covariance @ rows.T
-        prior = ((rows @ self.extend(Calibration(), whole.parameters).covariance_of(whole.parameters)) * rows).sum(1)
+        if not self._conversions or self._conversions[0][0] != (known.parameters, robots):
+            self._conversions[:] = [((known.parameters, set(robots)), self._plan_conversion(known.parameters, robots))]
+        wanted, parameters, parts, prior = self._conversions[0][1]
+        values, covariance = _add_parts(self.extend(known, wanted), parts)
         released = frozenset(compress(parameters, covariance.diagonal() < prior / 4))
-        return Calibration(parameters, rows @ whole.values, (covariance + covariance.T) / 2, released)
+        return Calibration(parameters, values, covariance, released)
+
+    def _plan_conversion(self, known: tuple[Parameter, ...], robots: Set[str]) -> _Conversion:
+        names = {parameter.name for parameter in known} | set(ODOMETRY_PARAMETERS) - set(GYRO_PARAMETERS)
+        wanted = [p for p in self.priors if p.name in names and robots >= set(p.robots) and p not in known]
+        prior = self.extend(self.extend(Calibration(), known).marginal(known), wanted)
+        shared = {name for each in SHARED.values() for name in each}
+        own = [p for p in prior.parameters if (p.robots and p.name not in _PAIR_OFFSETS) or p.name in shared]
+        for name in sorted(_PAIR_OFFSETS):
+            ends = sorted(p.robots[0] for p in prior.parameters if p.name == name and p.robots)
+            own += [Parameter(name, pair) for pair in combinations(ends, 2) if not self.beacons >= set(pair)]
+        parameters, index = tuple(sorted(own)), {parameter: k for k, parameter in enumerate(prior.parameters)}
+        numbers = [[*(index[part] for part in parts_of(each)), -1, -1][:2] for each in parameters]
+        parts = np.array(numbers, np.int64).reshape(-1, 2).T
+        return _Conversion(wanted, parameters, parts, _add_parts(prior, parts)[1].diagonal().copy())
+
+
+def _add_parts(known: Calibration, parts: NDArray[np.int64]) -> tuple[Array, Array]:
+    """Return the means and the covariance of the sums of two parameters, whose indices (2, p) are −1 for none."""
+    values, covariance = np.append(known.values, 0.0), np.pad(known.covariance, (0, 1))
+    rows = covariance[parts[0]] + covariance[parts[1]]
+    sums = rows.take(parts[0], 1) + rows.take(parts[1], 1)
+    return values[parts].sum(0), (sums + sums.T) / 2
 
 
 def parts_of(parameter: Parameter) -> list[Parameter]:
