@@ -34,7 +34,7 @@ from tests.support.ros2.team import seconds
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")  # ROS imports deprecated modules.
 
 ROBOTS = ("r1", "r2", "r3")
-SCORED_S, RECOVERY_S, PATIENCE_S = 30.0, 30.0, 300.0
+SCORED_S, FOLLOWING_S, RECOVERY_S, PATIENCE_S = 30.0, 120.0, 30.0, 300.0
 
 
 def planar(position: Any, rotation: Any) -> Array:
@@ -89,6 +89,30 @@ def errors(robots: dict[str, Robot], since: float) -> dict[float, list[float]]:
     }
 
 
+def have_followed(robots: dict[str, Robot]) -> bool:
+    """Return whether both followers have kept their distance from the leader for the last 5 s."""
+    leader, *followers = (robot.truth() for robot in robots.values())
+    stamps = sorted(set(leader).intersection(*followers))
+    return all(
+        np.hypot(*(poses[t] - leader[t])[:2]) < limit
+        for poses, limit in zip(followers, (3.0, 5.0), strict=True)
+        for t in stamps
+        if t > stamps[-1] - 5.0
+    )
+
+
+def obstacle_gaps(robots: dict[str, Robot], since: float) -> list[float]:
+    """Return for each cloud of r2 the distance in meters from r1 to its nearest point, at the cloud's timestamp."""
+    leader, own = robots["r1"].truth(), robots["r2"].truth()
+    stamps, gaps = np.array(sorted(leader.keys() & own.keys())), []
+    for cloud in list(robots["r2"].obstacles.messages):
+        if since <= seconds(cloud.header) <= stamps[-1]:
+            t = stamps[np.abs(stamps - seconds(cloud.header)).argmin()]
+            points = np.frombuffer(cloud.data, "<f4").reshape(-1, 3)[:, :2]
+            gaps.append(np.hypot(*(points - se2.between(own[t], leader[t])[:2]).T).min(initial=np.inf))
+    return gaps
+
+
 def wait_for(condition: Callable[[], object]) -> None:
     deadline = time.monotonic() + PATIENCE_S
     while not condition():
@@ -141,16 +165,15 @@ def test_followers_share_a_frame_also_after_a_restart(tmp_path: Path, killed: st
         located = min(errors(robots, 0.0))
         print(f"all robots are in the team frame after {located - min(robots['r1'].truth()):.1f} s")
         assert score(robots, located) < 0.3
-        T_w_r1, T_w_r2, T_w_r3 = (robot.truth().popitem()[1] for robot in robots.values())
-        assert np.hypot(*(T_w_r2 - T_w_r1)[:2]) < 3.0
-        assert np.hypot(*(T_w_r3 - T_w_r1)[:2]) < 5.0
+        # A column needs maneuvers about every 20 s, which scatter it. The distances thus hold at no fixed time.
+        wait_for(lambda: have_followed(robots) or robots["r1"].now > located + FOLLOWING_S)
+        assert robots["r1"].now <= located + FOLLOWING_S
         own_frame = [pose for parent, _, pose in robots["r1"].transforms() if parent == "team"]
         assert np.median(np.abs(own_frame), axis=0) == pytest.approx(0.0, abs=0.01)
         odometry = robots["r2"].odometry.messages[-1]
         assert (odometry.header.frame_id, odometry.child_frame_id) == ("team", "r2/base_link")
         assert 0.0 < odometry.pose.covariance[0] < 1.0
-        points = np.frombuffer(robots["r2"].obstacles.messages[-1].data, "<f4").reshape(-1, 3)
-        assert np.hypot(*(points[:, :2] - se2.between(T_w_r2, T_w_r1)[:2]).T).min() < 0.3
+        assert np.percentile(obstacle_gaps(robots, located), 90) < 0.3
 
         os.kill(int((tmp_path / f"{killed}.pid").read_text()), signal.SIGKILL)
         killed_at = robots["r1"].now
