@@ -5,12 +5,12 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from math import ceil
+from math import ceil, sqrt
 from typing import TypeVar, get_args
 
 import numpy as np
 
-from benchmarks.scoring import Options, Score, is_wrong, number, run, score, table
+from benchmarks.scoring import Options, Score, is_wrong, number, run, score, squared_errors, table
 from dgorl import Log, Range, ReasonCode, Scenario
 from dgorl.configuration import OdometryType
 from dgorl.evaluation.records import PairRecord
@@ -34,6 +34,7 @@ COLUMNS = (
     "Teams misled (%)",
     "Mean time misled (s)",
     "Longest (s)",
+    "Largest wrong error (m)",
     "Teams with a long exclusion (%)",
     "Located (%)",
     "Coverage (%)",
@@ -67,6 +68,8 @@ class Outcome:
 
     misled_s: float
     """The total time for which any located position is wrong."""
+    wrong_m: float
+    """The largest error of a wrong located position, or 0."""
     excluded_s: float
     """The longest total time for which one robot reports one peer as ``inconsistent``."""
     score: Score
@@ -82,6 +85,7 @@ class Summary:
     """The numbers of the teams in which a robot is excluded for ``EXCLUDED_S`` or more."""
     mean_misled_s: float
     longest_misled_s: float
+    largest_wrong_m: float
     located: float
     coverage: float
     median_rmse_m: float
@@ -131,7 +135,8 @@ def judge(pairs: Sequence[PairRecord]) -> Outcome:
     period = float(np.median(np.diff(pairs[0].t)))
     misled_updates = np.any([is_wrong(pair) for pair in pairs], axis=0).sum()
     excluded_updates = max((pair.reason_code or ()).count(ReasonCode.INCONSISTENT) for pair in pairs)
-    return Outcome(period * int(misled_updates), period * excluded_updates, score(pairs))
+    wrong_m = max(sqrt(squared_errors(pair)[is_wrong(pair)].max(initial=0.0)) for pair in pairs)
+    return Outcome(period * int(misled_updates), wrong_m, period * excluded_updates, score(pairs))
 
 
 def summarize(outcomes: dict[int, Outcome]) -> Summary:
@@ -144,6 +149,7 @@ def summarize(outcomes: dict[int, Outcome]) -> Summary:
         excluding=tuple(team for team, outcome in outcomes.items() if outcome.excluded_s >= EXCLUDED_S),
         mean_misled_s=float(np.mean(misled_s)),
         longest_misled_s=max(misled_s),
+        largest_wrong_m=max(outcome.wrong_m for outcome in outcomes.values()),
         located=float(np.mean([each.located for each in scores])),
         coverage=float(np.mean([each.coverage for each in located])) if located else np.nan,
         median_rmse_m=float(np.median([each.rmse_m for each in located])) if located else np.nan,
@@ -169,8 +175,8 @@ def measure(options: Options) -> str:
     rows = []
     for initial, found in survey(teams).items():
         misled, excluding = (100 * len(failing) / len(teams) for failing in (found.misled, found.excluding))
-        values = misled, found.mean_misled_s, found.longest_misled_s, excluding, 100 * found.located
-        cells = (number(value, 1) for value in (*values, 100 * found.coverage))
+        values = misled, found.mean_misled_s, found.longest_misled_s, found.largest_wrong_m, excluding
+        cells = (number(value, 1) for value in (*values, 100 * found.located, 100 * found.coverage))
         rows.append([initial, *cells, number(found.median_rmse_m)])
         for title, failing in (("Misled for 2 s or more", found.misled), ("Long exclusions", found.excluding)):
             print(f"{title}, from {initial} poses: {', '.join(map(str, failing)) or 'none'}.", file=sys.stderr)

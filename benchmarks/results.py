@@ -37,6 +37,8 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "reading": reading.measure,
 }
 NEEDS_DATA = {"recordings", "smoothing", "fleet", "reading"}
+TIMED = {"smoothing", "tags", "speed", "latency", "memory", "fleet", "reading"}
+"""The sections whose figures depend on the machine."""
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
@@ -72,7 +74,8 @@ def rewrite_section(page: Path, name: str, options: Options) -> None:
     began = _cpu_seconds()
     tables = SECTIONS[name](options)
     cost = f"in {_cpu_seconds() - began:.0f} s of CPU time"
-    text = f"{tables}\n\nMeasured with `{_command(name, options)}` {cost}. {_environment()}"
+    text = f"{tables}\n\nDGORL {dgorl.__version__}, measured with `{_command(name, options)}` {cost}."
+    text += f" {_environment()}" if name in TIMED else ""
     before, after = _split_page(page, name)  # Another run may have rewritten other sections in the meantime.
     with atomic_file(page) as staged:
         staged.write_text(f"{before}\n\n{text}\n\n{after}", encoding="utf-8")
@@ -109,7 +112,7 @@ def _environment() -> str:
     cpuinfo = Path("/proc/cpuinfo")
     model = re.search(r"^model name\s*:\s*(.+)$", cpuinfo.read_text() if cpuinfo.exists() else "", re.MULTILINE)
     processor = model.group(1) if model else platform.machine()
-    software = f"{platform.system()}, Python {platform.python_version()}, DGORL {dgorl.__version__}"
+    software = f"{platform.system()}, Python {platform.python_version()}"
     return f"Machine: {processor}, {os.cpu_count()} cores, {software}."
 
 

@@ -28,12 +28,12 @@ def pair_with(errors_m: list[float], excluded_updates: int = 0) -> PairRecord:
 
 
 def test_a_team_is_misled_while_any_of_its_pairs_is_wrong() -> None:
-    misled = population.judge([pair_with([3.0, 3.0, 3.0, 0.0, 1.9]), pair_with([0.0, 0.0, 3.0, 3.0, 0.0], 3)])
+    misled = population.judge([pair_with([3.0, 3.0, 3.0, 0.0, 1.9]), pair_with([0.0, 0.0, 3.0, 7.0, 0.0], 3)])
     assert (misled.misled_s, misled.excluded_s) == (2.0, 1.5)
     briefly = population.judge([pair_with([3.0] * 3 + [0.0] * 27, excluded_updates=20)])
     summary = population.summarize({7: misled, 9: briefly})
     assert (summary.misled, summary.excluding) == ((7,), (9,))
-    assert (summary.mean_misled_s, summary.longest_misled_s) == (1.75, 2.0)
+    assert (summary.mean_misled_s, summary.longest_misled_s, summary.largest_wrong_m) == (1.75, 2.0, 7.0)
 
 
 def test_a_team_depends_only_on_its_number_and_has_healthy_sensors() -> None:
