@@ -1,4 +1,4 @@
-"""MkDocs hooks that add files from outside docs/ and the API docstrings to the site, and render formulas as MathML.
+"""MkDocs hooks that add files from outside docs/, all options and the API docstrings to the site, and render formulas.
 
 Pages must also be readable in the repository, so their links are relative file paths. Linked files outside docs/ are
 published below project/, and README.md becomes the home page.
@@ -10,6 +10,7 @@ import html
 import inspect
 import posixpath
 import re
+import runpy
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,7 @@ from latex2mathml.converter import convert
 from mkdocs.structure.files import File, Files
 
 import dgorl
+from dgorl.cli.main import COMMANDS
 
 ROOT = Path(__file__).parents[2]
 PAGES = ("ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md")
@@ -71,6 +73,8 @@ def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
         name = posixpath.normpath(posixpath.join(posixpath.dirname(source(here)), target))
         return match[1] + posixpath.relpath(address(name), posixpath.dirname(here) or ".") + match[3]
 
+    if here == "reference/commands.md":
+        markdown = runpy.run_path(str(ROOT / "docs/tools/reference.py"))["commands_page"](COMMANDS)
     if here == "reference/python-api.md":
         markdown += api_docstrings()
     return LINK.sub(rewrite_link, markdown)
