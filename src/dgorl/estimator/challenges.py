@@ -29,38 +29,53 @@ def run_challenges(
 ) -> Checkpoint:
     """Challenge the tracks of a new checkpoint that are due. ``runs`` have led to these tracks."""
     now, before, schedule = checkpoint.stamp, checkpoint.stamp - CHECKPOINT_INTERVAL, {}
-    step = Step(store, {each.key: each for each in store.segments}, now)
+    step, longest = Step(store, {each.key: each for each in store.segments}, now), SEARCH.max_challenge_interval_s
     given = {link.robot for link in find_links(store, step.segments, step.low, now) if link.pose.prior}
-    mismatched = {
-        key for run in runs if run.widening > OUTPUT.reported_widening for key in run.track.component.segments
-    }
-    obstructed = {key for run in runs if _is_obstructed(run) for key in run.track.component.segments}
+    run_of = {key: run for run in runs for key in run.track.component.segments}
     for track in checkpoint.tracks:
         keys = track.component.segments
-        # While the window holds the known poses of all robots, these would restore the same solution.
-        if len(keys) < 2 or given.issuperset(keys):
+        if len(keys) < 2:
             continue
         # Known poses need no early challenge, because no search has chosen them.
         wait = SEARCH.challenge_window_s if track.component.has_world else CHECKPOINT_INTERVAL
-        record = checkpoint.challenges.get(keys) or Challenged(before, wait, before)
-        is_mismatch = not mismatched.isdisjoint(keys)
+        record = checkpoint.challenges.get(keys) or Challenged(before, wait, before, not given.issuperset(keys))
+        run = run_of[keys[0]]
+        record = record._replace(has_doubted=record.has_doubted or _has_doubts(track, run))
+        # While the window holds the known poses of all robots, these would restore the same solution.
+        if given.issuperset(keys):
+            schedule[keys] = Challenged(now, wait, now, record.has_doubted)
+            continue
+        is_mismatch = run.widening > OUTPUT.reported_widening
         record = record if is_mismatch else record._replace(fitted=now)
         suspects = [key for key in keys if key in checkpoint.health.in_state(HealthState.SUSPECTED)]
         wait = 0.0 if is_mismatch or suspects else record.wait
-        if not obstructed.isdisjoint(keys):
+        if _is_obstructed(run):
             wait = min(wait, SEARCH.obstructed_interval_s)
-        if now - record.stamp >= wait:
-            is_given_up, found = now - record.fitted >= SEARCH.longest_mismatch_s, None
-            record = Challenged(now, min(2 * record.wait, SEARCH.max_challenge_interval_s), record.fitted)
+        if now - record.stamp < wait:
+            schedule[keys] = record
+            continue
+        is_given_up, found = now - record.fitted >= SEARCH.longest_mismatch_s, None
+        # The early challenges check the search, and the later ones check the tracker.
+        if record.has_doubted or wait < (SEARCH.challenge_window_s if track.component.has_world else longest):
             with failures.guard(()), suppress(Undetermined):  # The recent data then contradict nothing.
                 component = Component(track.paths, covariance=track.graph_state(store)[1])
                 chosen = _choose_robots(step, component, suspects)
                 found = challenge(step, component, chosen, is_given_up=is_given_up)
-            if found:
-                checkpoint = _replace_solution(checkpoint, track, found)
-                continue
-        schedule[keys] = record
+        if found:
+            checkpoint = _replace_solution(checkpoint, track, found)
+        else:
+            schedule[keys] = Challenged(now, min(2 * record.wait, longest), record.fitted)
     return replace(checkpoint, challenges=schedule)
+
+
+def _has_doubts(track: Track, run: Run) -> bool:
+    """Return whether the tracker has used one of the means by which it can reach a wrong solution, or hide one.
+
+    These are a choice between distinct modes, leaving out measurements, and a raised level of odometry noise.
+    """
+    if run.widening > 1.0 or len(run.core.left_out()) or max(track.core.start().levels()[0][1]) > 0:
+        return True
+    return sum(share for share, _ in run.core.publish(run.loaded)[1][1:]) > SEARCH.doubted_share
 
 
 def _is_obstructed(run: Run) -> bool:

@@ -27,6 +27,8 @@ class Challenged(NamedTuple):
     stamp: float
     wait: float
     fitted: float
+    has_doubted: bool = False
+    """Whether the tracker has had doubts since the last challenge."""
 
 
 @dataclass(frozen=True)

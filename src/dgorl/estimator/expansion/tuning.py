@@ -152,6 +152,8 @@ class SearchTuning:
     """A challenge searches the data of this many seconds."""
     max_challenge_interval_s: float = 60.0
     """Without a sign of trouble, the time between challenges doubles from 5 s up to this value."""
+    doubted_share: float = 0.05
+    """The tracker has doubts if its other modes have more than this share, which no 95 % region could ignore."""
     obstructed_interval_s: float = 15.0
     """The longest time between challenges while many ranges are left out, which may hide a wrong solution."""
     obstructed_share: float = 0.15
