@@ -107,7 +107,9 @@ def _search(
     store, sets = store.leaving_out(left_out_of(tracks)), []
     with failures.guard(key for each in singles for key in each.segments):
         found = locate(store, components, checkpoint.hypothesis_sets, health, formation)
-        new = [each for each in found.components if all(each is not old for old in components)]
+        # A merge loses the segments that have ended before the sliding window, which may leave nothing to track.
+        merged = (each for each in found.components if len(each.sequences) > 1)
+        new = [each for each in merged if all(each is not old for old in components)]
         started = [hand_over(found.store, each, g, tracks) for each in new]
         taken = {key for each in new for key in each.sequences}
         tracks, sets = [*(t for t in tracks if taken.isdisjoint(t.members)), *started], found.hypothesis_sets

@@ -80,3 +80,17 @@ def test_hypothesis_variance_stays_positive_after_a_long_event_sequence() -> Non
     state.skip_updates(seconds=6.0)
     state.drive(lateness=0.0, seconds=1.0)
     state.teardown()
+
+
+def test_a_merge_of_segments_that_have_all_ended_starts_no_track() -> None:
+    state = TeamMachine()
+    state.begin(
+        kind="calm", sensors=("range",), lag=0.3, robots=2, known=False, history=15.0, candidates=2, seed=0, window=5.0
+    )
+    state.update_often(seconds=0.5, updates=1)
+    state.measure_pose(index=0, other_index=1)
+    state.work_incrementally(ahead=False)
+    state.skip_updates(seconds=6.0)
+    state.skip_updates(seconds=12.0)
+    state.update_often(seconds=0.5, updates=1)
+    state.teardown()
