@@ -312,7 +312,9 @@ def _delays(
         constant = replace(constant, hints=(("lag", -1.0), ("range_delay", -1.0)))
     elif is_common:
         constant = replace(constant, hints=(("lag", 1.0),), probe="a clock error of 1 s")
-    yield constant if likely is None else replace(constant, when=When.ALWAYS)
+    # Late ranges of one robot spoil only some links, which the tracker can pass off as blocked.
+    is_hidden = robot is not None and sensors == ("range",)
+    yield replace(constant, when=When.ALWAYS) if is_hidden or likely is not None else constant
     since, duration = float(np.floor(span[0])), span[1] - span[0]
 
     def change(middle: float, growth: float) -> Change:
