@@ -3,8 +3,10 @@
 from dataclasses import replace
 
 import numpy as np
+import pytest
 
-from dgorl import Scenario, se2, simulate
+from dgorl import Range, Scenario, se2, simulate
+from dgorl.estimator import challenges
 from dgorl.estimator.expansion.challenge import challenge
 from dgorl.estimator.graph.component import Component, PoseSequence, Step
 from dgorl.estimator.store.store import MeasurementStore
@@ -39,6 +41,20 @@ def test_a_right_solution_stands_and_a_misplaced_robot_is_found():
     best, other = found.hypothesis_set.hypotheses[0].component, right.segments[0]
     new, true = (se2.between(c.sequences[other].poses[-1], c.sequences[key].poses[-1]) for c in (best, right))
     assert np.hypot(*(new - true)[:2]) < 1.0
+
+
+@pytest.mark.parametrize(
+    ("initial", "excess", "early", "late"),
+    [("known", 0.0, False, False), ("known", 2.0, False, True), ("unknown", 0.0, True, False)],
+)
+def test_only_a_search_or_a_doubt_of_the_tracker_calls_for_a_challenge(monkeypatch, initial, excess, early, late):
+    log = simulate(Scenario(robots=4, area=15.0, steps=380, sensors=("range",), odometry_noise=0.3, seed=1))
+    blocked = [m for m in log.measurements if isinstance(m, Range) and 80 < m.stamp < 83 and m.peer == "r2"]
+    changed = (replace(m, range=m.range + excess) if m in blocked else m for m in log.measurements)
+    stamps = []
+    monkeypatch.setattr(challenges, "challenge", lambda step, *_, **__: stamps.append(step.g))
+    list(replay(replace(log, measurements=tuple(changed)), log.settings({"period": 5.0}), initial=initial, egos=["r1"]))
+    assert (any(t <= 80 for t in stamps), any(t > 100 for t in stamps)) == (early, late)
 
 
 def test_a_team_recovers_from_initial_poses_that_are_all_wrong():
