@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from dgorl import Configuration, Odometry, Range, _core, se2
+from dgorl import Configuration, Odometry, Range, Scenario, _core, se2, simulate
 from dgorl.calibration.learned import fit_estimated
 from dgorl.estimator.graph.component import single_component
 from dgorl.estimator.graph.window import assemble
@@ -104,6 +104,20 @@ def test_an_antenna_behind_the_axle_is_not_mistaken_for_a_lag() -> None:
 def test_surveyed_beacons_determine_the_range_scale(scale: float, seconds: int) -> None:
     records = assert_located_consistently(team(range_scale=scale, beacons=BEACONS, seconds=seconds), beacons=BEACONS)
     assert estimated_value(records, "range_scale") == pytest.approx(scale, abs=0.01)
+
+
+def test_the_unobservable_scale_of_a_team_does_not_drift() -> None:
+    """A larger team with faster wheels and shorter ranges fits as well, so only the priors may move the scale."""
+    log = team(seconds=1200)
+    records = collect(replay(log, Configuration(period=20.0), initial="unknown", egos=["r1"]), log.truth)
+    assert estimated_value(records, "range_scale") == pytest.approx(1.0, abs=0.003)
+
+
+def test_turns_on_the_spot_do_not_shrink_the_turn_scale_of_driving() -> None:
+    """The turn of the first steps after a corner is only noise, although the robot has just turned."""
+    log = simulate(Scenario(robots=4, route="warehouse", area=20, steps=1800, sensors=("bearing",), seed=1))
+    records = collect(replay(log, log.settings({"period": 20.0}), initial="known", egos=["r1"]), log.truth)
+    assert estimated_value(records, "turn_scale") == pytest.approx(1.0, abs=0.1)
 
 
 @pytest.mark.parametrize(("beacons", "times"), [({}, 10), *slow((BEACONS, 5))])

@@ -116,6 +116,7 @@ bool is_less_likely(const Branch& a, const Branch& b) { return a.weight < b.weig
 template <class Follow>
 void branch_out(Mixture& mixture, std::vector<Branch> branches, const Follow& follow) {
   std::vector<double> best(mixture.hypotheses.size(), -INFINITY), weights;
+  weights.reserve(branches.size());
   for (const Branch& b : branches)
     best[b.parent] = std::max(best[b.parent], b.weight), weights.push_back(b.weight);
   // A copy is costly, so a parent's lesser branches must have a chance to stay within the budget.
@@ -154,6 +155,7 @@ class Correction {
     const double speed = z.a.twist.head<2>().norm() + z.b.twist.head<2>().norm();
     decay_ = gap_ * (z.type == FactorType::kRssi ? speed / kShadowingDistance + 1.0 / kShadowingTime
                                                  : 1.0 / kSlowTime);
+    parents_.reserve(mixture.hypotheses.size());
     for (Hypothesis& h : mixture.hypotheses) {
       age_link(h);
       Parent& parent =
@@ -172,6 +174,7 @@ class Correction {
 
   Verdict run() {
     std::vector<Branch> branches;
+    branches.reserve(4 * parents_.size());
     for (std::size_t k = 0; k < parents_.size(); ++k) add_branches(k, branches);
     const Branch likeliest = *std::max_element(branches.begin(), branches.end(), is_less_likely);
     const Verdict verdict{likeliest.kind != Branch::kOutlier && !likeliest.is_blocked,

@@ -36,8 +36,8 @@ DGORL_INLINE void add_to_tiles(double* matrix, int stride, int i, int j, const d
 }
 
 // `factors` is room for four numbers per product.
-DGORL_CLONES void add_products(double* matrix, int stride, const double* roots, const double* signs, int count,
-                               double* factors) {
+DGORL_CLONES void add_products(double* matrix, int stride, const double* roots, const double* signs,
+                               int count, double* factors) {
   for (int i = 0; i < stride; i += 4) {
     for (int k = 0; k < count; ++k) store(factors + 4 * k, signs[k] * load(roots + k * stride + i));
     int j = i;
@@ -158,6 +158,16 @@ void Gaussian::transform(const std::vector<LinearForm>& rows) {
     for (int j = i; j < count; ++j) open_row(i)[j] = rows[j].dot(product);
   }
   mirror(count);
+}
+
+void Gaussian::shear(int state, const std::vector<double>& factors) {
+  // With the state's variance v and its row r, P gains (r + v f)(r + v f)' / v - r r' / v.
+  std::vector<double> before(size()), after(size());
+  times(LinearForm().add(state, 1.0), before.data());
+  const double variance = before[state];
+  if (!(variance > 0.0)) return;
+  for (int k = 0; k < size(); ++k) after[k] = before[k] + variance * factors[k];
+  add_product(after.data(), 1.0 / variance), add_product(before.data(), -1.0 / variance);
 }
 
 void Gaussian::remove(const Eigen::MatrixX3d& motions, const Eigen::Matrix3Xd& fit) {

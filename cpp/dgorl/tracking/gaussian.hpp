@@ -12,7 +12,7 @@ constexpr int kNoState = -1;
 
 // A linear function of a few states: one row of a sparse Jacobian.
 struct LinearForm {
-  static constexpr int kCapacity = 24;
+  static constexpr int kCapacity = 28;
   int size = 0;
   std::array<int, kCapacity> index;
   std::array<double, kCapacity> factor;
@@ -63,6 +63,8 @@ class Gaussian {
   void fade(int state, double kept, double variance);
   // Replaces P by F P F', where `rows` are the first rows of F, and the others are those of the identity.
   void transform(const std::vector<LinearForm>& rows);
+  // Replaces P by the covariance of the errors plus `factors` times the error of one state.
+  void shear(int state, const std::vector<double>& factors);
   // Replaces P by (I - N L) P (I - N L)'. The columns of `motions` (N) and the rows of `fit` (L) cover the
   // first states.
   void remove(const Eigen::MatrixX3d& motions, const Eigen::Matrix3Xd& fit);

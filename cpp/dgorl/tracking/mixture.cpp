@@ -51,8 +51,10 @@ bool share_the_rest(const Mixture& mixture, const Hypothesis& one, const Hypothe
 void absorb(Hypothesis& likelier, const Hypothesis& other, int poses) {
   const double share = 1.0 / (1.0 + std::exp(likelier.weight - other.weight));
   likelier.weight -= std::log1p(-share);
-  if (share >= kNegligibleShare)
-    likelier.gaussian.blend(other.gaussian, likelier.offset_of(other, poses).data(), share);
+  if (share < kNegligibleShare) return;
+  likelier.gaussian.blend(other.gaussian, likelier.offset_of(other, poses).data(), share);
+  for (std::size_t k = 0; k < likelier.scaled.size(); ++k)
+    likelier.scaled[k] += share * (other.scaled[k] - likelier.scaled[k]);
 }
 
 void sort_by_weight(std::vector<Hypothesis>& hypotheses) {
@@ -249,10 +251,28 @@ void Mixture::to_shape_frame() {
   }
 }
 
+void Mixture::begin_step(int state) {
+  if (std::exchange(scale_state, state) != kNoState) return;
+  for (Hypothesis& h : hypotheses)
+    for (int k = 0; k < poses() && state != kNoState; ++k) h.scaled.push_back(h.position(k));
+}
+
+void Mixture::end_step() {
+  std::vector<double> factors(best().gaussian.size());
+  for (Hypothesis& h : hypotheses) {
+    for (std::size_t k = 0; k < h.scaled.size(); ++k)
+      Eigen::Map<Vector2>{&factors[3 * k]} = h.position(static_cast<int>(k)) - h.scaled[k];
+    if (scale_state != kNoState) h.gaussian.shear(scale_state, factors);
+    h.scaled.clear(), h.gaussian.settle();
+  }
+  scale_state = kNoState;
+}
+
 void Mixture::reduce() {
   std::vector<Hypothesis> all = std::exchange(hypotheses, {});
   sort_by_weight(all);
   std::vector<double> priorities;
+  priorities.reserve(all.size()), hypotheses.reserve(all.size());
   for (Hypothesis& h : all) {
     if (!hypotheses.empty() && !(h.weight >= best().weight - kPruning)) continue;
     double nearest = kDistinct;

@@ -116,6 +116,9 @@ struct Hypothesis {
   std::vector<RowKey> left_out = {};
   // Members whose velocities in the last step differed only by noise have the same number.
   std::vector<int> formations = {};
+  // Within a step, the positions that the covariance changes in proportion if the whole team grows. See
+  // `Mixture::begin_step`.
+  std::vector<Vector2> scaled = {};
 
   // Returns how many members have the velocity of this one, including itself.
   int formation_size(int member) const {
@@ -152,6 +155,7 @@ struct Mixture {
   std::vector<Hypothesis> hypotheses = {};  // the likeliest first
   std::size_t most_hypotheses = SIZE_MAX;   // a limit besides the one for the number of robots
   bool holds_offsets = false;               // whether the offsets of the members only widen the covariance
+  int scale_state = kNoState;               // within a step, a state that gives the log of the team's size
 
   int size() const { return static_cast<int>(members.size()); }
   int poses() const { return size() + has_world; }
@@ -181,6 +185,12 @@ struct Mixture {
   // Removes the rigid motion that best fits the errors of the positions from each covariance. Ranges then
   // depend only on states with small errors, and all that is hard to observe is in the headings.
   void to_shape_frame();
+  // A larger team with faster robots and shorter ranges gives the same measurements. That direction of the
+  // state depends on the positions, so each correction of them would invent information on it, and the scale
+  // would drift without bound. Between these two calls, a corrected position therefore counts as its old
+  // value plus a correction that is proportional to the scale `state`. A step that has begun continues.
+  void begin_step(int state);
+  void end_step();
   // Merges the hypotheses that are alike. If too many remain, keeps those that are likely or different.
   void reduce();
   // Returns the marginal of some members, links and parameters, which the masks select.

@@ -80,6 +80,9 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
   const Pose axes = denoised.heading == own.heading ? body : Pose(0.0, 0.0, denoised.heading);
   add(x, {1.0, 0.0}, 0.0), add(x + 1, {0.0, 1.0}, 0.0), add(x + 2, quarter_turn(denoised.moved + arm), 1.0);
   add(state(Calibration::kForward), denoised.moved, 0.0);
+  if (!h.scaled.empty())  // The estimated lever arm grows with the team too, but a configured one does not.
+    add(mixture.scale_state, position - h.scaled[place.member] - denoised.moved - body.rotate(place.antenna),
+        0.0);
   add(state(place.turn_scale), own.turned * quarter_turn(arm), own.turned);
   for (const int each : {state(Calibration::kLag), mixture.state_of(delay)})
     add(each, -denoised.velocity - own.rate * quarter_turn(arm), -own.rate);

@@ -62,8 +62,11 @@ std::vector<Vector2> denoise_moves(Hypothesis& h, const std::vector<OdometryStep
 // A lowered level does not count, because a scale that has shrunk would lower it further.
 bool is_significant_turn(const OdometryStep& step, double factor) {
   const double limit = square(kSignificantTurn * std::max(factor, 1.0));
-  return square(step.recent.motion.z()) >= limit * step.recent.measured(2, 2) ||
-         square(step.sum.motion.z()) >= limit * step.sum.measured(2, 2);
+  const double turn = step.sum.motion.z(), noise = limit * step.sum.measured(2, 2);
+  // A gentle curve shows only over several steps. A turn that has ended says nothing about this step.
+  const bool continues = square(turn - step.recent.motion.z() * step.duration / kRecent) < noise;
+  return square(turn) >= noise ||
+         (continues && square(step.recent.motion.z()) >= limit * step.recent.measured(2, 2));
 }
 
 // Returns the covariance of the right perturbation that a step adds.
@@ -157,6 +160,7 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
       const Vector2 across = quarter_turn(denoised[k]);
       by.topRows<2>() = 0.5 * across * by.row(2);
       by.col(Calibration::kForward).head<2>() = denoised[k];
+      if (!h.scaled.empty()) h.scaled[k] += denoised[k];
       for (int axis = 0; axis < 3; ++axis) {
         LinearForm& row = rows[x + axis];
         row.size = 0;

@@ -61,6 +61,18 @@ void move_members(Mixture& mixture, const Component& component, double to, std::
   }
 }
 
+// Returns the scale of the ranges, or else that of a robot's speed, or kNoState.
+int find_scale_state(const Mixture& mixture, const Component& component) {
+  std::vector<int> parameters;
+  for (std::size_t k = 0; k < component.sources.size(); ++k)
+    if (component.sources[k].type == FactorType::kRange) parameters.push_back(mixture.model->sources[k].gain);
+  for (const TrackedMember& member : mixture.members)
+    parameters.push_back(member.odometry[OdometryCalibration::kForward]);
+  for (const int parameter : parameters)
+    if (mixture.state_of(parameter) != kNoState) return mixture.state_of(parameter);
+  return kNoState;
+}
+
 // Prepares the mixture for the time from a keyframe to `to` [s].
 void begin_keyframe(Mixture& mixture, const Component& component, std::int64_t keyframe, double to) {
   std::vector<char> is_measured(mixture.size());
@@ -75,6 +87,7 @@ void begin_keyframe(Mixture& mixture, const Component& component, std::int64_t k
     if (is_measured[k] && speed > kDriving) speeds[k] = speed;
   }
   mixture.to_shape_frame();
+  mixture.begin_step(find_scale_state(mixture, component));
   const std::int64_t phase = (keyframe % kTrialPeriod + kTrialPeriod) % kTrialPeriod;
   if (phase % (kTrialPeriod / 2) == 0 && *std::max_element(speeds.begin(), speeds.end()) > 0.0)
     try_other_levels(mixture, phase > 0);
@@ -179,6 +192,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
   for (Tag& tag : track.tags) tag.branch();
   while (track.stamp < to) {
     const double from = std::exchange(track.stamp, step_end(track.stamp, to));
+    mixture.begin_step(find_scale_state(mixture, component));
     move_members(mixture, component, track.stamp, expected);
     for (const PoseObservation& z : reader.poses(mixture, from, track.stamp))
       correct(mixture, z, is_used(z.link.a, z.link.b, z.link.stamp_b));
@@ -190,9 +204,9 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
       scores->push_back({z.a.member, z.b.member, log_total_weight(mixture) - before, is_clear,
                          std::max(position, heading)});
     }
+    mixture.end_step();
     follow_tags(track, component, reader, from);
   }
-  for (Hypothesis& h : mixture.hypotheses) h.gaussian.settle();
   if (has_diverged(mixture)) throw Undetermined("the measurements exceed the tracker's precision");
   for (Hypothesis& h : mixture.hypotheses)
     for (int k = 0; k < mixture.size(); ++k)
