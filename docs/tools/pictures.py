@@ -1,12 +1,17 @@
-"""Draw the figures of docs/concepts.md. Run ``python docs/tools/pictures.py`` to write them to docs/images."""
+"""Draw the figures of docs/concepts.md, and the report of the demo, into docs/images. The report needs Chromium."""
 
 from __future__ import annotations
 
+import shutil
+import subprocess
+import sys
 from collections.abc import Callable
 from math import cos, hypot, pi, sin
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import numpy as np
+from playwright.sync_api import sync_playwright
 
 from dgorl import Displacement, Estimate, Localizer, Range
 from dgorl.plotting.live import draw_live
@@ -76,8 +81,19 @@ def observable(path: Path) -> None:
             axes.set_title(title, pad=18)
 
 
+def report(path: Path) -> None:
+    """Take a screenshot of the demo's report."""
+    with TemporaryDirectory() as folder, sync_playwright() as playwright:
+        subprocess.run([sys.executable, "-m", "dgorl", "demo", "--out", folder], check=True)
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
+        page = browser.new_page(viewport={"width": 1288, "height": 850})
+        page.goto(f"{Path(folder, 'report.html').as_uri()}#ego=r1&t=100")
+        page.wait_for_selector("body[data-ready=yes]")
+        page.screenshot(path=path, clip={"x": 0, "y": 0, "width": 1288, "height": 796})
+
+
 def main() -> None:
-    for draw in (frames, observable):
+    for draw in (frames, observable, report):
         draw(IMAGES / f"{draw.__name__}.png")
 
 

@@ -2,7 +2,8 @@
 
 The smoother gets the same window, thinned measurements and preintegrated odometry as DGORL. The factors, the
 optimization and the marginals are GTSAM's. The incremental smoother is the default, because the batch smoother is
-equally accurate and several times slower.
+equally accurate and several times slower. For speed, both directions of a link are merged, poses leave the window in
+blocks of 5 s, and the relinearization threshold is tuned for each sensor.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Cooperative filters: naive fusion, covariance intersection and split covariance intersection.
 
 At each keyframe, the robots broadcast their predicted beliefs and their measurements without loss. Each robot then
-fuses all measurements that involve it in one update, and keeps only its own pose.
+fuses all measurements that involve it in one update, and keeps only its own pose. The weights minimize the determinant
+of its covariance. Minimizing the position trace instead sacrifices the heading, and fails with precise ranges.
 """
 
 from __future__ import annotations

@@ -4,7 +4,17 @@ Bundles are never split, so the ``data`` column of the output lists exactly whic
 
 Most bundles only extend the data after the newest checkpoint, which is cheap. Bundles that change a checkpoint or fill
 a gap in a robot's odometry force a recomputation. Accepting them is called a *revision*. Revisions are batched, and an
-agent makes them between updates where it can.
+agent makes them between updates where it can, from a quarter of a period after the previous one. A bundle is accepted:
+
+- At the next update, if it is the robot's own, holds only data after the checkpoint, or is within 5 s of ``history``.
+- In idle time, if it changes the checkpoint, once every active robot's data for that checkpoint has arrived, or 1.5 s
+  after the last revision. The robot's newer bundles wait with it.
+- With the next revision, within 5 s, if it fills a short gap in odometry that was already bridged.
+- When its missing predecessors arrive, or after 8 s, if they leave a gap of more than 1 s.
+- In a batch that is collected for up to 2 s, if it is over 10 s late. After six batches in a row, one is accepted per
+  checkpoint.
+
+With ``clock: estimated``, bundles do not wait for a revision, so late data delays the update.
 """
 
 from __future__ import annotations
