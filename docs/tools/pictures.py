@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory
 import numpy as np
 from playwright.sync_api import sync_playwright
 
-from dgorl import Displacement, Estimate, Localizer, Range
+from dgorl import Configuration, Displacement, Estimate, Localizer, Range
 from dgorl.plotting.live import draw_live
 from dgorl.plotting.style import GREY, colors_of, picture
 from dgorl.se2 import between, compose, exp
@@ -52,7 +52,8 @@ def frames(path: Path) -> None:
 def two_robots(first: Twist, second: Twist, until: float = 40.0) -> Estimate:
     """Return r1's estimate after two robots have followed the given velocity profiles, ranging at 2 Hz."""
     team = {"r1": (np.zeros(3), first), "r2": (np.array([5.0, 3.0, 0.6]), second)}
-    localizer, noise = Localizer("r1"), np.random.default_rng(1)
+    # The sensors have no calibration errors, so that only the motion matters.
+    localizer, noise = Localizer("r1", Configuration(calibration=False)), np.random.default_rng(1)
     for k in range(int(until / STEP)):
         start, end = k * STEP, (k + 1) * STEP
         for name, (pose, twist) in team.items():
