@@ -78,6 +78,17 @@ def test_parallel_lanes_do_not_make_the_turn_scales_seem_known(number):
     assert outcome.misled_s < population.MISLED_S
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("initial", "number"),
+    [("known", 26), ("known", 47), ("known", 65), ("known", 74), ("unknown", 49), ("unknown", 97)],
+)
+def test_a_team_that_release_0_4_0_misled_is_located_rightly(initial, number):
+    outcome = population.judge(run(draw_team(number).simulate(), initial).between_robots())
+    assert outcome.misled_s < population.MISLED_S
+    assert outcome.score.located > 0.1
+
+
 @pytest.mark.parametrize("changes", [{}, {"range_sigma": 0.03, "gyro": True, "period": 0.1, "steps": 800}])
 def test_the_heading_of_a_parked_robot_stays_unknown(changes):
     """No range observes it, whatever the tracker does to the others. A uniform angle has a σ of 1.81 rad."""
