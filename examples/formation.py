@@ -24,6 +24,8 @@ CRUISE_M_S, FASTEST_M_S, FASTEST_TURN_RAD_S = 0.5, 0.9, 1.5
 POSITION_GAIN, HEADING_GAIN = 0.6, 2.5
 AVOIDANCE_M = 2.0
 """A follower steers away from robots that are closer than this."""
+LANE_M = 0.7
+"""A robot that drives straight waits for those that are closer than this to its path."""
 
 ASSEMBLED_M = 0.5
 """The formation is assembled when every follower is within this many meters of its assigned position."""
@@ -46,8 +48,14 @@ class Formation:
         if estimate.robot not in self._started:
             return 0.0, 0.0
         if estimate.robot == LEADER or estimate[LEADER].status is not Status.TRACKED:
-            return CRUISE_M_S, 0.0
+            return 0.0 if is_blocked(estimate) else CRUISE_M_S, 0.0
         return follow(estimate)
+
+
+def is_blocked(estimate: Estimate) -> bool:
+    """Return whether a located peer is in the way of a robot that drives straight, such as a follower that waits."""
+    positions = (peer.pose[:2] for peer in estimate.values() if peer.status in LOCATED)
+    return any(0 < x < AVOIDANCE_M and abs(y) < LANE_M for x, y in positions)
 
 
 def follow(estimate: Estimate) -> tuple[float, float]:
