@@ -173,7 +173,7 @@ def option_table(command: str, rows: list[str], first_described: dict[str, str])
 
 
 def commands_page(with_options: Collection[str] = MAIN_COMMANDS) -> str:
-    """Return the text of commands.md, with the options of some commands."""
+    """Return the text of commands.md, with the options and all examples of some commands."""
     lines = ["# Commands", "", NOTICE, "", COMMANDS_INTRODUCTION.rstrip()]
     first_described: dict[str, str] = {}
     for name in COMMANDS:
@@ -181,7 +181,8 @@ def commands_page(with_options: Collection[str] = MAIN_COMMANDS) -> str:
         description, *examples = re.split(r"Examples?:\n", module.__doc__ or "", maxsplit=1)
         lines += ["", f"## dgorl {name}", "", prose(description)]
         if examples:
-            lines += ["", "```text", textwrap.dedent(examples[0]).strip(), "```"]
+            shown = textwrap.dedent(examples[0]).strip().splitlines()
+            lines += ["", "```text", *(shown if name in with_options else shown[:1]), "```"]
         if name in with_options:
             lines += ["", *option_table(name, list(dataclass_rows(module.Options)), first_described)]
     return "\n".join(lines) + "\n"
