@@ -280,7 +280,7 @@ class Configuration:
     solver: Solver = "native"
     """The solver. g2o and gtsam serve for comparison. They are much slower, and imply optimize: every_update."""
     distribution: Literal["gossip", "gbp", "consensus"] = "gossip"
-    """With gossip, every robot solves the whole graph. With gbp or consensus, each solves its own part."""
+    """With gossip, every robot estimates the whole team. With gbp or consensus, each optimizes its own part."""
     neighbourhood: int | Literal["all"] = "all"
     """Number of robots that each robot estimates in a large team, including itself, or all."""
     clock: Clock = "shared"

@@ -8,7 +8,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl import WORLD, Configuration, Displacement, Localizer, Range, Status, se2
+from dgorl import WORLD, Configuration, Displacement, Localizer, Range, ReasonCode, Status, localize, se2
 from dgorl.configuration import merge
 from dgorl.errors import ConfigurationError
 from dgorl.evaluation.records import collect
@@ -168,3 +168,11 @@ def test_beacon_passed_in_a_straight_line_keeps_its_flip_ambiguity(seed: int, tu
     # Once the beacon is out of range, the covariance also covers that the odometry may be worse than configured.
     # The update in which that ends the status is a matter of chance, but an ambiguous beacon must never be located.
     assert located >= 15 if turning == "r1" else located == 0
+
+
+def test_the_reason_of_an_uncertain_beacon_names_no_heading() -> None:
+    log = simulate(Scenario(robots=3, gyro=True, beacons=3))
+    beacons = [peer for e in list(localize(log))[-1].estimates.values() for name, peer in e.items() if name[0] == "b"]
+    reasons = [peer.reason for peer in beacons if peer.reason_code is ReasonCode.POSITION_UNCERTAIN]
+    assert reasons
+    assert not any("heading" in reason for reason in reasons)

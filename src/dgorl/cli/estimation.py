@@ -45,7 +45,7 @@ class EstimationOptions:
     distribution: Annotated[
         Literal["gossip", "gbp", "consensus"] | None, arg(metavar="{gossip,gbp,consensus}", help_behavior_hint="")
     ] = None
-    """How the optimization is shared. With gossip, every robot solves the whole factor graph. With gbp (Gaussian belief
+    """How the optimization is shared. With gossip, every robot estimates the whole team. With gbp (Gaussian belief
     propagation) or consensus (the paper's primal-dual method), each robot solves its own part and exchanges messages,
     which is much slower. (default: gossip)"""
     truth: File = None

@@ -106,7 +106,7 @@ def _print_diagnosis(summary: Mapping[str, Any], log: Log, console: Console) -> 
         command = shlex.join(["dgorl", "doctor", str(log.path), "--write", "repairs.yaml"])
         print_line(console, f"`{command}` writes these settings for --config.")
     elif "diagnosis" in summary:
-        print_line(console, f"`{shlex.join(['dgorl', 'doctor', str(log.path)])}` checks the log for other mistakes.")
+        print_line(console, f"`{shlex.join(['dgorl', 'doctor', str(log.path)])}` checks the log for mistakes.")
 
 
 def _is_poor(records: Records, configuration: Configuration) -> bool:

@@ -152,7 +152,7 @@ def _print_unlocated(egos: Mapping[str, Any], console: Console) -> None:
             table.add_row(*map(plain_text, row))
         console.print(table)
     if len(rows) > MAX_ROWS:
-        console.print(f"… and {len(rows) - MAX_ROWS} more rows, which are listed in summary.json.")
+        console.print(f"… and {len(rows) - MAX_ROWS} more. All are listed in summary.json.")
 
 
 def _row(scores: Mapping[str, Any], tick_ms: float | None) -> list[str]:

@@ -167,7 +167,7 @@ class Scenario:
     fading: float = 0.0
     """Fraction of the received power that is scattered. 0 means no fast fading, and 1 means Rayleigh fading."""
     declare_radio: bool = True
-    """Whether the log's settings include the path-loss model."""
+    """The log's settings include the path-loss model, unless this is turned off."""
     racks: float = 0.0
     """Fraction of the blocks between warehouse aisles that hold a rack. A link through a rack is NLOS."""
     rack_excess: float = 0.6

@@ -263,7 +263,7 @@ class View:
 
     def _located(self, own: Segment, segment: Segment, seen: Relative, age: float) -> PeerEstimate:
         """Return the estimate of a peer with the unambiguous pose ``seen``. Its covariance decides the status."""
-        status, reason = self._classify(seen)
+        status, reason = self._classify(seen, has_heading=not segment.key.beacon)
         if reason.code is ReasonCode.OWN_ODOMETRY_LATE and (status is Status.UNOBSERVABLE or not segment.key.beacon):
             return self._with_pose(segment, seen, status, reason, age)
         if self._state is not None and self._state.widening > OUTPUT.reported_widening:
@@ -316,7 +316,7 @@ class View:
         robots = (segment for segment in segments if not segment.key.beacon)
         return next((t.key.robot for t in robots if is_stationary(t, self._now - STATIONARY_SPAN_S, self._now)), None)
 
-    def _classify(self, seen: Relative) -> tuple[Status, Reason]:
+    def _classify(self, seen: Relative, *, has_heading: bool = True) -> tuple[Status, Reason]:
         """Classify a peer by its covariance. The reason says if the ego's own late odometry is the cause."""
         store, own, now = self._store, self._own, self._now
         assert own is not None
@@ -324,6 +324,8 @@ class View:
         if not is_lost and is_tracked(seen.pose, seen.covariance, store.configuration.status):
             return Status.TRACKED, _NO_REASON
         linear = first_order(seen.pose, seen.tangent)
+        if not has_heading:  # The reason must not name it as an uncertain direction.
+            linear[2, :] = linear[:, 2] = 0.0
         status, reason = classify(self._robot, seen.pose, seen.covariance, store.configuration, linear)
         status = Status.UNOBSERVABLE if is_lost else status
         if (age := now - own.core.covered_until(now)) > 0.0:

@@ -223,7 +223,7 @@ PARTS: Mapping[str, Part] = {
     ),
     "beacons": Part("{} beacons", lambda log: len(_beacons(log)), _without_beacons),
     "truth": Part(
-        "ground truth of {} robots",
+        "ground truth of {} team members",
         lambda log: sum(len(rows) > 0 for rows in log.truth.values()),
         lambda log: dataclasses.replace(log, truth={}),
     ),
