@@ -214,6 +214,17 @@ def test_only_a_newcomer_has_to_move() -> None:
     assert list(localizer_of(measurements).update(7.0).maneuvers) == ["r3"]
 
 
+def test_parked_robots_move_too_if_their_headings_keep_them_from_locating_a_newcomer() -> None:
+    starts = {"r1": (0.0, 0.0, 0.0), "r2": (0.0, 2.0, 0.0), "r3": (9.0, 1.0, 0.0)}
+    priors = [
+        RelativePose(WORLD, name, 0.0, *pose, (1e-3, 0.0, 0.0, 1e-3, 0.0, 1e-4 if name == "r3" else 0.04), prior=True)
+        for name, pose in starts.items()
+    ]
+    estimate = localizer_of(rigid_team(starts, 7.0) + priors).update(7.0)
+    assert (estimate["r2"].status, estimate["r3"].status) == (Status.TRACKED, Status.UNOBSERVABLE)
+    assert list(estimate.maneuvers) == ["r1", "r2", "r3"]
+
+
 def test_nothing_is_offered_if_nothing_is_needed_or_nothing_helps() -> None:
     assert not localizer_of(rigid_team(TRIANGLE, 7.0, is_known=True)).update(7.0).maneuvers
     assert (

@@ -213,6 +213,14 @@ class Situation:
                 return pairs.uncertainty(a, b)
         return inf
 
+    def needs_to_drive(self, robot: SegmentKey, observer: SegmentKey) -> bool:
+        """Return whether a robot is parked where ``observer`` locates it. Only its own motion then adds its heading."""
+        if observer.beacon or hypot(*self.twists[robot][:2]) >= TUNING.formation_speed_m_s:
+            return False
+        seen = [pairs.relative(observer, robot) for pairs in self._merged if pairs.has(observer, robot)]
+        limits = (measure_uncertainty(pose, covariance, self.configuration.status) for pose, covariance, _ in seen)
+        return any(sigma <= accuracy for sigma, accuracy, _ in limits)
+
     def whitening(self, pair: Pair, speed: float, times: Array) -> Array:
         """Return the matrix (T, T) that whitens the measured changes of a pair's distance at ``times`` (T,) in seconds.
 
