@@ -153,7 +153,7 @@ class SearchTuning:
     max_challenge_interval_s: float = 60.0
     """Without a sign of trouble, the time between challenges doubles from 5 s up to this value."""
     doubted_share: float = 0.05
-    """The tracker has doubts if its other modes have more than this share, which no 95 % region could ignore."""
+    """The tracker has doubts if its other modes have more than this share, which is what a 95 % region omits."""
     obstructed_interval_s: float = 15.0
     """The longest time between challenges while many ranges are left out, which may hide a wrong solution."""
     obstructed_share: float = 0.15

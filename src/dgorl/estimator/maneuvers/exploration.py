@@ -34,7 +34,7 @@ def find_unresolved(situation: Situation, limit: float = 1.0) -> tuple[list[Pair
     """Return the pairs that measure each other but are not tracked, and the robots that should move to change that.
 
     A pair is listed if its uncertainty exceeds ``limit`` times the largest that counts as tracked. A robot that already
-    tracks another one is left to its own task if its partner can do the work alone, which excludes its heading.
+    tracks another one is left to its own task if its partner is new, unless it is parked with an uncertain heading.
     """
     links = [pair for pair in situation.links if UNIDENTIFIED not in pair and situation.faulty.isdisjoint(pair)]
     is_tracked = {pair: situation.uncertainty(*pair) <= limit for pair in links if not pair[0].beacon}
@@ -43,7 +43,8 @@ def find_unresolved(situation: Situation, limit: float = 1.0) -> tuple[list[Pair
     for pair in unresolved:
         robots = {key for key in pair if not key.beacon}
         parked = {key for key, other in (pair, pair[::-1]) if key in robots and situation.needs_to_drive(key, other)}
-        movers |= robots - settled | parked if robots - settled else robots
+        newcomers = robots - settled
+        movers |= (newcomers | parked) if newcomers else robots
     return unresolved, sorted(movers)
 
 
