@@ -38,6 +38,7 @@ POSITIONAL, UNPREFIXED = (get_args(marker[int])[1] for marker in (Positional, Om
 
 COMMANDS_INTRODUCTION = """\
 `dgorl COMMAND --help` lists all options of a command, and so does this page after `make docs`.
+`dgorl --version` prints the version, and
 `dgorl --install-completion` sets up tab completion for your shell.
 
 | Exit code | Meaning |
