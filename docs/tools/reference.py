@@ -66,6 +66,9 @@ Settings are applied in this order, and later ones win: the defaults, the log's 
 command-line flags. In Python, use `Configuration.load("lab.yaml")` or `Configuration(window=20.0)`. A live team keeps
 its settings in the [team file](agent.md). An unknown key is an error, and the message suggests the nearest valid key.
 
+Mappings are merged by name at every level. `odometry: differential` therefore sets only the default type, and keeps the
+log's tags and the types of single robots. A list, such as `corrections`, is replaced as a whole.
+
 Supply only the values that you know. The estimator trusts a supplied sensor setting more than a default, even if the
 two are equal. [`dgorl calibrate`](../how-to/calibrate.md) fits the sensor settings to a recording, and `dgorl config`
 prints all settings with their defaults.

@@ -396,7 +396,7 @@ class Configuration:
 
 
 def merge(base: Configuration, changes: Mapping[str, Any], source: str) -> Configuration:
-    """Return a copy of ``base`` with the settings in the nested mapping ``changes`` applied.
+    """Return a copy of ``base`` with the settings in the nested mapping ``changes`` applied, as by :func:`overlay`.
 
     Raises ConfigurationError for an invalid setting. The message starts with ``source``, such as the name of a file.
     """
@@ -404,15 +404,23 @@ def merge(base: Configuration, changes: Mapping[str, Any], source: str) -> Confi
     changes = {
         k: v for k, v in changes.items() if v is not None or not dataclasses.is_dataclass(getattr(base, str(k), 0))
     }
-    sections = {key: getattr(base, str(key), None) for key, value in changes.items() if isinstance(value, Mapping)}
-    whole = {key: {**vars(now), **changes[key]} for key, now in sections.items() if dataclasses.is_dataclass(now)}
-    if isinstance(changes.get("antennas"), Mapping) and "beacons" not in changes:  # Beacons keep their heights.
-        whole["antennas"] = {k: v for k, v in base.antennas.items() if k in base.beacons} | dict(changes["antennas"])
+    if isinstance(changes.get("odometry"), str):
+        changes["odometry"] = {"default": changes["odometry"]}
+    present = {k: vars(v) if dataclasses.is_dataclass(v) else v for k, v in vars(base).items() if k in changes}
     try:
         supplied = supplied_names(base).union(_names(changes))
-        return dataclasses.replace(base, **typed(Configuration, {**changes, **whole}), supplied=supplied)
+        return dataclasses.replace(base, **typed(Configuration, overlay(present, changes)), supplied=supplied)
     except ConfigurationError as error:
         raise ConfigurationError(f"{source}: {error}") from error
+
+
+def overlay(base: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+    """Return nested settings with changes applied. Mappings are merged by name, and all other values are replaced."""
+    merged = dict(base)
+    for name, value in changes.items():
+        is_nested = isinstance(value, Mapping) and isinstance(base.get(name), Mapping)
+        merged[name] = overlay(base[name], value) if is_nested else value
+    return merged
 
 
 def tags_in(settings: Mapping[str, Any]) -> tuple[str, ...]:

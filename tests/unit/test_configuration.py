@@ -1,4 +1,4 @@
-"""Invalid settings are refused with an error that names the setting."""
+"""Settings are merged by name, and invalid ones are refused with an error that names the setting."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration
-from dgorl.configuration import Limits, Ranging, merge
+from dgorl.configuration import Limits, Ranging, merge, supplied_settings
 from dgorl.errors import ConfigurationError
+from dgorl.protocol.releases import difference
 
 
 @pytest.mark.parametrize(
@@ -61,3 +62,41 @@ def test_a_program_and_a_file_give_the_same_settings() -> None:
     file = {**supplied, "limits": {"speed": 1.0, "disc": [0, 0, 5]}, "antennas": {"r1": {"left": [0, 0.2]}}}
     assert result == merge(Configuration(), file, "file")
     assert (result.beacons["door"], type(result.seed), limits.speed) == ((0.0, 1.0), int, 1)
+
+
+BASE: dict[str, Any] = {
+    "antennas": {"r1": {"left": [0.0, 0.2, 0.0], "right": [0.0, -0.2, 0.0]}, "door": [0.0, 0.0, 2.0]},
+    "beacons": {"door": [1.0, 2.0]},
+    "odometry": {"r1": "skid_steer", "p1": "none"},
+    "devices": {"p1": {"maximum_speed": 3.0}},
+    "ranging": {"sigma": 0.1},
+}
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [
+        ({"odometry": "differential"}, {"r1": "skid_steer", "p1": "none", "default": "differential"}),
+        ({"odometry": {"r1": "ackermann"}}, {"r1": "ackermann", "p1": "none"}),
+        ({"odometry": {}}, BASE["odometry"]),
+        ({"devices": {"r1": {"linear_scale": 1.1}}}, {"p1": {"maximum_speed": 3.0}, "r1": {"linear_scale": 1.1}}),
+        ({"devices": {"p1": {"range_offset": 0.1}}}, {"p1": {"maximum_speed": 3.0, "range_offset": 0.1}}),
+        ({"beacons": {"crate": None}}, {"door": [1.0, 2.0], "crate": None}),
+        ({"beacons": {"door": None}}, {"door": None}),
+        ({"antennas": {"r1": [0.1, 0.0, 0.0]}}, {"r1": [0.1, 0.0, 0.0], "door": [0.0, 0.0, 2.0]}),
+        (
+            {"antennas": {"r1": {"left": [0.0, 0.3]}}},
+            {"r1": {"left": [0.0, 0.3, 0.0], "right": [0.0, -0.2, 0.0]}, "door": [0.0, 0.0, 2.0]},
+        ),
+        ({"ranging": {"offset": 0.2}}, {"sigma": 0.1, "offset": 0.2}),
+    ],
+)
+def test_a_change_keeps_all_that_it_does_not_mention(changes: dict[str, Any], expected: dict[str, Any]) -> None:
+    (section,) = changes
+    assert supplied_settings(merge(Configuration(**BASE), changes, "file")) == BASE | {section: expected}
+
+
+def test_an_override_of_one_device_differs_only_in_that_device() -> None:
+    """The other entries of a journal's last run must not override those of its earlier runs."""
+    changes = {"devices": {"r1": {"linear_scale": 1.1}}}
+    assert difference(supplied_settings(merge(Configuration(**BASE), changes, "file")), BASE) == changes

@@ -15,7 +15,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Literal
 
-from dgorl.configuration import Configuration, merge, roles_of, supplied_settings
+from dgorl.configuration import Configuration, merge, overlay, roles_of, supplied_settings
 from dgorl.errors import ConfigurationError, MeasurementError
 from dgorl.io.text import as_dict, coerced, nearest
 from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
@@ -24,7 +24,7 @@ from dgorl.live.transport.network import Network, read_network
 from dgorl.measurements import LONGEST_NAME, Start, start_priors, valid_name
 from dgorl.motion.corrections import corrected_names
 from dgorl.protocol.bundles.keys import UNSIGNED, KeyFileError, Roster, Signer, load_key, public_key
-from dgorl.protocol.releases import DEFAULTS_1FB5A3D, DEFAULTS_97BBDC4, Settings, overlay
+from dgorl.protocol.releases import DEFAULTS_1FB5A3D, DEFAULTS_97BBDC4, Settings
 
 SETTINGS = tuple(as_dict(Configuration()))
 KEYS = ("team", "robots", "insecure", "substep", "transport", "start", "start_stamp", *SETTINGS)

@@ -9,21 +9,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from dgorl.configuration import overlay
+
 Settings = Mapping[str, Any]
 
 _SECTIONS = frozenset({"priors", "motion", "radio", "ranging", "bearings", "status", "limits"})
 
 
-def overlay(base: Settings, changes: Settings) -> dict[str, Any]:
-    """Return nested settings with the changes applied. Sections such as ``radio`` are merged key by key."""
-    sections = {name: {**base[name], **changes[name]} for name in _SECTIONS if name in base and name in changes}
-    return {**base, **changes, **sections}
-
-
 def difference(settings: Settings, base: Settings) -> dict[str, Any]:
     """Return the nested settings that are missing from ``base`` or have another value there."""
     changed = {name: value for name, value in settings.items() if name not in base or base[name] != value}
-    for name in _SECTIONS & changed.keys() & base.keys():
+    for name in changed.keys() & base.keys():
         if isinstance(changed[name], Mapping) and isinstance(base[name], Mapping):
             changed[name] = difference(changed[name], base[name])
     return {name: value for name, value in changed.items() if name not in _SECTIONS or value != {}}

@@ -107,7 +107,7 @@ class ClosedLoop:
 
         ``controller`` is called for every robot at every step. Raises ValueError if it returns no finite (v, omega).
         """
-        types = {**self.configuration.odometry, **dict.fromkeys(self.people, "none")}
+        types = dict.fromkeys(self.people, "none")
         configuration = merge(self.configuration, {"odometry": types}, "people") if self.people else self.configuration
         robots, team = SimulatedRobots(self), Team(configuration)
         localizers = [Localizer(name, team=team, robots=robots.names) for name in robots.names]

@@ -24,7 +24,7 @@ from tyro.conf import Positional, arg
 from dgorl.cli.parsing import File, Folder
 from dgorl.cli.reading import read
 from dgorl.cli.terminal import plain_text, print_line, terminal
-from dgorl.configuration import Configuration, supplied_settings
+from dgorl.configuration import Configuration, overlay, supplied_settings
 from dgorl.diagnostics.findings import Finding, Level, problem
 from dgorl.diagnostics.installation import installation
 from dgorl.diagnostics.log import check_log
@@ -33,7 +33,7 @@ from dgorl.errors import ConfigurationError, DgorlError, LogError
 from dgorl.io.output_files import check_output, output_file
 from dgorl.io.text import counted, json_line, printable
 from dgorl.io.yaml_files import yaml_text
-from dgorl.protocol.releases import Settings, overlay
+from dgorl.protocol.releases import Settings
 
 OTHER_PATH = "choose another path with --write"
 UNREADABLE = "docs/reference/log-formats.md describes the formats"
