@@ -32,7 +32,7 @@ def check_setting_names(log: Log, configuration: Configuration) -> Iterator[Find
         "antennas": (configuration.antennas, radios, "robot or beacon"),
     }
     for section, (entries, members, noun) in sections.items():
-        known = (*members, "default")
+        known = (*members, "default") if section in ("odometry", "antennas") else members
         for name in entries:
             if name not in known:
                 similar = similar_name(name, known)

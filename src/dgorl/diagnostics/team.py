@@ -15,6 +15,7 @@ from dgorl.live.clocks.maps import ENTRY_SIGMA
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen
 from dgorl.live.telemetry.snapshot import clocks_ahead
+from dgorl.motion.corrections import describe_unknown_names
 from dgorl.protocol.bundles.envelope import Reason
 from dgorl.protocol.releases import unknown_to_earlier_releases
 
@@ -111,6 +112,7 @@ def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
     yield from _upgrades(heard)
     yield from _files(heard)
     yield from coincident_beacons(team.configuration)
+    yield from (warning("config", what, "") for what in describe_unknown_names(team.configuration, team.robots))
     yield from _lateness(heard, there)
     yield from _clocks(heard)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import cmath
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from math import inf
 from typing import Any, TypeVar
@@ -30,19 +30,26 @@ def corrected_names(configuration: Configuration) -> list[str]:
     return list(dict.fromkeys(name for names in named for name in names if name is not None))
 
 
-def warn_of_unknown_names(configuration: Configuration, robots: Iterable[str]) -> None:
-    """Warn the caller's caller if a setting names neither one of the team's ``robots`` nor a beacon or a tag.
+def describe_unknown_names(configuration: Configuration, robots: Iterable[str]) -> Iterator[str]:
+    """Yield a warning for each name in the settings that is neither one of the team's ``robots``, a beacon nor a tag.
 
     It is no error, because one configuration may serve several teams.
     """
     known = sorted({*robots, *configuration.beacons, *configuration.tags})
     named = [("corrections", name) for name in corrected_names(configuration)]
-    for setting in ("antennas", "odometry", "devices"):
+    named += [("devices", name) for name in configuration.devices]  # This setting has no `default`.
+    for setting in ("antennas", "odometry"):
         named += [(setting, name) for name in getattr(configuration, setting) if name != "default"]
     for setting, name in named:
         if name not in known:
             what = f"`{setting}` names {quoted(name)}, but the team's names are {brief(', '.join(known))}"
-            warn(what + (nearest(name, known) or "; correct the name, or remove the entry"), stacklevel=3)
+            yield what + (nearest(name, known) or "; correct the name, or remove the entry")
+
+
+def warn_of_unknown_names(configuration: Configuration, robots: Iterable[str]) -> None:
+    """Issue the warnings of :func:`describe_unknown_names` at the caller's caller."""
+    for what in describe_unknown_names(configuration, robots):
+        warn(what, stacklevel=3)
 
 
 def with_corrections(configuration: Configuration, entries: Iterable[Mapping[str, Any]]) -> Configuration:

@@ -7,12 +7,16 @@ from typing import Any
 
 import pytest
 
+from dgorl import Localizer
 from dgorl.cli.main import main
 from dgorl.diagnostics.findings import Level
 from dgorl.diagnostics.log import check_log
 from dgorl.diagnostics.setting_names import check_setting_names
+from dgorl.diagnostics.team import Heard, diagnosis
+from dgorl.live.telemetry.observer import Observer
 from dgorl.logs import formats
 from dgorl.logs.names import similar_name
+from tests.support.live.bench import Bench
 
 
 @pytest.fixture
@@ -42,6 +46,8 @@ def test_similar_names(name: str, expected: str | None) -> None:
     [
         ({"odometry": {"R3": "skid_steer"}}, ["did you mean `r3`?"]),
         ({"odometry": {"defualt": "skid_steer"}}, ["did you mean `default`?"]),
+        ({"devices": {"R3": {"linear_scale": 1.1}}}, ["did you mean `r3`?"]),
+        ({"devices": {"default": {"linear_scale": 1.1}}}, ["the names are r1, r3"]),
         ({"antennas": {"r7": [0, 0, 1]}}, ["the names are r1, r3"]),
         ({"odometry": {"default": "skid_steer", "r1": "differential"}}, []),
         ({"beacons": {"door": None}, "antennas": {"door": [0, 0, 1]}}, []),
@@ -90,3 +96,18 @@ def test_a_misspelled_name_in_the_gyro_table(folder: Path) -> None:
     assert "spell the name alike (is it the same as `r3`?)" in finding.advice
     assert "beacons" not in finding.advice
     assert any("is `robot3` the same as `r3`?" in note for note in log.notes)
+
+
+@pytest.mark.parametrize("name", ["R1", "default"])
+def test_a_device_that_the_team_lacks_is_named_by_the_library_the_agent_and_the_doctor(
+    name: str, tmp_path: Path
+) -> None:
+    expected = f"`devices` names `{name}`, but the team's names are p1, r1"
+    with Bench(tmp_path) as bench:
+        team = bench.team(f"robots: [r1]\nodometry: {{p1: none}}\ndevices: {{p1: {{}}, {name}: {{range_offset: 0.1}}}}")
+        ((what, _),) = bench.start("r1", team).warnings
+    assert what.startswith(expected)
+    findings = diagnosis(Heard(team, Observer(team.roster), (), 0.0, 1.0), lambda _: "")
+    assert [finding.what for finding in findings if finding.area == "config"] == [what]
+    with pytest.warns(UserWarning, match=expected):
+        Localizer("r1", team.configuration, robots=team.robots)

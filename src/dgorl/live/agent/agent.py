@@ -28,6 +28,7 @@ from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, maneuv
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
 from dgorl.measurements import FramePose, Measurement, known_at
+from dgorl.motion.corrections import describe_unknown_names
 from dgorl.protocol.bundles.bundle import Moved, Sealed
 from dgorl.protocol.bundles.bundler import Bundler, OdometryRow
 from dgorl.protocol.bundles.envelope import Reason, Rejected, Rejection
@@ -72,6 +73,7 @@ class Agent:
         """Journal errors that wait to be logged."""
         self.warnings: deque[tuple[str, dict[str, object]]] = deque(maxlen=100)
         """Warnings that wait to be logged, each with further fields for its log line."""
+        self.warnings.extend((what, {}) for what in describe_unknown_names(team.configuration, team.robots))
         self._odometry_end = -inf
         self._starts_until = now + STARTUP_S
         """Late odometry is no fault before this time, unless it has already been punctual."""
