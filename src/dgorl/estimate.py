@@ -131,7 +131,7 @@ class PeerEstimate(Deferring):
     first-order covariance of ξ in pose · Exp(ξ), for use in other estimators.
 
     ``probability`` is that of the best hypothesis, and ``hypotheses`` lists all hypotheses of an ambiguous peer, the
-    most probable first. ``age`` is the time in seconds since the peer's last odometry, or since a tag was last
+    most probable first. ``age`` is the time in seconds since a robot's last odometry, or since a declared tag was last
     measured. If the peer's status is not ``tracked``, ``reason`` explains why in words, and ``resolve_by`` is advice to
     the user on how to change that. ``z`` is the peer's height above the ego and ``z_sigma`` is the standard deviation
     of that height, in meters. Both are None if neither robot reports a height.
@@ -157,7 +157,14 @@ class PeerEstimate(Deferring):
 
     It rises when a relocalization or a new best hypothesis moves the peer.
     """
+    measurement_age: float | None = None
+    """The seconds since a tag, or a robot that is located as one, was last measured. It is None for all other peers."""
     __eq__ = same
+
+
+def data_age(peer: PeerEstimate) -> float:
+    """Return the age in seconds of the data that moves a peer's pose: its odometry, or the ranges of a tag."""
+    return peer.age if peer.measurement_age is None else peer.measurement_age
 
 
 NO_DATA = "no data has been received from this robot yet"

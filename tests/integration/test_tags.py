@@ -29,6 +29,7 @@ from dgorl.errors import ConfigurationError, LogError
 from dgorl.evaluation.metrics import position_error, position_nees
 from dgorl.evaluation.records import collect, truth_at
 from dgorl.live.team_file import TeamFile
+from dgorl.live.telemetry.report import estimates_of, peers_of
 from dgorl.live.transport.faults import Faults
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import Movement, Start, known_at, start_priors
@@ -258,6 +259,23 @@ def test_a_carried_robot_is_located_by_its_radio_until_it_is_found_again(log, tm
     located = [each for each in estimates if each.stamp > 12 and each["r2"].status in (Status.POSITION, Status.TRACKED)]
     assert len(located) > 0.85 * sum(each.stamp > 12 for each in estimates)
     assert max(error_of(log, each, "r2") for each in located) < 1.5
+
+
+def test_the_age_of_a_robot_that_is_located_as_a_tag_is_that_of_its_odometry(log):
+    localizer = Localizer("r1", log.settings())
+    for m in (*start_priors(log.starts), *log.measurements):
+        if not (isinstance(m, Movement) and m.robot == "r3" and m.end > 10.01):
+            localizer.add(m)
+    estimate = localizer.update(24.0)
+    robot, tag, predicted = estimate["r3"], estimate["p1"], localizer.predict(24.2)["r3"]
+    assert (robot.status, robot.reason_code, predicted.status) == (Status.POSITION, ReasonCode.TAG, Status.POSITION)
+    assert (robot.age, predicted.age) == pytest.approx((14.0, 14.2))
+    assert predicted.measurement_age - 0.2 == pytest.approx(robot.measurement_age)
+    assert max(robot.measurement_age, tag.age) < 1.0
+    assert (tag.measurement_age, estimate["r2"].measurement_age) == (tag.age, None)
+    assert estimates_of(peers_of(estimate))["r3"].measurement_age == robot.measurement_age
+    lost = localizer.predict(35.0)["r3"]
+    assert (lost.reason_code, lost.age) == (ReasonCode.NOT_MEASURED, pytest.approx(25.0))
 
 
 def test_a_span_of_carrying_needs_both_ends(log, tmp_path):

@@ -51,6 +51,7 @@ class PairRecord:
         velocity: The time derivative of the pose in m/s and rad/s, shape (T, 3).
         reason_code: The stable code for the reason in each row.
         jumps: In each row, a counter that rises when a relocalization or a new hypothesis makes the pose jump.
+        measurement_age: The time in seconds since a peer that is estimated as a tag was last measured, shape (T,).
     """
 
     ego: str
@@ -71,6 +72,7 @@ class PairRecord:
     velocity: Array | None = None
     reason_code: tuple[ReasonCode, ...] | None = None
     jumps: tuple[int, ...] | None = None
+    measurement_age: Array | None = None
 
     @property
     def located(self) -> NDArray[np.bool_]:
@@ -251,4 +253,5 @@ def _record(ego: str, peer: str, t: Array, estimates: Sequence[PeerEstimate], tr
         velocity=np.array([none if e.velocity is None else e.velocity for e in estimates]),
         reason_code=tuple(e.reason_code for e in estimates),
         jumps=tuple(e.jumps for e in estimates),
+        measurement_age=np.array([e.measurement_age for e in estimates], dtype=float),
     )

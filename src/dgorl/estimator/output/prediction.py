@@ -67,6 +67,8 @@ class Predictor(NamedTuple):
         peers, moving, tags = dict(estimate.peers), {}, set[str]()
         for name, peer in estimate.peers.items():
             age, is_fixed = peer.age + elapsed, name in configuration.beacons or name == WORLD
+            if peer.measurement_age is not None:
+                peer = peers[name] = changed(peer, measurement_age=peer.measurement_age + elapsed)
             if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
                 peers[name] = changed(peer, age=age)
                 continue
@@ -78,11 +80,12 @@ class Predictor(NamedTuple):
             elif not is_fixed:
                 step = self.dead_reckoning.step(name, now, twist, elapsed)
             age = age if step is None or step.age is None else step.age
+            silent_s = age if peer.measurement_age is None else peer.measurement_age
             if own is None or step is None:
                 peers[name] = _without_pose(peer, Status.AMBIGUOUS, Reason(ReasonCode.TOO_FEW_MEASUREMENTS), age)
-            elif age > configuration.status.age and not is_fixed:
+            elif silent_s > configuration.status.age and not is_fixed:
                 code = ReasonCode.NOT_MEASURED if is_tag else ReasonCode.ODOMETRY_TIMEOUT
-                reason = because(code, robot=name, seconds=age)
+                reason = because(code, robot=name, seconds=silent_s)
                 peers[name] = _without_pose(peer, Status.ISOLATED, reason, age)
             else:
                 poses = [(peer.pose, peer.tangent_covariance)]
@@ -140,7 +143,8 @@ def _step_of_tag(twist: Twist, elapsed: float, speed: float) -> Step:
 
 def _without_pose(peer: PeerEstimate, status: Status, reason: Reason, age: float) -> PeerEstimate:
     remedy = reason.remedy or _WAIT
-    return PeerEstimate(None, None, status, 0.0, age, reason.text, remedy, reason_code=reason.code, jumps=peer.jumps)
+    lost = PeerEstimate(None, None, status, 0.0, age, reason.text, remedy, reason_code=reason.code)
+    return changed(lost, jumps=peer.jumps, measurement_age=peer.measurement_age)
 
 
 def _moved_team_pose(known: TeamPose | None, own: Step | None, configuration: Configuration) -> TeamPose | None:

@@ -61,6 +61,7 @@ def estimate_tag(
         tangent_covariance=whole.tangent,
         velocity=velocity,
         reason_code=reason.code,
+        measurement_age=now - tag.measured,
     )
     return peer, reason
 

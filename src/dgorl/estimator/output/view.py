@@ -116,7 +116,8 @@ class View:
                 status, reason, age = explain_unfound_tag(store, name, now)
                 if own is None:
                     status, reason = Status.ISOLATED, because(ReasonCode.NO_OWN_ODOMETRY, robot=self._robot)
-                found[name] = self._without_pose(name, reason, age, status)
+                unfound = self._without_pose(name, reason, age, status)
+                found[name] = changed(unfound, measurement_age=age if age < inf else None)
                 continue
             assert own is not None
             peer, reason = estimate_tag(*seen[name], self._robot, self._twist, store.configuration, now)
@@ -126,8 +127,9 @@ class View:
             if fault is not None:
                 peer, reason = changed(peer, status=Status.UNOBSERVABLE, reason_code=fault.code), fault
             if name in declared or (peer.status is Status.POSITION and _yields_to_tag(peers.get(name))):
-                peer = changed(peer, jumps=self._jumps(name))
                 robot = None if name in declared else peers.get(name)
+                age = peer.age if name in declared else inf if robot is None else robot.age
+                peer = changed(peer, age=age, jumps=self._jumps(name))
                 found[name] = defer(
                     peer, reason=partial(_text_of, reason, robot), resolve_by=partial(_remedy_of, reason, robot)
                 )

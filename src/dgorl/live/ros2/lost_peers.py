@@ -9,13 +9,13 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import se2
-from dgorl.estimate import PeerEstimate, ReasonCode, Status
+from dgorl.estimate import PeerEstimate, ReasonCode, Status, data_age
 from dgorl.live.ros2.messages import LOCATED
 from dgorl.live.telemetry.report import Pose
 from dgorl.se2 import Array
 
 SILENT_S = 1.2
-"""A peer is lost once its odometry has not advanced for this many seconds."""
+"""A peer is lost once its odometry, or the ranges of a tag, have not advanced for this many seconds."""
 BRAKING_SIGMA_M, DRIFT_SHARE, LARGEST_SIGMA_M = 0.2, 0.02, 0.4
 """The σ of a last place allows for braking and grows with the distance that the ego drives, up to a limit.
 
@@ -39,7 +39,7 @@ class LostPeers:
         self.names: list[str] = []
         """The peers that the last call of :meth:`obstacles` kept at their last place."""
         self._sightings: dict[str, _Sighting] = {}
-        self._odometry_ends: dict[str, float] = {}
+        self._data_ends: dict[str, float] = {}
         self._advanced_at: dict[str, float] = {}
         self._position, self._driven_m = (0.0, 0.0), 0.0
 
@@ -66,9 +66,9 @@ class LostPeers:
     def _note(self, name: str, peer: PeerEstimate, stamp: float, T_odom_ego: Pose) -> None:
         if peer.reason_code is ReasonCode.OUTSIDE_NEIGHBORHOOD:  # It is not silent, but only not estimated.
             self._sightings.pop(name, None)
-        if not stamp - peer.age > self._odometry_ends.get(name, -inf) + _ROUNDING_S:
+        if not (end := stamp - data_age(peer)) > self._data_ends.get(name, -inf) + _ROUNDING_S:
             return
-        self._odometry_ends[name], self._advanced_at[name] = stamp - peer.age, stamp
+        self._data_ends[name], self._advanced_at[name] = end, stamp
         if peer.pose is not None:
             poses, covariances = zip(
                 *((each.pose, each.covariance) for each in peer.hypotheses or (peer,)), strict=True

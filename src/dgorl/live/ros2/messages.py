@@ -137,6 +137,7 @@ def status(
                 reason_code=peer.reason_code,
                 jumps=peer.jumps,
                 kept_as_obstacle="yes" if name in lost else "no",
+                measurement_age="" if peer.measurement_age is None else f"{peer.measurement_age:.1f}",
                 **_maneuver_values(report.maneuvers.get(name)),
             ),
         }

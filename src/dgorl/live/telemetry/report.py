@@ -60,6 +60,7 @@ class Peer(msgspec.Struct, frozen=True):
     velocity: tuple[float, float, float] | None = None
     reason_code: ReasonCode = ReasonCode.NONE
     jumps: int = 0
+    measurement_age: float | None = None
 
 
 class OwnPose(msgspec.Struct, frozen=True):
@@ -283,6 +284,7 @@ def estimates_of(peers: Mapping[str, Peer]) -> dict[str, PeerEstimate]:
             velocity=None if p.velocity is None else np.array(p.velocity),
             reason_code=p.reason_code,
             jumps=p.jumps,
+            measurement_age=p.measurement_age,
         )
         for name, p in peers.items()
     }
@@ -304,6 +306,7 @@ def _peer(peer: PeerEstimate) -> Peer:
         None if peer.velocity is None else _pose(peer.velocity),
         peer.reason_code,
         peer.jumps,
+        None if peer.measurement_age is None else float(peer.measurement_age),
     )
 
 

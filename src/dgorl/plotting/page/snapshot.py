@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from dgorl.estimate import PeerEstimate, ReasonCode
+from dgorl.estimate import PeerEstimate, ReasonCode, data_age
 from dgorl.measurements import WORLD
 from dgorl.plotting.page.contents import candidates, column, ellipse, heading_bound, palette, sanitize, status_palette
 from dgorl.plotting.style import has_heading
@@ -62,7 +62,7 @@ def _encode_view(view: RobotView) -> dict[str, Any]:
 
 
 def _encode_peer(peer: PeerEstimate, view_age: float, silence: str) -> dict[str, Any]:
-    age = peer.age + view_age
+    age = data_age(peer) + view_age
     covariance = np.full((3, 3), np.nan) if peer.covariance is None else peer.covariance
     return {
         "pose": None if peer.pose is None else column(peer.pose),

@@ -75,6 +75,13 @@ def test_a_silent_peer_keeps_a_bounded_region_at_its_last_place_until_it_returns
     assert nearest(points_at(902.0, tracked(-3.0, 0.0, 0.1, 0.1)), 3.0, 0.0) > 5.0
 
 
+def test_a_robot_without_odometry_is_not_lost_while_its_ranges_locate_it() -> None:
+    lost = LostPeers()
+    for k in range(10):
+        peer = PeerEstimate(np.array([3.0, k, 0.0]), 0.01 * np.eye(3), Status.POSITION, 1.0, k, measurement_age=0.1)
+        assert lost.obstacles(100.0 + k, (0.0, 0.0, 0.0), {"r2": peer}) == [peer]
+
+
 @pytest.mark.parametrize(("pitch_deg", "z"), [(0.5, 0.0), (-30.0, 0.0), (30.0, -3.0)])
 def test_the_documented_layer_keeps_the_clouds_of_a_tilted_robot(pitch_deg: float, z: float) -> None:
     """Nav2 filters by height in the costmap's frame, once for each source and once for the layer."""
