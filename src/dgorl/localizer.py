@@ -29,7 +29,7 @@ from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.output.dead_reckoning import DeadReckoning, is_missing
 from dgorl.estimator.output.lost_reference import Handovers
 from dgorl.estimator.output.prediction import Predictor
-from dgorl.estimator.output.slow_odometry import find_estimate_time
+from dgorl.estimator.output.slow_odometry import Timestamps, find_estimate_time
 from dgorl.estimator.output.team_frame import TeamFrame, current_segment
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.updates import Updates
@@ -341,6 +341,7 @@ class Localizer:
             expect(name, str, "a robot has a name, as Localizer('r1')")
         self.team = team or Team(config, around=robot)
         self._predictor: Predictor | None = None
+        self._timestamps = Timestamps()
         expect_distinct_names({robot, *self.robots}, self.team.configuration.beacons)
         if robot in self.team.configuration.tags:
             raise ConfigurationError(
@@ -384,9 +385,10 @@ class Localizer:
         """Return the estimate of every peer at the time ``now``, in seconds.
 
         If this robot's odometry has less than 5 Hz, the estimate's ``stamp`` is the end of the newest step instead.
+        It never decreases unless ``now`` does.
         """
         with self.team.lock:
-            stamp = self.team.estimate_time(self.robot, now)
+            stamp = self._timestamps.choose(self.team.estimate_time(self.robot, now), now)
             estimate = self.view(self.team.update(stamp), stamp)
             self._predictor = self.team.predictor(estimate)
             return estimate

@@ -17,7 +17,7 @@ from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_membe
 from dgorl.estimate import Estimate
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.optimization.problem import Exchange
-from dgorl.estimator.output.slow_odometry import SlowSteps
+from dgorl.estimator.output.slow_odometry import SlowSteps, Timestamps
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.evaluation.baselines import estimators
 from dgorl.evaluation.baselines.estimator import TeamEstimator
@@ -73,6 +73,7 @@ class Replay:
         log, configuration = apply_corrections(log, configuration)
         self._log, self._configuration, self._initial, self._estimator = log, configuration, initial, estimator
         self._clock: ClockKey | None = None
+        self._timestamps = Timestamps()
         self.egos: tuple[str, ...] = tuple(egos)
         """The robots whose estimates are returned."""
         self.robots: Sequence[str] = ()
@@ -133,7 +134,8 @@ class Replay:
                         team.frame.add_bundle(part.frame_pose)
                 now = self._team_time(team, step.now)
                 if self._log.live is not None and isinstance(team, Team | ClockedTeam):
-                    now = team.estimate_time(self._log.live.robot, now)
+                    wanted = team.estimate_time(self._log.live.robot, now)
+                    now, _ = self._timestamps.choose_on_own_clock(wanted, now, step.now)
                 elif k == 0 and isinstance(team, Team):
                     team.receive(self._slow_steps.completed_at(now))
                 if k == 0 and shares_store:  # Every real robot would do this work, so it counts for each of them.

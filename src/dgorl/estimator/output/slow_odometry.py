@@ -9,6 +9,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterable
+from math import inf
 from statistics import median
 
 from dgorl.estimator.store.store import MeasurementStore
@@ -17,7 +18,7 @@ from dgorl.measurements import Measurement, Movement
 SLOW_STEP_S = 0.22
 """Odometry is slow if its steps are longer than this many seconds, which is a rate below 5 Hz."""
 PREDICTED_S = 0.1
-"""A motion of up to this many seconds is predicted, as it is between the steps of fast odometry."""
+"""A replay predicts a motion of up to this many seconds, as it does between the steps of fast odometry."""
 JITTER_S = 0.3
 """A step is late if it has not arrived this many seconds after it was due."""
 LONGEST_DELAY_S = 1.5
@@ -30,10 +31,32 @@ def find_estimate_time(store: MeasurementStore, robot: str, now: float) -> float
     if trajectory is None or (segment := trajectory.at(now)) is None:
         return now
     end: float = segment.core.covered_until(now)
-    if not PREDICTED_S < now - end <= LONGEST_DELAY_S:
+    if not 0.0 < now - end <= LONGEST_DELAY_S:
         return now
     step = median(last - first for first, last in trajectory.core.spans[-3:].tolist())
     return end if step > SLOW_STEP_S and now - end <= step + JITTER_S else now
+
+
+class Timestamps:
+    """Keeps the timestamps of one robot's successive estimates from decreasing.
+
+    While a step is late, estimates describe the present. That step then ends before the last of them, which no function
+    of the measurements can know. Only the choice of the time depends on earlier updates, and not the estimate for it.
+    """
+
+    def __init__(self) -> None:
+        self._latest = -inf
+
+    def choose(self, wanted: float, now: float) -> float:
+        """Return ``wanted`` seconds, or the previous timestamp if that is later and ``now`` has not gone back."""
+        self._latest = self._latest if wanted < self._latest <= now else wanted
+        return self._latest
+
+    def choose_on_own_clock(self, wanted: float, now: float, own_now: float) -> tuple[float, float]:
+        """Choose as above, but on the robot's clock, which shows ``own_now``. Return the team's time and its own."""
+        own = own_now - (now - wanted)
+        chosen = self.choose(own, own_now)
+        return wanted + (chosen - own), chosen
 
 
 class SlowSteps:

@@ -8,6 +8,7 @@ from math import hypot
 from dgorl import se2
 from dgorl.estimate import Estimate
 from dgorl.estimator.output.prediction import Predictor
+from dgorl.estimator.output.slow_odometry import Timestamps
 from dgorl.live.telemetry.report import Pose
 from dgorl.runtime.deferred import changed
 
@@ -23,6 +24,7 @@ class Continuity:
 
     def __init__(self) -> None:
         self.dead_reckoning: Pose = (0.0, 0.0, 0.0)
+        self.timestamps = Timestamps()
         self._previous: Predictor | None = None
         self._jumps = 0
 

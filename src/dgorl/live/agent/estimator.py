@@ -182,13 +182,15 @@ class Estimator:
                 self._team_stamp = self._team_time(now)
                 # The rounds of a distributed optimization have already chosen their time.
                 stamp = now if override else self._team.estimate_time(self._clock[0], self._team_stamp)
+                stamp, own_stamp = self._continuity.timestamps.choose_on_own_clock(stamp, self._team_stamp, now)
                 team = self._team.update(stamp)
                 estimate = self._team.view(self._clock[0], override(team) if override else team, stamp)
-                own_stamp = now - (self._team_stamp - stamp)
                 parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, own_stamp)
                 # This reads the team pose, which is computed only then, and must be computed under the guard.
                 predictor = self._continuity.follow(self._team.predictor(estimate, self._recent))
                 self.latest = LatestEstimate(predictor, own_stamp)
+        if self.latest is None:
+            self._continuity.timestamps.choose(now, now)
         offsets = {robot: clock.offset for robot, clock in self.latest.estimate.clocks.items()} if self.latest else {}
         self._recent.keep(self._team_stamp - LATE, self._team_stamp + self._file.configuration.history, offsets)
         self.cpu_s += time.process_time() - began

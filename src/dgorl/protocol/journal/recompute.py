@@ -55,7 +55,7 @@ def recompute(
                 localizer.team.add(measurement)  # Its author has checked the NLOS flag.
         if due < checkpoint_due(now):  # Without an update in between, the data would be rejected as too old.
             localizer.update(_known(together[-1]))
-    return localizer.update(now)
+    return Localizer(robot, team=localizer.team).update(now)  # The updates above must not hold its timestamp.
 
 
 def _choose(journals: Iterable[str | Path | Contents], wanted: Held) -> list[Bundle]:
