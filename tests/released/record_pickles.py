@@ -25,7 +25,7 @@ import dgorl
 
 # ruff: noqa: C408  Keyword arguments keep the table of values short.
 
-UNPICKLABLE = {"ClosedLoop", "Localizer", "Map", "Recording", "Replay", "Smoothed", "Team"}
+UNPICKLABLE = {"Localizer", "Map", "Recording", "Replay", "Smoothed", "Team"}
 """These classes hold a running estimator, a file or a figure."""
 
 POSE, COVARIANCE, UPPER = np.array([1.0, 2.0, 0.5]), np.diag([0.1, 0.2, 0.3]), (0.1, 0.0, 0.0, 0.2, 0.0, 0.3)
@@ -82,6 +82,7 @@ def instances() -> Iterator[Any]:
     yield (calibration := make("TeamCalibration", parameters=(parameter,), noise=(), covariance=np.eye(1)))
     yield (peer := make("PeerEstimate", hypotheses=(hypothesis,) if hypothesis else ()))
     yield make("Person", route=((0.0, 0.0), (2.0, 1.0)))
+    yield make("ClosedLoop", starts={"r1": (0.0, 0.0, 0.0), "r2": (3.0, 0.0, 0.0)})
     yield (maneuver := make("Maneuver"))
     yield (own := make("TeamPose"))
     results = dict(formation=formation, calibration=calibration, maneuvers={"r1": maneuver}, team_pose=own)

@@ -10,7 +10,7 @@ import sqlite3
 import warnings
 import zlib
 from contextlib import closing
-from dataclasses import replace
+from dataclasses import MISSING, fields, is_dataclass, replace
 from importlib import import_module
 from pathlib import Path
 
@@ -27,6 +27,7 @@ from dgorl.logs.journal import run_configuration
 from dgorl.protocol.bundles.keys import Key
 from dgorl.protocol.journal.file import default_journal, state_journal
 from dgorl.protocol.journal.schema import VERSION
+from dgorl.runtime.pickles import restorable
 from tests.released.record import STOP_S, as_rows, private_key
 from tests.released.record_pickles import UNPICKLABLE, instances, plain
 from tests.support.live.bench import Bench
@@ -125,6 +126,15 @@ def test_pickles_load_with_all_their_values_and_all_present_fields(path: Path) -
         assert loaded["Estimate"].graph == loaded["OptimizedGraph"]
         assert loaded["Estimate"].to_dict()["peers"]["r2"]["pose"] == [1.0, 2.0, 0.5]
         assert len(list(dgorl.localize(loaded["Log"], loaded["Configuration"])))
+    if "ClosedLoop" in loaded:
+        assert len(list(loaded["ClosedLoop"].run(lambda _: (0.0, 0.0), 0.5))) == 0.5 * loaded["ClosedLoop"].rate
+
+
+def test_every_public_class_fills_in_the_fields_that_a_pickle_lacks() -> None:
+    """Without help, a pickle gets only those defaults that are attributes of its class."""
+    for kind in {type(each) for each in instances() if is_dataclass(each)}:
+        lacks_defaults = any(f.default_factory is not MISSING for f in fields(kind))
+        assert not lacks_defaults or kind.__setstate__.__module__ == restorable.__module__, kind
 
 
 def test_every_public_class_can_be_pickled_for_the_next_release() -> None:

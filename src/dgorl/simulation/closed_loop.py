@@ -17,6 +17,7 @@ from dgorl.estimate import Estimate, same
 from dgorl.estimator.sensors.odometry import largest_turn_rate
 from dgorl.localizer import Localizer, Team
 from dgorl.measurements import Movement, Range
+from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
 from dgorl.sensing.radio import antennas_of
 from dgorl.simulation.odometry import OdometrySensor
@@ -48,6 +49,7 @@ class LoopStep:
         return min((hypot(*(a - b)[:2]) for a, b in combinations(self.truth.values(), 2)), default=inf)
 
 
+@restorable
 @dataclass(frozen=True)
 class ClosedLoop:
     """A simulation in which each robot is steered by a controller that sees only that robot's estimate.
