@@ -17,10 +17,14 @@ from dgorl.io.text import as_dict, brief, coerced, nearest, quoted
 from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml, with_text_names, yaml_text
 from dgorl.logs.text import text_of
 from dgorl.measurements import LARGEST, valid_name
+from dgorl.protocol.releases import is_newer_than_0_4
 from dgorl.sensing.kinds import KINDS
 
-FORMAT_VERSION = 1
-"""The version of the log folder format. A team.yaml without the key ``version`` has version 1."""
+FORMAT_VERSION = 2
+"""The newest version of the log folder format. A team.yaml without the key ``version`` has version 1.
+
+Version 2 added tags, the top speeds of devices, ``carried`` and ``reference``. Other logs are written as version 1.
+"""
 
 SECTIONS = (
     *("antennas", "beacons", *dict.fromkeys(kind.section for kind in KINDS)),
@@ -92,7 +96,9 @@ def read_team(path: Path) -> TeamYaml:
 
 def team_text(team: TeamYaml) -> str:
     """Return the YAML text of a team, from which :func:`read_team` restores the same team."""
-    data: dict[str, Any] = {"robots": list(team.robots)}
+    is_new = team.carried or "reference" in team.configuration or is_newer_than_0_4(team.configuration)
+    data: dict[str, Any] = {"version": FORMAT_VERSION} if is_new else {}
+    data["robots"] = list(team.robots)
     if team.epochs:
         data["epochs"] = {robot: list(stamps) for robot, stamps in team.epochs.items()}
     if team.carried:
@@ -155,10 +161,10 @@ class _Reader:
 
     def _check_version(self) -> None:
         version = coerced(self._data.get("version", FORMAT_VERSION), int)
-        if version != FORMAT_VERSION:
+        if version not in range(1, FORMAT_VERSION + 1):
             raise self._error(
                 "version",
-                f"this log has format version {brief(version)}, but this DGORL reads version {FORMAT_VERSION}; "
+                f"this log has format version {brief(version)}, but this DGORL reads 1 to {FORMAT_VERSION}; "
                 "upgrade DGORL",
             )
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from dgorl.configuration import overlay
+from dgorl.configuration import overlay, tags_in
 
 Settings = Mapping[str, Any]
 
@@ -104,6 +104,12 @@ def without_released_defaults(settings: Settings) -> dict[str, Any]:
     Values that equal that release's defaults are removed.
     """
     return difference(settings, DEFAULTS_1FB5A3D if "calibration" in settings else DEFAULTS_97BBDC4)
+
+
+def is_newer_than_0_4(settings: Settings) -> bool:
+    """Return whether version 0.4.0 would reject nested settings, so that a file with them needs a later format."""
+    has_top_speed = any("maximum_speed" in entry for entry in settings.get("devices", {}).values())
+    return has_top_speed or bool(tags_in(settings)) or "optimize" in settings
 
 
 def unknown_to_earlier_releases(settings: Settings) -> list[str]:

@@ -14,8 +14,11 @@ from dgorl.errors import LogError
 from dgorl.io.yaml_files import yaml_text
 from dgorl.sensing.kinds import KINDS, Kind
 
-MAP_VERSION = 2
-"""The format version of topic map files. Version 1 had no ``version`` key, and all of its keys keep their meaning."""
+MAP_VERSION = 3
+"""The newest format version of topic map files. Version 1 had no ``version`` key, and its keys keep their meaning.
+
+Version 3 added ``odometry: none``. A map without it is written as version 2, which more releases read.
+"""
 
 Vector = tuple[float, float, float]
 Antenna = Vector
@@ -179,7 +182,8 @@ def uses(bag: BagMap, topics: Collection[str]) -> dict[str, str]:
 
 def map_text(bag: BagMap) -> str:
     """Return the topic map as YAML, from which ``map_file.read_map`` restores it."""
-    data: dict[str, Any] = {"version": MAP_VERSION} | ({"stamps": bag.stamps} if bag.stamps else {})
+    version = MAP_VERSION if any(robot.is_tag for robot in bag.robots.values()) else 2
+    data: dict[str, Any] = {"version": version} | ({"stamps": bag.stamps} if bag.stamps else {})
     data["robots"] = {name: _robot(robot) for name, robot in bag.robots.items()}
     if bag.beacons:
         data["beacons"] = {name: None if at is None else list(at) for name, at in bag.beacons.items()}

@@ -24,13 +24,14 @@ from dgorl.logs.convert.views import PeerSeries, views
 from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Log, Part
 from dgorl.measurements import ClockReading, known_at
+from dgorl.protocol.releases import is_newer_than_0_4
 from dgorl.sensing.kinds import robots_of
 
-FORMAT_VERSION = 3
-"""The version of DGORL's MCAP format.
+FORMAT_VERSION = 4
+"""The newest version of DGORL's MCAP format.
 
 Version 2 added gyro samples, ``gyro_aided`` and per-run settings, and stores only the supplied settings.
-Version 3 added ``nlos_probability``. A log without one is written as version 2, which more releases read.
+Version 3 added ``nlos_probability``, and version 4 tags and the other settings that release 0.4.0 lacks.
 """
 ABOUT = EXPORT_TOPIC
 TICKS = "/dgorl/ticks"
@@ -68,8 +69,7 @@ def write_mcap(log: Log, path: Path, estimates: Iterable[PeerSeries] = (), watch
         ) from error
 
     _check_times(log)
-    has_nlos = any(getattr(m, "nlos_probability", None) is not None for m in log.measurements)
-    make = MessageFactory(FORMAT_VERSION if has_nlos else FORMAT_VERSION - 1)
+    make = MessageFactory(_format_version(log))
     with TemporaryDirectory(prefix=".unfinished-", dir=path.parent) as folder:
         writer = Writer(Path(folder, "bag"), version=9, storage_plugin=StoragePlugin.MCAP)
         writer.set_compression(CompressionMode.STORAGE, CompressionFormat.ZSTD)
@@ -81,6 +81,14 @@ def write_mcap(log: Log, path: Path, estimates: Iterable[PeerSeries] = (), watch
                     connections[topic] = writer.add_connection(topic, kind, typestore=make.types)
                 writer.write(connections[topic], at, make.types.serialize_cdr(message, kind))
         Path(folder, "bag", "bag.mcap").replace(path)
+
+
+def _format_version(log: Log) -> int:
+    """Return the oldest format version from 2 on that can hold a log, because more releases read it."""
+    runs = [step.settings for step in (log.live.steps if log.live else ()) if isinstance(step, RunStart)]
+    if any(map(is_newer_than_0_4, (log.configuration, *runs))):
+        return FORMAT_VERSION
+    return 3 if any(getattr(m, "nlos_probability", None) is not None for m in log.measurements) else 2
 
 
 def _check_times(log: Log) -> None:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import msgspec
 
 from dgorl.protocol.bundles.bundle import Name, Sealed
-from dgorl.protocol.journal.schema import VERSION, Kind, Run, SensorRecord, facts_of, hexadecimal, sensors_of
+from dgorl.protocol.journal.schema import Kind, Run, SensorRecord, facts_of, hexadecimal, sensors_of
 
 BATCH = 500
 """The largest number of old entries that are deleted at once, so that rotation does not delay an update."""
@@ -58,9 +58,10 @@ class Entries:
         body = msgspec.json.encode(run)
         self._database.execute(f"INSERT INTO entries (kind, body) VALUES ({Kind.RUN}, ?)", (body,))
 
-    def raise_version(self) -> None:
-        """Mark the journal as being of the current format version. Existing entries stay as they are."""
-        self._database.execute(f"PRAGMA user_version = {VERSION}")
+    def raise_version(self, version: int) -> None:
+        """Mark the journal as being of at least this format version. Existing entries stay as they are."""
+        (present,) = self._database.execute("PRAGMA user_version").fetchone()
+        self._database.execute(f"PRAGMA user_version = {max(present, version)}")
 
     def set_robots(self, robots: tuple[str, ...]) -> None:
         """Replace the list of the team's robots in the record of the agent's latest start."""

@@ -25,7 +25,16 @@ from dgorl.protocol.bundles.wire import peek, unwrap_bundle
 from dgorl.protocol.journal.entries import Entries, Entry, RestoredState
 from dgorl.protocol.journal.file import Mark, MarkState, boot, open_journal
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile, PendingUpdate, Record
-from dgorl.protocol.journal.schema import LARGEST_BUNDLE, VERSION, JournalError, Run, SensorRecord, hexadecimal
+from dgorl.protocol.journal.schema import (
+    LARGEST_BUNDLE,
+    NEWEST_VERSION,
+    VERSION,
+    JournalError,
+    Run,
+    SensorRecord,
+    hexadecimal,
+)
+from dgorl.protocol.releases import is_newer_than_0_4
 
 LIMIT = 256 * 2**20
 """Old entries are deleted when a journal exceeds this many bytes, unless the estimator may still need them."""
@@ -126,9 +135,10 @@ class Journal:
         mark = Mark(path)
         try:
             journal = cls(path, mark, robot, roster, keep, limit, synchronous)
-            journal._run = Run(settings, tuple(starts), roster.robots, journal.epoch, version=VERSION)
+            version = NEWEST_VERSION if is_newer_than_0_4(settings) else VERSION
+            journal._run = Run(settings, tuple(starts), roster.robots, journal.epoch, version=version)
             with journal._committed("full"):
-                journal._entries.raise_version()
+                journal._entries.raise_version(version)
                 journal._entries.add_run(journal._run)
         except BaseException:
             mark.close()

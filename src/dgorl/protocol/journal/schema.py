@@ -35,6 +35,8 @@ VERSION = 2
 In version 2, a run stores only the settings that were supplied, and bundles may contain gyro-aided odometry. The tables
 are those of version 1.
 """
+NEWEST_VERSION = 3
+"""The version of a journal in which a run has tags, or another setting that release 0.4.0 lacks."""
 
 LARGEST_BUNDLE = 2**20
 """The size limit in bytes for reading a stored bundle. It is far above the limit on the network."""
@@ -168,7 +170,7 @@ def facts_of(connection: sqlite3.Connection) -> dict[str, str]:
     Raises JournalError if a newer version of dgorl wrote it.
     """
     (version,) = connection.execute("PRAGMA user_version").fetchone()
-    if version > VERSION:
+    if version > NEWEST_VERSION:
         raise JournalError(f"written by a newer dgorl (journal version {version}); update this one")
     return dict(connection.execute("SELECT name, value FROM facts"))
 

@@ -1,0 +1,80 @@
+"""A stored file has a raised format version exactly if it holds something that release 0.4.0 does not know."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import dgorl
+from dgorl import Configuration, Log, Odometry
+from dgorl.io.text import as_dict
+from dgorl.logs.bags.map_file import read_map
+from dgorl.logs.bags.mapping import map_text
+from dgorl.logs.convert import mcap
+from dgorl.logs.team_yaml import TeamYaml, read_team, team_text
+from dgorl.protocol.releases import is_newer_than_0_4
+from tests.support.live.bench import Bench
+
+OLD = {"odometry": {"r1": "differential"}, "devices": {"r1": {"range_offset": 0.1}}}
+TAG = {"odometry": {"p1": "none"}}
+TOP_SPEED = {"devices": {"r1": {"maximum_speed": 3.0}}}
+
+
+def test_every_setting_that_0_4_lacks_raises_the_versions() -> None:
+    pickles = json.loads((Path(__file__).parent / "928b5b6/pickles.json").read_text())
+    known = pickles["Configuration"]["values"]
+    assert not is_newer_than_0_4(known)
+    for name, value in as_dict(Configuration()).items():
+        if name not in known:
+            assert is_newer_than_0_4({name: value}), name
+        elif isinstance(value, dict):
+            for key in value.keys() - known[name].keys():
+                assert is_newer_than_0_4({name: {key: value[key]}}), f"{name}.{key}"
+
+
+@pytest.mark.parametrize(
+    ("team", "first_line"),
+    [
+        (TeamYaml(("r1",), configuration=OLD), "robots: [r1]"),
+        *((TeamYaml(("r1",), configuration=each), "version: 2") for each in (TAG, TOP_SPEED, {"reference": "r1"})),
+        (TeamYaml(("r1",), {"r1": (2.0,)}, carried={"r1": ((1.0, 2.0),)}), "version: 2"),
+    ],
+)
+def test_the_version_of_a_log_folder(team: TeamYaml, first_line: str, tmp_path: Path) -> None:
+    (path := tmp_path / "team.yaml").write_text(team_text(team))
+    assert path.read_text().splitlines()[0] == first_line
+    assert team_text(read_team(path)) == team_text(team)
+
+
+@pytest.mark.parametrize(("settings", "version"), [(OLD, 2), (TAG, 4), (TOP_SPEED, 4), ({"optimize": "on_demand"}, 4)])
+def test_the_version_of_an_mcap_file(
+    settings: dict[str, Any], version: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    log = Log(Path("made"), ("r1",), (Odometry("r1", 0.0, 0.5, 1.0, 0.1),), configuration=settings)
+    mcap.write_mcap(log, path := tmp_path / "log.mcap")
+    assert (dgorl.open(path).configuration, dgorl.open(path).measurements) == (settings, log.measurements)
+    monkeypatch.setattr("dgorl.logs.convert.recorded.FORMAT_VERSION", 1)
+    with pytest.raises(dgorl.LogError, match=f"has format version {version},"):
+        dgorl.open(path)
+
+
+@pytest.mark.parametrize(("odometry", "version"), [("/r2/odom", 2), ("none", 3)])
+def test_the_version_of_a_bag_map(odometry: str, version: int, tmp_path: Path) -> None:
+    (path := tmp_path / "map.yaml").write_text(f"robots: {{r1: {{odometry: /r1/odom}}, r2: {{odometry: {odometry}}}}}")
+    path.write_text(map_text(read_map(path)))
+    assert map_text(read_map(path)).startswith(f"version: {version}\n")
+
+
+def test_a_journal_keeps_the_version_of_its_newest_content(tmp_path: Path) -> None:
+    for k, (settings, version) in enumerate([("", 2), ("odometry: {p1: none}", 3), ("", 3)]):
+        with Bench(tmp_path, 10.0 * k) as bench:
+            bench.start("r1", bench.team(f"robots: [r1, r2]\n{settings}"))
+            bench.run(1.0)
+        with closing(sqlite3.connect(tmp_path / "r1.journal")) as database:
+            assert database.execute("PRAGMA user_version").fetchone() == (version,)
+    assert len(dgorl.localize(dgorl.open(tmp_path / "r1.journal"))) == 6
