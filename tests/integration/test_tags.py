@@ -298,7 +298,10 @@ def test_live_agents_locate_a_tag_and_a_robot_that_says_that_it_is_carried(log, 
     for name in ("p1", "r2"):
         assert during["r1"].peers[name].status == "position"
     assert during["r1"].peers["r2"].age > 5
-    assert not during["r2"].faults
+    (notice,) = during["r2"].faults
+    assert (notice.since, "`carried`" in notice.what, "`moved`" in notice.advice) == (10.0, True, True)
+    assert not after["r2"].faults
+    assert not dgorl.open(tmp_path / "r2.journal").faults
     assert after["r2"].peers["r1"].reason_code not in ("no_own_odometry", "own_odometry_late")
     *_, tick = dgorl.localize(dgorl.open(tmp_path / "r1.journal"))
     assert tick.estimates["r1"]["p1"].pose[:2] == pytest.approx(after["r1"].peers["p1"].pose[:2], abs=1e-3)

@@ -382,7 +382,7 @@ class Agent:
             calibration=sensors,
             losses=self._gossip.losses(now),
             maneuvers={} if self.latest is None else maneuvers_of(self.latest.estimate),
-            faults=(*self._sensors.faults, *(late if now >= self._starts_until else ())),
+            faults=(*self._sensors.faults, *self._sensors.carrying(), *(late if now >= self._starts_until else ())),
             team_pose=None if self.latest is None else team_pose_of(self.latest.estimate),
             twist=(0.0, 0.0, 0.0) if self.latest is None else self.latest.estimate.twist,
             delay=now - stamp,

@@ -63,6 +63,14 @@ class OwnSensors:
         """Whether the robot has been picked up, and not put down yet."""
         return self._carried[1] == inf
 
+    def carrying(self) -> tuple[SensorFault, ...]:
+        """Return a notice while the robot is carried. It is none of the ``faults``, which the journal keeps."""
+        if not self.is_carried:
+            return ()
+        symptom, action = "is left out, because the robot is `carried`", "its peers locate it as a tag"
+        advice = "send `moved` once the robot has been put down"
+        return (SensorFault(self._robot, "odometry", self._carried[0], symptom, action, advice),)
+
     def pick_up(self, stamp: float) -> None:
         """Leave out the odometry and the gyro from ``stamp`` seconds on, so that the robot is located as a tag."""
         if not self.is_carried:
