@@ -223,6 +223,8 @@ class Team:
             estimate = changed(estimate, maneuvers={})  # Nothing is known to be safe while the robot's motion is not.
         found = self.frame.locate(self.history, state, estimate)
         if found in (TeamFrameStatus.NO_REFERENCE, TeamFrameStatus.NOT_LOCATED):
+            needed = {robot, None if self.frame.is_world(self.history, now) else self.frame.reference(self.history)}
+            found = TeamFrameStatus.INTERNAL_ERROR if any(key.robot in needed for key in state.failed) else found
             found = self._handovers.locate(self.frame, state, estimate) or found
         elif callable(found) and self._handovers.excludes(self.frame, state, estimate):
             found = TeamFrameStatus.NOT_LOCATED

@@ -19,6 +19,7 @@ from dgorl.evaluation.sensors import (
     describe_unexpected_noise,
 )
 from dgorl.evaluation.suspicions import describe_suspicions
+from dgorl.io.text import counted
 
 LOCATED = ("position", "tracked")
 MAX_ROWS = 12
@@ -47,6 +48,9 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         table.add_section()
         table.add_row("team", *_row(summary["team"], None), style="bold")
     console.print(table)
+    if failed := summary.get("internal_errors"):
+        what = f"warning: an `internal_error` of the estimator has cost poses in {counted(failed, 'update')}"
+        print_line(console, as_sentences(what, "please report the traceback, together with the log"))
     # The estimator's reasons and warnings would blame the wrong sensor or robot for a known mistake.
     is_explained = any(finding["is_explained"] for finding in summary.get("diagnosis", ()))
     if not is_explained:

@@ -15,7 +15,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from dgorl.estimate import Status
+from dgorl.estimate import ReasonCode, Status
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.se2 import Array, wrap
 
@@ -130,7 +130,10 @@ def summarize(records: Records) -> dict[str, Any]:
                 for peer, record in peers.items()
             },
         }
-    return {"ticks": len(records.stamps), "team": figures(records.between_robots()), "egos": egos}
+    summary = {"ticks": len(records.stamps), "team": figures(records.between_robots()), "egos": egos}
+    codes = (enumerate(record.reason_code or ()) for record in records.pairs.values())
+    failed = {k for own in codes for k, code in own if code is ReasonCode.INTERNAL_ERROR}
+    return summary | ({"internal_errors": len(failed)} if failed else {})
 
 
 def figures(records: Sequence[PairRecord]) -> dict[str, float | None]:

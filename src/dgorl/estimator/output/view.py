@@ -116,6 +116,8 @@ class View:
                 status, reason, age = explain_unfound_tag(store, name, now)
                 if own is None:
                     status, reason = Status.ISOLATED, because(ReasonCode.NO_OWN_ODOMETRY, robot=self._robot)
+                elif own.key in self._team.failed:
+                    status, reason = Status.ISOLATED, Reason(ReasonCode.INTERNAL_ERROR)
                 unfound = self._without_pose(name, reason, age, status)
                 found[name] = changed(unfound, measurement_age=age if age < inf else None)
                 continue
