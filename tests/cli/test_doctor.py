@@ -116,15 +116,15 @@ def test_a_missing_network_is_reported(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_a_run_names_a_mistake_and_the_written_settings_correct_it(dgorl: Dgorl, tmp_path: Path) -> None:
+def test_a_poor_run_leads_to_the_doctor_whose_settings_correct_the_mistake(dgorl: Dgorl, tmp_path: Path) -> None:
     log, repairs, mine = tmp_path / "log", tmp_path / "repairs.yaml", tmp_path / "mine.yaml"
     write_folder(with_mistakes(wired_team(seconds=40.0), swapped_radios("r2", "r3")), log)
     mine.write_text("period: 2.5\n")
     done = dgorl("run", log, "--config", mine, "--no-report", "--out", tmp_path / "before")
-    assert "Warning: the radios of r2 and r3 are swapped" in done.stdout
-    assert "contradicted the odometry" not in done.stdout
+    assert f"dgorl doctor {log} --write repairs.yaml" in " ".join(done.stdout.split())
     done = dgorl("doctor", log, "--config", mine, "--write", repairs)
     assert done.returncode == 1
+    assert "the radios of r2 and r3 are swapped" in done.stdout
     assert "set `corrections: [{sensors: [range], swap: [r2, r3]}]`" in done.stdout
     done = dgorl("run", log, "--config", repairs, "--no-report", "--json", "--out", tmp_path / "after")
     summary = json.loads(done.stdout)

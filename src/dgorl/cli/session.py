@@ -16,9 +16,9 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from dgorl.cli.table import as_sentences, print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.configuration import Configuration, merge
-from dgorl.diagnostics.findings import Level, finding_of
+from dgorl.diagnostics.findings import finding_of
 from dgorl.diagnostics.initial_poses import check_initial_poses
-from dgorl.diagnostics.repairs.advice import try_repairs
+from dgorl.diagnostics.repairs.advice import find_broken_sensors
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.evaluation import output
@@ -43,7 +43,7 @@ from dgorl.runtime.resources import gc_frozen
 from dgorl.smoothing.smoother import Smoother
 
 POORLY_LOCATED = 0.6
-"""A run tries the repairs of ``dgorl doctor`` if it located less than this share of the peers' updates."""
+"""A run looks for broken sensors if it located less than this share of the peers' updates."""
 
 
 @dataclass(frozen=True)
@@ -99,14 +99,12 @@ def run_session(session: Session, *, as_json: bool) -> None:
 
 
 def _print_diagnosis(summary: Mapping[str, Any], log: Log, console: Console) -> None:
-    """Print what the repairs have shown, if the results were poor enough to try them."""
+    """After a poor result, print the broken sensors and the command that searches for other mistakes."""
     for finding in summary.get("diagnosis", ()):
         print_line(console, as_sentences(f"warning: {finding['what']}", finding["advice"]))
-    if any(finding["settings"] for finding in summary.get("diagnosis", ())):
+    if "diagnosis" in summary:
         command = shlex.join(["dgorl", "doctor", str(log.path), "--write", "repairs.yaml"])
-        print_line(console, f"`{command}` writes these settings for --config.")
-    elif "diagnosis" in summary:
-        print_line(console, f"`{shlex.join(['dgorl', 'doctor', str(log.path)])}` checks the log for mistakes.")
+        print_line(console, f"`{command}` checks the log for mistakes, and writes their repairs for --config.")
 
 
 def _is_poor(records: Records, configuration: Configuration) -> bool:
@@ -122,18 +120,9 @@ def _is_poor(records: Records, configuration: Configuration) -> bool:
 
 
 def _diagnose(log: Log, configuration: Configuration) -> list[dict[str, Any]]:
-    """Try the repairs, and return the entries of the summary's ``diagnosis``."""
-    report = try_repairs(log, configuration)
-    return [
-        {
-            "what": found.what,
-            "advice": found.advice,
-            "is_explained": found in report.mistakes,
-            "settings": found.settings,
-        }
-        for found in (*report.mistakes, *report.remarks)
-        if found.level is not Level.OK
-    ]
+    """Return the entries of the summary's ``diagnosis``. A search for repairs would take longer than the run."""
+    found = find_broken_sensors(log, configuration)
+    return [{"what": each.what, "advice": each.advice, "is_explained": True, "settings": {}} for each in found]
 
 
 def localize_log(log: Log, configuration: Configuration, errors: Console) -> Records:
@@ -232,8 +221,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             with show_activity("smoothing", errors):
                 records, about["smoothed"] = _record_smoothed(smoother, live, log, folder)
         if session.estimator in OURS and _is_poor(records, configuration):
-            with show_activity("trying repairs", errors):
-                about["diagnosis"] = _diagnose(session.log, configuration)
+            about["diagnosis"] = _diagnose(session.log, configuration)
         with show_activity("writing results", errors):
             summary = output.write(records, configuration, about, folder, count_recorded(log.measurements))
             if session.with_report:

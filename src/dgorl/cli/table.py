@@ -52,7 +52,7 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         what = f"warning: an `internal_error` of the estimator has cost poses in {counted(failed, 'update')}"
         print_line(console, as_sentences(what, "please report the traceback, together with the log"))
     # The estimator's reasons and warnings would blame the wrong sensor or robot for a known mistake.
-    is_explained = any(finding["is_explained"] for finding in summary.get("diagnosis", ()))
+    is_explained = bool(summary.get("diagnosis"))
     if not is_explained:
         _print_unlocated(egos, console)
     for line in _describe_smoothing(summary["smoothed"], robots) if "smoothed" in summary else ():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -11,6 +12,7 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, Displacement, Odometry, Range, Scenario, YawRate, simulate
+from dgorl.cli.main import main
 from dgorl.configuration import Correction, merge
 from dgorl.diagnostics.findings import Level
 from dgorl.diagnostics.log import check_log
@@ -23,6 +25,7 @@ from dgorl.diagnostics.repairs.streams import Change, Streams, settings_for
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
+from dgorl.logs.writer import write_folder
 from dgorl.measurements import ClockReading, Start
 from dgorl.motion.corrections import Corrector
 from dgorl.motion.trajectory import dead_reckon
@@ -319,6 +322,21 @@ def test_copied_odometry_is_named() -> None:
     )
     report = try_repairs(copied, Configuration())
     assert [(f.what, f.settings) for f in report.mistakes] == [("r1 and r3 report the same odometry", {})]
+
+
+def test_a_poor_run_names_a_broken_sensor_without_any_search(tmp_path: Path, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(search.Search, "__init__", lambda *_: pytest.fail("The run has searched for repairs."))
+    monkeypatch.setattr("dgorl.cli.session._is_poor", lambda *_: True)
+    frozen = change(
+        Displacement, "r2", dx=lambda m: 0.03 if m.start > 9.95 else m.dx, dy=lambda m: m.dy * (m.start < 9.95)
+    )
+    write_folder(with_mistakes(wired_team(seconds=30.0), frozen), tmp_path / "log")
+    assert main(["run", str(tmp_path / "log"), "--no-report", "--json", "--out", str(tmp_path / "out")]) == 0
+    printed = capsys.readouterr()
+    (finding,) = json.loads(printed.out)["diagnosis"]
+    assert finding["what"].startswith("the speed of r2 is frozen")
+    assert finding["what"] in " ".join(printed.err.split())
+    assert "contradicted the odometry" not in printed.err
 
 
 def test_a_frozen_speed_is_named() -> None:

@@ -95,6 +95,11 @@ def try_repairs(
     return FitReport((*faults, *mistakes), tuple(remarks), untested, settings)
 
 
+def find_broken_sensors(log: Log, configuration: Configuration) -> list[Finding]:
+    """Report frozen or copied data and shared addresses. Unlike the repairs, this is much faster than a replay."""
+    return [finding for finding, _ in _find_broken_streams(_streams_of(log, configuration))]
+
+
 def _streams_of(log: Log, configuration: Configuration) -> Streams:
     corrected, remaining = apply_corrections(log, configuration)
     rejected = [m for m in Corrector(configuration).apply_all(log.rejected_gyro) if isinstance(m, YawRate)]
