@@ -18,6 +18,7 @@ from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.findings import finding_of
 from dgorl.diagnostics.initial_poses import check_initial_poses
+from dgorl.diagnostics.plausibility import check_plausibility, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import find_broken_sensors
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.errors import DgorlError, MissingExtraError
@@ -148,10 +149,12 @@ def describe_input(log: Log, configuration: Configuration, initial: str) -> dict
 
 
 def print_setup_warnings(log: Log, configuration: Configuration, initial: str, console: Console) -> None:
-    """Warn of sensor faults, settings that name no robot and, if ``initial`` is known, contradicted initial poses."""
+    """Warn of sensor faults, unknown names, implausible values and, if ``initial`` is known, contradicted poses."""
     findings = [*map(finding_of, log.faults), *check_setting_names(log, configuration)]
+    log, configuration = apply_corrections(log, configuration)
+    findings += check_plausibility(log, odometry_by_robot(log), configuration)
     if initial == "known":
-        findings += check_initial_poses(*apply_corrections(log, configuration))
+        findings += check_initial_poses(log, configuration)
     for finding in findings:
         print_line(console, as_sentences(f"warning: {finding.what}", finding.advice))
 

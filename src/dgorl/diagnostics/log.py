@@ -15,7 +15,7 @@ from dgorl.diagnostics.conventions import Axis, check_bearings, check_truth
 from dgorl.diagnostics.findings import Finding, Level, finding_of, note, ok, problem, warning
 from dgorl.diagnostics.heights import check_heights
 from dgorl.diagnostics.initial_poses import check_initial_poses
-from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns
+from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import FitReport, try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.diagnostics.timing import check_clocks
@@ -58,9 +58,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     measured: dict[str, list[Measurement]] = {robot: [] for robot in log.robots}
     for measurement in log.measurements:
         measured.setdefault(robots_of(measurement)[0], []).append(measurement)
-    odometry = {
-        r: sorted((m for m in measured[r] if isinstance(m, Movement)), key=lambda m: m.start) for r in log.robots
-    }
+    odometry = odometry_by_robot(log)
     spans = active_spans(np.array([known_at(m) for m in log.measurements]))
     pauses = [(before[1], after[0]) for before, after in pairwise(spans)]
     first, last = spans[0][0], spans[-1][1]

@@ -52,6 +52,15 @@ def check_uncertainties(log: Log, odometry: Steps, configuration: Configuration)
         yield from _range_sigmas(ranges, configuration.ranging)
 
 
+def odometry_by_robot(log: Log) -> Steps:
+    """Return the odometry of each robot of a log, sorted by its start."""
+    steps: dict[str, list[Movement]] = {robot: [] for robot in log.robots}
+    for m in log.measurements:
+        if isinstance(m, Movement) and m.robot in steps:
+            steps[m.robot].append(m)
+    return {robot: sorted(own, key=lambda m: m.start) for robot, own in steps.items()}
+
+
 def check_plausibility(log: Log, odometry: Steps, configuration: Configuration) -> Iterator[Finding]:
     """Report the implausible measurements of a log. Only a repair can tell which unit they have instead."""
     for robot, steps in odometry.items():
@@ -173,7 +182,7 @@ def _bearings(bearings: Sequence[Bearing], configuration: Configuration) -> Iter
     most = max(abs(m.bearing) for m in bearings)
     if most > 2 * pi:
         what = f"bearing: the largest is {most:.4g} rad, more than a full turn"
-        yield problem(AREA, what, "record bearings and their σ in radians")
+        yield problem(AREA, what, "record bearings and their σ in radians, not in degrees")
     stated = [m.sigma for m in bearings if m.sigma is not None]
     usual = float(np.median(stated)) if stated and configuration.bearings.sigma is None else 0.0
     if usual > _WIDEST_BEARING_SIGMA:

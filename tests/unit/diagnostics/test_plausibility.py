@@ -8,10 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from dgorl.cli.main import main
 from dgorl.diagnostics.findings import Level
 from dgorl.diagnostics.log import check_log
 from dgorl.logs import formats
 from dgorl.logs.log import Log, in_order
+from dgorl.logs.writer import write_folder
 from dgorl.measurements import Bearing, Displacement, Measurement, Odometry, Range, Rssi, known_at
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
@@ -199,3 +201,18 @@ def test_recordings_are_plausible(name: str) -> None:
         if "times in a second" in what:  # A fast radio is not implausible.
             continue
         assert not any(word in what for word in ("impossible", "turns", "drives", "range:", "per row")), what
+
+
+@pytest.mark.parametrize(
+    ("measured", "words"),
+    [
+        ([Bearing("r1", "r2", k / 2, 40.0 + k) for k in range(1, 8)], "in radians, not in degrees"),
+        ([Rssi("r1", "r2", k / 2, 60.0 + k) for k in range(1, 8)], "Record RSSI with its sign"),
+        ([Range("r1", "r2", k / 2, 4000.0 + 500 * k) for k in range(1, 8)], "Check their unit"),
+    ],
+)
+def test_a_run_names_values_in_a_wrong_unit(measured, words, tmp_path, capsys) -> None:
+    steps = [Odometry(robot, k / 2, (k + 1) / 2, 0.3, 0.1) for robot in ("r1", "r2") for k in range(8)]
+    write_folder(Log(Path("made"), ("r1", "r2"), in_order([*steps, *measured])), tmp_path / "log")
+    assert main(["run", str(tmp_path / "log"), "--no-report", "--out", str(tmp_path / "out")]) == 0
+    assert words in " ".join(capsys.readouterr().out.split())
