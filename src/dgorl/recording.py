@@ -26,7 +26,7 @@ from dgorl.sensing.radio import antennas_of
 
 WRITE_PERIOD_S = 1.0
 """The time between two writes, and so about the most that a power loss or SIGKILL can cost."""
-_NAME_RULE = "a log folder needs names of letters, digits, `_`, `-` and dots"
+_NAME_RULE = "a log folder needs names of letters, digits, `_`, `-` and dots, other than `world`"
 
 
 class Recording:

@@ -195,7 +195,8 @@ class _Reader:
         for name, entry in _by_name(listed).items():
             where = f"robots.{name}"
             if not valid_name(name):
-                raise self.error(where, f"`{name}` cannot be a robot's name (letters, digits, `_`, `-` and dots)")
+                rule = "letters, digits, `_`, `-`, dots; not `world`"
+                raise self.error(where, f"`{name}` cannot be a robot's name ({rule})")
             entry = {} if entry is None else entry
             if not isinstance(entry, dict) or any(key != "key" for key in entry):
                 raise self.error(where, f"`{where}` must be `{{key: BASE64}}`, got {entry!r}")

@@ -17,7 +17,7 @@ from dgorl.logs.account import ReadReport
 from dgorl.logs.cells import is_missing
 from dgorl.logs.table import Table, Texts
 from dgorl.logs.text import Row
-from dgorl.measurements import valid_name
+from dgorl.measurements import WORLD, valid_name
 
 _UNSUPPORTED_FRAME = re.compile(r"(^|[/_])(ned|frd|optical)($|[/_])", re.IGNORECASE)
 
@@ -53,6 +53,11 @@ class Roster:
         name = self.find(text)
         if name is None and is_missing(text):
             return ""
+        if name is None and _as_name(text) == WORLD:
+            raise row.error(
+                "unknown robot `world`: that name is reserved for the world frame, and a table cannot hold fixes in "
+                "it; rename the robot, or give known poses under `start` or `beacons` in team.yaml"
+            )
         if name is None and self._is_open:
             name = self._add(text, row)
         if name is None:

@@ -59,9 +59,8 @@ def write_folder(log: Log, path: str | Path, comment: str = "") -> None:
 def _team(log: Log, path: Path) -> TeamYaml:
     for name in log.robots:
         if not valid_name(name):
-            raise LogError(
-                path, None, f"a log folder cannot name a robot `{name}`; use letters, digits, `_`, `-`, dots"
-            )
+            hint = "use letters, digits, `_`, `-` and dots, and avoid `world`"
+            raise LogError(path, None, f"a log folder cannot name a robot `{name}`; {hint}")
     for key in log.configuration:
         if key not in SECTIONS:
             raise LogError(path, None, f"a log folder cannot hold the setting `{key}`; put it in a configuration file")

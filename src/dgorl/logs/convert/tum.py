@@ -93,7 +93,7 @@ def read_tum(path: Path) -> Log:
         robot = name.removesuffix(TRUTH).replace(_ESCAPED_TRUTH, TRUTH)
         if not valid_name(robot):
             raise LogError(
-                file, None, "the file name is not a valid robot name; use letters, digits, `_`, `-` and dots"
+                file, None, "the file name is not a valid robot name; use letters, digits, `_`, `-`, dots; not `world`"
             )
         rows = _read(file)
         robots.append(robot)
