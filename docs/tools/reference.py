@@ -72,6 +72,10 @@ log's tags and the types of single robots. A list, such as `corrections`, is rep
 Supply only the values that you know. The estimator trusts a supplied sensor setting more than a default, even if the
 two are equal. [`dgorl calibrate`](../how-to/calibrate.md) fits the sensor settings to a recording, and `dgorl config`
 prints all settings with their defaults.
+
+A sensor's `kernel` and `width` shape the factor graphs, which serve for initialization, smoothing and
+`optimize: every_update`. By default, the poses of tracked robots come from the tracker, which has its own model of
+outliers. It ignores `width`, and treats all kernels alike, except that it expects no outliers with `none`.
 """
 
 

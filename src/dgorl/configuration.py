@@ -98,9 +98,9 @@ class Radio:
     reciprocity: float | None = None
     """Noise correlation of a link's two directions (0 to 1). Null estimates it, along with correlated shadowing."""
     kernel: Kernel = "none"
-    """Robust kernel. The kernels ending in _negative down-weight only RSSI values that are too weak."""
+    """Robust kernel in factor graphs. The kernels ending in _negative down-weight only values that are too weak."""
     width: float = 2.0
-    """Width of the robust kernel, in standard deviations."""
+    """Width of the robust kernel in standard deviations. It applies in factor graphs, but not in the tracker."""
     thinning: float = 0.0
     """Use one RSSI value per direction of a link in this many seconds. Zero uses all values."""
 
@@ -118,9 +118,9 @@ class Ranging:
     sigma_per_metre: float = 0.0
     """Growth of the standard deviation with distance, in m/m. It is used only together with sigma."""
     kernel: Kernel = "cauchy"
-    """Robust kernel. The kernels ending in _negative down-weight only ranges that are too long."""
+    """Robust kernel in factor graphs. The kernels ending in _negative down-weight only ranges that are too long."""
     width: float = 2.0
-    """Width of the robust kernel, in standard deviations."""
+    """Width of the robust kernel in standard deviations. It applies in factor graphs, but not in the tracker."""
     thinning: float = 0.0
     """Use one range per pair of robots in this many seconds. Zero uses all ranges."""
     link_model: bool = True
@@ -172,9 +172,9 @@ class Bearings:
     sigma: float | None = None
     """Standard deviation of a bearing in radians. Null uses each measurement's own, or else 0.05 rad."""
     kernel: Kernel = "cauchy"
-    """Robust kernel, which down-weights outliers."""
+    """Robust kernel in factor graphs, which down-weights outliers."""
     width: float = 2.0
-    """Width of the robust kernel, in standard deviations."""
+    """Width of the robust kernel in standard deviations. It applies in factor graphs, but not in the tracker."""
     thinning: float = 0.0
     """Use one bearing per observer and target in this many seconds. Zero uses all bearings."""
     mirrored: bool | tuple[str, ...] = False
