@@ -12,7 +12,7 @@ import numpy as np
 
 from benchmarks.scoring import Options, Score, is_wrong, number, run, score, squared_errors, table
 from dgorl import Log, Range, ReasonCode, Scenario
-from dgorl.configuration import OdometryType
+from dgorl.configuration import MeasuredOdometry
 from dgorl.evaluation.records import PairRecord
 from dgorl.se2 import Array
 from dgorl.simulation.recording import record_motion
@@ -112,7 +112,7 @@ def draw_team(team_number: int) -> Team:
         parked=choose((0.0, 3.0, 3.0, random.uniform(10.0, 40.0))),
         period=period,
         steps=round(DURATION_S / period),
-        odometry_type=choose(get_args(OdometryType)),
+        odometry_type=choose(get_args(MeasuredOdometry)),
         odometry_noise=log_uniform(0.6, 1.6),
         declare_odometry=choose((False, True)),
         gyro=choose((False, True)),

@@ -15,10 +15,6 @@ using namespace nb::literals;
 namespace dgorl::bindings {
 namespace {
 
-using Prior = std::tuple<int, double, double, double, double, double, double>;
-using Sensor = std::tuple<int, int, int, bool, bool, double, double, double, double, double>;
-using Role = std::tuple<bool, std::array<int, OdometryCalibration::kSize>, std::vector<int>>;
-
 struct Model {
   std::shared_ptr<const TrackerModel> model;
 };
@@ -35,22 +31,49 @@ bool is_parameter(int index, std::size_t count) {
   return index >= kNoParameter && index < static_cast<int>(count);
 }
 
-void make_model(Model* self, const std::vector<Prior>& priors, const std::vector<Sensor>& sources,
-                std::array<double, 2> radio, bool learns, double calibrated, std::array<int, 2> levels,
-                std::array<double, 3> jump, double wrong_scale, double tag_offset) {
-  TrackerModel model{{},        {},      radio[0], radio[1], learns,      calibrated, levels[0],
-                     levels[1], jump[0], jump[1],  jump[2],  wrong_scale, tag_offset};
-  require(calibrated >= 0.0 && calibrated < 1.0, "calibrated: must be a probability below 1");
-  for (const auto& [parent, weight, variance, drift, share, other_mean, other_odds] : priors) {
-    require(is_parameter(parent, model.parameters.size()), "priors: a parent must come before its children");
-    model.parameters.push_back({parent, weight, variance, drift, share, other_mean, other_odds});
+// Reads the field of a Python object.
+template <class T>
+T field(nb::handle object, const char* name) {
+  return nb::cast<T>(object.attr(name));
+}
+
+ParameterModel parameter_of(nb::handle given) {
+  ParameterModel out{field<int>(given, "parent"), field<int>(given, "robot"), {}};
+  for (const nb::handle prior : given.attr("priors"))
+    out.priors.push_back({field<double>(prior, "mean"), field<double>(prior, "weight"),
+                          field<double>(prior, "variance"), field<double>(prior, "drift")});
+  return out;
+}
+
+SourceModel source_of(nb::handle given) {
+  return {field<int>(given, "shift"),           field<int>(given, "gain"),
+          field<int>(given, "delay"),           field<bool>(given, "has_pair_offsets"),
+          field<bool>(given, "can_be_blocked"), field<double>(given, "white"),
+          field<double>(given, "least_white"),  field<double>(given, "slow"),
+          field<double>(given, "least_slow"),   field<double>(given, "link_offset")};
+}
+
+void make_model(Model* self, nb::handle statistics, nb::iterable parameters, nb::iterable sources,
+                const std::vector<double>& classes, std::array<double, 2> radio, bool learns,
+                std::array<int, 2> levels, std::array<double, 3> jump, double wrong_scale,
+                double tag_offset) {
+  TrackerModel model{{},        {},        {},      classes, radio[0], radio[1],    learns,
+                     levels[0], levels[1], jump[0], jump[1], jump[2],  wrong_scale, tag_offset};
+#define DGORL_READ(name) model.statistics.name = field<double>(statistics, #name);
+  DGORL_FILTER_STATISTICS(DGORL_READ)
+#undef DGORL_READ
+  require(!classes.empty() && classes.front() > 0.0, "classes: the first must be possible");
+  for (const nb::handle given : parameters) {
+    ParameterModel parameter = parameter_of(given);
+    require(is_parameter(parameter.parent, model.parameters.size()),
+            "parameters: a parent must come before its children");
+    require(parameter.priors.size() == classes.size(), "parameters: must have a prior for each class");
+    model.parameters.push_back(std::move(parameter));
   }
-  for (const auto& [shift, gain, delay, has_pair_offsets, can_be_blocked, white, least, slow, least_slow,
-                    offset] : sources) {
-    for (const int index : {shift, gain, delay})
-      require(is_parameter(index, priors.size()), "sources: index out of range");
-    model.sources.push_back(
-        {shift, gain, delay, has_pair_offsets, can_be_blocked, white, least, slow, least_slow, offset});
+  for (const nb::handle given : sources) {
+    const SourceModel& source = model.sources.emplace_back(source_of(given));
+    for (const int index : {source.shift, source.gain, source.delay})
+      require(is_parameter(index, model.parameters.size()), "sources: index out of range");
   }
   new (self) Model{std::make_shared<const TrackerModel>(std::move(model))};
 }
@@ -65,32 +88,73 @@ const Component& matching(const Builder& builder, const Mixture& mixture) {
   return component;
 }
 
-void make_tracker(Tracker* self, const Model& given, const Builder& builder, const std::vector<Role>& roles,
-                  const std::vector<int>& known, nb::handle mean, nb::handle covariance, double low,
-                  double stamp) {
+// Returns a mixture without hypotheses, whose members are at the last keyframes of a component.
+Mixture empty_mixture(const Model& given, const Builder& builder, nb::sequence roles) {
   const TrackerModel& model = *given.model;
   Mixture mixture{given.model, {}, builder.get().world};
-  require(!roles.empty() && roles.size() == builder.get().members.size(),
+  require(nb::len(roles) > 0 && nb::len(roles) == builder.get().members.size(),
           "roles: must have one entry for each member");
-  for (const auto& [is_surveyed, odometry, offsets] : roles) {
-    const auto is_valid = [&](int index) { return is_parameter(index, model.parameters.size()); };
-    require(offsets.size() == model.sources.size() && std::all_of(offsets.begin(), offsets.end(), is_valid) &&
-                std::all_of(odometry.begin(), odometry.end(), is_valid),
-            "roles: index out of range");
-    const Member& member = builder.get().members[mixture.members.size()];
+  for (const nb::handle role : roles) {
+    const Member& source = builder.get().members[mixture.members.size()];
     const auto newest =
-        static_cast<double>(member.first + static_cast<std::int64_t>(member.poses.size()) - 1);
-    mixture.members.push_back(
-        {member.is_beacon, is_surveyed, odometry, offsets, newest / kKeyframesPerSecond});
+        static_cast<double>(source.first + static_cast<std::int64_t>(source.poses.size()) - 1);
+    TrackedMember member{source.is_beacon,
+                         field<bool>(role, "is_surveyed"),
+                         field<std::array<int, OdometryCalibration::kSize>>(role, "odometry"),
+                         field<std::vector<int>>(role, "offsets"),
+                         newest / kKeyframesPerSecond,
+                         field<int>(role, "robot")};
+    for (const nb::handle each : role.attr("classes"))
+      member.classes.push_back({Vector3(field<std::array<double, 3>>(each, "noise").data()),
+                                field<double>(each, "command_log_odds")});
+    const auto is_valid = [&](int index) { return is_parameter(index, model.parameters.size()); };
+    require(member.offsets.size() == model.sources.size() && member.robot >= kNoRobot &&
+                std::all_of(member.offsets.begin(), member.offsets.end(), is_valid) &&
+                std::all_of(member.odometry.begin(), member.odometry.end(), is_valid),
+            "roles: index out of range");
+    require(member.classes.empty() ||
+                (member.classes.size() == model.class_probabilities.size() && member.robot != kNoRobot),
+            "roles: a robot must have each class");
+    mixture.members.push_back(std::move(member));
   }
-  for (const int index : known)
-    require(index >= 0 && is_parameter(index, model.parameters.size()), "known: index out of range");
-  const auto size = static_cast<nb::ssize_t>(3 * roles.size() + known.size());
-  const RowArgument<1> values("mean", mean, size);
+  matching(builder, mixture);
+  return mixture;
+}
+
+void make_tracker(Tracker* self, const Model& model, const Builder& builder, nb::sequence roles,
+                  nb::handle poses, nb::handle covariance, double stamp) {
+  Mixture mixture = empty_mixture(model, builder, roles);
+  const nb::ssize_t size = 3 * mixture.poses();
+  const RowArgument<1> values("poses", poses, size);
   const Argument<double> joint("covariance", covariance, {size, size});
-  const Component& component = matching(builder, mixture);
-  new (self) Tracker(start_track(std::move(mixture), Column(values), Square(joint.data(), size, size), known,
-                                 component, low, stamp));
+  new (self)
+      Tracker(start_track(std::move(mixture), Column(values), Square(joint.data(), size, size), stamp));
+}
+
+Tracker join(const Run& run, const Model& model, const Builder& builder, nb::sequence roles, nb::handle poses,
+             nb::handle covariance, const std::vector<int>& continued, const std::vector<int>& parameters,
+             int anchor) {
+  Mixture mixture = empty_mixture(model, builder, roles);
+  const Mixture& before = run.track->mixture;
+  require(static_cast<int>(continued.size()) == mixture.poses() &&
+              parameters.size() == model.model->parameters.size(),
+          "continued, parameters: must have one entry for each");
+  for (int k = 0; k < mixture.poses(); ++k)
+    require(k < mixture.size() ? is_parameter(continued[k], before.members.size())
+                               : continued[k] == (before.has_world ? before.size() : -1),
+            "continued: index out of range");
+  for (const int index : parameters)
+    require(is_parameter(index, before.parameter_states.size()), "parameters: index out of range");
+  require(anchor >= 0 && anchor < mixture.poses() && continued[anchor] >= 0,
+          "anchor: must be a continued pose");
+  require(model.model->class_probabilities.size() >= before.model->class_probabilities.size() &&
+              model.model->sources.size() == before.model->sources.size(),
+          "model: must have the classes and sources of the earlier one");
+  const nb::ssize_t size = 3 * std::count(continued.begin(), continued.end(), -1);
+  const RowArgument<1> values("poses", poses, 3 * mixture.poses());
+  const Argument<double> joint("covariance", covariance, {size, size});
+  return Tracker(join_track(*run.track, {continued, parameters, anchor}, std::move(mixture), Column(values),
+                            Square(joint.data(), size, size)));
 }
 
 nb::tuple team_of(const Team& team) {
@@ -121,7 +185,7 @@ nb::dict tag_jumps(const Run& run) {
 nb::tuple score(const Tracker& tracker, const Builder& builder, double now) {
   require(std::isfinite(now), "now: must be finite");
   auto [track, scores] = tracker.score(matching(builder, tracker.start()->mixture), now);
-  std::vector<std::tuple<int, int, double, bool, int>> rows;
+  std::vector<std::tuple<int, int, double, bool, double>> rows;
   for (const Score& s : scores) rows.emplace_back(s.a, s.b, s.log_density, s.is_clear, s.level);
   return nb::make_tuple(Run{std::make_shared<const Track>(std::move(track))}, rows);
 }
@@ -145,20 +209,26 @@ nb::list noise_of(const Run& run) {
   const Mixture& mixture = run.track->mixture;
   nb::list out;
   for (std::size_t k = 0; k < mixture.model->sources.size(); ++k) {
-    const SourceModel& model = mixture.model->sources[k];
     const SourceBelief& belief = mixture.best().sources[k];
-    out.append(nb::make_tuple(white_noise(model, belief), slow_variance(model, belief),
-                              belief.count > 0.0 ? belief.variances / belief.count : 0.0,
-                              belief.white[0].count));
+    out.append(nb::make_tuple(
+        white_noise(*mixture.model, mixture.best(), k), slow_variance(*mixture.model, mixture.best(), k),
+        belief.count > 0.0 ? belief.variances / belief.count : 0.0, belief.white[0].count));
   }
   return out;
 }
 
-std::vector<std::pair<double, std::array<int, 2>>> levels_of(const Run& run) {
-  std::vector<std::pair<double, std::array<int, 2>>> out;
-  for (const double share : run.track->mixture.shares())
-    out.emplace_back(share, run.track->mixture.hypotheses[out.size()].levels);
-  return out;
+nb::tuple odometry_noise_of(const Run& run) {
+  const Mixture& mixture = run.track->mixture;
+  std::vector<Vector3> factors;
+  for (const Hypothesis& h : mixture.hypotheses)
+    for (const TrackedMember& member : mixture.members) factors.push_back(h.noise_factors(member));
+  return nb::make_tuple(mixture.shares(), to_numpy(factors));
+}
+
+bool doubts_odometry(const Run& run) {
+  const Choices& choices = run.track->mixture.best().choices;
+  return std::max(choices.levels[0], choices.levels[1]) > 0 || choices.odd.any() ||
+         choices.failing != kNoRobot;
 }
 
 std::vector<double> aside_since(const Run& run) {
@@ -206,8 +276,8 @@ nb::object faults_of(nb::handle residuals, std::size_t members) {
 void bind_tracking(nb::module_& m) {
   m.def("find_faults", &faults_of, "residuals"_a, "members"_a);
   nb::class_<Model>(m, "TrackerModel")
-      .def("__init__", &make_model, "priors"_a, "sources"_a, "radio"_a, "learns"_a, "calibrated"_a,
-           "levels"_a, "jump"_a, "wrong_scale"_a = 0.0, "tag_offset"_a = 0.0);
+      .def("__init__", &make_model, "statistics"_a, "parameters"_a, "sources"_a, "classes"_a, "radio"_a,
+           "learns"_a, "levels"_a, "jump"_a, "wrong_scale"_a = 0.0, "tag_offset"_a = 0.0);
   nb::class_<Run>(m, "TrackerRun")
       .def("publish", &publish_run, "component"_a)
       .def("tag_jumps", &tag_jumps)
@@ -222,13 +292,16 @@ void bind_tracking(nb::module_& m) {
       .def("misfit", [](const Run& run) { return run.track->misfit(); })
       .def("parameters", &parameters_of)
       .def("noise", &noise_of)
-      .def("levels", &levels_of)
+      .def("odometry_noise", &odometry_noise_of)
+      .def("doubts_odometry", &doubts_odometry)
       .def("aside_since", &aside_since)
       .def("jumps", &jumps_of)
+      .def("join", &join, "model"_a, "component"_a, "roles"_a, "poses"_a, "covariance"_a, "continued"_a,
+           "parameters"_a, "anchor"_a)
       .def("restart", &restart, "members"_a, "parameters"_a);
   nb::class_<Tracker>(m, "Tracker")
-      .def("__init__", &make_tracker, "model"_a, "component"_a, "roles"_a, "known"_a, "mean"_a,
-           "covariance"_a, "low"_a, "stamp"_a)
+      .def("__init__", &make_tracker, "model"_a, "component"_a, "roles"_a, "poses"_a, "covariance"_a,
+           "stamp"_a)
       .def(
           "run",
           [](Tracker& self, const Builder& builder, double now) {

@@ -612,13 +612,8 @@ class Border:
 class TrackerModel:
     """What the tracker assumes about the sensors. Parameters are numbered, and -1 stands for none.
 
-    Each of the ``priors`` holds a parameter's parent, the weight of that parent, its own variance, its drift per
-    second, and the factor on these two variances in a calibrated team. That has the probability ``calibrated``. The
-    mean and the odds of a second mode of the prior follow.
-
-    For each table, ``sources`` holds the parameters of its shift, gain and delay; whether both ends have an offset;
-    whether it can be blocked; the first guess and the lower limit of the white noise, as factors on the stated
-    variance; the same two for the variance of its slow error; and the variance of a link's own offset.
+    ``statistics``, ``parameters`` and ``sources`` are the classes ``FilterStatistics``, ``CoreParameter`` and
+    ``CoreSource`` of ``estimator.tracking``. ``classes`` holds the probability of each class of odometry.
 
     ``radio`` is the configured path-loss model. Unless the tracker ``learns``, parameters only widen its covariance.
     ``levels`` limits the odometry noise to these powers of two. A relative pose jumps if it changes by more than
@@ -629,11 +624,12 @@ class TrackerModel:
 
     def __init__(
         self,
-        priors: Sequence[tuple[int, float, float, float, float, float, float]],
-        sources: Sequence[tuple[int, int, int, bool, bool, float, float, float, float, float]],
+        statistics: object,
+        parameters: Sequence[object],
+        sources: Sequence[object],
+        classes: Sequence[float],
         radio: tuple[float, float],
         learns: bool,
-        calibrated: float,
         levels: tuple[int, int],
         jump: tuple[float, float, float],
         wrong_scale: float = 0.0,
@@ -665,44 +661,59 @@ class TrackerRun:
         """Return the numbers of the parameters that have had an effect, with their mean and covariance."""
     def noise(self) -> list[tuple[float, float, float, float]]:
         """Return the fields of ``sensors.noise.Noise`` for each table."""
-    def levels(self) -> list[tuple[float, list[int]]]:
-        """Return the share of each hypothesis, with its levels of the odometry noise in position and heading."""
+    def odometry_noise(self) -> tuple[list[float], _Array]:
+        """Return the shares of the H hypotheses, and the factors (H n, 3) on each member's odometry noise."""
+    def doubts_odometry(self) -> bool:
+        """Return whether the best hypothesis gives any robot more noise than the team's class of odometry has."""
     def aside_since(self) -> list[float]:
         """Return for each member the time since which it is set aside as faulty, or infinity."""
     def jumps(self) -> list[list[int]]:
         """Return the two members and the count of each pair whose pose has jumped since the tracker's start."""
     def restart(self, members: Sequence[bool], parameters: Sequence[bool]) -> Tracker:
         """Return a tracker that starts from the marginal of the marked members and parameters."""
+    def join(
+        self,
+        model: TrackerModel,
+        component: Component,
+        roles: Sequence[object],
+        poses: ArrayLike,
+        covariance: ArrayLike,
+        continued: Sequence[int],
+        parameters: Sequence[int],
+        anchor: int,
+    ) -> Tracker:
+        """Return a tracker in which new members join every hypothesis. The first arguments are those of ``Tracker``.
+
+        ``continued`` and ``parameters`` hold the present number of each pose and parameter, or -1 if it is new. The new
+        poses are placed relative to the pose ``anchor``, and ``covariance`` covers only them.
+        """
 
 @final
 class Tracker:
     """A mixture of extended Kalman filters that starts at ``stamp`` seconds, from the last poses of a component.
 
-    For each of the n members, ``roles`` holds whether it is a surveyed beacon, its 13 odometry parameters, and its
-    offset for each table. ``mean`` and ``covariance`` cover the poses, as right perturbations, and then the parameters
-    that are listed in ``known``. The ranges since ``low`` seconds that the component leaves out count as blocked.
+    ``roles`` holds an ``estimator.tracking.model.Role`` for each member. ``poses`` holds the members' poses, and then
+    one with the axes of the world if that is known. ``covariance`` refers to their right perturbations.
     """
 
     def __init__(
         self,
         model: TrackerModel,
         component: Component,
-        roles: Sequence[tuple[bool, Sequence[int], Sequence[int]]],
-        known: Sequence[int],
-        mean: ArrayLike,
+        roles: Sequence[object],
+        poses: ArrayLike,
         covariance: ArrayLike,
-        low: float,
         stamp: float,
     ) -> None: ...
     def start(self) -> TrackerRun:
         """Return the mixture at the start."""
     def run(self, component: Component, now: float) -> TrackerRun:
         """Return the mixture at ``now`` seconds. A call repeats only the keyframes whose data has changed."""
-    def score(self, component: Component, now: float) -> tuple[TrackerRun, list[tuple[int, int, float, bool, int]]]:
+    def score(self, component: Component, now: float) -> tuple[TrackerRun, list[tuple[Any, ...]]]:
         """Run to ``now`` seconds without setting any member aside, and also return a row for each scalar measurement.
 
         A row holds its two members, its log density given all earlier measurements, whether it was most likely clear,
-        and the higher level of the odometry noise. The returned run has no paths and no labels.
+        and the log2 of the largest factor on their odometry noise. The returned run has no paths or labels.
         """
     def forget(self) -> None:
         """Free the memory that speeds up further runs."""

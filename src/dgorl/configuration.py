@@ -33,7 +33,10 @@ from dgorl.runtime.pickles import restorable
 Kernel = Literal["none", "huber", "cauchy", "huber_negative", "cauchy_negative"]
 Solver = Literal["native", "g2o", "gtsam"]
 Clock = Literal["shared", "estimated"]
-OdometryType = Literal["differential", "skid_steer", "omnidirectional", "gyro_aided", "visual_inertial", "ackermann"]
+MeasuredOdometry = Literal[
+    "differential", "skid_steer", "omnidirectional", "gyro_aided", "visual_inertial", "ackermann"
+]
+OdometryType = Literal[MeasuredOdometry, "commanded"]
 DeclaredType = Literal[OdometryType, "none"]
 """What the setting `odometry` can say of a name. ``none`` declares a tag."""
 Place = tuple[float, float, float]
@@ -73,7 +76,7 @@ class Motion:
     stated_covariance: bool = True
     """Whether to use the covariance that comes with the odometry. If false, the noise rates of this section apply."""
     learned_noise: bool = True
-    """Whether to estimate the odometry noise online. Robots that are tracked together share it."""
+    """Whether to estimate the odometry noise online. If false, the configured noise holds."""
     gyro_per_second: float = 0.0005
     """Heading standard deviation after one second where a gyro measures the turn, in rad/√s."""
     gyro_per_radian: float = 0.005

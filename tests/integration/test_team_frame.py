@@ -202,7 +202,8 @@ def test_the_pose_is_predicted_and_does_not_depend_on_earlier_updates() -> None:
     assert estimate.team_pose == once.update(20.0).team_pose
     assert estimate.to_dict()["team_pose"]["pose"] == estimate.team_pose.pose.tolist()
     predicted, updated = often.predict(21.0).team_pose, once.update(21.0).team_pose
-    assert (abs(predicted.pose - updated.pose) < 2 * np.sqrt(np.diag(predicted.covariance))).all()
+    change = np.append((predicted.pose - updated.pose)[:2], se2.wrap(predicted.pose[2] - updated.pose[2]))
+    assert (abs(change) < 2 * np.sqrt(np.diag(predicted.covariance))).all()
     assert np.trace(predicted.covariance) > np.trace(updated.covariance)
     assert often.predict(40.0).team_pose is None
 

@@ -22,6 +22,7 @@ from tests.support.live.bench import Bench
 
 OLD = {"odometry": {"r1": "differential"}, "devices": {"r1": {"range_offset": 0.1}}}
 TAG = {"odometry": {"p1": "none"}}
+COMMANDED = {"odometry": {"default": "commanded"}}
 TOP_SPEED = {"devices": {"r1": {"maximum_speed": 3.0}}}
 
 
@@ -41,7 +42,10 @@ def test_every_setting_that_0_4_lacks_raises_the_versions() -> None:
     ("team", "first_line"),
     [
         (TeamYaml(("r1",), configuration=OLD), "robots: [r1]"),
-        *((TeamYaml(("r1",), configuration=each), "version: 2") for each in (TAG, TOP_SPEED, {"reference": "r1"})),
+        *(
+            (TeamYaml(("r1",), configuration=each), "version: 2")
+            for each in (TAG, COMMANDED, TOP_SPEED, {"reference": "r1"})
+        ),
         (TeamYaml(("r1",), {"r1": (2.0,)}, carried={"r1": ((1.0, 2.0),)}), "version: 2"),
     ],
 )
@@ -63,7 +67,9 @@ def test_the_version_of_an_mcap_file(
         dgorl.open(path)
 
 
-@pytest.mark.parametrize(("odometry", "version"), [("/r2/odom", 2), ("none", 3)])
+@pytest.mark.parametrize(
+    ("odometry", "version"), [("/r2/odom", 2), ("none", 3), ("{topic: /r2/odom, type: commanded}", 3)]
+)
 def test_the_version_of_a_bag_map(odometry: str, version: int, tmp_path: Path) -> None:
     (path := tmp_path / "map.yaml").write_text(f"robots: {{r1: {{odometry: /r1/odom}}, r2: {{odometry: {odometry}}}}}")
     path.write_text(map_text(read_map(path)))

@@ -6,9 +6,11 @@ import numpy as np
 
 from dgorl import Configuration, Odometry, Range, _core
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.tracking.model import CoreParameter, CoreSource, Role
+from dgorl.estimator.tracking.statistics import FilterStatistics
 
 UNCORRECTED = np.stack([np.zeros((3, 3)), np.ones((3, 3))])
-NO_PARAMETERS = (False, [-1] * 13, [-1])
+NO_PARAMETERS = Role(False, [-1] * 13, [-1])
 
 
 def component_of(measurements, kind="range", *, kernel=_core.NONE, has_world=False, first=0, count=1):
@@ -29,13 +31,19 @@ def side_by_side(more=(), **options):
     return component_of([*odometry, Range("a", "b", 2.0, 3.1, 1e-3), *more], **options)
 
 
-def model_of(priors=(), shared=(-1, -1, -1), sources=1):
-    """Return a model with white noise of the stated size, and no other discrete choices than outliers."""
-    source = (*shared, True, False, 1.0, 1.0, 0.0, 0.0, 0.0)
-    return _core.TrackerModel(list(priors), [source] * sources, (-40.0, 3.0), True, 0.0, (0, 0), (1.0, 0.15, 0.2))
+def model_of(priors=(), shared=(-1, -1, -1), sources=1, classes=(1.0,), parent=-1, **statistics):
+    """Return a model with white noise of the stated size, and no other discrete choices than outliers and classes.
+
+    ``priors`` holds for each parameter its prior in each class.
+    """
+    source = CoreSource(*shared, True, False, 1.0, 1.0, 0.0, 0.0, 0.0)
+    parameters, limits = [CoreParameter(parent, -1, each) for each in priors], ((0, 0), (1.0, 0.15, 0.2))
+    statistics = FilterStatistics(**statistics)
+    return _core.TrackerModel(statistics, parameters, [source] * sources, classes, (-40.0, 3.0), True, *limits)
 
 
 def start_tracker(component, covariance=None, model=None, role=NO_PARAMETERS):
-    """Return a tracker without parameters, whose robots start at (0, 0) and (0, 3)."""
+    """Return a tracker without parameters, whose robots start at (0, 0) and (0, 3). A world needs a covariance."""
     covariance = np.diag([0.0, 0.0, 0.0, 1e-4, 0.04, 1e-4]) if covariance is None else covariance
-    return _core.Tracker(model or model_of(), component, [role] * 2, [], [0, 0, 0, 0, 3, 0], covariance, 0.0, 0.0)
+    poses = np.array([0, 0, 0, 0, 3, 0, 0, 0, 0][: max(len(covariance), 6)], float)
+    return _core.Tracker(model or model_of(), component, [role] * 2, poses, covariance, 0.0)

@@ -16,6 +16,8 @@ namespace {
 constexpr double kRelativeJitter = 1e-13;
 constexpr double kMinVariance = 1e-12;   // [m^2, rad^2] keeps the information of noise-free odometry finite
 constexpr double kRecentChanges = 20.0;  // A prediction looks back this long [s], which is always retained.
+// A slower twist [m/s, rad/s] is a standstill, and twists that differ by less than the second are equal.
+constexpr double kLeastTwist = 1e-3, kSameTwist = 2e-5;
 constexpr double kInfinity = std::numeric_limits<double>::infinity();
 
 double share_at(const Step& step, double stamp) {
@@ -84,6 +86,9 @@ std::int64_t Segment::newest(double stamp) const {
 void Segment::append(const Step& step) {
   const bool measured = step.kind == StepKind::kMeasured;
   if (step.kind == StepKind::kJump) jumps_until_ = step.end;
+  const Vector3 twist = log(step.delta) / (step.end - step.start);
+  const bool is_moving = measured && !twist.isZero(kLeastTwist);
+  const bool repeats = is_moving && (twist - twist_at(step.start)).isZero(kSameTwist);
   double start = step.start;
   for (std::int64_t k = keyframe_before(start); start < step.end; ++k) {
     const double border = static_cast<double>(k + 1) / kKeyframesPerSecond;
@@ -94,7 +99,8 @@ void Segment::append(const Step& step) {
         step.gyro, step.kind};
     if (measured) open_gyro_ += step.gyro ? end - start : start - end;
     const double inside = std::min(start - step.start, step.end - end);
-    pieces_.push_back({piece, k, open_.delta, inside < kOnArc ? 0.0 : step.detour_speed * inside});
+    pieces_.push_back(
+        {piece, k, open_.delta, inside < kOnArc ? 0.0 : step.detour_speed * inside, is_moving, repeats});
     open_.append(Pose(piece.delta.data()), piece.covariance);
     if (!measured || !open_bridged_.covariance.isZero(0.0))
       open_bridged_.append(Pose(piece.delta.data()), measured ? Matrix3::Zero() : piece.covariance);
@@ -147,6 +153,8 @@ OdometrySum Segment::sum(double from, double to) const {
     const Step& step = piece->step;
     const double share = share_at(step, to) - share_at(step, from);
     out.motion += share * step.delta;
+    out.moving += piece->is_moving * share * (step.end - step.start);
+    out.repeating += piece->repeats * share * (step.end - step.start);
     out.sideways += share * std::abs(step.delta.y() - 0.5 * step.delta.z() * step.delta.x());
     (step.kind == StepKind::kMeasured ? out.measured : out.bridged) += share * step.covariance;
   }

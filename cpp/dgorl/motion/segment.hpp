@@ -36,6 +36,8 @@ struct OdometrySum {
   Vector3 motion = Vector3::Zero();
   double sideways = 0.0;  // the distance [m] traveled to either side of the arcs that the turns describe
   Matrix3 measured = Matrix3::Zero(), bridged = Matrix3::Zero();  // as in KeyframeInterval
+  // The time [s] in motion, and the part of it in which a twist exactly repeats the one before.
+  double moving = 0.0, repeating = 0.0;
 };
 
 // Holds odometry steps in time order, split at the keyframes. Keyframe k is at k / 2 s. The first keyframe is
@@ -119,6 +121,7 @@ class Segment {
     std::int64_t keyframe;
     Pose offset;  // pose at the start of the piece, in the keyframe's frame
     double detour;
+    bool is_moving, repeats;
   };
 
   // Returns the last piece that starts before a timestamp, or null.

@@ -9,84 +9,47 @@
 namespace dgorl {
 namespace {
 
-// The correlation time [s] of the slow error of a clear range or a bearing.
-constexpr double kSlowTime = 2.0;
-// That of a link's offset, which depends on the directions of its antennas and on what surrounds them.
-constexpr double kOffsetTime = 15.0;
-// The first guesses of the noise are worth this many samples. That of blocked links is the noise of clear
-// ones.
-constexpr double kWhiteWorth = 30.0;
-constexpr double kSlowWorth = 3.0, kBlockedWorth = 10.0;
-constexpr double kGuessFactor =
-    4.0;                           // The guess of a slow variance counts as at most this times the estimate.
-constexpr double kMemory = 200.0;  // The statistics of the noise fade within this time [s].
-constexpr double kLevelMemory = 10.0;  // A level of the odometry noise becomes usual within this time [s].
-constexpr double kClipping = 4.0;      // An innovation counts with at most this many standard deviations.
-// The first guess of the rates at which links become blocked and clear: half a change in this time [s].
-constexpr double kFirstChanges = 0.5, kFirstSeconds[] = {20.0, 3.0};
-// Blocked links become clear at least at this rate [1/s]. Otherwise a wrong label would confirm itself.
-constexpr double kLeastClearing = 0.05;
+// The guess of a slow variance counts as at most this times the estimate.
+constexpr double kGuessFactor = 4.0;
+// The first guess of the rates at which links become blocked and clear is worth this many changes.
+constexpr double kFirstChanges = 0.5;
 constexpr double kLongestCounted = 5.0;  // Of a longer gap [s], only this much counts toward these rates.
-// A new excess has this mean [m] and this standard deviation. A rare obstacle causes a much larger one.
-struct Excess {
-  double probability, mean, sigma;
-};
-constexpr Excess kExcesses[] = {{0.9, 0.9, 0.5}, {0.1, 2.7, 2.0}};
-// In this share of its jumps, a link enters or leaves one of several obstacles, and the others remain. Its
-// excess then changes with this standard deviation [m].
-constexpr double kPartialJumps = 0.5, kPartialSigma = 1.0;
-constexpr double kLeastExcess = 0.2;    // A smaller excess [m] is a slow error.
-constexpr double kExcessChanges = 0.1;  // the rate of jumps from one excess to another [1/s]
-constexpr double kRadioTime = 0.5;      // A radio's reports of NLOS are independent after this time [s].
-// The first guess of the share of outliers, and the number of measurements that it is worth.
-constexpr double kOutlierShare = 0.005, kOutlierWorth = 100.0;
-constexpr double kOutlierScale = 2.0;  // Outliers have a Cauchy distribution with this scale [m].
-constexpr double kAbsurd = 1e4;    // Even without a robust kernel, this many standard deviations may be one.
-constexpr double kFreedom = 12.0;  // Other innovations have Student's distribution with these degrees.
+// Even without a robust kernel, this many standard deviations may be an outlier.
+constexpr double kAbsurd = 1e4;
 // Without a state of its own, a slow error counts as white noise that this many measurements share at most.
 constexpr double kLongestRun = 20.0;
 // The rotation of a formation can be linearized up to this standard deviation [rad].
 constexpr double kLinearRotation = 0.15;
 
-// The share `gaussian` of the variance has no heavy tails, which limits the density.
-double log_student(double x, double variance, double gaussian = 0.0) {
-  static const double scale =
-      std::lgamma(0.5 * (kFreedom + 1.0)) - std::lgamma(0.5 * kFreedom) - 0.5 * std::log(kFreedom * kPi);
-  const double squared = x * x / variance;
-  return scale - 0.5 * std::log(variance) -
-         0.5 * std::max((kFreedom + 1.0) * std::log1p(squared / kFreedom), gaussian * squared);
+// Returns the log density of Student's distribution.
+double log_student(double x, double variance, double freedom) {
+  // This is the expansion of log Gamma((n + 1) / 2) - log Gamma(n / 2) - log(n pi) / 2.
+  const double scale = -0.5 * std::log(2.0 * kPi) - (1.0 - 1.0 / (6.0 * square(freedom))) / (4.0 * freedom);
+  return scale - 0.5 * (std::log(variance) + (freedom + 1.0) * std::log1p(x * x / variance / freedom));
 }
 
 double log_cauchy(double x, double scale) { return -std::log(kPi * scale * (1.0 + square(x / scale))); }
 
-// Returns the probability that an excess with this mean and variance is a true one. No obstacle shortens a
-// range.
-double is_excess(double mean, double variance) {
-  return std::max(0.5 * std::erfc((kLeastExcess - mean) / std::sqrt(2.0 * (std::max(variance, 0.0) + 1e-6))),
+// Returns the probability that an excess with this mean and variance exceeds `least` [m]. No obstacle
+// shortens a range.
+double excess_probability(double mean, double variance, double least) {
+  return std::max(0.5 * std::erfc((least - mean) / std::sqrt(2.0 * (std::max(variance, 0.0) + 1e-6))),
                   1e-300);
 }
 
 // Returns how often per second a link leaves the clear or the blocked state.
-double change_rate(const SourceBelief& belief, bool is_blocked) {
+double change_rate(const FilterStatistics& statistics, const SourceBelief& belief, bool is_blocked) {
+  const double guess = is_blocked ? statistics.blocked_time_s : statistics.clear_time_s;
   const double rate =
-      (belief.changes[is_blocked] + kFirstChanges) / (belief.seconds[is_blocked] + kFirstSeconds[is_blocked]);
-  return is_blocked ? std::max(rate, kLeastClearing) : rate;
+      (belief.changes[is_blocked] + kFirstChanges) / (belief.seconds[is_blocked] + kFirstChanges * guess);
+  return is_blocked ? std::max(rate, 1.0 / statistics.longest_blocked_time_s) : rate;
 }
 
-void count_label(SourceBelief& belief, LinkBelief& link, bool is_blocked, double gap) {
-  if (std::isfinite(gap)) {
-    belief.seconds[link.is_blocked] += std::min(gap, kLongestCounted);
-    belief.changes[link.is_blocked] += link.is_blocked != is_blocked;
-  }
-  link.is_blocked = is_blocked;
-}
-
-// Applies a Kalman update with the gain P h' / `variance`.
+// Applies a Kalman update with the gain P h' / `variance`, except to the states that are held.
 void apply(const Mixture& mixture, Hypothesis& h, std::vector<double>& gain, double innovation,
            double variance) {
-  h.gaussian.shift(gain.data(), innovation / variance, -1.0 / variance);
+  h.gaussian.update(gain.data(), innovation, variance);
   if (mixture.model->learns && !mixture.holds_offsets) return;
-  // This undoes the correction of the states that are held, which gives the Schmidt filter.
   std::vector<double> part(gain.size());
   const auto hold = [&](int state) {
     if (state != kNoState) part[state] = gain[state];
@@ -97,7 +60,7 @@ void apply(const Mixture& mixture, Hypothesis& h, std::vector<double>& gain, dou
   } else {
     std::for_each(mixture.parameter_states.begin(), mixture.parameter_states.end(), hold);
   }
-  h.gaussian.shift(part.data(), -innovation / variance, 1.0 / variance);
+  h.gaussian.undo_update(part.data(), innovation, variance);
 }
 
 // One meaning of a measurement under one hypothesis, its parent.
@@ -117,13 +80,15 @@ template <class Follow>
 void branch_out(Mixture& mixture, std::vector<Branch> branches, const Follow& follow) {
   std::vector<double> best(mixture.hypotheses.size(), -INFINITY), weights;
   weights.reserve(branches.size());
-  for (const Branch& b : branches)
-    best[b.parent] = std::max(best[b.parent], b.weight), weights.push_back(b.weight);
+  for (const Branch& b : branches) {
+    best[b.parent] = std::max(best[b.parent], b.weight);
+    weights.push_back(b.weight);
+  }
   // A copy is costly, so a parent's lesser branches must have a chance to stay within the budget.
   const auto last =
       weights.begin() + static_cast<std::ptrdiff_t>(std::min(mixture.budget(), weights.size()) - 1);
   std::nth_element(weights.begin(), last, weights.end(), std::greater<>());
-  const double least = *std::max_element(best.begin(), best.end()) - kPruning;
+  const double least = *std::max_element(best.begin(), best.end()) - mixture.pruning;
   const auto is_unlikely = [&](const Branch& b) {
     return b.weight < least ||
            (b.weight < best[b.parent] && b.weight < std::max(best[b.parent] - kPruningAlike, *last));
@@ -148,26 +113,21 @@ class Correction {
   Correction(Mixture& mixture, const Observation& z)
       : mixture_(mixture),
         z_(z),
+        statistics_(mixture.model->statistics),
         model_(mixture.model->sources[z.source]),
         number_(mixture.find_link(z.link)),
         state_(mixture.links[number_].state),
         gap_(std::max(z.stamp - mixture.links[number_].stamp, 1e-3)) {
-    const double speed = z.a.twist.head<2>().norm() + z.b.twist.head<2>().norm();
-    decay_ = gap_ * (z.type == FactorType::kRssi ? speed / kShadowingDistance + 1.0 / kShadowingTime
-                                                 : 1.0 / kSlowTime);
     parents_.reserve(mixture.hypotheses.size());
     for (Hypothesis& h : mixture.hypotheses) {
       age_link(h);
       Parent& parent =
           parents_.emplace_back(Parent{expect(mixture, h, z), std::vector<double>(h.gaussian.size())});
       const int offset = mixture.links[number_].offset;
-      parent.expected.residual -= h.gaussian.value(offset), parent.expected.row.add(offset, 1.0);
+      parent.expected.residual -= h.gaussian.value(offset);
+      parent.expected.row.add(offset, 1.0);
       h.gaussian.times(parent.expected.row, parent.gain.data());
       parent.of_poses = std::max(parent.expected.row.dot(parent.gain.data()), 0.0);
-      const LinearForm& offsets = parent.expected.offsets;
-      if (z.type == FactorType::kRange)
-        parent.of_offsets =
-            square(offsets.dot(parent.gain.data())) / std::max(h.gaussian.variance(offsets), 1e-12);
       test_link(h, parent);
     }
   }
@@ -179,9 +139,10 @@ class Correction {
     const Branch likeliest = *std::max_element(branches.begin(), branches.end(), is_less_likely);
     const Verdict verdict{likeliest.kind != Branch::kOutlier && !likeliest.is_blocked,
                           likeliest.kind == Branch::kContinues &&
-                              likeliest.error <= kExcesses[0].mean + 2.0 * kExcesses[0].sigma};
+                              likeliest.error <= statistics_.excess_m + 2.0 * statistics_.excess_sigma_m};
     TrackedLink& link = mixture_.links[number_];
-    link.stamp = z_.stamp, link.height = z_.height,
+    link.stamp = z_.stamp;
+    link.height = z_.height;
     link.sigma = z_.type == FactorType::kRange ? z_.sigma : 0.0;
     branch_out(mixture_, std::move(branches), [this](Hypothesis& h, const Branch& b) { follow(h, b); });
     return verdict;
@@ -192,70 +153,80 @@ class Correction {
     Expectation expected;
     std::vector<double> gain;           // P h', without the link's error
     double of_poses = 0.0, unit = 1.0;  // h P h', and the standard deviation in which the fault test counts
-    // The part of h P h' that the radios' offsets explain. Their prior already covers uncalibrated radios.
-    // With heavy tails, they would also explain a pose that is wrong by meters.
-    double of_offsets = 0.0;
   };
 
   // Returns the variance of the white noise of a clear or a blocked measurement.
-  double noise(const SourceBelief& belief, bool is_blocked) const {
-    const double own = square(z_.sigma), clear = own * white_noise(model_, belief);
+  double noise(const Hypothesis& h, bool is_blocked) const {
+    const double own = square(z_.sigma), clear = own * white_noise(*mixture_.model, h, z_.source);
     if (!is_blocked) return clear;
+    const double guess = (clear + square(kBlockedScatter)) / own;
     return std::max(clear,
-                    own * belief.white[1].variance((clear + square(kBlockedScatter)) / own, kBlockedWorth));
+                    own * h.sources[z_.source].white[1].variance(guess, statistics_.blocked_noise_samples));
   }
 
-  double slow_error(const SourceBelief& belief) const {
-    return slow_variance(model_, belief) + z_.added_slow_variance;
+  double slow_error(const Hypothesis& h) const {
+    return slow_variance(*mixture_.model, h, z_.source) + z_.added_slow_variance;
+  }
+
+  // Returns the time since the link's last measurement, in correlation times of its slow error.
+  double decay(const Hypothesis& h) const {
+    if (z_.type != FactorType::kRssi) return gap_ / statistics_.slow_time_s;
+    const double speed = z_.a.twist.head<2>().norm() + z_.b.twist.head<2>().norm();
+    const double distance =
+        h.choices.has_long_shadows ? statistics_.long_shadowing_m : statistics_.short_shadowing_m;
+    return gap_ * (speed / distance + 1.0 / kShadowingTime);
   }
 
   void set_error(Hypothesis& h, double kept, double added) const {
     LinkBelief& link = h.links[number_];
     if (state_ != kNoState) h.gaussian.fade(state_, kept, added);
-    link.error *= kept, link.variance = square(kept) * link.variance + added;
+    link.error *= kept;
+    link.variance = square(kept) * link.variance + added;
   }
 
   // Moves the link's error to the time of the measurement.
   void age_link(Hypothesis& h) const {
     if (mixture_.links[number_].stamp > z_.stamp) return;
     if (const int offset = mixture_.links[number_].offset; offset != kNoState) {
-      const double kept = std::exp(-gap_ / kOffsetTime);
+      const double kept = std::exp(-gap_ / statistics_.link_offset_time_s);
       h.gaussian.fade(offset, kept, model_.link_offset * (1.0 - square(kept)));
     }
     if (h.links[number_].is_blocked) return set_error(h, 1.0, square(kExcessWalk) * gap_);
-    const double kept = std::exp(-decay_);
-    set_error(h, kept, slow_error(h.sources[z_.source]) * (1.0 - square(kept)));
+    const double kept = std::exp(-decay(h));
+    set_error(h, kept, slow_error(h) * (1.0 - square(kept)));
   }
 
   // Passes the innovation without the link's error to the fault test, because an excess can absorb a fault.
   void test_link(Hypothesis& h, Parent& parent) const {
     const SourceBelief& belief = h.sources[z_.source];
     const Expectation& e = parent.expected;
-    const double unit = std::sqrt(noise(belief, false) + slow_variance(model_, belief) + z_.added_variance);
-    const double onsets = change_rate(belief, false);
-    const double blocked = std::min(onsets / (onsets + change_rate(belief, true)), 0.5);
+    const double unit =
+        std::sqrt(noise(h, false) + slow_variance(*mixture_.model, h, z_.source) + z_.added_variance);
+    const double onsets = change_rate(statistics_, belief, false);
+    const double blocked = std::min(onsets / (onsets + change_rate(statistics_, belief, true)), 0.5);
     parent.unit = std::copysign(unit, e.per_metre);
     h.links[number_].test.observe(
         {z_.stamp, e.residual / parent.unit, (parent.of_poses + e.second_order) / square(unit),
          e.per_metre / parent.unit, model_.can_be_blocked ? blocked : 0.0, z_.radio_log_odds, z_.is_burst,
-         std::exp2(-2.0 * std::max(h.levels[0] - h.usual_level, 0.0))});
+         std::exp2(-2.0 * std::max(h.choices.levels[0] - h.usual_level, 0.0))});
   }
 
   // `shared` is the covariance of the link's error with the rest of the prediction.
   Branch weigh(Branch b, double probability, double shared) const {
     const Parent& parent = parents_[b.parent];
-    b.noise = noise(mixture_.hypotheses[b.parent].sources[z_.source], b.is_blocked);
+    b.noise = noise(mixture_.hypotheses[b.parent], b.is_blocked);
     b.innovation = parent.expected.residual - b.error;
     b.variance = std::max(parent.of_poses + 2.0 * shared + b.error_variance, 0.0) + b.noise +
                  z_.added_variance + parent.expected.second_order;
-    b.weight += std::log(std::max(probability, 1e-12)) +
-                log_student(b.innovation, b.variance, parent.of_offsets / b.variance);
+    b.weight +=
+        std::log(std::max(probability, 1e-12)) + log_student(b.innovation, b.variance, statistics_.freedom);
     if (!b.is_blocked) return b;
     const double gain = (shared + b.error_variance) / b.variance;
-    b.weight +=
-        std::log(is_excess(b.error + gain * b.innovation, b.error_variance - square(gain) * b.variance) /
-                 is_excess(b.error, b.error_variance)) +
-        z_.radio_log_odds * std::min(gap_ / kRadioTime, 1.0);
+    const double least = statistics_.least_excess_m;
+    const double after = excess_probability(b.error + gain * b.innovation,
+                                            b.error_variance - square(gain) * b.variance, least);
+    b.weight += std::log(after / excess_probability(b.error, b.error_variance, least)) +
+                z_.radio_log_odds * std::min(gap_ / statistics_.nlos_report_time_s, 1.0);
     return b;
   }
 
@@ -264,37 +235,45 @@ class Correction {
     const SourceBelief& belief = h.sources[z_.source];
     const LinkBelief& link = h.links[number_];
     const Expectation& e = parents_[k].expected;
-    double stays = 1.0;
+    double weight = h.weight, stays = 1.0;
+    if (z_.has_outliers || std::abs(e.residual) > kAbsurd * z_.sigma) {
+      const double samples = statistics_.outlier_samples;
+      const double share = (belief.outliers + statistics_.outlier_share * samples) / (belief.count + samples);
+      const double density = z_.type == FactorType::kBearing
+                                 ? -std::log(2.0 * kPi)
+                                 : log_cauchy(e.residual, statistics_.outlier_scale_m *
+                                                              std::max(std::abs(e.per_metre), z_.sigma));
+      out.push_back({Branch::kOutlier, k, weight + std::log(share) + density, link.is_blocked});
+      weight += std::log1p(-share);
+    }
     if (model_.can_be_blocked) {
-      const double rates = change_rate(belief, false) + change_rate(belief, true);
-      const double switches = -std::expm1(-rates * gap_) * change_rate(belief, link.is_blocked) / rates;
-      const double jumps = link.is_blocked ? (switches - 1.0) * std::expm1(-kExcessChanges * gap_) : switches;
-      const auto begins = [&](const Excess& excess, double share) {
-        return weigh({Branch::kBegins, k, h.weight, true, excess.mean, square(excess.sigma)},
-                     jumps * share * excess.probability, 0.0);
+      const double rates = change_rate(statistics_, belief, false) + change_rate(statistics_, belief, true);
+      const double switches =
+          -std::expm1(-rates * gap_) * change_rate(statistics_, belief, link.is_blocked) / rates;
+      const double jumps =
+          link.is_blocked ? (switches - 1.0) * std::expm1(-gap_ / statistics_.excess_time_s) : switches;
+      const auto begins = [&](double mean, double sigma, double share) {
+        return weigh({Branch::kBegins, k, weight, true, mean, square(sigma)}, jumps * share, 0.0);
       };
-      const double unrelated_share = link.is_blocked ? 1.0 - kPartialJumps : 1.0;
-      out.push_back(std::max(begins(kExcesses[0], unrelated_share), begins(kExcesses[1], unrelated_share),
-                             is_less_likely));
+      const double partial = link.is_blocked ? statistics_.partial_jump_share : 0.0;
+      const double large = statistics_.large_excess_share;
+      out.push_back(std::max(
+          begins(statistics_.excess_m, statistics_.excess_sigma_m, (1.0 - partial) * (1.0 - large)),
+          begins(statistics_.large_excess_m, statistics_.large_excess_sigma_m, (1.0 - partial) * large),
+          is_less_likely));
       if (link.is_blocked) {
         const double excess = state_ == kNoState ? link.error : h.gaussian[state_];
         out.back() =
-            std::max(out.back(), begins({1.0, excess, kPartialSigma}, kPartialJumps), is_less_likely);
-        out.push_back(weigh({Branch::kBegins, k, h.weight, false, 0.0, slow_error(belief)}, switches, 0.0));
+            std::max(out.back(), begins(excess, statistics_.partial_jump_sigma_m, partial), is_less_likely);
+        out.push_back(weigh({Branch::kBegins, k, weight, false, 0.0, slow_error(h)}, switches, 0.0));
       }
       stays -= jumps + link.is_blocked * switches;
     }
-    if (z_.has_outliers || std::abs(e.residual) > kAbsurd * z_.sigma) {
-      const double share = (belief.outliers + kOutlierShare * kOutlierWorth) / (belief.count + kOutlierWorth);
-      const double density =
-          z_.type == FactorType::kBearing
-              ? -std::log(2.0 * kPi)
-              : log_cauchy(e.residual, kOutlierScale * std::max(std::abs(e.per_metre), z_.sigma));
-      out.push_back({Branch::kOutlier, k, h.weight + std::log(share) + density, link.is_blocked});
+    Branch continues{Branch::kContinues, k, weight, link.is_blocked, link.error, link.variance};
+    if (state_ != kNoState) {
+      continues.error = h.gaussian[state_];
+      continues.error_variance = h.gaussian.covariance(state_, state_);
     }
-    Branch continues{Branch::kContinues, k, h.weight, link.is_blocked, link.error, link.variance};
-    if (state_ != kNoState)
-      continues.error = h.gaussian[state_], continues.error_variance = h.gaussian.covariance(state_, state_);
     out.push_back(weigh(continues, stays, state_ == kNoState ? 0.0 : parents_[k].gain[state_]));
   }
 
@@ -302,27 +281,34 @@ class Correction {
   // driver delivers in one batch share the error of their timestamps, and count about as one.
   void count_innovation(LinkBelief& link, double normalized, double sigma) const {
     const double weight = std::min(gap_, 1.0 / kKeyframesPerSecond);
-    link.innovations += weight * normalized, link.spread += square(weight * sigma);
+    link.innovations += weight * normalized;
+    link.spread += square(weight * sigma);
   }
 
   void follow(Hypothesis& h, const Branch& b) const {
     SourceBelief& belief = h.sources[z_.source];
     LinkBelief& link = h.links[number_];
     if (link.is_blocked && !b.is_blocked) link.test.end_excess();
-    count_label(belief, link, b.is_blocked, gap_);
-    belief.count += 1.0, belief.variances += square(z_.sigma);
+    if (std::isfinite(gap_)) {
+      belief.seconds[link.is_blocked] += std::min(gap_, kLongestCounted);
+      belief.changes[link.is_blocked] += link.is_blocked != b.is_blocked;
+    }
+    link.is_blocked = b.is_blocked;
+    const double clipping = statistics_.clipping_sigmas;
+    belief.count += 1.0;
+    belief.variances += square(z_.sigma);
     if (b.is_blocked || b.kind == Branch::kOutlier) h.left_out.push_back(z_.key);
     if (b.kind == Branch::kOutlier) {
       // Outliers of random sign add their variance, so that only a lasting error counts as a misfit.
       belief.outliers += 1.0;
-      count_innovation(link, std::copysign(kClipping, parents_[b.parent].expected.residual), kClipping);
+      count_innovation(link, std::copysign(clipping, parents_[b.parent].expected.residual), clipping);
       return;
     }
     if (b.kind == Branch::kBegins) {
       set_error(h, 0.0, b.error_variance);
       (state_ == kNoState ? link.error : h.gaussian[state_]) = b.error;
     } else {
-      count_innovation(link, std::clamp(b.innovation / std::sqrt(b.variance), -kClipping, kClipping), 1.0);
+      count_innovation(link, std::clamp(b.innovation / std::sqrt(b.variance), -clipping, clipping), 1.0);
     }
     update(h, b);
     learn(h, b);
@@ -339,14 +325,20 @@ class Correction {
         gain[k] += k == state_ && b.kind == Branch::kBegins ? 0.0 : parent.gain[k];
     } else {
       const double share = link.variance / b.variance;
-      link.error += share * b.innovation, link.variance *= 1.0 - share;
+      link.error += share * b.innovation;
+      link.variance *= 1.0 - share;
       if (b.is_blocked) return;
       gain = parent.gain;
-      const double run = std::min(1.0 / std::tanh(0.5 * decay_), kLongestRun);
+      const double run = std::min(1.0 / std::tanh(0.5 * decay(h)), kLongestRun);
       innovation = parent.expected.residual;
-      variance += run * slow_variance(model_, h.sources[z_.source]) - b.error_variance;
+      variance += run * slow_variance(*mixture_.model, h, z_.source) - b.error_variance;
       variance = std::max(variance, parent.of_poses + b.noise);
     }
+    // With Student's distribution, a large innovation also shows a large noise (Agamennoni et al., IEEE TSP
+    // 2012).
+    const double freedom = statistics_.freedom;
+    const double widening = (freedom + square(innovation) / variance) / (freedom + 1.0);
+    variance += std::max(widening - 1.0, 0.0) * std::max(variance - parent.of_poses, b.noise);
     const double moved = parent.expected.row.dot(gain.data());
     link.test.absorb(
         moved * innovation / variance / parent.unit,
@@ -361,7 +353,7 @@ class Correction {
     double mean = 0.0;
     for (int k = 0; k < n; ++k) mean += gain[3 * k + 2] / n;
     for (int k = 0; k < n; ++k) part[3 * k + 2] = mean;
-    h.gaussian.shift(part.data(), -innovation / variance, 1.0 / variance);
+    h.gaussian.undo_update(part.data(), innovation, variance);
   }
 
   // Returns whether the measurement is a distance within a team that drives in one formation, whose rotation
@@ -378,23 +370,24 @@ class Correction {
   // Each sample counts with the share of its information that is about the variance in question.
   void learn(Hypothesis& h, const Branch& b) const {
     SourceBelief& belief = h.sources[z_.source];
-    const double surplus = std::min(square(b.innovation), square(kClipping) * b.variance) - b.variance;
+    const double surplus =
+        std::min(square(b.innovation), square(statistics_.clipping_sigmas) * b.variance) - b.variance;
     belief.white[b.is_blocked].add((b.noise + surplus) / square(z_.sigma), square(b.noise / b.variance));
     if (b.is_blocked || model_.slow == 0.0 || !mixture_.model->learns) return;
     const LinkBelief& link = h.links[number_];
     const double error = state_ == kNoState ? link.error : h.gaussian[state_];
     const double variance = state_ == kNoState ? link.variance : h.gaussian.covariance(state_, state_);
-    const double slow = slow_error(belief), known = square(std::max(1.0 - variance / slow, 1e-3));
+    const double slow = slow_error(h), known = square(std::max(1.0 - variance / slow, 1e-3));
     belief.slow.add(slow - z_.added_slow_variance + (square(error) + variance - slow) / known,
-                    known * std::min(decay_, 1.0));
+                    known * std::min(decay(h), 1.0));
   }
 
   Mixture& mixture_;
   const Observation& z_;
+  const FilterStatistics& statistics_;
   const SourceModel& model_;
   const int number_, state_;
   const double gap_;  // since the link's last measurement [s]
-  double decay_;      // the same in correlation times of its slow error
   std::vector<Parent> parents_;
 };
 
@@ -409,15 +402,20 @@ Matrix3 innovation_covariance(const Hypothesis& h, const std::array<Expectation,
 
 }  // namespace
 
-double white_noise(const SourceModel& model, const SourceBelief& belief) {
-  return std::max(belief.white[0].variance(model.white, kWhiteWorth), model.least_white);
+double white_noise(const TrackerModel& model, const Hypothesis& h, std::size_t number) {
+  const SourceModel& source = model.sources[number];
+  return std::max(h.sources[number].white[0].variance(source.white, model.statistics.white_noise_samples),
+                  source.least_white);
 }
 
-double slow_variance(const SourceModel& model, const SourceBelief& belief) {
+double slow_variance(const TrackerModel& model, const Hypothesis& h, std::size_t number) {
+  const SourceModel& source = model.sources[number];
+  const auto estimate = [&](double guess) {
+    return std::max(h.sources[number].slow.variance(guess, model.statistics.slow_error_samples),
+                    source.least_slow);
+  };
   // The guess is uncertain by a factor, so one that proves far too large must not keep adding its whole size.
-  const double first = std::max(belief.slow.variance(model.slow, kSlowWorth), model.least_slow);
-  const double guess = std::min(model.slow, kGuessFactor * first);
-  return std::max(belief.slow.variance(guess, kSlowWorth), model.least_slow);
+  return estimate(std::min(source.slow, kGuessFactor * estimate(source.slow)));
 }
 
 Verdict correct(Mixture& mixture, const Observation& z, bool is_used) {
@@ -431,6 +429,7 @@ Verdict correct(Mixture& mixture, const Observation& z, bool is_used) {
 
 void correct(Mixture& mixture, const PoseObservation& z, bool is_used) {
   const auto source = static_cast<std::int64_t>(mixture.model->sources.size());
+  const FilterStatistics& statistics = mixture.model->statistics;
   std::vector<int> links;  // Only poses that robots measure of each other can show that one is faulty.
   for (int axis = 0; axis < 3 && z.link.is_measured && z.link.a >= 0; ++axis) {
     links.push_back(mixture.find_link({source, z.link.a, z.link.b, axis}));
@@ -448,10 +447,12 @@ void correct(Mixture& mixture, const PoseObservation& z, bool is_used) {
     const Matrix3 root = covariance.llt().matrixL();
     const Vector3 residual(axes[0].residual, axes[1].residual, axes[2].residual);
     const Vector3 whitened = root.triangularView<Eigen::Lower>().solve(residual);
-    double right = h.weight, wrong = h.weight + std::log(kOutlierShare);
+    double right = h.weight + std::log1p(-statistics.outlier_share),
+           wrong = h.weight + std::log(statistics.outlier_share);
     for (int k = 0; k < 3; ++k) {
-      right += log_student(whitened[k], 1.0) - std::log(root(k, k));
-      wrong += log_cauchy(residual[k], std::max(kOutlierScale * axes[k].per_metre, kClipping * root(k, k)));
+      right += log_student(whitened[k], 1.0, statistics.freedom) - std::log(root(k, k));
+      wrong += log_cauchy(residual[k], std::max(statistics.outlier_scale_m * axes[k].per_metre,
+                                                statistics.clipping_sigmas * root(k, k)));
     }
     branches.push_back({Branch::kOutlier, expected.size() - 1, wrong});
     branches.push_back({Branch::kContinues, expected.size() - 1, right});
@@ -473,27 +474,11 @@ void correct(Mixture& mixture, const PoseObservation& z, bool is_used) {
   });
 }
 
-void adopt_label(Mixture& mixture, const Observation& z, bool is_blocked) {
-  const SourceModel& model = mixture.model->sources[z.source];
-  if (!model.can_be_blocked) return;
-  const int number = mixture.find_link(z.link);
-  TrackedLink& link = mixture.links[number];
-  Hypothesis& h = mixture.hypotheses.front();
-  LinkBelief& belief = h.links[number];
-  count_label(h.sources[z.source], belief, is_blocked, z.stamp - link.stamp);
-  link.stamp = z.stamp;
-  // The graph knows no excess, so the next measurement decides on its size.
-  belief.error = is_blocked ? kExcesses[0].mean : 0.0;
-  belief.variance = is_blocked ? square(kExcesses[0].mean) : slow_variance(model, h.sources[z.source]);
-  if (link.state == kNoState) return;
-  h.gaussian.fade(link.state, 0.0, belief.variance);
-  h.gaussian[link.state] = belief.error;
-}
-
 void fade_statistics(Mixture& mixture, double seconds) {
-  const double kept = std::exp(-seconds / kMemory);
+  const double kept = std::exp(-seconds / mixture.model->statistics.noise_memory_s);
   for (Hypothesis& h : mixture.hypotheses)
-    h.usual_level -= std::expm1(-seconds / kLevelMemory) * (h.levels[0] - h.usual_level);
+    h.usual_level -= std::expm1(-seconds / mixture.model->statistics.level_memory_s) *
+                     (h.choices.levels[0] - h.usual_level);
   for (Hypothesis& h : mixture.hypotheses)
     for (SourceBelief& b : h.sources)
       for (double* sum : {&b.white[0].sum, &b.white[0].count, &b.white[1].sum, &b.white[1].count, &b.slow.sum,

@@ -18,14 +18,11 @@ Verdict correct(Mixture& mixture, const Observation& observation, bool is_used);
 // A relative pose is right or an outlier.
 void correct(Mixture& mixture, const PoseObservation& observation, bool is_used);
 
-// Tells a new mixture, which has one hypothesis, how a factor graph has labeled an earlier measurement.
-void adopt_label(Mixture& mixture, const Observation& observation, bool is_blocked);
-
 // Lets the statistics of the noise fade for some seconds, because floors, loads and surroundings change.
 void fade_statistics(Mixture& mixture, double seconds);
 
 // A hypothesis's estimates for one source. The first is a factor on a measurement's own variance.
-double white_noise(const SourceModel& model, const SourceBelief& belief);
-double slow_variance(const SourceModel& model, const SourceBelief& belief);
+double white_noise(const TrackerModel& model, const Hypothesis& hypothesis, std::size_t source);
+double slow_variance(const TrackerModel& model, const Hypothesis& hypothesis, std::size_t source);
 
 }  // namespace dgorl

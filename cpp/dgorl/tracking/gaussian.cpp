@@ -70,12 +70,9 @@ DGORL_CLONES void interpolate(double* __restrict to, const double* __restrict fr
 
 }  // namespace
 
-Gaussian::Gaussian(const Eigen::VectorXd& mean, const Eigen::MatrixXd& covariance) {
+Gaussian::Gaussian(const Eigen::VectorXd& mean) {
   allocate(static_cast<int>(mean.size()));
-  for (int i = 0; i < size(); ++i) {
-    mean_[i] = mean[i];
-    for (int j = 0; j < size(); ++j) open_row(i)[j] = 0.5 * (covariance(i, j) + covariance(j, i));
-  }
+  std::copy_n(mean.data(), size(), mean_.data());
 }
 
 void Gaussian::allocate(int size) {
@@ -106,13 +103,18 @@ double Gaussian::variance_of_sum(int first, int step, int count) const {
 void Gaussian::times(const LinearForm& h, double* out) const {
   std::array<const double*, LinearForm::kCapacity + kMaxPending> rows;
   std::array<double, LinearForm::kCapacity + kMaxPending> factors;
-  for (int k = 0; k < h.size; ++k) rows[k] = row(h.index[k]), factors[k] = h.factor[k];
-  for (int k = 0; k < pending_; ++k)
-    rows[h.size + k] = root(k), factors[h.size + k] = signs_[k] * h.dot(root(k));
+  for (int k = 0; k < h.size; ++k) {
+    rows[k] = row(h.index[k]);
+    factors[k] = h.factor[k];
+  }
+  for (int k = 0; k < pending_; ++k) {
+    rows[h.size + k] = root(k);
+    factors[h.size + k] = signs_[k] * h.dot(root(k));
+  }
   combine_rows(rows.data(), factors.data(), h.size + pending_, size(), out);
 }
 
-void Gaussian::shift(const double* g, double by_mean, double by_covariance) {
+void Gaussian::add_rank_one(const double* g, double by_mean, double by_covariance) {
   add_scaled(mean_.data(), g, by_mean, size());
   if (by_covariance != 0.0) add_product(g, by_covariance);
 }
@@ -129,7 +131,8 @@ void Gaussian::settle() {
   if (pending_ == 0) return;
   std::array<double, 4 * kMaxPending> factors;
   add_products(covariance_.data(), stride_, roots_.data(), signs_.data(), pending_, factors.data());
-  pending_ = 0, roots_.clear();
+  pending_ = 0;
+  roots_.clear();
 }
 
 void Gaussian::add_covariance(int a, int b, double amount) { open_row(b)[a] = open_row(a)[b] += amount; }
@@ -167,7 +170,8 @@ void Gaussian::shear(int state, const std::vector<double>& factors) {
   const double variance = before[state];
   if (!(variance > 0.0)) return;
   for (int k = 0; k < size(); ++k) after[k] = before[k] + variance * factors[k];
-  add_product(after.data(), 1.0 / variance), add_product(before.data(), -1.0 / variance);
+  add_product(after.data(), 1.0 / variance);
+  add_product(before.data(), -1.0 / variance);
 }
 
 void Gaussian::remove(const Eigen::MatrixX3d& motions, const Eigen::Matrix3Xd& fit) {
@@ -192,7 +196,7 @@ void Gaussian::blend(const Gaussian& other, const double* offset, double share) 
   interpolate(covariance_.data(), other.covariance_.data(), share, covariance_.size());
   for (double& each : roots_) each *= std::sqrt(1.0 - share);
   for (int k = 0; k < other.pending_; ++k) add_product(other.root(k), share * other.signs_[k]);
-  shift(offset, share, share * (1.0 - share));
+  add_rank_one(offset, share, share * (1.0 - share));
 }
 
 int Gaussian::append(int parent, double weight, double variance) {
@@ -213,12 +217,14 @@ int Gaussian::append(int parent, double weight, double variance) {
   return state;
 }
 
-Gaussian Gaussian::select(const std::vector<int>& states) const {
+Gaussian Gaussian::marginal(const std::vector<int>& states) const {
   Gaussian out;
   out.allocate(static_cast<int>(states.size()));
   for (int i = 0; i < out.size(); ++i) {
+    if (states[i] == kNoState) continue;
     out.mean_[i] = mean_[states[i]];
-    for (int j = 0; j < out.size(); ++j) out.open_row(i)[j] = covariance(states[i], states[j]);
+    for (int j = 0; j < out.size(); ++j)
+      if (states[j] != kNoState) out.open_row(i)[j] = covariance(states[i], states[j]);
   }
   return out;
 }

@@ -18,7 +18,10 @@ struct LinearForm {
   std::array<double, kCapacity> factor;
 
   LinearForm& add(int state, double by) {
-    if (state != kNoState && by != 0.0) index.at(size) = state, factor[size++] = by;
+    if (state != kNoState && by != 0.0) {
+      index.at(size) = state;
+      factor[size++] = by;
+    }
     return *this;
   }
   double dot(const double* values) const {
@@ -36,7 +39,8 @@ struct LinearForm {
 class Gaussian {
  public:
   Gaussian() = default;
-  Gaussian(const Eigen::VectorXd& mean, const Eigen::MatrixXd& covariance);
+  // Starts with a covariance of zero.
+  explicit Gaussian(const Eigen::VectorXd& mean);
 
   int size() const { return static_cast<int>(mean_.size()); }
   double& operator[](int state) { return mean_[state]; }
@@ -54,8 +58,16 @@ class Gaussian {
   // Writes P h' to `out`, which has one entry for each state.
   void times(const LinearForm& h, double* out) const;
 
+  // The Kalman update with the gain `cross` / `variance`, where `cross` is P h'.
+  void update(const double* cross, double innovation, double variance) {
+    add_rank_one(cross, innovation / variance, -1.0 / variance);
+  }
+  // Undoes an update for the states in which `cross` is not zero. This makes it a Schmidt-Kalman update.
+  void undo_update(const double* cross, double innovation, double variance) {
+    add_rank_one(cross, -innovation / variance, 1.0 / variance);
+  }
   // Adds `by_mean` g to the mean and `by_covariance` g g' to the covariance.
-  void shift(const double* g, double by_mean, double by_covariance);
+  void add_rank_one(const double* g, double by_mean, double by_covariance);
   // Adds the pending products to the stored matrix, which makes reading faster.
   void settle();
   void add_covariance(int a, int b, double amount);
@@ -74,8 +86,8 @@ class Gaussian {
 
   // Appends the state `weight` * `parent` + noise, and returns its index.
   int append(int parent, double weight, double variance);
-  // Returns the marginal of some states.
-  Gaussian select(const std::vector<int>& states) const;
+  // Returns the marginal of some states. kNoState gives a new one that is exactly zero.
+  Gaussian marginal(const std::vector<int>& states) const;
 
  private:
   static constexpr int kMaxPending = 16;

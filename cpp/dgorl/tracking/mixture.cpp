@@ -15,11 +15,7 @@ constexpr std::size_t kLeastBudget = 2;
 constexpr int kMaxRobotsWithLinkStates = 12, kMaxLinkStates = 72;
 // Among more members, the offsets of the links average out, and their states would be costly.
 constexpr int kMaxMembersWithLinkOffsets = 8;
-// A hypothesis with different poses is preferred by this many nats per unit of log(1 + squared distance).
-constexpr double kVariety = 2.0;
-constexpr double kDistinct = 25.0;      // A larger squared Mahalanobis distance adds no variety.
 constexpr double kSamePosition = 1e-3;  // Positions that differ by this variance [m^2] count as equal.
-constexpr double kNegligibleShare = 1e-5;
 // The weights of members in the shape frame, where a robot has 1. Surveyed beacons are the best frame, and a
 // robot without odometry for kStale seconds is left behind.
 constexpr double kSurveyedWeight = 1e3, kMinorWeight = 1e-3, kStale = 2.0;
@@ -30,37 +26,6 @@ constexpr double kHeadingWeight = 0.25;
 int count_robots(const Mixture& mixture) {
   return static_cast<int>(std::count_if(mixture.members.begin(), mixture.members.end(),
                                         [](const TrackedMember& member) { return !member.is_beacon; }));
-}
-
-// Returns whether two hypotheses block the same links, with excesses within 2 sigma, and have their
-// calibration within 1 sigma.
-bool share_the_rest(const Mixture& mixture, const Hypothesis& one, const Hypothesis& other) {
-  const auto is_near = [&](int state, double sigmas) {
-    return state == kNoState || square(other.gaussian[state] - one.gaussian[state]) <=
-                                    square(sigmas) * (one.gaussian.covariance(state, state) + 1e-12);
-  };
-  for (std::size_t k = 0; k < mixture.links.size(); ++k)
-    if (one.links[k].is_blocked != other.links[k].is_blocked ||
-        (one.links[k].is_blocked && !is_near(mixture.links[k].state, 2.0)))
-      return false;
-  return std::all_of(mixture.parameter_states.begin(), mixture.parameter_states.end(),
-                     [&](int state) { return is_near(state, 1.0); });
-}
-
-// Gives the likelier hypothesis the moments of both. Its discrete choices stay.
-void absorb(Hypothesis& likelier, const Hypothesis& other, int poses) {
-  const double share = 1.0 / (1.0 + std::exp(likelier.weight - other.weight));
-  likelier.weight -= std::log1p(-share);
-  if (share < kNegligibleShare) return;
-  likelier.gaussian.blend(other.gaussian, likelier.offset_of(other, poses).data(), share);
-  for (std::size_t k = 0; k < likelier.scaled.size(); ++k)
-    likelier.scaled[k] += share * (other.scaled[k] - likelier.scaled[k]);
-}
-
-void sort_by_weight(std::vector<Hypothesis>& hypotheses) {
-  const auto is_likelier = [](const Hypothesis& a, const Hypothesis& b) { return a.weight > b.weight; };
-  if (!std::is_sorted(hypotheses.begin(), hypotheses.end(), is_likelier))
-    std::stable_sort(hypotheses.begin(), hypotheses.end(), is_likelier);
 }
 
 // The rigid motion that best fits the members' errors, by weighted least squares.
@@ -140,9 +105,24 @@ std::size_t Mixture::budget() const {
   return kLeastBudget;
 }
 
+std::vector<std::size_t> Mixture::modes() const {
+  std::vector<std::size_t> out(hypotheses.size());
+  for (std::size_t k = 0; k < out.size(); ++k) {
+    std::size_t first = 0;
+    while (first < k && (out[first] != first || pose_distance(hypotheses[first], hypotheses[k]) > kSameMode))
+      ++first;
+    out[k] = first;
+  }
+  return out;
+}
+
 std::vector<double> Mixture::shares() const {
-  std::vector<double> out;
-  for (const Hypothesis& h : hypotheses) out.push_back(std::exp(kTempering * (h.weight - best().weight)));
+  const std::vector<std::size_t> mode_of = modes();
+  std::vector<double> out, of_mode(hypotheses.size());
+  for (const Hypothesis& h : hypotheses) out.push_back(std::exp(h.weight - best().weight));
+  for (std::size_t k = 0; k < out.size(); ++k) of_mode[mode_of[k]] += out[k];
+  for (std::size_t k = 0; k < out.size(); ++k)
+    if (out[k] > 0.0) out[k] *= std::pow(of_mode[mode_of[k]], model->statistics.tempering - 1.0);
   const double total = std::accumulate(out.begin(), out.end(), 0.0);
   for (double& share : out) share /= total;
   return out;
@@ -150,31 +130,13 @@ std::vector<double> Mixture::shares() const {
 
 int Mixture::activate(int parameter) {
   if (parameter == kNoParameter || parameter_states[parameter] != kNoState) return state_of(parameter);
-  const ParameterModel& prior = model->parameters[parameter];
-  const int parent = activate(prior.parent);
-  for (Hypothesis& h : hypotheses)
-    parameter_states[parameter] = h.gaussian.append(parent, prior.weight, h.share_of(prior) * prior.variance);
-  add_other_mode(parameter);
-  return parameter_states[parameter];
-}
-
-void Mixture::add_other_mode(int parameter) {
-  const ParameterModel& prior = model->parameters[parameter];
-  if (prior.other_odds == 0.0) return;
-  LinearForm own;
-  own.add(state_of(parameter), 1.0).add(state_of(prior.parent), -prior.weight);
-  // The ratio of the two priors is an exponential, which moves a Gaussian posterior and keeps its width.
-  const double slope = prior.other_mean / prior.variance;
-  for (std::size_t k = 0, count = hypotheses.size(); k < count; ++k) {
-    if (hypotheses[k].is_calibrated) continue;
-    Hypothesis& h = hypotheses.emplace_back(Hypothesis(hypotheses[k]));
-    std::vector<double> gain(h.gaussian.size());
-    h.gaussian.times(own, gain.data());
-    h.weight += std::log(prior.other_odds) +
-                slope * (own.dot(&h.gaussian[0]) + 0.5 * (slope * own.dot(gain.data()) - prior.other_mean));
-    h.gaussian.shift(gain.data(), slope, 0.0);
+  const int parent = activate(model->parameters[parameter].parent);
+  for (Hypothesis& h : hypotheses) {
+    const ParameterPrior& prior = h.prior_of(model->parameters[parameter]);
+    parameter_states[parameter] = h.gaussian.append(parent, prior.weight, prior.variance);
+    h.gaussian[parameter_states[parameter]] += prior.mean;
   }
-  sort_by_weight(hypotheses);
+  return parameter_states[parameter];
 }
 
 int Mixture::find_link(const LinkKey& key) {
@@ -263,82 +225,68 @@ void Mixture::end_step() {
     for (std::size_t k = 0; k < h.scaled.size(); ++k)
       Eigen::Map<Vector2>{&factors[3 * k]} = h.position(static_cast<int>(k)) - h.scaled[k];
     if (scale_state != kNoState) h.gaussian.shear(scale_state, factors);
-    h.scaled.clear(), h.gaussian.settle();
+    h.scaled.clear();
+    h.gaussian.settle();
   }
   scale_state = kNoState;
 }
 
-void Mixture::reduce() {
-  std::vector<Hypothesis> all = std::exchange(hypotheses, {});
-  sort_by_weight(all);
-  std::vector<double> priorities;
-  priorities.reserve(all.size()), hypotheses.reserve(all.size());
-  for (Hypothesis& h : all) {
-    if (!hypotheses.empty() && !(h.weight >= best().weight - kPruning)) continue;
-    double nearest = kDistinct;
-    bool is_gone = false;
-    for (auto likelier = hypotheses.begin(); likelier != hypotheses.end() && !is_gone; ++likelier) {
-      if (likelier->levels != h.levels || likelier->is_calibrated != h.is_calibrated) continue;
-      const double distance = pose_distance(*likelier, h);
-      nearest = std::min(nearest, distance);
-      if (distance >= 1.0) continue;
-      if ((is_gone = share_the_rest(*this, *likelier, h)))
-        absorb(*likelier, h, poses());
-      else
-        is_gone = h.weight < likelier->weight - kPruningAlike;
-    }
-    if (is_gone) continue;
-    priorities.push_back(h.weight + kVariety * std::log1p(nearest));
-    hypotheses.push_back(std::move(h));
-  }
-  for (const std::size_t most = budget(); hypotheses.size() > most;) {
-    const auto least = std::min_element(priorities.begin(), priorities.end());
-    hypotheses.erase(hypotheses.begin() + (least - priorities.begin()));
-    priorities.erase(least);
-  }
-  sort_by_weight(hypotheses);
-}
-
-Mixture Mixture::select(const std::vector<char>& of_members, std::vector<char> of_links,
-                        const std::vector<char>& of_parameters) const {
-  Mixture out{model, {}, has_world, anchor, parameter_states};
-  out.most_hypotheses = most_hypotheses, out.holds_offsets = holds_offsets;
-  std::vector<int> states, numbers;
+void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
+                      const std::vector<int>& parameters_there, const std::vector<char>& is_link_kept) {
+  std::vector<int> states, poses_here(other.poses(), -1), kept_links;
   const auto keep = [&](int state) {
     if (state != kNoState) states.push_back(state);
     return state == kNoState ? kNoState : static_cast<int>(states.size()) - 1;
   };
   for (int k = 0; k < poses(); ++k) {
-    numbers.push_back(out.size());
+    const int there = poses_there[k];
+    if (there >= 0) poses_here[there] = k;
+    for (int axis = 0; axis < 3; ++axis) states.push_back(there < 0 ? kNoState : 3 * there + axis);
+  }
+  for (const int there : parameters_there) parameter_states.push_back(keep(other.state_of(there)));
+  for (std::size_t k = 0; k < other.links.size(); ++k) {
+    TrackedLink link = other.links[k];
+    for (const int end : {1, 2}) link.key[end] = poses_here[link.key[end]];
+    if (!is_link_kept[k] || link.key[1] < 0 || link.key[2] < 0) continue;
+    link.state = keep(link.state);
+    link.offset = keep(link.offset);
+    link_numbers[link.key] = static_cast<int>(links.size());
+    links.push_back(link);
+    kept_links.push_back(static_cast<int>(k));
+  }
+  for (const Hypothesis& h : other.hypotheses) {
+    Hypothesis part{
+        h.gaussian.marginal(states), h.weight - other.best().weight, h.choices, h.usual_level, {}, h.sources};
+    for (const int k : kept_links) part.links.push_back(h.links[k]);
+    part.choices.odd.reset();
+    part.choices.failing = kNoRobot;
+    for (int k = 0; k < size(); ++k) {
+      const int there = poses_there[k], robot = there < 0 ? kNoRobot : other.members[there].robot;
+      if (!h.formations.empty()) part.formations.push_back(there < 0 ? -1 - k : h.formations[there]);
+      if (robot == kNoRobot) continue;
+      if (h.choices.failing == robot) part.choices.failing = members[k].robot;
+      if (h.choices.is_odd(robot) && members[k].robot < kMaxOddRobots) part.choices.odd.set(members[k].robot);
+    }
+    part.paths.resize(members.size());
+    hypotheses.push_back(std::move(part));
+  }
+}
+
+Mixture Mixture::marginal(const std::vector<char>& of_members, const std::vector<char>& of_links,
+                          const std::vector<char>& of_parameters) const {
+  Mixture out{model, {}, has_world, anchor};
+  out.most_hypotheses = most_hypotheses;
+  out.pruning = pruning;
+  out.holds_offsets = holds_offsets;
+  std::vector<int> kept_poses, kept_parameters;
+  for (int k = 0; k < poses(); ++k) {
     if (k < size() && !of_members[k]) continue;
     if (k < size()) out.members.push_back(members[k]);
-    for (int axis = 0; axis < 3; ++axis) keep(3 * k + axis);
+    kept_poses.push_back(k);
   }
-  for (std::size_t k = 0; k < parameter_states.size(); ++k)
-    out.parameter_states[k] = of_parameters[k] ? keep(parameter_states[k]) : kNoState;
-  for (std::size_t k = 0; k < links.size(); ++k) {
-    TrackedLink link = links[k];
-    if (!(of_links[k] &= of_members[link.key[1]] & of_members[link.key[2]])) continue;
-    link.key[1] = numbers[link.key[1]], link.key[2] = numbers[link.key[2]], link.state = keep(link.state);
-    link.offset = keep(link.offset);
-    out.link_numbers[link.key] = static_cast<int>(out.links.size());
-    out.links.push_back(link);
-  }
-  for (const Hypothesis& h : hypotheses) {
-    Hypothesis part{h.gaussian.select(states),
-                    h.weight - best().weight,
-                    h.levels,
-                    h.usual_level,
-                    h.is_calibrated,
-                    {},
-                    h.sources};
-    for (std::size_t k = 0; k < links.size(); ++k)
-      if (of_links[k]) part.links.push_back(h.links[k]);
-    for (std::size_t k = 0; k < h.formations.size(); ++k)
-      if (of_members[k]) part.formations.push_back(h.formations[k]);
-    part.paths.resize(out.members.size());
-    out.hypotheses.push_back(std::move(part));
-  }
+  for (std::size_t k = 0; k < of_parameters.size(); ++k)
+    kept_parameters.push_back(of_parameters[k] ? static_cast<int>(k) : kNoParameter);
+  out.inherit(*this, kept_poses, kept_parameters, of_links);
   return out;
 }
 

@@ -1,57 +1,26 @@
 // The state of the tracker: a mixture of Gaussians over the poses, the calibration and the link errors of one
-// component. Each Gaussian, with the discrete choices that led to it, is a hypothesis.
+// component. Each Gaussian, with the discrete choices that led to it, is a hypothesis. This is a Gaussian sum
+// filter (Alspach and Sorenson, IEEE TAC 1972) whose hypotheses branch as in Reid (IEEE TAC 1979).
 #pragma once
 
 #include <algorithm>
+#include <bitset>
 #include <cstdint>
 #include <map>
 #include <memory>
 
 #include "dgorl/faults/link_test.hpp"
 #include "dgorl/tracking/gaussian.hpp"
+#include "dgorl/tracking/model.hpp"
 #include "dgorl/window/window.hpp"
 
 namespace dgorl {
 
-constexpr int kNoParameter = -1;
-
-// The prior of a calibration parameter: `weight` times its parent, plus independent noise. A parent is the
-// part that the robots of a team have in common.
-struct ParameterModel {
-  int parent;
-  double weight, variance;
-  double drift;             // the variance that it gains per second
-  double calibrated_share;  // the factor on both variances if somebody has calibrated the team
-  // The prior has a second mode, in which the noise has this mean, with these odds against the first.
-  double other_mean, other_odds;
-};
-
-// The model of one source of measurements. Variances are in the square of its factor's unit.
-struct SourceModel {
-  int shift, gain, delay;  // the parameters that all its measurements share, as in ParameterRoles
-  bool has_pair_offsets;   // whether a measurement has the offsets of both members, or only of the observer
-  bool can_be_blocked;
-  // The first guess of the white noise and its lower limit, as factors on a measurement's own variance.
-  double white, least_white;
-  double slow,
-      least_slow;      // the same for the variance of a link's slow error, which is zero if there is none
-  double link_offset;  // the variance of a link's drifting offset, beyond the offsets of its members
-};
-
-// What the tracker assumes about the sensors.
-struct TrackerModel {
-  std::vector<ParameterModel> parameters;
-  std::vector<SourceModel> sources;
-  double rssi_at_1m, exponent;  // the configured path-loss model
-  // Without learning, the parameters only widen the covariance, and only the white noise can rise.
-  bool learns;
-  double calibrated_probability;
-  int lowest_level, highest_level;  // see Hypothesis::levels
-  // A relative pose jumps if it changes by more than these [m, m/m, rad].
-  double jump_distance, jump_per_metre, jump_angle;
-  // The probability that the ranges have the wrong scale if the wheels of all robots disagree with them.
-  double wrong_scale_probability;
-  double tag_offset;  // the prior variance of the range offset between a member and a tag
+// What the odometry of one member has shown so far.
+struct OdometryRecord {
+  bool has_gyro = false;                 // whether a gyro has measured its last turn
+  double moving = 0.0, repeating = 0.0;  // as in OdometrySum
+  bool is_commanded = false;             // whether the repeats have counted as evidence
 };
 
 // What all hypotheses know about one member.
@@ -60,6 +29,9 @@ struct TrackedMember {
   std::array<int, OdometryCalibration::kSize> odometry;  // its parameters, in the order of that struct
   std::vector<int> offsets;                              // its offset parameter for each source
   double stamp;                                          // the time [s] to which odometry has moved its pose
+  int robot = kNoRobot;                     // All segments of one robot share a class of odometry.
+  std::vector<OdometryClass> classes = {};  // A beacon has none.
+  OdometryRecord odometry_record = {};
 };
 
 // What all hypotheses know about one link.
@@ -87,7 +59,10 @@ struct Learned {
 
   // Returns the estimate, given a first guess that is worth some samples.
   double variance(double guess, double worth) const { return (sum + worth * guess) / (count + worth); }
-  void add(double sample, double share) { sum += share * sample, count += share; }
+  void add(double sample, double share) {
+    sum += share * sample;
+    count += share;
+  }
 };
 
 // What one hypothesis has learned about one source. Index 0 is for clear links, and 1 for blocked ones.
@@ -99,15 +74,32 @@ struct SourceBelief {
   double variances = 0.0;  // the sum of the own variances of these `count` measurements
 };
 
+constexpr int kMaxOddRobots = 64;
+
+// The discrete choices that last. Hypotheses that differ in them are never merged.
+struct Choices {
+  int team_class = 0;
+  std::bitset<kMaxOddRobots> odd = {};  // the robots that have the class kWideClass instead
+  int failing = kNoRobot;               // a robot whose odometry has lost track for the moment
+  // The standard deviations in position and in heading are 2^level times those of the classes.
+  std::array<int, 2> levels = {};
+  bool has_long_shadows = false;  // selects the correlation distance of shadowing
+
+  bool is_odd(int robot) const { return robot != kNoRobot && robot < kMaxOddRobots && odd[robot]; }
+  int class_of(int robot) const { return is_odd(robot) ? kWideClass : team_class; }
+  bool operator==(const Choices& other) const {
+    return team_class == other.team_class && odd == other.odd && failing == other.failing &&
+           levels == other.levels && has_long_shadows == other.has_long_shadows;
+  }
+};
+
 struct Hypothesis {
   // Each pose has the states x, y and heading, in a frame that all members share. The members' poses come
   // first. That of the world frame follows, if it is known, and then parameters and link errors.
   Gaussian gaussian;
   double weight = 0.0;  // the log probability of its choices and of all data so far
-  // The odometry's standard deviations in position and in heading are 2^level times the configured ones.
-  std::array<int, 2> levels = {};
-  double usual_level = 0.0;    // the recent mean of the level in position
-  bool is_calibrated = false;  // whether its parameters have the narrow priors of a calibrated team
+  Choices choices = {};
+  double usual_level = 0.0;  // the recent mean of the level in position
   std::vector<LinkBelief> links = {};
   std::vector<SourceBelief> sources = {};
   // Each member's poses at the keyframes since the last checkpoint, and the measurements of that time that a
@@ -128,14 +120,26 @@ struct Hypothesis {
   bool are_in_formation(std::size_t a, std::size_t b) const {
     return std::max(a, b) < formations.size() && formations[a] == formations[b];
   }
-  double share_of(const ParameterModel& prior) const { return is_calibrated ? prior.calibrated_share : 1.0; }
-  Vector3 noise_factors() const {
-    return {std::ldexp(1.0, levels[0]), std::ldexp(1.0, levels[0]), std::ldexp(1.0, levels[1])};
+  const ParameterPrior& prior_of(const ParameterModel& parameter) const {
+    return parameter.priors[choices.class_of(parameter.robot)];
+  }
+  // Returns the factors of the levels on the standard deviations in x, y and heading.
+  Vector3 level_factors() const {
+    const auto [position, heading] = choices.levels;
+    return {std::ldexp(1.0, position), std::ldexp(1.0, position), std::ldexp(1.0, heading)};
+  }
+  // Returns the factors of the levels and of a member's class. A class says nothing about a gyro.
+  Vector3 noise_factors(const TrackedMember& member) const {
+    if (member.classes.empty()) return level_factors();
+    const Vector3& own = member.classes[choices.class_of(member.robot)].noise;
+    return level_factors().cwiseProduct(
+        Vector3(own.x(), own.y(), member.odometry_record.has_gyro ? 1.0 : own.z()));
   }
   Vector2 position(int pose) const { return {gaussian[3 * pose], gaussian[3 * pose + 1]}; }
   Pose pose(int pose) const { return {gaussian[3 * pose], gaussian[3 * pose + 1], gaussian[3 * pose + 2]}; }
   void set_pose(int pose, const Vector2& position, double heading) {
-    gaussian[3 * pose] = position.x(), gaussian[3 * pose + 1] = position.y();
+    gaussian[3 * pose] = position.x();
+    gaussian[3 * pose + 1] = position.y();
     gaussian[3 * pose + 2] = wrap(heading);
   }
   // Returns the mean of another hypothesis minus this one's. The first states are those of `poses` poses.
@@ -154,6 +158,7 @@ struct Mixture {
   std::map<LinkKey, int> link_numbers = {};
   std::vector<Hypothesis> hypotheses = {};  // the likeliest first
   std::size_t most_hypotheses = SIZE_MAX;   // a limit besides the one for the number of robots
+  double pruning = 11.0;                    // Hypotheses this far behind the best are dropped [nats].
   bool holds_offsets = false;               // whether the offsets of the members only widen the covariance
   int scale_state = kNoState;               // within a step, a state that gives the log of the team's size
 
@@ -162,7 +167,9 @@ struct Mixture {
   const Hypothesis& best() const { return hypotheses.front(); }
   // Returns how many hypotheses are kept.
   std::size_t budget() const;
-  // Returns the published share of each hypothesis.
+  // Returns for each hypothesis the index of the likeliest one of its mode.
+  std::vector<std::size_t> modes() const;
+  // Returns the published share of each hypothesis. The odds between modes are tempered.
   std::vector<double> shares() const;
 
   int state_of(int parameter) const {
@@ -170,8 +177,6 @@ struct Mixture {
   }
   // Returns the state of a parameter, which is added if it is new.
   int activate(int parameter);
-  // Adds a hypothesis with the second mode of a parameter's prior for each one that has the first.
-  void add_other_mode(int parameter);
   // Returns the index of a link in `links`, which is added if it is new.
   int find_link(const LinkKey& key);
   OdometryCalibration calibration_of(const Hypothesis& hypothesis, int member) const;
@@ -191,20 +196,24 @@ struct Mixture {
   // value plus a correction that is proportional to the scale `state`. A step that has begun continues.
   void begin_step(int state);
   void end_step();
-  // Merges the hypotheses that are alike. If too many remain, keeps those that are likely or different.
+  // Prunes the unlikely hypotheses, merges those that are alike, and truncates the rest to the budget.
   void reduce();
+  // Gives an empty mixture the hypotheses of another one. The lists hold the index in `other` of each pose
+  // and of each parameter, or -1. A new pose is zero, and the rest of `other` is marginalized. Only the
+  // marked links are kept.
+  void inherit(const Mixture& other, const std::vector<int>& poses_there,
+               const std::vector<int>& parameters_there, const std::vector<char>& is_link_kept);
   // Returns the marginal of some members, links and parameters, which the masks select.
-  Mixture select(const std::vector<char>& of_members, std::vector<char> of_links,
-                 const std::vector<char>& of_parameters) const;
+  Mixture marginal(const std::vector<char>& of_members, const std::vector<char>& of_links,
+                   const std::vector<char>& of_parameters) const;
 };
 
-// The published odds are raised to this power, because the models behind them are not exact.
-constexpr double kTempering = 0.5;
+// Squared Mahalanobis distances between poses: the largest within a mode, and the largest that is computed.
+constexpr double kSameMode = 9.0, kDistinct = 25.0;
 constexpr double kUnknownHeading = 0.5;  // A heading with a larger variance [rad^2] is unknown.
 constexpr double kDriving = 0.02;        // A slower robot [m/s] does not show its heading.
 
-// Hypotheses this far behind the best are dropped [nats]. The second limit is for those with the same poses.
-constexpr double kPruning = 15.0;
+// A hypothesis this far behind one with the same poses is dropped [nats].
 constexpr double kPruningAlike = 8.0;
 
 }  // namespace dgorl

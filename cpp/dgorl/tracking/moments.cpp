@@ -1,6 +1,7 @@
 #include "dgorl/tracking/moments.hpp"
 
 #include <algorithm>
+#include <numeric>
 
 #include "dgorl/motion/relative.hpp"
 #include "dgorl/tracking/observation.hpp"
@@ -23,7 +24,8 @@ void add_scale_ambiguity(const Mixture& mixture, const Hypothesis& h, Poses& pos
   double scales = 0.0, count = 0.0;
   for (int k = 0; k < mixture.size(); ++k) {
     const int state = mixture.state_of(mixture.members[k].odometry[OdometryCalibration::kForward]);
-    scales += h.gaussian.value(state), count += state != kNoState;
+    scales += h.gaussian.value(state);
+    count += state != kNoState;
     center += poses.mean.segment<2>(3 * k) / mixture.size();
   }
   if (count == 0.0) return;
@@ -115,22 +117,27 @@ Poses mix(const std::vector<Poses>& parts, const std::vector<double>& shares) {
 }
 
 std::vector<std::pair<double, Poses>> find_modes(const std::vector<Poses>& parts, const Mixture& mixture) {
-  std::vector<std::vector<std::size_t>> groups;
-  for (std::size_t k = 0; k < parts.size(); ++k) {
-    const auto group = std::find_if(groups.begin(), groups.end(), [&](const auto& each) {
-      return mixture.pose_distance(mixture.hypotheses[each.front()], mixture.hypotheses[k]) <= kSameMode;
-    });
-    (group == groups.end() ? groups.emplace_back() : *group).push_back(k);
+  std::vector<std::size_t> mode_of = mixture.modes();
+  // A wide mode that covers the best hypothesis doubts the odometry, and offers no other pose to choose.
+  for (std::size_t k = 1; k < mode_of.size(); ++k) {
+    const bool is_first = mode_of[k] == k;
+    if (is_first && mixture.pose_distance(mixture.hypotheses[k], mixture.best()) <= kSameMode) mode_of[k] = 0;
+    if (!is_first) mode_of[k] = mode_of[mode_of[k]];
   }
   std::vector<std::pair<double, Poses>> modes;
-  if (groups.size() < 2) return modes;
+  if (*std::max_element(mode_of.begin(), mode_of.end()) == 0) return modes;
   const std::vector<double> shares = mixture.shares();
-  for (const auto& group : groups) {
-    double total = 0.0;
-    for (const std::size_t k : group) total += shares[k];
+  for (std::size_t first = 0; first < parts.size(); ++first) {
+    if (mode_of[first] != first) continue;
     std::vector<Poses> own;
     std::vector<double> weights;
-    for (const std::size_t k : group) own.push_back(parts[k]), weights.push_back(shares[k] / total);
+    for (std::size_t k = first; k < parts.size(); ++k) {
+      if (mode_of[k] != first) continue;
+      own.push_back(parts[k]);
+      weights.push_back(shares[k]);
+    }
+    const double total = std::accumulate(weights.begin(), weights.end(), 0.0);
+    for (double& weight : weights) weight /= total;
     modes.emplace_back(total, mix(own, weights));
   }
   std::stable_sort(modes.begin(), modes.end(),
@@ -169,8 +176,14 @@ std::pair<Eigen::VectorXd, Matrix> moments_of(const Mixture& mixture, const std:
   const auto size = static_cast<Eigen::Index>(states.size());
   Eigen::VectorXd mean = Eigen::VectorXd::Zero(size), offset(size);
   Matrix covariance = Matrix::Zero(size, size);
-  for (std::size_t k = 0; k < shares.size(); ++k)
-    for (Eigen::Index i = 0; i < size; ++i) mean[i] += shares[k] * mixture.hypotheses[k].gaussian[states[i]];
+  double total = 0.0;
+  for (std::size_t k = 0; k < shares.size(); ++k) {
+    const Hypothesis& h = mixture.hypotheses[k];
+    if (h.choices.team_class != mixture.best().choices.team_class) continue;
+    total += shares[k];
+    for (Eigen::Index i = 0; i < size; ++i) mean[i] += shares[k] * h.gaussian[states[i]];
+  }
+  mean /= total;
   for (std::size_t k = 0; k < shares.size(); ++k) {
     const Gaussian& g = mixture.hypotheses[k].gaussian;
     for (Eigen::Index i = 0; i < size; ++i) offset[i] = g[states[i]] - mean[i];

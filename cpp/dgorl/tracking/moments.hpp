@@ -6,8 +6,6 @@
 
 namespace dgorl {
 
-constexpr double kSameMode = 9.0;  // the largest squared Mahalanobis distance within a mode
-
 // Returns the mean pose of each member in the mixture's frame.
 std::vector<Pose> mean_poses(const Mixture& mixture);
 
@@ -31,7 +29,8 @@ std::vector<std::pair<double, Poses>> find_modes(const std::vector<Poses>& parts
 // Expresses poses in the world frame if that is known, with the covariance of their right perturbations.
 Team to_team(const Poses& poses, const Mixture& mixture);
 
-// Returns the moments of some states that are no angles.
+// Returns the mean of some states that are no angles, and their second moment around it. The mean is that of
+// the best hypothesis's class of odometry, because a value between those of two classes would fit neither.
 std::pair<Eigen::VectorXd, Matrix> moments_of(const Mixture& mixture, const std::vector<int>& states);
 
 }  // namespace dgorl

@@ -68,17 +68,21 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
   const Vector2 position = h.position(place.member) + own.moved + arm;
 
   SensorPose out{body, {}};
-  out.pose.x = position.x(), out.pose.y = position.y();
+  out.pose.x = position.x();
+  out.pose.y = position.y();
   const auto add = [&](int at, const Vector2& by_position, double by_heading) {
     if (at == kNoState) return;
     const double by[] = {by_position.x(), by_position.y(), by_heading};
     for (int axis = 0; axis < 3; ++axis) {
       LinearForm& row = out.rows[axis];
-      row.index[row.size] = at, row.factor[row.size++] = by[axis];
+      row.index[row.size] = at;
+      row.factor[row.size++] = by[axis];
     }
   };
   const Pose axes = denoised.heading == own.heading ? body : Pose(0.0, 0.0, denoised.heading);
-  add(x, {1.0, 0.0}, 0.0), add(x + 1, {0.0, 1.0}, 0.0), add(x + 2, quarter_turn(denoised.moved + arm), 1.0);
+  add(x, {1.0, 0.0}, 0.0);
+  add(x + 1, {0.0, 1.0}, 0.0);
+  add(x + 2, quarter_turn(denoised.moved + arm), 1.0);
   add(state(Calibration::kForward), denoised.moved, 0.0);
   if (!h.scaled.empty())  // The estimated lever arm grows with the team too, but a configured one does not.
     add(mixture.scale_state, position - h.scaled[place.member] - denoised.moved - body.rotate(place.antenna),
@@ -86,8 +90,10 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
   add(state(place.turn_scale), own.turned * quarter_turn(arm), own.turned);
   for (const int each : {state(Calibration::kLag), mixture.state_of(delay)})
     add(each, -denoised.velocity - own.rate * quarter_turn(arm), -own.rate);
-  add(ahead, axes.rotate({1.0, 0.0}), 0.0), add(left, axes.rotate({0.0, 1.0}), 0.0);
-  out.rest = place.noise * square(h.noise_factors().x()) + square(place.detour) +
+  add(ahead, axes.rotate({1.0, 0.0}), 0.0);
+  add(left, axes.rotate({0.0, 1.0}), 0.0);
+  const double factor = place.noise > 0.0 ? h.noise_factors(mixture.members[place.member]).x() : 0.0;
+  out.rest = place.noise * square(factor) + square(place.detour) +
              (own.moved + arm).squaredNorm() * std::min(0.5 * square(g.covariance(x + 2, x + 2)), 2.0);
   return out;
 }
@@ -143,7 +149,9 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
   Vector2 by_position;
   if (z.type == FactorType::kRange) {
     const double scale = std::exp(-h.gaussian.value(gain));
-    e.residual -= scale * distance, e.per_metre = scale, by_position = scale * apart / distance;
+    e.residual -= scale * distance;
+    e.per_metre = scale;
+    by_position = scale * apart / distance;
     e.row.add(gain, -scale * distance);
     e.second_order = z.is_polar ? 0.0 : 2.0 * square(across_variance / (2.0 * distance));
   } else {
@@ -157,13 +165,15 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
       const double spread = squared + across_variance + along_variance;
       const double logarithm = 0.5 * std::log(squared) + 0.5 * (across_variance - along_variance) / spread;
       e.residual -= mixture.model->rssi_at_1m - decay * logarithm;
-      e.per_metre = -decay / std::sqrt(squared), by_position = -decay * apart / squared;
+      e.per_metre = -decay / std::sqrt(squared);
+      by_position = -decay * apart / squared;
       e.row.add(gain, -decibels * logarithm);
       e.second_order =
           0.5 * square(decay) * (square(across_variance) + square(along_variance)) / square(squared);
     } else {
       e.residual -= std::atan2(apart.y(), apart.x()) - a.pose.theta;
-      e.per_metre = 1.0 / planar, by_position = quarter_turn(along) / planar;
+      e.per_metre = 1.0 / planar;
+      by_position = quarter_turn(along) / planar;
       e.second_order = across_variance * along_variance / square(squared);
     }
   }
@@ -173,7 +183,7 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
   const int of_b = source.has_pair_offsets ? mixture.members[z.b.member].offsets[z.source] : kNoParameter;
   for (const int parameter : {source.shift, mixture.members[z.a.member].offsets[z.source], of_b}) {
     e.residual -= h.gaussian.value(mixture.state_of(parameter));
-    e.row.add(mixture.state_of(parameter), 1.0), e.offsets.add(mixture.state_of(parameter), 1.0);
+    e.row.add(mixture.state_of(parameter), 1.0);
   }
   if (z.type == FactorType::kBearing) e.residual = wrap(e.residual);
   return e;

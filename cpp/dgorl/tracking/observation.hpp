@@ -59,7 +59,6 @@ struct Expectation {
   LinearForm row;
   double per_metre;     // the change of the value with the positions; negative if it falls with the distance
   double second_order;  // the variance of what the linearization leaves out
-  LinearForm offsets = {};  // the part of `row` that belongs to the sensors' offsets
 };
 
 // Gives the parameters that a measurement depends on their states.

@@ -29,17 +29,19 @@ constexpr double kLeastNoise = 0.01;
 //
 // Derivatives that are taken at noisy steps find information in the noise, and would pin down the rotation of
 // a formation. `moves` are in the common frame.
-std::vector<Vector2> denoise_moves(Hypothesis& h, const std::vector<OdometryStep>& steps,
-                                   const std::vector<Vector2>& moves, const std::vector<Vector2>& recent) {
+std::vector<Vector2> denoise_moves(const Mixture& mixture, Hypothesis& h,
+                                   const std::vector<OdometryStep>& steps, const std::vector<Vector2>& moves,
+                                   const std::vector<Vector2>& recent) {
   const int n = static_cast<int>(steps.size());
-  const double limit = square(kSignificant * std::max(h.noise_factors().x(), 1.0));
   std::vector<int>& group = h.formations;
   group.resize(n);
   std::vector<double> noise(n);
   // A stationary robot shares no move, because that would seem to show its heading.
   const auto is_driving = [&](int k) { return recent[k].norm() > kDriving * kRecent; };
   for (int a = 0; a < n; ++a) {
-    group[a] = a, noise[a] = limit * steps[a].recent.measured.diagonal().head<2>().maxCoeff();
+    const double limit = square(kSignificant * std::max(h.noise_factors(mixture.members[a]).x(), 1.0));
+    group[a] = a;
+    noise[a] = limit * steps[a].recent.measured.diagonal().head<2>().maxCoeff();
     for (int b = 0; b < a && is_driving(a); ++b) {
       if (steps[b].duration != steps[a].duration || !is_driving(b) || group[a] == group[b]) continue;
       const Gaussian& g = h.gaussian;
@@ -70,28 +72,37 @@ bool is_significant_turn(const OdometryStep& step, double factor) {
 }
 
 // Returns the covariance of the right perturbation that a step adds.
-Matrix3 step_noise(const OdometryStep& step, const Vector3& motion, const Vector3& factors) {
-  Matrix3 measured = step.sum.measured;
+Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, const OdometryStep& step,
+                   const Vector3& motion) {
+  const FilterStatistics& statistics = mixture.model->statistics;
+  const TrackedMember& member = mixture.members[number];
+  const Vector3 factors = h.noise_factors(member), levels = h.level_factors();
+  Matrix3 noise = step.sum.measured.cwiseProduct(factors * factors.transpose());
   if (step.recent.sideways > kSideways * step.recent.motion.head<2>().norm())
-    measured(1, 1) = std::max(measured(0, 0), measured(1, 1));
-  const Vector3 raised = (1.0 - factors.array().inverse()).max(0.0).matrix();
-  measured.diagonal() += square(kLeastNoise) * motion.head<2>().norm() * raised.cwiseAbs2();
+    noise(1, 1) = std::max(noise(0, 0), noise(1, 1));
+  const Vector3 raised = (levels.array() - 1.0).max(0.0).matrix();
+  noise.diagonal() += square(kLeastNoise) * motion.head<2>().norm() * raised.cwiseAbs2();
+  if (member.robot != kNoRobot && h.choices.failing == member.robot) {
+    const double position = statistics.failure_position_noise;
+    noise.diagonal() +=
+        step.duration * Vector3(position, position, statistics.failure_heading_noise).cwiseAbs2();
+  }
   // On average, the error of a heading arises halfway through the step.
   const Matrix3 back = inverse_adjoint(Pose(0.5 * motion.x(), 0.5 * motion.y(), 0.5 * motion.z()));
-  return back * measured.cwiseProduct(factors * factors.transpose()) * back.transpose() + step.sum.bridged;
+  return back * noise * back.transpose() + step.sum.bridged;
 }
 
 void add_drift(const Mixture& mixture, Hypothesis& h, int member, const OdometryStep& step) {
   const auto drift = [&](int parameter, double factor) {
     const int state = mixture.state_of(parameter);
     if (state == kNoState || !mixture.model->learns) return;
-    const ParameterModel& prior = mixture.model->parameters[parameter];
-    h.gaussian.add_covariance(state, state, factor * step.duration * h.share_of(prior) * prior.drift);
+    const double rate = h.prior_of(mixture.model->parameters[parameter]).drift;
+    h.gaussian.add_covariance(state, state, factor * step.duration * rate);
   };
   // Loads and floors change the scales only while a robot drives, and more so if its odometry is poor.
   // Little noise from step to step does not make them more stable.
   const Vector3 of_scales =
-      step.delta.isZero(1e-9) ? Vector3(0.0, 0.0, 0.0) : h.noise_factors().cwiseMax(1.0).cwiseAbs2();
+      step.delta.isZero(1e-9) ? Vector3(0.0, 0.0, 0.0) : h.level_factors().cwiseMax(1.0).cwiseAbs2();
   for (int k = 0; k < Calibration::kSize; ++k)
     drift(mixture.members[member].odometry[k], k >= Calibration::kGyroScale ? 1.0
                                                : k == Calibration::kForward ? of_scales.x()
@@ -132,6 +143,7 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
   const int n = mixture.size();
   for (int k = 0; k < n; ++k) {
     if (steps[k].duration == 0.0) continue;
+    mixture.members[k].odometry_record.has_gyro = steps[k].source != TurnSource::kOdometry;
     const CalibratedMotion nominal = calibrate_motion(steps[k], {});
     for (int p = 0; p < Calibration::kLag; ++p)
       if (nominal.by_parameters.col(p).norm() > kLeastEffect)
@@ -145,17 +157,18 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
   for (Hypothesis& h : mixture.hypotheses) {
     for (int k = 0; k < n; ++k) {
       const Calibration calibration = mixture.calibration_of(h, k);
-      motions[k] = calibrate_motion(steps[k], calibration), poses[k] = h.pose(k);
+      motions[k] = calibrate_motion(steps[k], calibration);
+      poses[k] = h.pose(k);
       moves[k] = poses[k].rotate(motions[k].motion.head<2>());
       const Pose halfway(0.0, 0.0, poses[k].theta + 0.5 * motions[k].motion.z());
       recent[k] = std::exp(calibration.forward) * halfway.rotate(steps[k].recent.motion.head<2>());
       h.set_pose(k, poses[k].position() + moves[k], poses[k].theta + motions[k].motion.z());
       if (&h == &mixture.best()) of_best.push_back(motions[k].motion);
     }
-    const std::vector<Vector2> denoised = denoise_moves(h, steps, moves, recent);
+    const std::vector<Vector2> denoised = denoise_moves(mixture, h, steps, moves, recent);
     for (int k = 0, x = 0; k < n; ++k, x += 3) {
       auto& by = motions[k].by_parameters;
-      if (!is_significant_turn(steps[k], h.noise_factors().z()))
+      if (!is_significant_turn(steps[k], h.noise_factors(mixture.members[k]).z()))
         for (const int scale : Calibration::kTurnScales) by.col(scale).setZero();
       const Vector2 across = quarter_turn(denoised[k]);
       by.topRows<2>() = 0.5 * across * by.row(2);
@@ -172,7 +185,7 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
     h.gaussian.transform(rows);
     for (int k = 0; k < n; ++k) {
       if (steps[k].duration == 0.0) continue;
-      add_pose_noise(h, k, step_noise(steps[k], motions[k].motion, h.noise_factors()));
+      add_pose_noise(h, k, step_noise(mixture, h, k, steps[k], motions[k].motion));
       add_drift(mixture, h, k, steps[k]);
     }
   }

@@ -13,6 +13,11 @@ constexpr double kLongestShift = 2.0;  // A longer lag [s] is linearized here.
 // range also weakens the RSSI, which would then confirm the wrong distance.
 constexpr double kRangedWithin = 5.0;
 
+// Lags are linearized at multiples of this time [s], so that the restart of a track rarely moves that point.
+constexpr double kShiftGrid = 0.05;
+
+double to_grid(double seconds) { return kShiftGrid * std::round(seconds / kShiftGrid); }
+
 bool is_ranged(const Mixture& mixture, const Component& component, const Observation& z) {
   for (std::size_t source = 0; source < component.sources.size(); ++source) {
     if (component.sources[source].type != FactorType::kRange) continue;
@@ -27,20 +32,23 @@ bool is_ranged(const Mixture& mixture, const Component& component, const Observa
 }
 
 // Gives an end of a measurement its place, and keeps its antenna.
-void move_to(SensorPlace& end, SensorPlace place) { place.antenna = end.antenna, end = place; }
+void move_to(SensorPlace& end, SensorPlace place) {
+  place.antenna = end.antenna;
+  end = place;
+}
 
 }  // namespace
 
 Reader::Reader(const Component& component, const Mixture& start) : component_(component) {
   for (int k = 0; k < start.size(); ++k) {
-    lags_.push_back(start.calibration_of(start.best(), k).lag);
+    lags_.push_back(to_grid(start.calibration_of(start.best(), k).lag));
     const std::int64_t number = component.members[k].segment->number;
     if (number < 0) continue;
     members_.resize(std::max<std::size_t>(members_.size(), number + 1), -1);
     members_[number] = k;
   }
   for (const SourceModel& source : start.model->sources)
-    delays_.push_back(start.best().gaussian.value(start.state_of(source.delay)));
+    delays_.push_back(to_grid(start.best().gaussian.value(start.state_of(source.delay))));
   for (const Source& source : component.sources) {
     const std::vector<std::string>& names = source.table->names();
     std::vector<int>& radios = radios_.emplace_back(names.size(), -1);
@@ -98,6 +106,7 @@ std::vector<double> Reader::inputs(double from, double to) const {
     const double until = std::max(segment.covered_until(to), segment.begin);
     const OdometrySum sum = segment.sum(std::min(segment.covered_until(from), from), until);
     add(until, segment.turn_source(segment.uses_gyro(until), until), std::min(segment.rested_at, to));
+    add(sum.moving, sum.repeating);
     add_all(sum.motion, sum.measured, sum.bridged);
     for (const Height& height : member.heights)
       if (height.stamp > from && height.stamp <= to) add(height.stamp, height.z, height.sigma);
@@ -115,9 +124,10 @@ std::vector<double> Reader::inputs(double from, double to) const {
       if (radio.member < 0 && height.stamp > from && height.stamp <= to)
         add(height.stamp, height.z, height.sigma);
   for (const PoseLink& link : component_.links)
-    if (link.stamp_b > from && link.stamp_b <= to)
-      add(link.a, link.b, link.stamp_a, link.stamp_b, link.is_measured),
-          add_all(link.delta, link.information);
+    if (link.stamp_b > from && link.stamp_b <= to) {
+      add(link.a, link.b, link.stamp_a, link.stamp_b, link.is_measured);
+      add_all(link.delta, link.information);
+    }
   return out;
 }
 
@@ -150,14 +160,16 @@ Observation Reader::observe(int number, const Measurement& row, const A& a, cons
                 source.unit * (row.value - row.result.asymmetry),
                 source.unit * row.sigma};
   z.has_outliers = source.kernel.type != KernelType::kNone;
-  z.radio_log_odds = radio_log_odds(row.nlos), z.is_burst = (row.result.labels.nlos & 1U) != 0;
+  z.radio_log_odds = radio_log_odds(row.nlos);
+  z.is_burst = (row.result.labels.nlos & 1U) != 0;
   z.key = key_of(row, number);
   if (source.type == FactorType::kBearing) return z;
   double height_variance = 0.0;
   const auto mount = [&](SensorPlace& end, const auto& owner, int antenna) {
     const Vector3 position = owner.antennas.empty() ? Vector3(0.0, 0.0, 0.0) : owner.antennas.at(antenna);
     const Height height = height_at(owner.heights, row.stamp, to);
-    end.antenna = position.head<2>(), height_variance += square(height.sigma);
+    end.antenna = position.head<2>();
+    height_variance += square(height.sigma);
     return position.z() + height.z;
   };
   z.height = mount(z.a, a, row.a.antenna);
@@ -180,7 +192,8 @@ std::vector<Observation> Reader::observations(const Mixture& mixture, double fro
   for_each_row(from, to, [&](int source, const Measurement& row, int a, int b) {
     if (row.stamp > std::min(mixture.members[a].stamp, mixture.members[b].stamp)) return;
     Observation z = observe(source, row, component_.members[a], component_.members[b], to);
-    move_to(z.a, cached(a, row.stamp, source)), move_to(z.b, cached(b, row.stamp, source));
+    move_to(z.a, cached(a, row.stamp, source));
+    move_to(z.b, cached(b, row.stamp, source));
     z.link = z.type != FactorType::kBearing && a > b
                  ? LinkKey{source, b, a, 256 * row.b.antenna + row.a.antenna}
                  : LinkKey{source, a, b, 256 * row.a.antenna + row.b.antenna};

@@ -5,11 +5,6 @@
 namespace dgorl {
 namespace {
 
-// A change to more or to less odometry noise costs this many nats. Too little noise does more harm.
-constexpr double kRaisingCost = 1.5;
-constexpr double kLoweringCost = 5.0;
-// More noise than the user has supplied costs this much more. Such noise is the lowest level.
-constexpr double kSuppliedCost = 3.0;
 constexpr int kHeadings = 8;                // An unknown heading is split into this many, ...
 constexpr double kHeadingSigma = 0.4;       // ... each with this standard deviation [rad].
 constexpr double kLeastHeadingOdds = -3.0;  // No heading gets lower log odds, because the tails are heavy.
@@ -29,11 +24,11 @@ void divide(Mixture& mixture, std::size_t index, const LinearForm& direction, do
   std::vector<double> gain(narrow.gaussian.size());
   narrow.gaussian.times(direction, gain.data());
   const double variance = direction.dot(gain.data());
-  narrow.gaussian.shift(gain.data(), 0.0, (square(sigma) / variance - 1.0) / variance);
+  narrow.gaussian.add_rank_one(gain.data(), 0.0, (square(sigma) / variance - 1.0) / variance);
   for (const Part& part : parts) {
     Hypothesis& h = &part == &parts.front() ? mixture.hypotheses[index] = narrow
                                             : mixture.hypotheses.emplace_back(narrow);
-    h.gaussian.shift(gain.data(), part.offset / variance, 0.0);
+    h.gaussian.add_rank_one(gain.data(), part.offset / variance, 0.0);
     h.weight += std::log(part.probability);
   }
 }
@@ -81,33 +76,16 @@ void split_largest_bend(Mixture& mixture, std::size_t index, const std::vector<d
   largest.split(mixture, index);
 }
 
-// Multiplies the prior variance of a parameter, which has been `share` of the usual one, by `ratio`.
-//
-// A narrower prior is the old one times a measurement of zero. Its weight is how much the data have changed
-// the likelihood of that measurement. With a negative variance, the same formulas widen a prior. That leaves
-// the mean alone, because it would amplify the errors of all linearizations so far.
-void scale_prior(const Mixture& mixture, Hypothesis& h, int parameter, double share, double ratio) {
-  const ParameterModel& prior = mixture.model->parameters[parameter];
-  LinearForm own;
-  own.add(mixture.state_of(parameter), 1.0).add(mixture.state_of(prior.parent), -prior.weight);
-  std::vector<double> gain(h.gaussian.size());
-  h.gaussian.times(own, gain.data());
-  const double known = std::max(own.dot(gain.data()), 0.0), before = share * prior.variance;
-  if (ratio > 1.0 && known >= before)  // Drift has undone all that the data have shown.
-    return h.gaussian.shift(gain.data(), 0.0, std::max(ratio * before - known, 0.0) / square(known));
-  const double noise = before * ratio / (1.0 - ratio), variance = known + noise;
-  const double value = ratio < 1.0 ? own.dot(&h.gaussian[0]) : 0.0;
-  h.weight -= 0.5 * (square(value) / variance + std::log(variance / (std::max(before, known) + noise)));
-  h.gaussian.shift(gain.data(), -value / variance, -1.0 / variance);
-}
-
 }  // namespace
 
 Bend::Bend() : length_(kLargestBend) {}
 
 void Bend::consider(const Hypothesis& h, const LinearForm& direction, double radius) {
   const double length = h.gaussian.variance(direction) / (2.0 * std::max(radius, Range::kNearest));
-  if (length > length_) length_ = length, direction_ = direction;
+  if (length > length_) {
+    length_ = length;
+    direction_ = direction;
+  }
 }
 
 void Bend::split(Mixture& mixture, std::size_t index) const {
@@ -124,51 +102,6 @@ void split_wide_hypotheses(Mixture& mixture, const std::vector<double>& speeds, 
   for (std::size_t k = 0, count = mixture.hypotheses.size(); k < count; ++k)
     if (mixture.hypotheses[k].weight >= least && !split_heading(mixture, k, speeds))
       split_largest_bend(mixture, k, speeds, now);
-}
-
-void try_other_calibration(Mixture& mixture) {
-  const TrackerModel& model = *mixture.model;
-  if (model.parameters.empty() || model.calibrated_probability <= 0.0) return;
-  Hypothesis other = mixture.best();
-  other.is_calibrated = !other.is_calibrated;
-  const double log_odds = std::log(model.calibrated_probability / (1.0 - model.calibrated_probability));
-  other.weight += other.is_calibrated ? log_odds : -log_odds;
-  for (const bool widens : {true, false})
-    for (int k = 0; k < static_cast<int>(model.parameters.size()); ++k) {
-      const double share = mixture.best().share_of(model.parameters[k]);
-      const double ratio = other.share_of(model.parameters[k]) / share;
-      if (mixture.state_of(k) != kNoState && (widens ? ratio > 1.0 : ratio < 1.0))
-        scale_prior(mixture, other, k, share, ratio);
-    }
-  // The new hypothesis stands for all of its kind.
-  std::vector<Hypothesis>& all = mixture.hypotheses;
-  const auto is_replaced = [&](const Hypothesis& h) {
-    return h.is_calibrated == other.is_calibrated && h.weight < other.weight;
-  };
-  all.erase(std::remove_if(all.begin(), all.end(), is_replaced), all.end());
-  if (std::none_of(all.begin(), all.end(),
-                   [&](const Hypothesis& h) { return h.is_calibrated == other.is_calibrated; }))
-    all.push_back(std::move(other));
-  mixture.reduce();
-}
-
-void try_other_levels(Mixture& mixture, int kind) {
-  const TrackerModel& model = *mixture.model;
-  for (const int change : {1, -1}) {
-    const int before = mixture.best().levels[kind], level = before + change;
-    if (level < model.lowest_level || level > model.highest_level) continue;
-    Hypothesis other = mixture.best();
-    other.levels[kind] = level, other.weight -= change > 0 ? kRaisingCost : kLoweringCost;
-    if (model.lowest_level == 0 && change > 0) other.weight -= kSuppliedCost;
-    // Repeated trials must not add up, or the level would wander off while the measurements say nothing about
-    // it.
-    const auto is_under_way = [&](const Hypothesis& h) {
-      return h.levels == other.levels && h.is_calibrated == other.is_calibrated &&
-             h.weight >= other.weight - 1e-9;
-    };
-    if (std::none_of(mixture.hypotheses.begin(), mixture.hypotheses.end(), is_under_way))
-      mixture.hypotheses.push_back(std::move(other));
-  }
 }
 
 }  // namespace dgorl

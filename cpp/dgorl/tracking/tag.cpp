@@ -6,6 +6,7 @@
 #include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/ring.hpp"
 #include "dgorl/tracking/splitting.hpp"
+#include "dgorl/tracking/trials.hpp"
 
 namespace dgorl {
 namespace {
@@ -15,20 +16,14 @@ constexpr int kTag = 0, kFrame = 1;
 // Its parameters are the tag's velocity and its range offset. Their states follow those of the two poses.
 constexpr int kOffset = 2, kVelocityState = 6, kOffsetState = kVelocityState + kOffset;
 
-// The velocity is a Gauss-Markov process with this correlation time [s]. The top speed is this many of its
-// standard deviations.
-constexpr double kVelocityTime = 10.0, kTopSpeedSigmas = 2.0;
-// The accelerations of a tag that curves are up to 2^level times as large, as in Hypothesis::levels. One
+constexpr double kTopSpeedSigmas = 2.0;  // The top speed is this many standard deviations of the velocity.
+// The accelerations of a tag that curves are up to 2^level times as large, as in Choices::levels. One
 // robot cannot tell a lag from slow errors of its links, so they are twice as large again.
 constexpr int kHighestLevel = 1;
 constexpr std::size_t kBudget = 8;
-constexpr double kRecent = 1.0;  // Sightings count as simultaneous within this time [s].
-// Any position that fits the newest sightings is a hypothesis that is at most this far behind the best
-// [nats].
-constexpr double kRebirthCost = 12.0;
-// A near mirror image costs less, because a sharp turn, which costs this many nats, reaches it in this time
-// [s].
-constexpr double kTurnCost = 3.0, kTurnTime = 1.5;
+constexpr double kPruning = 15.0;  // This must exceed the cost of a rebirth [nats].
+constexpr double kRecent = 1.0;    // Sightings count as simultaneous within this time [s].
+constexpr double kTurnTime = 1.5;  // A sharp turn reaches a near mirror image in this time [s].
 constexpr double kNearLine = 1.0;  // A sensor further from a line [m] soon resolves the flip.
 constexpr double kSameCandidate =
     4.0;  // Within this squared Mahalanobis distance, a hypothesis covers a candidate.
@@ -38,10 +33,12 @@ constexpr double kLostSigma = 2.0, kLostAngle = 0.5;
 
 std::shared_ptr<const TrackerModel> model_of_tag(const TrackerModel& members, double speed_variance) {
   TrackerModel model = members;
-  model.learns = true, model.lowest_level = 0, model.highest_level = kHighestLevel;
+  model.learns = true;
+  model.lowest_level = 0;
+  model.highest_level = kHighestLevel;
   model.parameters.clear();
   for (const double variance : {speed_variance, speed_variance, members.tag_offset})
-    model.parameters.push_back({kNoParameter, 0.0, variance, 0.0, 1.0, 0.0, 0.0});
+    model.parameters.push_back({kNoParameter, kNoRobot, {{0.0, 0.0, variance, 0.0}}});
   for (SourceModel& source : model.sources) source.shift = source.gain = source.delay = kNoParameter;
   return std::make_shared<const TrackerModel>(std::move(model));
 }
@@ -74,7 +71,8 @@ void bend_correction(Hypothesis& h, const Vector2& before, const Vector2& center
   h.set_pose(kTag, turn.transform(arm * (1.0 + arm.dot(step) / arm.squaredNorm())), 0.0);
   thread_local std::vector<LinearForm> rows(2);
   rows[0].size = rows[1].size = 0;
-  rows[0].add(0, turn.c).add(1, -turn.s), rows[1].add(0, turn.s).add(1, turn.c);
+  rows[0].add(0, turn.c).add(1, -turn.s);
+  rows[1].add(0, turn.s).add(1, turn.c);
   h.gaussian.transform(rows);
 }
 
@@ -107,11 +105,11 @@ Sighting SensorLocator::locate(Observation z, bool has_several_antennas) {
   }
   if (members_.state_of(offset) != kNoState) {
     // The tag's radio is taken to be like those of the members.
-    const ParameterModel& prior = members_.model->parameters[offset];
-    const int common = members_.state_of(prior.parent);
+    const ParameterModel& parameter = members_.model->parameters[offset];
+    const int common = members_.state_of(parameter.parent);
     out.z.value -= g.value(common);
-    out.offset_variance =
-        prior.variance + g.variance(LinearForm().add(members_.state_of(offset), 1.0).add(common, 1.0));
+    out.offset_variance = best.prior_of(parameter).variance +
+                          g.variance(LinearForm().add(members_.state_of(offset), 1.0).add(common, 1.0));
   }
   out.z.value *= std::exp(g.value(members_.state_of(source.gain)));
   // The antennas of one robot share the error of its position, so that does not blur their direction.
@@ -130,6 +128,7 @@ Tag::Tag(const TrackerModel& members, std::string name_, double top_speed, doubl
   member.odometry.fill(kNoParameter);
   mixture_ = {model_of_tag(members, speed_variance_), {member, member}, false};
   mixture_.most_hypotheses = kBudget;
+  mixture_.pruning = kPruning;
   mixture_.parameter_states = {kVelocityState, kVelocityState + 1, kOffsetState};
   for (std::size_t k = 0; k < members.sources.size(); ++k)
     if (members.sources[k].has_pair_offsets) mixture_.members[kTag].offsets[k] = kOffset;
@@ -137,15 +136,19 @@ Tag::Tag(const TrackerModel& members, std::string name_, double top_speed, doubl
 
 // The hypothesis inherits only what the best one has learned about the noise.
 void Tag::add_hypothesis(const TagMode& at, double weight) {
-  if (!is_found()) mixture_.links.clear(), mixture_.link_numbers.clear();
+  if (!is_found()) {
+    mixture_.links.clear();
+    mixture_.link_numbers.clear();
+  }
   const TrackerModel& model = *mixture_.model;
   const int size = is_found() ? mixture_.best().gaussian.size() : kOffsetState + 1;
-  Hypothesis h{Gaussian(Eigen::VectorXd::Zero(size), Eigen::MatrixXd::Zero(size, size)), weight};
+  Hypothesis h{Gaussian(Eigen::VectorXd::Zero(size)), weight};
   h.sources = is_found() ? mixture_.best().sources : std::vector<SourceBelief>(model.sources.size());
   h.links.resize(mixture_.links.size());
   Gaussian& g = h.gaussian;
   for (int axis = 0; axis < 2; ++axis) {
-    g[axis] = at.position[axis], g[kVelocityState + axis] = at.velocity[axis];
+    g[axis] = at.position[axis];
+    g[kVelocityState + axis] = at.velocity[axis];
     g.add_covariance(axis, axis, at.covariance(axis, axis));
     g.add_covariance(kVelocityState + axis, kVelocityState + axis, speed_variance_);
   }
@@ -154,7 +157,7 @@ void Tag::add_hypothesis(const TagMode& at, double weight) {
   for (std::size_t k = 0; k < mixture_.links.size(); ++k) {
     const TrackedLink& link = mixture_.links[k];
     const SourceModel& source = model.sources[link.key[0]];
-    h.links[k].variance = slow_variance(source, h.sources[link.key[0]]);
+    h.links[k].variance = slow_variance(model, h, link.key[0]);
     if (link.state != kNoState) g.add_covariance(link.state, link.state, h.links[k].variance);
     if (link.offset != kNoState) g.add_covariance(link.offset, link.offset, source.link_offset);
   }
@@ -163,29 +166,37 @@ void Tag::add_hypothesis(const TagMode& at, double weight) {
 
 void Tag::start_from(const TagMode& known) {
   add_hypothesis(known, 0.0);
-  expected_ = known.position, velocity_ = known.velocity;
+  expected_ = known.position;
+  velocity_ = known.velocity;
 }
 
 void Tag::predict(double stamp) {
   const double time = stamp - stamp_;
   if (!(time > 0.0)) return;
-  stamp_ = stamp, expected_ += time * velocity_;
+  stamp_ = stamp;
+  expected_ += time * velocity_;
   const double fading = std::exp(-time / kRecent);
-  sightings_ *= fading, misfits_ *= fading;
+  sightings_ *= fading;
+  misfits_ *= fading;
   // These are the exact moments of the integrated process. The series avoids cancellation in short steps.
-  const double x = time / kVelocityTime, lost = -std::expm1(-x), reach = kVelocityTime * lost;
+  const double velocity_time = mixture_.model->statistics.tag_velocity_time_s;
+  const double x = time / velocity_time, lost = -std::expm1(-x), reach = velocity_time * lost;
   const double of_position = x < 1e-3 ? 2.0 * x * x * x / 3.0 : 2.0 * (x - lost) - square(lost);
   thread_local std::vector<LinearForm> rows(kOffsetState);
-  for (int k = 0; k < kOffsetState; ++k)
-    rows[k].size = 0, rows[k].add(k, k < kVelocityState ? 1.0 : 1.0 - lost);
+  for (int k = 0; k < kOffsetState; ++k) {
+    rows[k].size = 0;
+    rows[k].add(k, k < kVelocityState ? 1.0 : 1.0 - lost);
+  }
   for (int axis = 0; axis < 2; ++axis) rows[axis].add(kVelocityState + axis, reach);
   for (Hypothesis& h : mixture_.hypotheses) {
     Gaussian& g = h.gaussian;
     g.transform(rows);
-    const double variance = speed_variance_ * std::ldexp(1.0, 2 * (h.levels[0] + mixture_.holds_offsets));
+    const double variance =
+        speed_variance_ * std::ldexp(1.0, 2 * (h.choices.levels[0] + mixture_.holds_offsets));
     for (int axis = 0, v = kVelocityState; axis < 2; ++axis, ++v) {
-      g[axis] += reach * g[v], g[v] *= 1.0 - lost;
-      g.add_covariance(axis, axis, variance * square(kVelocityTime) * of_position);
+      g[axis] += reach * g[v];
+      g[v] *= 1.0 - lost;
+      g.add_covariance(axis, axis, variance * square(velocity_time) * of_position);
       g.add_covariance(axis, v, variance * reach * lost);
       g.add_covariance(v, v, variance * lost * (2.0 - lost));
     }
@@ -194,7 +205,8 @@ void Tag::predict(double stamp) {
 
 void Tag::observe(Sighting sighting) {
   Observation& z = sighting.z;
-  z.link[1] = kTag, z.link[2] = kFrame;
+  z.link[1] = kTag;
+  z.link[2] = kFrame;
   z.a = {kFrame, sighting.sensor.vec()}, z.b = {kTag};
   predict(z.stamp);
   measured = std::max(measured, z.stamp);
@@ -208,12 +220,14 @@ void Tag::observe(Sighting sighting) {
   // A branch inherits the path of its parent, which so carries the position from before the correction.
   if (z.is_polar)
     for (Hypothesis& h : mixture_.hypotheses) h.paths = {{h.pose(kTag).vec()}};
-  sightings_ += 1.0, misfits_ += !correct(mixture_, z, true).is_steady;
+  sightings_ += 1.0;
+  misfits_ += !correct(mixture_, z, true).is_steady;
   Vector2 center = Vector2::Zero();
   for (const Sighting& each : newest_) center += each.sensor.position() / newest_.size();
   for (Hypothesis& h : mixture_.hypotheses) {
     if (z.is_polar) bend_correction(h, h.paths[0][0].head<2>(), center);
-    h.left_out.clear(), h.paths.clear();
+    h.left_out.clear();
+    h.paths.clear();
   }
 }
 
@@ -241,12 +255,14 @@ void Tag::conclude(double stamp) {
   jumps +=
       (all.position - expected_).norm() > std::max(model.jump_distance, model.jump_per_metre * nearest) &&
       is_confirmed();
-  expected_ = all.position, velocity_ = all.velocity;
+  expected_ = all.position;
+  velocity_ = all.velocity;
 }
 
 void Tag::branch() {
   // One robot measures the direction so poorly that the estimate would lag behind a curve by meters.
-  if (is_found() && (has_one_observer() || mixture_.best().levels[0] > 0)) try_other_levels(mixture_, 0);
+  if (is_found() && (has_one_observer() || mixture_.best().choices.levels[0] > 0))
+    try_other_levels(mixture_, 0);
   reflect();
   split();
   search();
@@ -259,8 +275,10 @@ void Tag::reflect() {
   Vector2 origin = Vector2::Zero(), along = Vector2::Zero();
   for (const Sighting& a : newest_)
     for (const Sighting& b : newest_)
-      if (const Vector2 apart = b.sensor.position() - a.sensor.position(); apart.norm() > along.norm())
-        origin = a.sensor.position(), along = apart;
+      if (const Vector2 apart = b.sensor.position() - a.sensor.position(); apart.norm() > along.norm()) {
+        origin = a.sensor.position();
+        along = apart;
+      }
   if (along.norm() < Range::kNearest) return;
   for (const Sighting& each : newest_)
     if (std::abs(quarter_turn(along).normalized().dot(each.sensor.position() - origin)) > kNearLine) return;
@@ -270,14 +288,16 @@ void Tag::reflect() {
   const Vector2 position = origin + flip * (best.position - origin), velocity = flip * best.velocity;
   const double by_turn =
       0.5 * (position - best.position).squaredNorm() / (speed_variance_ * square(kTurnTime));
-  image.weight -= std::min(kRebirthCost, kTurnCost + by_turn);
+  const FilterStatistics& statistics = mixture_.model->statistics;
+  image.weight -= std::min(statistics.tag_rebirth_cost, statistics.tag_turn_cost + by_turn);
   for (const Hypothesis& h : mixture_.hypotheses)
     if (h.weight >= image.weight && squared_distance(mode_of(h, 1.0), position) <= kSameCandidate) return;
   std::vector<LinearForm> rows(kOffsetState);
   for (int k = 2; k < kVelocityState; ++k) rows[k].add(k, 1.0);
   for (int axis = 0; axis < 2; ++axis) {
     for (const int x : {0, kVelocityState}) rows[x + axis].add(x, flip(axis, 0)).add(x + 1, flip(axis, 1));
-    image.gaussian[axis] = position[axis], image.gaussian[kVelocityState + axis] = velocity[axis];
+    image.gaussian[axis] = position[axis];
+    image.gaussian[kVelocityState + axis] = velocity[axis];
   }
   image.gaussian.transform(rows);
   mixture_.hypotheses.push_back(std::move(image));
@@ -302,7 +322,7 @@ void Tag::split() {
 
 void Tag::search() {
   const bool was_found = is_found();
-  const double least = was_found ? mixture_.best().weight - kRebirthCost : 0.0;
+  const double least = was_found ? mixture_.best().weight - mixture_.model->statistics.tag_rebirth_cost : 0.0;
   for (const TagMode& candidate : search_ring(newest_, speed_variance_)) {
     const auto covers = [&](const Hypothesis& h) {
       return h.weight >= least - 1.0 && squared_distance(candidate, h.position(kTag)) <= kSameCandidate;
@@ -311,13 +331,15 @@ void Tag::search() {
       add_hypothesis(candidate, was_found ? least : std::log(candidate.share));
   }
   if (was_found || !is_found()) return;
-  found_at_ = stamp_, sightings_ = misfits_ = 0.0, ++jumps;
+  found_at_ = stamp_;
+  sightings_ = misfits_ = 0.0;
+  ++jumps;
 }
 
 void Tag::forget_links(double before) {
   std::vector<char> is_kept;
   for (const TrackedLink& link : mixture_.links) is_kept.push_back(link.stamp >= before);
-  if (is_found()) mixture_ = mixture_.select({1, 1}, is_kept, {1, 1, 1});
+  if (is_found()) mixture_ = mixture_.marginal({1, 1}, is_kept, {1, 1, 1});
 }
 
 bool Tag::is_confirmed() const { return stamp_ - found_at_ >= kRecent; }

@@ -90,7 +90,8 @@ bool add_tags(const Track& track, const Component& component, const std::vector<
     if (radio->member < 0) continue;
     const int x = 3 * radio->member;
     members.mean.segment<2>(x) = all[whole].position;
-    members.covariance.middleRows<2>(x).setZero(), members.covariance.middleCols<2>(x).setZero();
+    members.covariance.middleRows<2>(x).setZero();
+    members.covariance.middleCols<2>(x).setZero();
     members.covariance.block<2, 2>(x, x) = all[whole].covariance;
     has_replaced = true;
   }

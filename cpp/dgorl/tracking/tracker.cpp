@@ -6,10 +6,10 @@
 #include "dgorl/faults/blame.hpp"
 #include "dgorl/solver/covariance.hpp"
 #include "dgorl/tracking/correction.hpp"
-#include "dgorl/tracking/prediction.hpp"
 #include "dgorl/tracking/reader.hpp"
 #include "dgorl/tracking/splitting.hpp"
 #include "dgorl/tracking/tags.hpp"
+#include "dgorl/tracking/trials.hpp"
 
 namespace dgorl {
 namespace {
@@ -18,10 +18,10 @@ namespace {
 constexpr double kStepsPerSecond = 4.0;
 // Other levels of the noise in position and in heading are tried in turn, each once in this many keyframes.
 constexpr std::int64_t kTrialPeriod = 6;
-constexpr std::int64_t kCalibrationPeriod = 20;  // the same for whether the team is calibrated
-constexpr double kLargestParameter = 200.0;      // No sensor has such an error, in any unit.
-constexpr double kMaxLinkMisfit = 25.0;          // limits the influence of one link on the misfit
-constexpr double kForgottenLink = 30.0;  // A link that has been silent for longer [s] loses its state.
+constexpr double kTurning = 0.1;  // A smaller turn between two keyframes [rad] shows no turn scale.
+constexpr double kLargestParameter = 200.0;  // No sensor has such an error, in any unit.
+constexpr double kMaxLinkMisfit = 25.0;      // limits the influence of one link on the misfit
+constexpr double kForgottenLink = 30.0;      // A link that has been silent for longer [s] loses its state.
 // The cache covers this many keyframes, which is more than one checkpoint serves. A track is large, so it
 // keeps only those of the last few.
 constexpr std::size_t kMaxCached = 13, kKeptTracks = 3;
@@ -51,6 +51,7 @@ void move_members(Mixture& mixture, const Component& component, double to, std::
       const double until = std::min(end, limits[k]);
       if (member.stamp >= until) continue;
       if (!member.is_beacon) steps[k] = read_step(*component.members[k].segment, member.stamp, until);
+      weigh_repeats(mixture, k, steps[k]);
       member.stamp = until;
       if (is_keyframe(until)) at_keyframe.push_back(k);
     }
@@ -73,25 +74,56 @@ int find_scale_state(const Mixture& mixture, const Component& component) {
   return kNoState;
 }
 
+// What the links of the last seconds can show.
+struct Evidence {
+  std::vector<char> is_measured;
+  // Whether a member has ranges whose blockage is modeled. Without them, a failure of its odometry would only
+  // stand in for the errors of its links.
+  std::vector<char> is_ranged;
+  bool has_shadowing = false;
+};
+
+Evidence find_evidence(const Mixture& mixture, const Component& component, double now) {
+  Evidence out{std::vector<char>(mixture.size()), std::vector<char>(mixture.size())};
+  for (const TrackedLink& link : mixture.links) {
+    if (now - link.stamp > kMeasuredWithin) continue;
+    out.is_measured[link.key[1]] = out.is_measured[link.key[2]] = 1;
+    const auto number = static_cast<std::size_t>(link.key[0]);
+    if (number >= component.sources.size()) continue;
+    const SourceModel& source = mixture.model->sources[number];
+    if (source.can_be_blocked) out.is_ranged[link.key[1]] = out.is_ranged[link.key[2]] = 1;
+    out.has_shadowing |= component.sources[number].type == FactorType::kRssi && source.slow > 0.0;
+  }
+  return out;
+}
+
 // Prepares the mixture for the time from a keyframe to `to` [s].
 void begin_keyframe(Mixture& mixture, const Component& component, std::int64_t keyframe, double to) {
-  std::vector<char> is_measured(mixture.size());
-  for (const TrackedLink& link : mixture.links)
-    if (time_of(keyframe) - link.stamp <= kMeasuredWithin)
-      is_measured[link.key[1]] = is_measured[link.key[2]] = 1;
+  const Evidence evidence = find_evidence(mixture, component, time_of(keyframe));
+  const std::int64_t phase = (keyframe % kTrialPeriod + kTrialPeriod) % kTrialPeriod;
+  mixture.to_shape_frame();
+  mixture.begin_step(find_scale_state(mixture, component));
   std::vector<double> speeds(mixture.size());  // zero unless measurements show how a member drives
+  bool is_turning = false;
   for (int k = 0; k < mixture.size(); ++k) {
+    if (!evidence.is_measured[k]) continue;
     const Segment& segment = *component.members[k].segment;
     const OdometrySum sum = segment.sum(mixture.members[k].stamp, segment.covered_until(to));
     const double speed = sum.motion.head<2>().norm() * kKeyframesPerSecond;
-    if (is_measured[k] && speed > kDriving) speeds[k] = speed;
+    if (speed > kDriving) speeds[k] = speed;
+    is_turning |= !mixture.members[k].odometry_record.has_gyro && std::abs(sum.motion.z()) > kTurning;
+    const bool is_failing = mixture.best().choices.failing == mixture.members[k].robot;
+    if ((phase + k) % 2 == 0) {
+      if (sum.moving > 0.0) try_other_class(mixture, k);
+    } else if (is_failing || (sum.moving > 0.0 && evidence.is_ranged[k])) {
+      try_failure(mixture, k);
+    }
   }
-  mixture.to_shape_frame();
-  mixture.begin_step(find_scale_state(mixture, component));
-  const std::int64_t phase = (keyframe % kTrialPeriod + kTrialPeriod) % kTrialPeriod;
-  if (phase % (kTrialPeriod / 2) == 0 && *std::max_element(speeds.begin(), speeds.end()) > 0.0)
-    try_other_levels(mixture, phase > 0);
-  if (keyframe % kCalibrationPeriod == 0) try_other_calibration(mixture);
+  const bool is_driving = *std::max_element(speeds.begin(), speeds.end()) > 0.0;
+  if (is_driving && phase % (kTrialPeriod / 2) == 0) try_other_levels(mixture, phase > 0);
+  if (is_driving && phase == 1 && evidence.has_shadowing && mixture.model->learns)
+    try_other_shadowing(mixture);
+  if (is_turning) try_other_team_classes(mixture);
   split_wide_hypotheses(mixture, speeds, time_of(keyframe));
   mixture.reduce();
 }
@@ -144,13 +176,15 @@ void add_kidnappings(const Track& track, Poses& poses) {
     const TrackedLink& link = mixture.links[k];
     if (link.sigma == 0.0 || track.stamp - link.stamp > kMeasuredWithin) continue;
     const double excess = link.state == kNoState ? h.links[k].error : h.gaussian[link.state];
-    for (const std::int64_t end : {link.key[1], link.key[2]})
-      is_confirmed[end] |= !h.links[k].is_blocked, largest[end] = std::max(largest[end], excess);
+    for (const std::int64_t end : {link.key[1], link.key[2]}) {
+      is_confirmed[end] |= !h.links[k].is_blocked;
+      largest[end] = std::max(largest[end], excess);
+    }
   }
   for (int k = 0; k < mixture.size(); ++k) {
     if (is_confirmed[k] || largest[k] == 0.0 || mixture.members[k].is_beacon) continue;
-    const double share =
-        1.0 / (1.0 + std::exp(-kTempering * (blame(track).second[k].evidence + kFaultLogOdds)));
+    const double share = 1.0 / (1.0 + std::exp(-mixture.model->statistics.tempering *
+                                               (blame(track).second[k].evidence + kFaultLogOdds)));
     poses.covariance.diagonal().segment<2>(3 * k).array() += share * square(largest[k]);
   }
 }
@@ -200,9 +234,11 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
       const double before = scores ? log_total_weight(mixture) : 0.0;
       const bool is_clear = correct(mixture, z, is_used(z.a.member, z.b.member, z.stamp)).is_clear;
       if (!scores) continue;
-      const auto [position, heading] = mixture.best().levels;
-      scores->push_back({z.a.member, z.b.member, log_total_weight(mixture) - before, is_clear,
-                         std::max(position, heading)});
+      double factor = 0.0;
+      for (const int end : {z.a.member, z.b.member})
+        factor = std::max(factor, mixture.best().noise_factors(mixture.members[end]).maxCoeff());
+      scores->push_back(
+          {z.a.member, z.b.member, log_total_weight(mixture) - before, is_clear, std::log2(factor)});
     }
     mixture.end_step();
     follow_tags(track, component, reader, from);
@@ -230,8 +266,10 @@ double next_stop(const Component& component, double from, double now) {
 std::pair<double, double> Track::misfit() const {
   double sum = 0.0, count = 0.0;
   for (const LinkBelief& link : mixture.best().links)
-    if (link.spread > 0.0)
-      sum += std::min(square(link.innovations) / link.spread, kMaxLinkMisfit), count += 1.0;
+    if (link.spread > 0.0) {
+      sum += std::min(square(link.innovations) / link.spread, kMaxLinkMisfit);
+      count += 1.0;
+    }
   return {sum, count};
 }
 
@@ -250,7 +288,7 @@ Window Track::window(Component component, double low) const {
 Track Track::restarted(const std::vector<char>& members, const std::vector<char>& parameters) const {
   std::vector<char> links;
   for (const TrackedLink& link : mixture.links) links.push_back(stamp - link.stamp <= kForgottenLink);
-  Track out{mixture.select(members, links, parameters), stamp, {}, {}};
+  Track out{mixture.marginal(members, links, parameters), stamp, {}, {}};
   out.jumps.setZero(out.mixture.size(), out.mixture.size());
   for (Hypothesis& h : out.mixture.hypotheses)
     for (LinkBelief& link : h.links) link.innovations = link.spread = 0.0;
@@ -264,32 +302,6 @@ Track Track::restarted(const std::vector<char>& members, const std::vector<char>
   return out;
 }
 
-Track start_track(Mixture mixture, const Eigen::VectorXd& start, Matrix covariance,
-                  const std::vector<int>& known, const Component& labeled, double low, double stamp) {
-  const int n = mixture.size(), size = static_cast<int>(start.size());
-  for (int x = 0; x < 3 * n; x += 3) {
-    const Matrix2 turn = Pose(&start[x]).rotation();
-    covariance.middleRows<2>(x) = turn.lazyProduct(covariance.middleRows<2>(x)).eval();
-    covariance.middleCols<2>(x) = covariance.middleCols<2>(x).lazyProduct(turn.transpose()).eval();
-  }
-  Gaussian all(start, covariance);
-  std::vector<int> order;
-  for (int k = 0; k < 3 * n; ++k) order.push_back(k);
-  for (int axis = 0; axis < 3 && mixture.has_world; ++axis) order.push_back(all.append(kNoState, 0.0, 0.0));
-  mixture.parameter_states.assign(mixture.model->parameters.size(), kNoState);
-  for (int k = 3 * n; k < size; ++k) {
-    mixture.parameter_states[known[k - 3 * n]] = static_cast<int>(order.size());
-    order.push_back(k);
-  }
-  Hypothesis& h = mixture.hypotheses.emplace_back(Hypothesis{all.select(order)});
-  h.sources.resize(mixture.model->sources.size()), h.paths.resize(n);
-  for (const Observation& z : Reader(labeled, mixture).observations(mixture, low, stamp))
-    adopt_label(mixture, z, labeled.is_left_out(z.key));
-  for (const int parameter : known) mixture.add_other_mode(parameter);
-  try_other_calibration(mixture);
-  return {std::move(mixture), stamp, std::vector<Aside>(n), Eigen::MatrixXi::Zero(n, n)};
-}
-
 std::shared_ptr<const Track> Tracker::run(const Component& component, double now) {
   const Reader reader(component, start_->mixture);
   std::shared_ptr<const Track> done = start_;
@@ -298,7 +310,10 @@ std::shared_ptr<const Track> Tracker::run(const Component& component, double now
   for (std::size_t k = 0; k < cache_.size() && reached < now; ++k) {
     const double to = next_stop(component, reached, now);
     if (cache_[k].inputs != reader.inputs(std::exchange(reached, to), to)) break;
-    if (cache_[k].after) done = cache_[k].after, index = k + 1;
+    if (cache_[k].after) {
+      done = cache_[k].after;
+      index = k + 1;
+    }
   }
   if (done->stamp >= now) return done;
   // A look back must not evict the newer tracks.
@@ -320,7 +335,9 @@ std::shared_ptr<const Track> Tracker::run(const Component& component, double now
       std::vector<Aside> aside = track->aside;
       for (Aside& each : aside) each.until = INFINITY;
       if (!discarded) discarded = std::move(*track);
-      *track = *start_, track->aside = std::move(aside), is_cached = false;
+      *track = *start_;
+      track->aside = std::move(aside);
+      is_cached = false;
     } else if (is_cached && is_keyframe(to) && cache_.size() < kMaxCached) {
       if (cache_.size() >= kKeptTracks) cache_[cache_.size() - kKeptTracks].after.reset();
       cache_.push_back({reader.inputs(from, to), track});

@@ -30,11 +30,21 @@ struct Track {
   Track restarted(const std::vector<char>& members, const std::vector<char>& parameters) const;
 };
 
-// Returns a track with one hypothesis. `start` holds the members' poses, followed by the parameters that are
-// listed in `known`. Its covariance refers to right perturbations of the poses. `labeled` is a component
-// whose `left_out` holds the ranges that were blocked from `low` to `stamp` [s].
-Track start_track(Mixture empty, const Eigen::VectorXd& start, Matrix covariance,
-                  const std::vector<int>& known, const Component& labeled, double low, double stamp);
+// How the members and parameters of a new track continue those of an earlier one.
+struct Continuation {
+  std::vector<int> poses, parameters;  // the index of each in the earlier track, or -1 if it is new
+  int anchor;                          // the continued pose relative to which the new ones are placed
+};
+
+// Returns a track that starts at `stamp` [s] with one hypothesis for each class of odometry. `poses` holds
+// the members' poses, and then one with the axes of the world if that is known. `covariance` refers to their
+// right perturbations.
+Track start_track(Mixture empty, const Eigen::VectorXd& poses, const Matrix& covariance, double stamp);
+
+// Returns a track in which new members join every hypothesis of an `earlier` one. `poses` is as in
+// `start_track`. `covariance` covers only the new poses, relative to the anchor.
+Track join_track(const Track& earlier, const Continuation& continuation, Mixture empty,
+                 const Eigen::VectorXd& poses, const Matrix& covariance);
 
 // The poses of a component at one time.
 struct Published {
@@ -56,7 +66,7 @@ struct Score {
   int a, b;
   double log_density;  // given all earlier measurements, in the unit of its factor
   bool is_clear;       // whether it was most likely neither blocked nor an outlier
-  int level;           // the higher one of the best hypothesis's levels of odometry noise
+  double level;  // the log2 of the best hypothesis's largest factor on the odometry noise of both members
 };
 
 class Tracker {

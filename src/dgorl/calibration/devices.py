@@ -40,8 +40,8 @@ def fit_devices(
         values = {setting: value for setting, value in found.items() if value is not None}
         others: dict[str, Any] = {k: v for k, v in configuration.devices.get(name, {}).items() if k not in values}
         kind = _odometry_type(log, calibration, name, found["angular_scale"])
-        if declared_type(configuration, name) == "ackermann":  # The data cannot show that a robot is unable to spin.
-            kind = "ackermann"
+        if declared_type(configuration, name) in ("ackermann", "commanded"):  # A calibration cannot show these.
+            kind = declared_type(configuration, name)
         if name not in configuration.beacons and (kind := kind or declared_type(configuration, name)):
             others["odometry"] = kind
         if values or others:

@@ -30,7 +30,9 @@ def run_challenges(
     """Challenge the tracks of a new checkpoint that are due. ``runs`` have led to these tracks."""
     now, before, schedule = checkpoint.stamp, checkpoint.stamp - CHECKPOINT_INTERVAL, {}
     step, longest = Step(store, {each.key: each for each in store.segments}, now), SEARCH.max_challenge_interval_s
-    given = {link.robot for link in find_links(store, step.segments, step.low, now) if link.pose.prior}
+    known = [link for link in find_links(store, step.segments, step.low, now) if link.pose.prior]
+    given, references = {link.robot for link in known}, {link.reference for link in known}
+    given |= references if len(references) == 1 else set()
     run_of = {key: run for run in runs for key in run.track.component.segments}
     for track in checkpoint.tracks:
         keys = track.component.segments
@@ -71,9 +73,9 @@ def run_challenges(
 def _has_doubts(track: Track, run: Run) -> bool:
     """Return whether the tracker has used one of the means by which it can reach a wrong solution, or hide one.
 
-    These are a choice between distinct modes, leaving out measurements, and a raised level of odometry noise.
+    These are a choice between distinct modes, leaving out measurements, and more odometry noise than usual.
     """
-    if run.widening > 1.0 or len(run.core.left_out()) or max(track.core.start().levels()[0][1]) > 0:
+    if run.widening > 1.0 or len(run.core.left_out()) or track.core.start().doubts_odometry():
         return True
     return sum(share for share, _ in run.core.publish(run.loaded)[1][1:]) > SEARCH.doubted_share
 

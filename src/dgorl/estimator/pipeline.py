@@ -8,8 +8,10 @@ new robots relative to those that are already localized.
 from __future__ import annotations
 
 from collections.abc import Collection
+from contextlib import suppress
 from dataclasses import replace
 
+from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.update import calibrate
 from dgorl.estimator.challenges import run_challenges
 from dgorl.estimator.checkpoint import Checkpoint
@@ -110,9 +112,11 @@ def _search(
         # A merge loses the segments that have ended before the sliding window, which may leave nothing to track.
         merged = (each for each in found.components if len(each.sequences) > 1)
         new = [each for each in merged if all(each is not old for old in components)]
-        started = [hand_over(found.store, each, g, tracks) for each in new]
-        taken = {key for each in new for key in each.sequences}
-        tracks, sets = [*(t for t in tracks if taken.isdisjoint(t.members)), *started], found.hypothesis_sets
+        for component in new:
+            with suppress(Undetermined):  # The parts then stay apart.
+                started = hand_over(found.store, component, g, tracks)
+                tracks = [*(each for each in tracks if component.sequences.keys().isdisjoint(each.members)), started]
+        sets = found.hypothesis_sets
     finished = filter(None, (_finish(track, checkpoint, step) for track in tracks))
     tracks = sorted(finished, key=lambda track: track.members)
     health = health.after_search(sets, {key for track in tracks for key in track.members}, g)

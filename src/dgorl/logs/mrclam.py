@@ -72,6 +72,7 @@ def read_mrclam(path: Path, landmarks: bool = False) -> Log:
     files = {robot: path / f"Robot{number}_Groundtruth.dat" for number, robot in robots.items()}
     truth = {robot: _truth(file, span) for robot, file in files.items() if file.exists()}
     settings = {"beacons": dict.fromkeys(beacons.values()), **_LANDMARK_SETTINGS} if beacons else {}
+    settings |= {"odometry": {"default": "commanded"}}
     if beacons and (path / "Landmark_Groundtruth.dat").exists():
         positions = _landmark_positions(path / "Landmark_Groundtruth.dat", beacons)
         truth |= fixed_truth(positions, np.array([*span, *(step.end for step in odometry)]))

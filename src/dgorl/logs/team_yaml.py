@@ -23,7 +23,7 @@ from dgorl.sensing.kinds import KINDS
 FORMAT_VERSION = 2
 """The newest version of the log folder format. A team.yaml without the key ``version`` has version 1.
 
-Version 2 added tags, the top speeds of devices, ``carried`` and ``reference``. Other logs are written as version 1.
+Version 2 added tags, ``commanded``, the top speeds of devices, ``carried`` and ``reference``. Other logs get version 1.
 """
 
 SECTIONS = (

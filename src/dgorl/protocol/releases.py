@@ -109,7 +109,9 @@ def without_released_defaults(settings: Settings) -> dict[str, Any]:
 def is_newer_than_0_4(settings: Settings) -> bool:
     """Return whether version 0.4.0 would reject nested settings, so that a file with them needs a later format."""
     has_top_speed = any("maximum_speed" in entry for entry in settings.get("devices", {}).values())
-    return has_top_speed or bool(tags_in(settings)) or "optimize" in settings
+    types = settings.get("odometry")
+    is_commanded = "commanded" in (types.values() if isinstance(types, Mapping) else (types,))
+    return has_top_speed or is_commanded or bool(tags_in(settings)) or "optimize" in settings
 
 
 def unknown_to_earlier_releases(settings: Settings) -> list[str]:

@@ -11,7 +11,7 @@ from typing import get_args
 import numpy as np
 
 from dgorl import se2
-from dgorl.configuration import Configuration, OdometryType, merge, roles_of
+from dgorl.configuration import Configuration, MeasuredOdometry, merge, roles_of
 from dgorl.errors import ConfigurationError, expect_members
 from dgorl.estimate import Estimate, same
 from dgorl.estimator.sensors.odometry import largest_turn_rate
@@ -71,7 +71,7 @@ class ClosedLoop:
     """Rate of the odometry, of each link's ranges and of the controllers, in Hz."""
     range_sigma: float = 0.1
     """Standard deviation of the range noise, in meters."""
-    odometry_type: OdometryType = "differential"
+    odometry_type: MeasuredOdometry = "differential"
     """Error model of the odometry. The estimator knows the type only if `configuration` declares it."""
     response_time: float = 0.15
     """Time constant with which a robot's velocity follows its command, in seconds."""
@@ -94,8 +94,8 @@ class ClosedLoop:
             "seed must be at least 0": self.seed >= 0,
             "rate must be between 1 and 1000 Hz": 1 <= self.rate <= 1000,
             "range_sigma must be positive": 0 < self.range_sigma < inf,
-            f"odometry_type must be one of {', '.join(get_args(OdometryType))}": self.odometry_type
-            in get_args(OdometryType),
+            f"odometry_type must be one of {', '.join(get_args(MeasuredOdometry))}": self.odometry_type
+            in get_args(MeasuredOdometry),
             "response_time must be at least 0": 0 <= self.response_time < inf,
             "execution_noise must be at least 0": 0 <= self.execution_noise < inf,
         }

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from dgorl import se2
-from dgorl.configuration import OdometryType
+from dgorl.configuration import MeasuredOdometry
 from dgorl.measurements import Displacement, Movement, Odometry
 from dgorl.se2 import Array
 from dgorl.simulation.scenario import STATIONARY_SIGMA, Scenario
@@ -41,7 +41,7 @@ class OdometryErrors:
     """Mean ratio of the reported turn to the true turn."""
 
 
-ERRORS: Mapping[OdometryType, OdometryErrors] = {
+ERRORS: Mapping[MeasuredOdometry, OdometryErrors] = {
     "differential": OdometryErrors(0.015, 0.03, 0.004, 0.0, 0.015, 0.0, 0.01, 0.025),
     "skid_steer": OdometryErrors(0.03, 0.10, 0.006, 0.0, 0.03, 0.0, 0.02, 0.07, turn_ratio=1.6),
     "omnidirectional": OdometryErrors(0.03, 0.04, 0.005, 0.0, 0.03, 0.035, 0.015, 0.03),
@@ -82,7 +82,7 @@ class OdometrySensor:
     """Simulates one robot's odometry, with steps of ``period`` seconds. ``noise`` is a factor on all its errors."""
 
     def __init__(
-        self, name: str, odometry_type: OdometryType, period: float, random: np.random.Generator, noise: float = 1.0
+        self, name: str, odometry_type: MeasuredOdometry, period: float, random: np.random.Generator, noise: float = 1.0
     ) -> None:
         self._name, self._period, self._random, self._noise = name, period, random, noise
         self._errors = errors = ERRORS[odometry_type]

@@ -9,7 +9,7 @@ from typing import Literal
 
 import numpy as np
 
-from dgorl.configuration import OdometryType, typed
+from dgorl.configuration import MeasuredOdometry, typed
 from dgorl.errors import ConfigurationError
 from dgorl.io import size_limits
 from dgorl.io.text import nearest
@@ -138,7 +138,7 @@ class Scenario:
     """Distance between neighboring robots on a route, or between warehouse aisles, in meters."""
     parked: float = 0.0
     """Time for which all robots are stationary at the start, in seconds."""
-    odometry_type: Literal["auto", OdometryType] = "auto"
+    odometry_type: Literal["auto", MeasuredOdometry] = "auto"
     """Error model of the odometry. With auto, routes use differential and other motion uses the paper's noise."""
     declare_odometry: bool = False
     """Write the odometry type into the log's settings. Otherwise the estimator does not know the type."""
@@ -293,7 +293,7 @@ class Scenario:
         return {f"a{k + 1}": (float(x[k]), float(y[k])) for k in range(self.antennas)} if self.antennas > 1 else {}
 
     @property
-    def odometry_model(self) -> OdometryType | None:
+    def odometry_model(self) -> MeasuredOdometry | None:
         """The odometry type that is simulated, or None for the paper's noise model."""
         if self.odometry_type != "auto":
             return self.odometry_type

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
@@ -126,7 +127,8 @@ def test_a_large_component_starts_from_its_coarse_optimum(run):
     component = max(team._cache.checkpoint(40.0).components, key=lambda c: len(c.segments))
     assert len(component.segments) > GRAPH.max_joint_segments
     segments = {t.key: t for t in team.history.segments}
-    grown = extend(component, segments, 45.0)
+    firsts = {key: path._replace(poses=path.poses[:1]) for key, path in component.sequences.items()}
+    grown = extend(replace(component, sequences=firsts), segments, 45.0)
     moved = coarse_graph.smooth(Step(team.history, segments, 45.0), grown)
     assert moved.sequences.keys() == grown.sequences.keys()
     assert all(moved.sequences[key].first == grown.sequences[key].first for key in grown.segments)

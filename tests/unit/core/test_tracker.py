@@ -6,6 +6,9 @@ import numpy as np
 import pytest
 
 from dgorl import Bearing, Displacement, Odometry, Range, Rssi, _core, se2
+from dgorl.estimator.graph.marginalization import relative_covariance
+from dgorl.estimator.tracking.model import Role
+from dgorl.estimator.tracking.priors import Prior
 from tests.support.tracker import NO_PARAMETERS, component_of, model_of, side_by_side, start_tracker
 
 MEASUREMENTS = {
@@ -24,11 +27,13 @@ def corrections(kind, value, parameters):
     steps = {"a": se2.arc((0.6, 0.0, 0.4), 0.25), "b": se2.arc((0.9, 0.0, -0.5), 0.25)}
     odometry = [Displacement(name, k / 4, (k + 1) / 4, *steps[name], EXACT) for name in steps for k in range(12)]
     component = component_of([*odometry, MEASUREMENTS[kind](value)], kind)
-    model = model_of([(-1, 0.0, VARIANCE, 0.0, 1.0, 0.0, 0.0)] * COUNT, (SHIFT, SHIFT + 1, SHIFT + 2))
-    roles = [(False, list(range(13 * k, 13 * k + 13)), [SHIFT + 3 + k]) for k in (0, 1)]
-    mean, covariance = np.append([0, 0, 0, 1, 5, 0.5], parameters), np.diag([0.0] * 6 + [VARIANCE] * COUNT)
-    tracker = _core.Tracker(model, component, roles, list(range(COUNT)), mean, covariance, 0.0, 0.0)
-    return tracker.run(component, 3.0).parameters()[1] - parameters
+    model = model_of([[Prior(VARIANCE, mean=each)] for each in parameters], (SHIFT, SHIFT + 1, SHIFT + 2))
+    roles = [Role(False, list(range(13 * k, 13 * k + 13)), [SHIFT + 3 + k]) for k in (0, 1)]
+    tracker = _core.Tracker(model, component, roles, [0, 0, 0, 1, 5, 0.5], np.zeros((6, 6)), 0.0)
+    known, values, _ = tracker.run(component, 3.0).parameters()
+    changes = np.zeros(COUNT)
+    changes[known] = values - parameters[known]
+    return changes
 
 
 @pytest.mark.parametrize(("kind", "value"), [("range", 5.0), ("bearing", 0.0), ("rssi", -60.0)])
@@ -55,23 +60,72 @@ def test_alike_branches_merge_into_the_gaussian_with_their_moments():
     component = component_of([*exact, Range("a", "b", 0.5, 3.0 + innovation, noise**0.5)], kernel=_core.CAUCHY)
     run = start_tracker(component, np.diag([0.0, 0.0, 0.0, 0.0, prior, 0.0])).run(component, 0.5)
     poses, covariance = run.graph_state(component)
-    across, gain = np.array([0.0, -1.0, 0.0, 0.0, 1.0, 0.0]), prior / (prior + noise)
+    widening = (12 + innovation**2 / (prior + noise)) / 13
+    across, gain = np.array([0.0, -1.0, 0.0, 0.0, 1.0, 0.0]), prior / (prior + widening * noise)
     share = (across @ poses.ravel() - 3.0) / (gain * innovation)
-    assert len(run.levels()) == 1
+    assert len(run.odometry_noise()[0]) == 1
     assert 0.1 < share < 0.95
     expected = prior * (1.0 - share * gain) + share * (1.0 - share) * (gain * innovation) ** 2
     assert across @ covariance @ across == pytest.approx(expected, rel=1e-3)
 
 
-def test_the_second_mode_of_a_prior_joins_an_estimate_that_was_made_without_it():
-    """The prior N(0, 0.1²) and one measurement of −0.3 ± 0.1 have given the estimate."""
-    component, mode, odds = side_by_side(), -0.5, 0.1
-    model = model_of([(-1, 0.0, 0.01, 0.0, 1.0, mode, odds)])
-    covariance = np.diag([0.0] * 6 + [0.005])
-    tracker = _core.Tracker(model, component, [NO_PARAMETERS] * 2, [0], [0, 0, 0, 0, 3, 0, -0.15], covariance, 0.0, 0.0)
-    published_odds = np.sqrt(odds * np.exp((0.3**2 - (mode + 0.3) ** 2) / (2 * 0.02)))
-    expected = np.average([-0.15, (mode - 0.3) / 2], weights=[1.0, published_odds])
-    assert tracker.start().parameters()[1] == pytest.approx([expected])
+def standing_pair(distance, sigma, **options):
+    """Return two robots that stand 3 m apart, and measure one range."""
+    exact = [Displacement(name, 0.0, 0.5, 0.0, 0.0, 0.0, EXACT) for name in "ab"]
+    return component_of([*exact, Range("a", "b", 0.5, distance, sigma)], **options)
+
+
+def distance_of(run, component):
+    return float(np.hypot(*np.diff(run.graph_state(component)[0], axis=0)[0, :2]))
+
+
+@pytest.mark.parametrize(("sigmas", "widening"), [(0.5, 1.0), (3.0, 13 / 5)])
+def test_a_large_innovation_widens_the_noise_of_its_update(sigmas, widening):
+    prior, noise = 0.01, 0.03
+    component = standing_pair(3.0 + sigmas * 0.2, noise**0.5)
+    tracker = start_tracker(component, np.diag([0.0, 0.0, 0.0, 0.0, prior, 0.0]), model_of(freedom=4.0))
+    expected = 3.0 + sigmas * 0.2 * prior / (prior + widening * noise)
+    assert distance_of(tracker.run(component, 0.5), component) == pytest.approx(expected, abs=1e-5)
+
+
+def test_the_branches_of_a_range_have_a_total_probability_of_one():
+    model, values = model_of(outlier_share=0.3, outlier_scale_m=0.05), np.arange(1.0, 5.0, 0.02)
+    components = (standing_pair(value, 0.1, kernel=_core.CAUCHY) for value in values)
+    densities = [start_tracker(each, np.zeros((6, 6)), model).score(each, 0.5)[1][0][2] for each in components]
+    assert 0.02 * np.exp(densities).sum() == pytest.approx(1.0, abs=0.01)
+
+
+def test_hypotheses_of_one_mode_are_not_tempered():
+    component = side_by_side()
+    shares, _ = start_tracker(component, model=model_of(classes=(0.99, 0.01))).start().odometry_noise()
+    assert shares == pytest.approx([0.99, 0.01])
+
+
+def test_distinct_modes_are_tempered_once():
+    """The second class has another range offset, so the range puts its peer 1 m further away."""
+    offsets, component = [Prior(1e-6), Prior(1e-6, mean=-1.0)], standing_pair(3.5, 0.01)
+    model = model_of([offsets], (0, -1, -1), classes=(0.99, 0.01), tempering=0.5)
+    run = start_tracker(component, np.diag([0.0, 0.0, 0.0, 0.0, 1e3, 0.0]), model).run(component, 0.5)
+    shares = [share for share, _ in run.publish(component)[1]]
+    assert shares[0] / shares[1] == pytest.approx(99**0.5, rel=0.01)
+
+
+def test_the_world_joins_every_hypothesis_and_leaves_the_relative_poses_alone():
+    component, model = side_by_side(), model_of(classes=(0.7, 0.3))
+    run = start_tracker(component, model=model).run(component, 2.0).restart([True, True], []).start()
+    poses, covariance = run.graph_state(component)
+    T_world_track, anchored = np.array([40.0, -7.0, 1.0]), side_by_side(has_world=True, count=5)
+    placed = se2.compose(T_world_track, poses)
+    given = np.vstack([placed, placed[0] * (1, 1, 0)]).ravel()
+    joined = run.join(model, anchored, [NO_PARAMETERS] * 2, given, 1e-2 * np.eye(3), [0, 1, -1], [], 0).start()
+    new_poses, new_covariance = joined.graph_state(anchored)
+    assert joined.odometry_noise()[0] == pytest.approx(run.odometry_noise()[0])
+    np.testing.assert_allclose(new_poses[:2], placed, atol=1e-9)
+    np.testing.assert_allclose(new_covariance[:3, :3], 1e-2 * np.eye(3), atol=1e-9)
+    before, after = (
+        relative_covariance(*each, 0, [1])[1] for each in ((poses, covariance), (new_poses, new_covariance))
+    )
+    np.testing.assert_allclose(after, before, atol=1e-9)
 
 
 def test_ranges_give_no_information_on_the_pose_of_the_team_in_the_world():
@@ -87,7 +141,7 @@ def test_ranges_give_no_information_on_the_pose_of_the_team_in_the_world():
     rigid = np.vstack([np.eye(3), [[1.0, 0.0, -3.0], [0.0, 1.0, 0.0], [0.0, 0.0, 1.0]]])
     headings = []
     for variance in (0.0, 0.04):
-        start = rigid @ np.diag([0.0, 0.0, variance]) @ rigid.T + 1e-4 * np.eye(6)
+        start = np.pad(rigid @ np.diag([0.0, 0.0, variance]) @ rigid.T + 1e-4 * np.eye(6), (0, 3))
         headings.append(start_tracker(component, start).run(component, 20.0).graph_state(component)[1][2, 2])
     assert headings[1] - headings[0] == pytest.approx(0.04, rel=0.01)
 
@@ -113,17 +167,27 @@ def test_the_tracker_extends_the_component_and_uses_its_measurements():
     assert run.window(component, 0.0).spans == [(0, 0, 5), (5, 0, 5)]
 
 
+def join_pair(continued, anchor):
+    component = side_by_side()
+    arguments = model_of(), component, [NO_PARAMETERS] * 2, np.zeros(6), np.eye(3)
+    return start_tracker(component).start().join(*arguments, continued, [], anchor)
+
+
 @pytest.mark.parametrize(
     "call",
     [
         lambda: start_tracker(side_by_side()).run(side_by_side(), 2.0).window(side_by_side(first=-1), 0.0),
         lambda: start_tracker(side_by_side(count=0)),
-        lambda: start_tracker(side_by_side(), role=(False, [0] * 13, [-1])),
+        lambda: start_tracker(side_by_side(), role=Role(False, [0] * 13, [-1])),
         lambda: start_tracker(side_by_side(), model=model_of(sources=2)),
         lambda: start_tracker(side_by_side(), np.eye(5)),
         lambda: start_tracker(_core.Component(True, np.ones(15), (0.0, 1.0))),
         lambda: start_tracker(side_by_side()).start().restart([True], []),
-        lambda: model_of([(0, 1.0, 1.0, 0.0, 1.0, 0.0, 0.0)]),
+        lambda: model_of([[Prior(1.0)]], parent=0),
+        lambda: model_of([[Prior(1.0)]], classes=(0.5, 0.5)),
+        lambda: join_pair([0, 2], 0),
+        lambda: join_pair([0, -1], 1),
+        lambda: join_pair([0], 0),
     ],
 )
 def test_invalid_arguments_are_refused(call):

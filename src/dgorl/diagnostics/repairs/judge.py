@@ -35,8 +35,8 @@ from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.tracking.handover import judge_sensors
-from dgorl.estimator.tracking.model import build_model
+from dgorl.estimator.tracking.model import build_model, judge_sensors
+from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import BY_NAME, KINDS
 
@@ -44,6 +44,30 @@ Paths = Mapping[SegmentKey, PoseSequence]
 _RANGE = BY_NAME["range"]
 _MOST_SEGMENTS = 2
 """Only the longest trajectory segments of a robot are used, because each one has unknown poses."""
+_POOR = STATISTICS.classes.poor
+_WORN = replace(STATISTICS.classes.encoders, speed_scale=_POOR.speed_scale, turn_scale=0.11, lag=_POOR.lag)
+_STATISTICS = replace(
+    STATISTICS,
+    classes=replace(STATISTICS.classes, encoders=_WORN, inertial=replace(STATISTICS.classes.drifting, lag=_POOR.lag)),
+    class_odds={
+        **{kind: {next(iter(odds)): 1.0} for kind, odds in STATISTICS.class_odds.items()},
+        None: {"poor": 1.0, "encoders": 0.03, "skidding": 0.1},
+    },
+    filter=replace(
+        STATISTICS.filter,
+        failure_cost=np.inf,
+        odd_robot_cost=np.inf,
+        raising_cost=1.5,
+        slow_time_s=2.0,
+        link_offset_time_s=15.0,
+    ),
+    slow_range_error_m=0.06,
+    link_offset_m=0.057,
+)
+"""The judge has wider priors than the estimator, because worn wheels are no mistake. A real mistake must show as raised
+noise within a short window, and not pass for one robot's poor odometry. The limits in ``tuning`` hold for these errors
+of the links.
+"""
 
 
 class Grade(IntEnum):
@@ -221,13 +245,15 @@ def _evidence(coarse: CoarseGraph, best: Optima) -> tuple[float, int]:
 
 
 def _track(data: _Data, paths: Paths) -> Fit:
-    (start, end, *_), store, *_ = data
+    end, store = data.excerpt.end, data.store
     first = Component({key: PoseSequence(path.first, path.poses[:1]) for key, path in paths.items()})
     configuration, keys, loaded = store.given, first.segments, load_into_core(store, first)
-    model = build_model(configuration, keys, judge_sensors(store, end)[0], {}, has_shadowing=False, tests_skid=True)
-    roles, poses = [model.role_of(key, configuration) for key in keys], [first.sequences[key].poses[0] for key in keys]
+    # The levels grade the fit, so they must refer to the configured noise and not to that of a class.
+    circumstances = judge_sensors(store, end)._replace(with_covariance=frozenset(key.robot for key in keys))
+    model = build_model(configuration, keys, circumstances, {}, statistics=_STATISTICS)
+    poses = np.concatenate([first.sequences[key].poses[0] for key in keys])
     covariance = np.diag(np.tile(TUNING.start_sigmas, len(keys)) ** 2)
-    tracker = _core.Tracker(model.core, loaded, roles, [], np.concatenate(poses), covariance, start, first.start)
+    tracker = _core.Tracker(model.core, loaded, model.roles, poses, covariance, first.start)
     run, rows = tracker.score(loaded, end)
     if len(rows) < TUNING.least_ranges:
         return Fit(*data.score(0.0, 0), paths)

@@ -2,7 +2,7 @@
 
 Sensors are usually as configured and sometimes far off, so the prior is a mixture. Each group of parameters is
 accurate, slightly off or far off, and the groups are linked by whether somebody has calibrated the team at all. The
-tracker and the search use Gaussians with the variance of that mixture.
+search uses a Gaussian with the variance of that mixture.
 """
 
 from __future__ import annotations
@@ -21,7 +21,6 @@ from dgorl.estimator.sensors.models import (
     Parameter,
     group_of,
     prior_covariance,
-    prior_factor,
     supplied_groups,
 )
 from dgorl.estimator.store.store import MeasurementStore
@@ -93,13 +92,6 @@ def typical_rssi_noise(configuration: Configuration) -> tuple[float, float]:
     is_supplied = "radio.sigma_db" in supplied_names(configuration)
     factor = configuration.radio.sigma_db**2 / (fading + shadowing) if is_supplied else 1.0
     return factor * fading, factor * shadowing
-
-
-def drift_rate(parameter: Parameter, configuration: Configuration) -> float:
-    """Return the variance per second by which an uncalibrated parameter drifts, as loads and floors change."""
-    model = PARAMETERS[parameter.name]
-    own = max(model.own, 0.1 * (model.common + model.robot + model.own)) * prior_factor(parameter, configuration)
-    return own**2 / CALIBRATION.drift_time_s
 
 
 def mixture_prior(name: str, configuration: Configuration, provenance: Provenance) -> tuple[Array, Array]:

@@ -9,9 +9,6 @@ from dataclasses import dataclass
 class CalibrationTuning:
     """Values that are the same for every team. Settings that users choose are in ``Configuration``."""
 
-    drift_time_s: float = 1000.0
-    """A parameter drifts by its own standard deviation in this many seconds, as loads, floors and batteries change."""
-
     min_members_for_odometry: int = 3
     """The minimum number of trajectory segments, plus the world frame if known, that can calibrate odometry."""
 

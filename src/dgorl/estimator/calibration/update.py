@@ -61,10 +61,14 @@ def calibrate(checkpoint: Checkpoint, store: MeasurementStore, *, searches: bool
 
 
 def _odometry_noise(track: Track) -> Iterator[tuple[str, OdometryNoise]]:
-    shares, levels = map(np.array, zip(*track.core.start().levels(), strict=True))
-    variance = float(np.max(shares @ (levels - levels[0]) ** 2)) + 1 / 12  # The levels are whole numbers.
-    noise = OdometryNoise(2.0 ** int(levels[0, 0]), 2.0 ** int(levels[0, 1]), log(2.0) * sqrt(variance))
-    return ((key.robot, noise) for key in track.component.segments if not key.beacon)
+    """Yield each robot's root mean square factors over the hypotheses, and their spread."""
+    keys, (weights, factors) = track.component.segments, track.core.start().odometry_noise()
+    shares, own = np.array(weights), factors[:, ::2].reshape(len(weights), -1)
+    sizes = np.sqrt(shares @ own**2)
+    spreads = np.sqrt(shares @ np.log(own / sizes) ** 2 + log(2.0) ** 2 / 12)  # The levels are powers of two.
+    for key, size, spread in zip(keys, sizes.reshape(-1, 2).tolist(), spreads.reshape(-1, 2).tolist(), strict=True):
+        if not key.beacon:
+            yield key.robot, OdometryNoise(size[0], size[1], max(spread))
 
 
 def _find_path_loss_evidence(

@@ -15,7 +15,7 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.sensors.models import ParameterEvidence, with_gyro_turn
+from dgorl.estimator.sensors.models import with_gyro_turn
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey, odometry
 from dgorl.estimator.store.selection import pose_order, sample
 from dgorl.estimator.store.store import MeasurementStore
@@ -107,8 +107,6 @@ class Component:
     sequences: Mapping[SegmentKey, PoseSequence]
     priors: tuple[Prior, ...] = ()
     links: tuple[Link, ...] = ()
-    evidence: ParameterEvidence | None = None
-    """The likelihood of the calibration parameters, with the derivatives of the newest poses, after a merge."""
     covariance: Array | None = None
     """The joint covariance (3n, 3n) of the newest poses, if the component has not changed since its optimization."""
 
@@ -154,7 +152,7 @@ def extend(component: Component, segments: Mapping[SegmentKey, Segment], limit: 
             sequence, steps, delta = sequences[key], delta[: newest - last], delta[newest - last :]
             more = _core.chain(sequence.poses[-1], steps)
             sequences[key] = PoseSequence(sequence.first, np.concatenate([sequence.poses, more[1:]]))
-    return replace(component, sequences=sequences, links=(), evidence=None, covariance=None)
+    return replace(component, sequences=sequences, links=(), covariance=None)
 
 
 def single_component(segment: Segment, low: float, limit: float) -> Component:

@@ -9,7 +9,6 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.configuration import Configuration, Limits
-from dgorl.estimator.calibration.likelihood import find_evidence
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence, Prior
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
@@ -56,18 +55,11 @@ def optimize_and_marginalize(
     pin = None if boundary == -np.inf else int(boundary * KEYFRAMES_PER_SECOND)
     window = assemble(store, component, low, g, pin)
     solution = optimize_window(store.configuration, window, window.newest, GRAPH.checkpoint_tolerance)
-    poses, evidence = solution.poses, find_evidence(store, window, solution.poses, window.newest)
+    poses = solution.poses
     stays = np.repeat([pin is None or first + count > pin for _, first, count in window.layout.values()], 3)
-    if evidence is not None:
-        moved = evidence.moved
-        if window.world is None:  # The gauge is a driver's newest pose, so that these derivatives stay small.
-            driver = next((k for k, key in enumerate(window.layout) if window.has_moved(key)), 0)
-            rigid = se2.adjoint(se2.between(poses[window.newest], poses[window.newest[driver]])).reshape(-1, 3)
-            moved = moved - rigid @ moved[3 * driver : 3 * driver + 3]
-        evidence = evidence._replace(moved=moved[stays])
     result = marginalize(window, component.priors, poses, pin)
     covariance = solution.covariance[stays][:, stays]
-    return OptimizedComponent(replace(result, evidence=evidence, covariance=covariance), window, poses)
+    return OptimizedComponent(replace(result, covariance=covariance), window, poses)
 
 
 def split_poses(window: Window, poses: Array, first: int | None) -> Mapping[SegmentKey, PoseSequence]:

@@ -49,12 +49,12 @@ def limit_to_uniform_heading(seen: Relative) -> Relative:
 
 
 def find_modes(
-    key: SegmentKey, possible: Sequence[tuple[float, Mapping[SegmentKey, Relative]]]
+    key: SegmentKey, possible: Sequence[tuple[float, Mapping[SegmentKey, Relative]]], *, is_tempered: bool = False
 ) -> tuple[PeerHypothesis, ...]:
     """Return the distinct candidate poses of the peer ``key`` with their published probabilities, most probable first.
 
     ``possible`` lists the hypotheses, most probable first. Each entry holds a probability and the poses of the peers
-    relative to the observing robot.
+    relative to the observing robot. The tracker's odds are tempered already, which ``is_tempered`` says.
     """
     found: list[PeerHypothesis] = []
     for probability, relative in possible:
@@ -70,7 +70,8 @@ def find_modes(
                 break
         else:
             found.append(PeerHypothesis(probability, pose, covariance, tangent))
-    published = published_probabilities(np.array([mode.probability for mode in found]))
+    shares = np.array([mode.probability for mode in found])
+    published = (1 - OUTPUT.missed_mode_probability) * shares if is_tempered else published_probabilities(shares)
     found = [_published(mode, float(p)) for mode, p in zip(found, published, strict=True)]
     return tuple(sorted(found, key=lambda mode: -mode.probability))
 

@@ -199,7 +199,7 @@ class View:
         peer, state = self._located(own, segment, seen, age), self._state
         if peer.reason_code is not ReasonCode.POSITION_UNCERTAIN or state is None or not state.modes:
             return peer
-        modes = find_modes(segment.key, self._modes)
+        modes = find_modes(segment.key, self._modes, is_tempered=True)
         if len(modes) < 2 or self._classify(_as_relative(modes[0]))[0] is Status.UNOBSERVABLE:
             return peer
         reason = Reason(ReasonCode.SEVERAL_HYPOTHESES)

@@ -31,6 +31,10 @@ class LeftOut:
         """Return the measurements from ``stamp`` seconds on."""
         return LeftOut(self.rows[np.searchsorted(self.rows[:, 0], stamp) :])
 
+    def until(self, stamp: float) -> LeftOut:
+        """Return the measurements up to ``stamp`` seconds."""
+        return LeftOut(self.rows[: np.searchsorted(self.rows[:, 0], stamp, "right")])
+
     def among(self, numbers: Sequence[int]) -> LeftOut:
         """Return the measurements between the segments with these numbers."""
         # `np.isin` would load a large part of NumPy.

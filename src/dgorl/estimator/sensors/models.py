@@ -82,17 +82,17 @@ class ParameterEvidence(NamedTuple):
     gradient: Array
     moved: Array = np.zeros((0, 0))
 
-    def posterior(self, rows: Array, mean: Array, prior: Array, weight: float = 1.0) -> tuple[Array, Array]:
+    def posterior(self, rows: Array, mean: Array, prior: Array) -> tuple[Array, Array]:
         """Return the mean and covariance of q unknowns with a Gaussian prior, of which the parameters are a function.
 
-        ``rows`` (p, q) is that linear function, and the likelihood counts by ``weight``.
+        ``rows`` (p, q) is that linear function.
         """
         values, axes = np.linalg.eigh(prior)
         root = axes * np.sqrt(values.clip(0.0))
-        gains, axes = np.linalg.eigh(weight * root.T @ rows.T @ self.information @ rows @ root)
+        gains, axes = np.linalg.eigh(root.T @ rows.T @ self.information @ rows @ root)
         root = root @ axes / np.sqrt(1.0 + gains.clip(0.0))  # Rounding can leave negative information.
         slope = rows.T @ (self.information @ (rows @ mean - self.at) + self.gradient)
-        return mean - weight * root @ (root.T @ slope), root @ root.T
+        return mean - root @ (root.T @ slope), root @ root.T
 
 
 def group_of(name: str) -> str:

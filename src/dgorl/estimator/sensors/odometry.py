@@ -53,7 +53,7 @@ class OdometryModel:
     """What is typical of one odometry type.
 
     ``motion`` replaces the defaults of the ``motion`` settings. ``prior_factors`` multiply the prior standard
-    deviations of the effects that this type lacks. Only the tracker also narrows its turn scales.
+    deviations of the effects that this type lacks. They serve the search and the smoother.
     """
 
     motion: Mapping[str, float] = field(default_factory=dict)
@@ -76,6 +76,7 @@ _TWO_WHEELS = _noise(heading=(0.001, 0.03, 0.012), forward=0.02, lateral=0.01)
 ODOMETRY_MODELS: Mapping[DeclaredType | None, OdometryModel] = {
     None: OdometryModel(),
     "none": OdometryModel(),
+    "commanded": OdometryModel(),
     "differential": OdometryModel(_TWO_WHEELS, _ENCODERS),
     "skid_steer": OdometryModel(
         {**_noise(heading=(0.001, 0.1, 0.02), forward=0.035, lateral=0.025), "angular_scale": SKID_TURN_SCALE},

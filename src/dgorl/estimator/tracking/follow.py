@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from math import inf, nextafter
 
 from dgorl.errors import Undetermined
@@ -16,7 +16,8 @@ from dgorl.estimator.recovery import Failures
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.tracking.handover import hand_over, judge_sensors
+from dgorl.estimator.tracking.handover import hand_over_linked, start_track
+from dgorl.estimator.tracking.model import judge_sensors
 from dgorl.estimator.tracking.track import Run, Track
 
 
@@ -79,9 +80,9 @@ class Follower:
                 if all(key.beacon for track in parts for key in track.component.segments):
                     # The tracker judges even the first ranges, so the graph gets none.
                     found = optimize_and_marginalize(store, component, inf, after, -inf).component
-                    new = [hand_over(store, found, nextafter(stamp, -inf), (), judged_at=now, variance_factor=1.0)]
+                    new = [start_track(store, found, nextafter(stamp, -inf), None, now)]
                 else:
-                    ended = [run.conclude() for run in _run_each(store, parts, links, after, failures)]
+                    ended = [run.conclude() for run in _run_each(store, parts, links, stamp, failures)]
                     new = merge_linked(store, ended, self.low, after, self.valid_from, component.sequences.keys())[0]
                 tracks = [*(track for track in tracks if track not in parts), *new]
         return tracks
@@ -106,7 +107,8 @@ def merge_linked(
 ) -> tuple[list[Track], list[Component]]:
     """Merge the tracks and single robots that relative poses or beacons link from ``low`` to ``now`` seconds.
 
-    Returns all tracks, and the robots that remain single. If given, only components with a segment ``among`` merge.
+    Returns all tracks, and the robots that remain single. If given, only components with a segment ``among`` merge,
+    which known poses have just linked.
     """
     store = store.leaving_out(left_out_of(tracks))
     components = grow(store, [track.component for track in tracks], low, now, valid_from)
@@ -116,8 +118,9 @@ def merge_linked(
             with suppress(Undetermined):  # The parts then stay apart.
                 judged = leave_out_blocked(store, component, component.start, now)
                 found = optimize_and_marginalize(judged, component, component.start, now, -inf).component
-                merged = [track for track in merged if component.sequences.keys().isdisjoint(track.members)]
-                merged.append(hand_over(judged, replace(found, links=()), now, tracks))
+                before = [track for track in tracks if not _is_reshaped(track, component.links)]
+                new = hand_over_linked(judged, found, now, before, is_known=wanted is not None)
+                merged = [*(track for track in merged if component.sequences.keys().isdisjoint(track.members)), new]
     return merged, [each for each in components if len(each.sequences) == 1]
 
 
@@ -135,6 +138,12 @@ def _run_each(
         with failures.guard(track.component.segments), suppress(Undetermined):
             runs.append(track.run(store, links, now))
     return runs
+
+
+def _is_reshaped(track: Track, links: Iterable[Link]) -> bool:
+    """Return whether new known poses tie several members of a track. Only the graph has what they say about those."""
+    new = (link for link in links if link.pose.prior and not _is_within(link, [track]))
+    return len({end for link in new for end in (link.reference, link.robot) if end in track.paths}) > 1
 
 
 def _is_within(link: Link, tracks: Iterable[Track]) -> bool:

@@ -1,107 +1,158 @@
-"""Starts a track from the optimized factor graph of a newly merged component.
+"""Starts a track from the optimized factor graph of a newly merged component, by replay.
 
-The track receives the joint Gaussian of the newest poses and the calibration, and the state of each link.
+The graph ignores slow errors and most of the calibration. It therefore only gives loose poses for an earlier time, from
+which the tracker filters to the present with its own model. If some members were tracked before, their track goes back
+to that time too, and the newcomers join each of its hypotheses. No measurement of that track then counts twice.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import reduce
+from dataclasses import replace
+from math import floor, inf, nextafter
 
 import numpy as np
 
 from dgorl import _core, se2
-from dgorl.estimator.calibration.priors import Provenance, find_provenance
-from dgorl.estimator.graph.component import Component
-from dgorl.estimator.graph.window import load_into_core
-from dgorl.estimator.sensors.models import PARAMETERS, Calibration, ParameterEvidence
+from dgorl.estimator.calibration.scatter import measure_scatter
+from dgorl.estimator.graph.component import Component, PoseSequence, Step, find_links, with_links
+from dgorl.estimator.graph.marginalization import relative_covariance
+from dgorl.estimator.graph.window import assemble, load_into_core
+from dgorl.estimator.optimization import native
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.tracking.model import TURN_SCALE, TrackerModel, build_model, graph_rows, parts_of
-from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
+from dgorl.estimator.tracking.model import TrackerModel, build_model, judge_sensors
+from dgorl.estimator.tracking.track import Paths, Track
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.se2 import Array
 
 
-def hand_over(
-    store: MeasurementStore,
-    component: Component,
-    stamp: float,
-    before: Sequence[Track],
-    *,
-    judged_at: float | None = None,
-    variance_factor: float = TRACKING.handover_variance_factor,
-) -> Track:
+def hand_over(store: MeasurementStore, component: Component, stamp: float, before: Sequence[Track]) -> Track:
     """Return the track of a component that was optimized with the measurements up to ``stamp`` seconds.
 
-    The tracks ``before`` pass on what they know about the calibration of its robots. ``store`` leaves out the blocked
-    ranges. The measurements up to ``judged_at`` seconds, by default ``stamp``, show whether the team is calibrated.
+    It continues the largest of the tracks ``before`` that it covers. ``store`` leaves out the blocked ranges. Raises
+    Undetermined if the measurements leave a pose undetermined.
+    """
+    step, earlier = Step(store, {each.key: each for each in store.segments}, stamp), _continued(component, before)
+    firsts = (component.sequences[key].first for key in component.segments)
+    begin = max(floor(KEYFRAMES_PER_SECOND * (stamp - TRACKING.replay_s)), *firsts) / KEYFRAMES_PER_SECOND
+    if earlier is not None:
+        origin, kept = earlier.rewound(begin, stamp - _kept_s(store)), earlier.paths.keys() & component.sequences.keys()
+        earlier = origin.without(origin.paths.keys() - kept)
+    if earlier is not None:
+        earlier = _replay(step, earlier, begin := max(begin, earlier.stamp))
+    early = _until(component, begin)
+    window = assemble(store, with_links(step, component), component.start, stamp, None)
+    rows = np.array([window.index(key, early.sequences[key].last) for key in component.segments])
+    covariance = TRACKING.replay_variance_factor * native.covariance(window.problem, window.problem.initial, rows)
+    surveyed = store.given.beacons if component.has_world else {}
+    is_loose = np.repeat([surveyed.get(key.robot) is None for key in component.segments], 3)
+    covariance += np.diag(is_loose * np.tile(TRACKING.replay_sigmas, len(rows)) ** 2)
+    # With far too little noise, the tracker would take most ranges for blocked ones, and never learn better.
+    noise = {**store.sensors.estimated_noise, **measure_scatter(window, store.sensors)}
+    store = store.with_calibration(replace(store.sensors, estimated_noise=noise))
+    return _replay(step, start_track(store, replace(early, covariance=covariance), begin, earlier, stamp), stamp)
+
+
+def hand_over_linked(
+    store: MeasurementStore, component: Component, stamp: float, before: Sequence[Track], *, is_known: bool
+) -> Track:
+    """Return the track of a component that relative poses have merged at ``stamp`` seconds.
+
+    They need no replay, because they depend little on the calibration. Only known poses keep their covariance.
     """
     assert component.covariance is not None
-    configuration, keys, robots = store.given, component.segments, {key.robot for key in component.segments}
-    related = [each for each in before if any(robots.intersection(p.robots) for p in each.estimate.parameters)]
-    related.sort(key=lambda track: -len(track.estimate.parameters))
-    provenance, has_shadowing, shows_turns = judge_sensors(store, stamp if judged_at is None else judged_at)
-    earlier = reduce(Calibration.completed_by, (each.estimate for each in related), Calibration())
-    # An estimate that is handed over already includes the whole prior.
-    noise, tests_skid = store.sensors.estimated_noise, shows_turns and TURN_SCALE not in earlier.parameters
+    if not is_known:
+        component = replace(component, covariance=TRACKING.linked_variance_factor * component.covariance)
+    earlier = _continued(component, before)
+    earlier = earlier and earlier.without(earlier.paths.keys() - component.sequences.keys())
+    return start_track(store, component, stamp, earlier, stamp)
+
+
+def start_track(
+    store: MeasurementStore, component: Component, stamp: float, earlier: Track | None, judged_at: float
+) -> Track:
+    """Return a track that starts at ``stamp`` seconds from the newest poses of a component and their covariance.
+
+    The members of the ``earlier`` track of that time keep their state. The measurements up to ``judged_at`` seconds
+    show which sensors the team has.
+    """
+    assert component.covariance is not None
+    keys, noise = component.segments, store.sensors.estimated_noise if earlier is None else earlier.model.noise
     model = build_model(
-        configuration,
-        keys,
-        provenance,
-        noise,
-        has_shadowing=has_shadowing,
-        tests_skid=tests_skid,
-        is_alone=len(component.sequences) == 1,
+        store.given, keys, judge_sensors(store, judged_at), noise, is_alone=len(component.sequences) == 1
     )
-    known = earlier.marginal([parameter for parameter in earlier.parameters if parameter in model.priors])
-
-    poses = np.array([component.sequences[key].poses[-1] for key in keys])
-    covariance, cross = variance_factor * component.covariance, np.zeros((poses.size, len(known.parameters)))
-    if component.evidence is not None:
-        learns = configuration.calibration is True
-        known, step, added, cross = _join(model, known, component.evidence, learns / variance_factor)
-        poses, covariance = se2.compose(poses, se2.exp(step.reshape(-1, 3))), covariance + added
-    core = _core.Tracker(
-        model.core,
-        load_into_core(store, component),
-        [model.role_of(key, configuration) for key in keys],
-        [model.index[parameter] for parameter in known.parameters],
-        np.append(poses, known.values),
-        np.block([[covariance, cross], [cross.T, known.covariance]]),
-        stamp - TRACKING.handover_labels_s,
-        stamp,
-    )
-    first = min(component.sequences[key].first for key in keys)
-    left_out = store.sensors.left_out.since(component.start).among([store.core_of(key).number for key in keys])
-    return Track(stamp, model, core, component.sequences, first, component.priors, left_out)
-
-
-def judge_sensors(store: MeasurementStore, now: float) -> tuple[Provenance, bool, bool]:
-    """Return the result of ``find_provenance``, and whether any measurement is precise enough to show a turn scale."""
-    precise = (store.tables[kind].between(store.horizon(now), now, ends=False).sigma for kind in ("range", "bearing"))
-    return *find_provenance(store, now), any(map(len, precise))
+    poses, covariance = np.array([component.sequences[key].poses[-1] for key in keys]), component.covariance
+    if component.has_world:  # Its pose lies near the team, because a distant origin would not move linearly.
+        poses, covariance = np.vstack([poses, poses[0] * (1.0, 1.0, 0.0)]), np.pad(covariance, (0, 3))
+    loaded, paths = load_into_core(store, replace(component, links=())), component.sequences
+    first, left_out = min(paths[key].first for key in keys), store.sensors.left_out.since(component.start)
+    left_out = left_out.among([store.core_of(key).number for key in keys]).until(stamp)
+    if earlier is None:
+        core = _core.Tracker(model.core, loaded, model.roles, poses.ravel(), covariance, stamp)
+        return Track(stamp, model, core, paths, first, component.priors, left_out)
+    core, paths = _join(earlier, model, loaded, component, poses, covariance)
+    return Track(stamp, model, core, paths, first, component.priors, left_out, misfit=earlier.misfit)
 
 
 def _join(
-    model: TrackerModel, known: Calibration, evidence: ParameterEvidence, weight: float
-) -> tuple[Calibration, Array, Array, Array]:
-    """Combine what is ``known`` about the calibration with the graph's ``evidence``, which counts by ``weight``.
+    earlier: Track, model: TrackerModel, loaded: _core.Component, component: Component, poses: Array, covariance: Array
+) -> tuple[_core.Tracker, Paths]:
+    """Add the new ones of the ``poses`` (n, 3) to a track, relative to the old member that locates them best.
 
-    Returns the calibration, the step (3n,) of the newest poses, the covariance (3n, 3n) that it adds to them, and their
-    covariance with it.
+    Also returns the paths of all members, in the frame of the new track.
     """
-    moved = evidence.moved
-    # Rounding errors must not decide which parameters get a state.
-    has_effect = np.maximum(evidence.information.diagonal(), np.abs(moved).max(axis=0)) > 1e-9
-    used = [part for each, flag in zip(evidence.parameters, has_effect, strict=True) if flag for part in parts_of(each)]
-    known = model.extend(known, used)
-    size = len(known.parameters)
-    # The offset of a pair also has a part of its own, which is not handed over. Its link estimates it anew.
-    own = np.array([PARAMETERS[each.name].own * (len(each.robots) > 1) for each in evidence.parameters])
-    rows = np.hstack([graph_rows(evidence.parameters, known.parameters), np.diag(own)[:, own > 0]])
-    prior, mean = np.eye(rows.shape[1]), np.append(known.values, np.zeros(rows.shape[1] - size))
-    prior[:size, :size] = known.covariance
-    mean, covariance = evidence.posterior(rows, mean, prior, weight)
-    cross = moved @ rows @ covariance
-    joined = Calibration(known.parameters, mean[:size], covariance[:size, :size])
-    return joined, moved @ (rows @ mean - evidence.at), cross @ (moved @ rows).T, cross[:, :size]
+    members = component.segments + (WORLD_KEY,) * component.has_world
+    continued = [earlier.members.index(key) if key in earlier.members else -1 for key in members]
+    new = [k for k, there in enumerate(continued) if there < 0]
+    spreads = {k: relative_covariance(poses, covariance, k, new)[1] for k, there in enumerate(continued) if there >= 0}
+    is_late = {k: earlier.paths[members[k]].last != component.sequences[members[k]].last for k in spreads}
+    anchor = min(spreads, key=lambda k: (is_late[k], members[k].beacon, np.trace(spreads[k])))
+    parameters = [earlier.model.index.get(parameter, -1) for parameter in model.priors]
+    core = earlier.core.start().join(
+        model.core, loaded, model.roles, poses.ravel(), spreads[anchor], continued, parameters, anchor
+    )
+    old, added = dict(earlier.paths), {key: component.sequences[key] for key in members if key not in earlier.paths}
+    T_track_graph = se2.compose(old[members[anchor]].poses[-1], se2.inverse(poses[anchor]))
+    if not component.has_world:
+        added = _transform(T_track_graph, added)
+    elif WORLD_KEY in added:
+        old = _transform(se2.inverse(T_track_graph), old)
+    return core, old | added
+
+
+def _transform(T_new_old: Array, paths: Paths) -> dict[SegmentKey, PoseSequence]:
+    return {key: path._replace(poses=se2.compose(T_new_old, path.poses)) for key, path in paths.items()}
+
+
+def _continued(component: Component, tracks: Sequence[Track]) -> Track | None:
+    """Return the track that a component continues: the one with the world frame, or else with the most robots."""
+
+    def count_robots(track: Track) -> int:
+        return sum(key in component.sequences and not key.beacon for key in track.component.segments)
+
+    covered = (each for each in tracks if count_robots(each) and each.component.has_world <= component.has_world)
+    return max(covered, key=lambda each: (each.component.has_world, count_robots(each)), default=None)
+
+
+def _kept_s(store: MeasurementStore) -> float:
+    """Return for how many seconds before any checkpoint the measurements are certain to be stored."""
+    window = store.given.window
+    return inf if window == "all" else max(store.given.history, float(window))
+
+
+def _until(component: Component, stamp: float) -> Component:
+    """Return a component without the poses after ``stamp`` seconds. Each member keeps at least one."""
+    last, paths = floor(stamp * KEYFRAMES_PER_SECOND), component.sequences.items()
+    early = {key: PoseSequence(path.first, path.poses[: max(last - path.first, 0) + 1]) for key, path in paths}
+    return Component({**early, **{key: path for key, path in paths if key == WORLD_KEY}}, component.priors)
+
+
+def _replay(step: Step, track: Track, until: float) -> Track:
+    """Follow a track to ``until`` seconds, one checkpoint at a time."""
+    while track.stamp < until:
+        now = min((floor(track.stamp / CHECKPOINT_INTERVAL) + 1) * CHECKPOINT_INTERVAL, until)
+        links = find_links(step.store, step.segments, nextafter(track.stamp, inf), now)
+        track = track.as_origin().run(step.store, links, now).conclude()
+    return track

@@ -13,7 +13,7 @@ from dgorl.estimator.output.dead_reckoning import is_missing
 from dgorl.estimator.store.segments import Segment
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
-from dgorl.estimator.tracking.handover import hand_over
+from dgorl.estimator.tracking.handover import start_track
 from dgorl.estimator.tracking.track import Run, Track, clip
 
 
@@ -55,7 +55,7 @@ def follow_alone(
             store.tables["bearing"].core.partners(key.robot, now - CHECKPOINT_INTERVAL, now)
         ):
             alone = Component({key: PoseSequence(newest, np.zeros((1, 3)))}, covariance=np.zeros((3, 3)))
-            found.append(hand_over(store, alone, now, ()))
+            found.append(start_track(store, alone, now, None, now))
     return found
 
 

@@ -24,7 +24,7 @@ from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND, OLD_CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.model import TrackerModel
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.se2 import Array
@@ -52,6 +52,8 @@ class Track:
     """The poses at each checkpoint within the sliding window. Each becomes the window's prior in its turn."""
     misfit: tuple[float, float] = (0.0, 0.0)
     """The fading χ² statistic of the innovations, and its degrees of freedom."""
+    origins: tuple[Track, ...] = ()
+    """Earlier states of this track, oldest first, from which a replay can start."""
     _loaded: dict[tuple[object, ...], _core.Component] = field(default_factory=dict, init=False, repr=False)
 
     @cached_property
@@ -123,7 +125,19 @@ class Track:
     def without_parameters(self, name: str) -> Track:
         """Return the track in which the calibration parameters of this name start from their prior again."""
         members, parameters = [True] * len(self.component.segments), [each.name != name for each in self.model.priors]
-        return replace(self, core=self.core.start().restart(members, parameters))
+        return replace(self, core=self.core.start().restart(members, parameters), origins=())
+
+    def as_origin(self) -> Track:
+        """Return the track with its state among the origins, if it is the first or the cache keeps it anyway."""
+        origins = tuple(each for each in self.origins if self.stamp - TRACKING.replay_s < each.stamp < self.stamp)
+        if self.stamp % OLD_CHECKPOINT_INTERVAL == 0.0 or not origins:
+            origins += (replace(self, origins=()),)
+        return replace(self, origins=origins)
+
+    def rewound(self, stamp: float, earliest: float) -> Track:
+        """Return the last origin up to ``stamp`` seconds, or else the first after it. None precedes ``earliest``."""
+        states = [*(each for each in self.origins if each.stamp >= earliest), self]
+        return next((each for each in reversed(states) if each.stamp <= stamp), states[0])
 
     def with_window_from(self, boundary: float) -> Track | None:
         """Return the track whose window begins at its first snapshot from ``boundary`` seconds on.
@@ -151,7 +165,7 @@ class Track:
         snapshot = prior_from_covariance(
             round(self.stamp * KEYFRAMES_PER_SECOND), self.members, *self.graph_state(store)
         )
-        return replace(self, snapshots=(*self.snapshots, snapshot))
+        return replace(self, snapshots=(*self.snapshots, snapshot)).as_origin()
 
     def graph_state(self, store: MeasurementStore) -> tuple[Array, Array]:
         """Return the poses (n, 3) of the ``members`` as a factor graph defines them, and their covariance."""

@@ -17,7 +17,7 @@ from dgorl.sensing.kinds import KINDS, Kind
 MAP_VERSION = 3
 """The newest format version of topic map files. Version 1 had no ``version`` key, and its keys keep their meaning.
 
-Version 3 added ``odometry: none``. A map without it is written as version 2, which more releases read.
+Version 3 added ``odometry: none`` and ``type: commanded``. Other maps are written as version 2 for older releases.
 """
 
 Vector = tuple[float, float, float]
@@ -182,7 +182,8 @@ def uses(bag: BagMap, topics: Collection[str]) -> dict[str, str]:
 
 def map_text(bag: BagMap) -> str:
     """Return the topic map as YAML, from which ``map_file.read_map`` restores it."""
-    version = MAP_VERSION if any(robot.is_tag for robot in bag.robots.values()) else 2
+    is_new = any(r.is_tag or (r.odometry and r.odometry.type == "commanded") for r in bag.robots.values())
+    version = MAP_VERSION if is_new else 2
     data: dict[str, Any] = {"version": version} | ({"stamps": bag.stamps} if bag.stamps else {})
     data["robots"] = {name: _robot(robot) for name, robot in bag.robots.items()}
     if bag.beacons:

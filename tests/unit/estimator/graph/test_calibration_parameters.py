@@ -40,6 +40,12 @@ def merged_team(sensors: tuple[str, ...]) -> tuple[Team, Component, Calibration]
     return team, next(c for c in components if len(c.sequences) == 3), nominal
 
 
+def evidence_of(store, component):
+    """Return the likelihood of the parameters at the optimum of the window."""
+    found = optimize_and_marginalize(store, component, WINDOW_START, NOW, WINDOW_START)
+    return likelihood.find_evidence(store, found.window, found.poses, found.window.newest)
+
+
 def cost(team: Team, component: Component, calibration: Calibration) -> float:
     """Return the optimal cost of the window."""
     store = team.history.with_calibration(Sensors(calibration))
@@ -55,9 +61,7 @@ def test_gradient_and_information_match_finite_differences(
     monkeypatch.setattr(likelihood, "_add_volume", lambda evidence, *_: evidence)
     monkeypatch.setattr(likelihood, "_remove_scale", lambda evidence, _: evidence)
     team, component, calibration = merged_team(sensors)
-    evidence = optimize_and_marginalize(
-        team.history.with_calibration(Sensors(calibration)), component, WINDOW_START, NOW, WINDOW_START
-    ).component.evidence
+    evidence = evidence_of(team.history.with_calibration(Sensors(calibration)), component)
     assert evidence is not None
     for k, parameter in enumerate(calibration.parameters):
         if parameter.name == "range_scale":  # The range scale is unobservable without surveyed beacons.
@@ -115,7 +119,7 @@ def test_ranges_keep_their_evidence_on_the_scale_of_the_wheels_but_rssi_has_none
     for sensors, has_scale in ((("range", "bearing"), True), (("rssi",), False)):
         team, component, calibration = merged_team(sensors)
         store = team.history.with_calibration(Sensors(calibration))
-        evidence = optimize_and_marginalize(store, component, WINDOW_START, NOW, WINDOW_START).component.evidence
+        evidence = evidence_of(store, component)
         of_name = {"speed_scale": 1.0, "rssi_at_1m": 10 * store.configuration.radio.path_loss_exponent / np.log(10)}
         larger = np.array([of_name.get(each.name, 0.0) for each in evidence.parameters])
         assert (larger @ evidence.information @ larger > 1.0) == has_scale

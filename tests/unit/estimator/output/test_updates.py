@@ -47,17 +47,14 @@ def test_the_tracker_is_close_to_the_optimum(team: str, known: bool) -> None:
                 offset = np.subtract(first[peer].pose, optimum.pose)[:2]
                 distances.append(np.sqrt(offset @ np.linalg.solve(optimum.covariance[:2, :2], offset)))
                 ratios.append(np.sqrt(np.trace(first[peer].covariance) / np.trace(optimum.covariance)))
-    # The graph never restarts the tracker, so their linearizations differ. They must agree within the uncertainty.
-    assert np.quantile(distances, 0.9) < 1.0
+    # The graph has neither slow errors nor classes of odometry, so its optimum differs by a part of the uncertainty.
+    assert np.quantile(distances, 0.9) < 0.7
     assert max(distances) > 0.0 or not known
     assert np.quantile(ratios, [0.1, 0.9]) == pytest.approx(1.0, abs=0.25)
 
 
-def test_a_known_pose_between_checkpoints_hardly_changes_peer_covariances() -> None:
-    """The covariances must still include the calibration uncertainty.
-
-    The pose starts a new track from the graph, which has one hypothesis, so they stay only about the same.
-    """
+def test_a_known_pose_between_checkpoints_does_not_change_peer_covariances() -> None:
+    """The covariances must still include the calibration uncertainty."""
     log = simulate(Scenario(robots=3, area=12.0, steps=70, odometry_noise=0.3, sensors=("range",)))
     localizer = Localizer("r1")
     for measurement in log.measurements:
@@ -66,6 +63,4 @@ def test_a_known_pose_between_checkpoints_hardly_changes_peer_covariances() -> N
     localizer.add(start_prior("r2", Start(33.0, (5.0, 1.0, 2.0))))
     after = localizer.update(34.0)
     assert "world" in after
-    assert np.sqrt(after["r3"].covariance.diagonal()) == pytest.approx(
-        np.sqrt(before["r3"].covariance.diagonal()), rel=0.25
-    )
+    assert after["r3"].covariance == pytest.approx(before["r3"].covariance, rel=1e-3)

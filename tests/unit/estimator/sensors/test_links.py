@@ -66,8 +66,10 @@ def test_noise_is_rarely_taken_for_a_burst_even_if_it_is_twice_as_large_as_state
 
 
 def test_the_link_model_can_be_turned_off():
-    off = Configuration(calibration=False, ranging=Ranging(link_model=False))
-    assert unused(team_with(ranges(burst(0.6)), configuration=off)) == []
+    """A single range that is 6σ too long may still be an outlier, unless the kernel is turned off too."""
+    for kernel, most in (("cauchy", 1), ("none", 0)):
+        off = Configuration(calibration=False, ranging=Ranging(link_model=False, kernel=kernel))
+        assert len(unused(team_with(ranges(burst(0.6)), configuration=off))) <= most
 
 
 def test_repeated_values_are_stale_only_if_the_distance_should_change():

@@ -1,0 +1,82 @@
+// What the tracker assumes about the sensors. Python supplies every value: see
+// estimator/tracking/statistics.py.
+#pragma once
+
+#include <vector>
+
+#include "dgorl/se2.hpp"
+
+namespace dgorl {
+
+constexpr int kNoParameter = -1, kNoRobot = -1;
+
+// The fields of the Python class FilterStatistics, which explains them.
+// clang-format off
+#define DGORL_FILTER_STATISTICS(X) \
+  X(slow_time_s) X(link_offset_time_s) X(white_noise_samples) X(slow_error_samples) \
+  X(blocked_noise_samples) X(noise_memory_s) X(level_memory_s) X(clipping_sigmas) X(freedom) \
+  X(outlier_share) X(outlier_samples) X(outlier_scale_m) X(clear_time_s) X(blocked_time_s) \
+  X(longest_blocked_time_s) X(excess_m) X(excess_sigma_m) X(large_excess_share) X(large_excess_m) \
+  X(large_excess_sigma_m) X(least_excess_m) X(excess_time_s) X(partial_jump_share) X(partial_jump_sigma_m) \
+  X(nlos_report_time_s) X(raising_cost) X(lowering_cost) X(supplied_noise_cost) X(odd_robot_cost) \
+  X(team_change_cost) X(failure_cost) X(recovery_cost) X(failure_position_noise) X(failure_heading_noise) \
+  X(short_shadowing_m) X(long_shadowing_m) X(shadowing_cost) X(tempering) \
+  X(tag_velocity_time_s) X(tag_rebirth_cost) X(tag_turn_cost)
+// clang-format on
+
+struct FilterStatistics {
+#define DGORL_DECLARE(name) double name;
+  DGORL_FILTER_STATISTICS(DGORL_DECLARE)
+#undef DGORL_DECLARE
+};
+
+// A calibration parameter is `mean` plus `weight` times its parent, plus independent noise.
+struct ParameterPrior {
+  double mean, weight, variance;
+  double drift;  // the variance that it gains per second
+};
+
+struct ParameterModel {
+  int parent;                          // the part that the robots of a team have in common
+  int robot;                           // whose class of odometry selects the prior; by default the team's
+  std::vector<ParameterPrior> priors;  // for each class
+};
+
+// What a class of odometry implies for one member, apart from the priors of its parameters.
+struct OdometryClass {
+  Vector3 noise;            // the factors on the configured standard deviations in x, y and heading
+  double command_log_odds;  // the evidence for this class if the odometry repeats its twists exactly
+};
+
+// Every robot has its own list of classes. The second is always the one with the widest priors.
+constexpr int kWideClass = 1;
+
+// The model of one source of measurements. Variances are in the square of its factor's unit.
+struct SourceModel {
+  int shift, gain, delay;  // the parameters that all its measurements share, as in ParameterRoles
+  bool has_pair_offsets;   // whether a measurement has the offsets of both members, or only of the observer
+  bool can_be_blocked;
+  // The first guess of the white noise and its lower limit, as factors on a measurement's own variance.
+  double white, least_white;
+  // The same for the variance of a link's slow error, which is zero if there is none.
+  double slow, least_slow;
+  double link_offset;  // the variance of a link's drifting offset, beyond the offsets of its members
+};
+
+struct TrackerModel {
+  FilterStatistics statistics;
+  std::vector<ParameterModel> parameters;
+  std::vector<SourceModel> sources;
+  std::vector<double> class_probabilities;  // that all robots have the class with this index
+  double rssi_at_1m, exponent;              // the configured path-loss model
+  // Without learning, the parameters only widen the covariance, and only the white noise can rise.
+  bool learns;
+  int lowest_level, highest_level;  // see Choices::levels
+  // A relative pose jumps if it changes by more than these [m, m/m, rad].
+  double jump_distance, jump_per_metre, jump_angle;
+  // The probability that the ranges have the wrong scale if the wheels of all robots disagree with them.
+  double wrong_scale_probability;
+  double tag_offset;  // the prior variance of the range offset between a member and a tag
+};
+
+}  // namespace dgorl

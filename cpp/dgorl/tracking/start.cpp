@@ -1,0 +1,79 @@
+// Starts a track, and lets new members join one. Both append poses to the state of every hypothesis.
+#include "dgorl/tracking/tracker.hpp"
+#include "dgorl/tracking/trials.hpp"
+
+namespace dgorl {
+namespace {
+
+// Adds the covariance of the right perturbations of some poses.
+void add_pose_covariance(Hypothesis& h, const std::vector<int>& poses, const Matrix& covariance) {
+  const auto axes = [&](int k) {
+    Matrix3 out = Matrix3::Identity();
+    out.topLeftCorner<2, 2>() = h.pose(poses[k]).rotation();
+    return out;
+  };
+  const int count = static_cast<int>(poses.size());
+  for (int a = 0; a < count; ++a)
+    for (int b = a; b < count; ++b) {
+      const Matrix3 block = axes(a) * covariance.block<3, 3>(3 * a, 3 * b) * axes(b).transpose();
+      for (int i = 0; i < 3; ++i)
+        for (int j = a == b ? i : 0; j < 3; ++j)
+          h.gaussian.add_covariance(3 * poses[a] + i, 3 * poses[b] + j, block(i, j));
+    }
+}
+
+}  // namespace
+
+Track start_track(Mixture mixture, const Eigen::VectorXd& poses, const Matrix& covariance, double stamp) {
+  const int n = mixture.size();
+  if (mixture.has_world) mixture.anchor = poses.segment<2>(3 * n);
+  mixture.parameter_states.assign(mixture.model->parameters.size(), kNoState);
+  Hypothesis& h = mixture.hypotheses.emplace_back(Hypothesis{Gaussian(poses)});
+  h.sources.resize(mixture.model->sources.size());
+  h.paths.resize(n);
+  std::vector<int> all;
+  for (int k = 0; k < mixture.poses(); ++k) all.push_back(k);
+  add_pose_covariance(h, all, covariance);
+  split_into_classes(mixture);
+  return {std::move(mixture), stamp, std::vector<Aside>(n), Eigen::MatrixXi::Zero(n, n)};
+}
+
+Track join_track(const Track& earlier, const Continuation& continuation, Mixture mixture,
+                 const Eigen::VectorXd& poses, const Matrix& covariance) {
+  const int n = mixture.size(), anchor = continuation.anchor;
+  const Mixture& before = earlier.mixture;
+  std::vector<Aside> aside(n);
+  std::vector<int> added;
+  for (int k = 0; k < mixture.poses(); ++k) {
+    const int there = continuation.poses[k];
+    if (there < 0) added.push_back(k);
+    if (there < 0 || k == n) continue;
+    aside[k] = earlier.aside[there];
+    mixture.members[k].odometry_record = before.members[there].odometry_record;
+    mixture.members[k].stamp = before.members[there].stamp;
+  }
+  if (mixture.has_world) mixture.anchor = before.has_world ? before.anchor : Vector2(poses.segment<2>(3 * n));
+  mixture.inherit(before, continuation.poses, continuation.parameters,
+                  std::vector<char>(before.links.size(), 1));
+
+  const Pose origin =
+      anchor == n ? Pose(mixture.anchor.x(), mixture.anchor.y(), 0.0) : Pose(&poses[3 * anchor]);
+  for (Hypothesis& h : mixture.hypotheses) {
+    std::vector<LinearForm> rows(3 * mixture.poses());
+    for (int x = 0; x < 3 * mixture.poses(); ++x) rows[x].add(x, 1.0);
+    const Pose base = h.pose(anchor);
+    for (const int k : added) {
+      const Vector2 arm = base.rotate(origin.unrotate(poses.segment<2>(3 * k) - origin.position()));
+      h.set_pose(k, base.position() + arm, base.theta + poses[3 * k + 2] - origin.theta);
+      for (int axis = 0; axis < 3; ++axis)
+        rows[3 * k + axis]
+            .add(3 * anchor + axis, 1.0)
+            .add(3 * anchor + 2, axis < 2 ? quarter_turn(arm)[axis] : 0.0);
+    }
+    h.gaussian.transform(rows);
+    add_pose_covariance(h, added, covariance);
+  }
+  return {std::move(mixture), earlier.stamp, std::move(aside), Eigen::MatrixXi::Zero(n, n), earlier.tags};
+}
+
+}  // namespace dgorl

@@ -1,0 +1,132 @@
+#include "dgorl/tracking/trials.hpp"
+
+#include <algorithm>
+
+namespace dgorl {
+namespace {
+
+// Commands are evident once this share of a robot's motion, and this time [s], consists of exact repeats.
+// Recorded commands have at least 28 %, and measured twists at most 4 %.
+constexpr double kRepeatedShare = 0.15, kRepeatedTime = 1.0;
+
+// Adds a copy of the best hypothesis with other choices, and returns it. Returns null if such a trial is
+// under way. Trials must not add up, or the choices would wander off while the measurements say nothing about
+// them.
+Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost) {
+  const double weight = mixture.best().weight - cost;
+  const auto is_under_way = [&](const Hypothesis& h) {
+    return h.choices == choices && h.weight >= weight - 1e-9;
+  };
+  if (cost >= mixture.pruning ||
+      std::any_of(mixture.hypotheses.begin(), mixture.hypotheses.end(), is_under_way))
+    return nullptr;
+  Hypothesis& trial = mixture.hypotheses.emplace_back(Hypothesis(mixture.best()));
+  trial.choices = choices;
+  trial.weight = weight;
+  return &trial;
+}
+
+// Lets the parameters of a trial jump from the best hypothesis's classes to its own, by the difference of
+// their priors. Exchanging the priors for the past too would amplify the errors of all linearizations so far.
+void change_priors(const Mixture& mixture, Hypothesis& trial) {
+  const std::vector<ParameterModel>& parameters = mixture.model->parameters;
+  std::map<int, std::vector<double>> shared;  // by parent, the standard deviation that it adds to each state
+  for (std::size_t k = 0; k < parameters.size(); ++k) {
+    const int state = mixture.parameter_states[k];
+    if (state == kNoState) continue;
+    const ParameterPrior &before = mixture.best().prior_of(parameters[k]),
+                         &after = trial.prior_of(parameters[k]);
+    trial.gaussian[state] += after.mean - before.mean;
+    trial.gaussian.add_covariance(state, state, std::max(after.variance - before.variance, 0.0));
+    if (after.weight <= before.weight) continue;
+    std::vector<double>& added =
+        shared.try_emplace(parameters[k].parent, trial.gaussian.size()).first->second;
+    added[state] = std::sqrt(square(after.weight) - square(before.weight));
+  }
+  for (const auto& [parent, added] : shared) trial.gaussian.add_rank_one(added.data(), 0.0, 1.0);
+}
+
+}  // namespace
+
+void split_into_classes(Mixture& mixture) {
+  const Hypothesis first = mixture.best();
+  const std::vector<double>& probabilities = mixture.model->class_probabilities;
+  mixture.hypotheses.clear();
+  for (std::size_t k = 0; k < probabilities.size(); ++k) {
+    if (probabilities[k] <= 0.0) continue;
+    Hypothesis& h = mixture.hypotheses.emplace_back(first);
+    h.choices.team_class = static_cast<int>(k);
+    h.weight += std::log(probabilities[k]);
+  }
+  mixture.reduce();
+}
+
+void weigh_repeats(Mixture& mixture, int number, const OdometryStep& step) {
+  const TrackedMember& member = mixture.members[number];
+  OdometryRecord& record = mixture.members[number].odometry_record;
+  record.moving += step.sum.moving;
+  record.repeating += step.sum.repeating;
+  if (record.is_commanded || member.classes.empty() ||
+      record.repeating < std::max(kRepeatedShare * record.moving, kRepeatedTime))
+    return;
+  record.is_commanded = true;
+  for (Hypothesis& h : mixture.hypotheses)
+    h.weight += member.classes[h.choices.class_of(member.robot)].command_log_odds;
+  mixture.reduce();
+}
+
+void try_other_levels(Mixture& mixture, int kind) {
+  const TrackerModel& model = *mixture.model;
+  const FilterStatistics& statistics = model.statistics;
+  const double raising = model.lowest_level == 0 ? statistics.supplied_noise_cost : statistics.raising_cost;
+  for (const int change : {1, -1}) {
+    Choices choices = mixture.best().choices;
+    const int level = choices.levels[kind] += change;
+    if (level >= model.lowest_level && level <= model.highest_level)
+      begin_trial(mixture, choices, change > 0 ? raising : statistics.lowering_cost);
+  }
+}
+
+void try_other_class(Mixture& mixture, int number) {
+  const TrackedMember& member = mixture.members[number];
+  const TrackerModel& model = *mixture.model;
+  Choices choices = mixture.best().choices;
+  if (member.classes.size() <= kWideClass || model.class_probabilities[kWideClass] == 0.0 ||
+      choices.team_class == kWideClass || member.robot >= kMaxOddRobots)
+    return;
+  const bool returns = choices.is_odd(member.robot);
+  choices.odd.flip(member.robot);
+  Hypothesis* trial = begin_trial(mixture, choices,
+                                  returns ? model.statistics.lowering_cost : model.statistics.odd_robot_cost);
+  if (trial != nullptr && !returns) change_priors(mixture, *trial);
+}
+
+void try_other_team_classes(Mixture& mixture) {
+  const TrackerModel& model = *mixture.model;
+  Choices choices = mixture.best().choices;
+  const int present = choices.team_class;
+  for (int k = 1; k < static_cast<int>(model.class_probabilities.size()); ++k) {
+    if (k == present || model.class_probabilities[k] == 0.0) continue;
+    choices.team_class = k;
+    if (Hypothesis* trial = begin_trial(mixture, choices, model.statistics.team_change_cost))
+      change_priors(mixture, *trial);
+  }
+}
+
+void try_failure(Mixture& mixture, int member) {
+  const TrackerModel& model = *mixture.model;
+  Choices choices = mixture.best().choices;
+  const int robot = mixture.members[member].robot;
+  if (model.highest_level == 0 || robot == kNoRobot) return;
+  const bool recovers = choices.failing == robot;
+  choices.failing = recovers ? kNoRobot : robot;
+  begin_trial(mixture, choices, recovers ? model.statistics.recovery_cost : model.statistics.failure_cost);
+}
+
+void try_other_shadowing(Mixture& mixture) {
+  Choices choices = mixture.best().choices;
+  choices.has_long_shadows = !choices.has_long_shadows;
+  begin_trial(mixture, choices, mixture.model->statistics.shadowing_cost);
+}
+
+}  // namespace dgorl
