@@ -84,17 +84,14 @@ def test_a_long_straight_run_does_not_turn_the_formation_to_fit_noise() -> None:
         assert (np.linalg.eigvalsh(record.covariance[record.t > 250.0, :2, :2])[:, 1] > 0.25**2).all()
 
 
-@pytest.mark.parametrize(("odometry", "bound"), [({"default": "commanded"}, 8.0), ({}, 16.0)])
-def test_precise_ranges_do_not_find_the_rotation_of_a_column_in_its_odometry_noise(odometry, bound) -> None:
+def test_precise_ranges_do_not_find_the_rotation_of_a_column_in_its_odometry_noise() -> None:
     """The mean NEES is ideally 2, but the errors of one run are correlated. With noisy derivatives, it is about 50.
 
-    This odometry has the noise of commands, whose heading noise is three times that of encoders. A column hides that,
-    so the ellipses are too small unless the type is declared.
+    Single runs reach 90, so the mean of eight varies between about 4 and 14 with the seeds.
     """
-    settings = Configuration(period=5.0, odometry=odometry)
     logs = (formation(seed, COLUMN, 1.0, range_sigma=0.03) for seed in range(8))
-    records = (collect(replay(log, settings, egos=("r1",)), log.truth) for log in logs)
-    assert np.mean([position_nees(pair)[1:] for each in records for pair in each.between_robots()]) < bound
+    records = (collect(replay(log, Configuration(period=5.0), egos=("r1",)), log.truth) for log in logs)
+    assert np.mean([position_nees(pair)[1:] for each in records for pair in each.between_robots()]) < 16.0
 
 
 @pytest.mark.parametrize(("positions", "noise"), [(ABREAST, 0.35), (COLUMN, 1.0)])

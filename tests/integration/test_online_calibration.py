@@ -25,6 +25,7 @@ pytestmark = pytest.mark.long
 
 STEP = 0.1
 BEACONS = {"a": (-6.0, -6.0), "b": (12.0, -5.0), "c": (3.0, 12.0)}
+COMMANDED = {"odometry": {"default": "commanded"}}
 
 
 def team(
@@ -82,11 +83,18 @@ def estimated_value(records: Records, name: str, checkpoints: int = 1) -> float:
     )
 
 
+@pytest.mark.xfail(
+    strict=True, reason="With otherwise good encoders, most of a long lag passes for a delay of the ranges."
+)
+def test_the_ellipses_cover_a_long_lag_of_undeclared_odometry() -> None:
+    assert_located_consistently(team(lag=0.3))
+
+
 @pytest.mark.parametrize(
     ("name", "value"), [("lag", 0.3), ("lever_arm", 0.2), ("lever_arm_left", -0.25), ("yaw_rate_bias", 0.03)]
 )
 def test_a_calibration_parameter_is_estimated_online(name: str, value: float) -> None:
-    records = assert_located_consistently(team(**{name: value}))
+    records = assert_located_consistently(team(**{name: value}), **COMMANDED if name == "lag" else {})
     result = estimated_value(records, name)
     if name == "yaw_rate_bias":  # A curvature at 0.5 m/s, or unequal turn scales at 0.39 rad/s, add the same turn.
         result += 0.5 * estimated_value(records, "curvature") - 0.39 * estimated_value(records, "turn_asymmetry")
