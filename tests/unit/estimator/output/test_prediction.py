@@ -112,8 +112,9 @@ def test_a_prediction_applies_the_estimated_calibration():
     scales = [p.value for p in localizer.update(61.5).calibration.parameters if p.name == "speed_scale"]
     assert max(scales) < 0.9
     predicted, updated = localizer.predict(64.5), localizer.update(64.5)
+    # A prediction uses the likeliest class of odometry, and an update all of them. The raw odometry is 0.3 m off.
     for name in updated:
-        np.testing.assert_allclose(predicted[name].pose, updated[name].pose, atol=0.02)
+        assert (abs(predicted[name].pose - updated[name].pose) < 0.1 * np.sqrt(np.diag(updated[name].covariance))).all()
 
 
 def test_predictions_do_not_change_later_updates():
