@@ -48,7 +48,7 @@ def test_a_right_solution_stands_and_a_misplaced_robot_is_found():
     [("known", 0.0, False, False), ("known", 2.0, False, True), ("unknown", 0.0, True, False)],
 )
 def test_only_a_search_or_a_doubt_of_the_tracker_calls_for_a_challenge(monkeypatch, initial, excess, early, late):
-    """Clean data raise a doubt by chance about once in three minutes. This log raises none."""
+    """Clean data can raise a doubt by chance. This log raises none."""
     log = simulate(Scenario(robots=4, area=15.0, steps=380, sensors=("range",), odometry_noise=0.3, seed=3))
     blocked = [m for m in log.measurements if isinstance(m, Range) and 80 < m.stamp < 83 and m.peer == "r2"]
     changed = (replace(m, range=m.range + excess) if m in blocked else m for m in log.measurements)

@@ -1,4 +1,6 @@
-"""Every statistical value of the tracker, as data. ``benchmarks/fit`` fits some of them to logs with ground truth.
+"""The statistical values of the tracker, as data. ``benchmarks/fit`` fits some of them to logs with ground truth.
+
+The core keeps those that it shares with the link and fault tests, and its thresholds for telling motion from noise.
 
 A value is a standard deviation unless its name says otherwise. A scale is a natural logarithm, so 0.02 is 2 %. A cost
 is a negative log probability in nats. A noise is a random walk, per √m, per √s or as its text says.
