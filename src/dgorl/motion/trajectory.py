@@ -14,11 +14,14 @@ from dgorl.se2 import Array
 
 _LEAST_GAP_S = 1.0
 """An interruption of the odometry counts as a gap only if it is longer than this many seconds."""
-_INITIAL_ANGLES = 12
-"""The alignment of two trajectories is started from every combination of this many headings and directions."""
-_ITERATIONS = 25
-_TRIAL_ITERATIONS, _SURVIVORS = 5, 16
-"""After this many iterations, only this number of the best alignments are refined further."""
+_SIGMA_M, _HUBER_WIDTH = 0.2, 2.0
+"""The noise of a range between two rigid trajectories, which includes their drift, and its kernel's width in σ."""
+_RINGS = 0.3, 0.7
+"""The alignment starts on the rings of the ranges at these shares of the time. One alone could be an outlier."""
+_WEAK_PRIOR = 0.01, 0.01, 0.1
+"""This information on x, y and the heading keeps an alignment determined, such as one with a stationary peer."""
+_ALIGNMENTS = 8
+"""The residuals of this many of the best alignments are compared."""
 
 
 @dataclass(frozen=True)
@@ -95,38 +98,17 @@ def _motion(step: Movement, share: float) -> tuple[float, float, float]:
     return step.dx * share, step.dy * share, step.dtheta * share
 
 
-def range_misfit(a: Array, b: Array, distance: Array) -> float:
+def range_misfit(a: Array, b: Array, distance: Array, height: Array | float = 0.0) -> float:
     """Return the RMS range residual in meters after the best rigid alignment of two trajectories.
 
     ``a`` and ``b`` are positions of shape (K, 2) in separate frames, and ``distance`` holds the K ranges between them.
-    The worst tenth of the residuals is ignored.
+    ``height`` is their vertical distance. The worst tenth of the residuals is ignored.
     """
-    b = b - b.mean(axis=0)
-    angles = np.arange(_INITIAL_ANGLES) * 2 * np.pi / _INITIAL_ANGLES
-    theta, direction = (x.ravel() for x in np.meshgrid(angles, angles))
-    center = a.mean(axis=0) + float(np.sort(distance)[len(distance) // 2]) * np.stack(
-        [np.cos(direction), np.sin(direction)], axis=1
-    )
-    pose = np.column_stack([center, theta])
-    for iteration in range(_ITERATIONS):
-        residual, jacobian = _residuals(pose, a, b, distance)
-        if iteration == _TRIAL_ITERATIONS:
-            best = np.argsort(np.abs(residual).sum(axis=1), kind="stable")[:_SURVIVORS]
-            pose, residual, jacobian = pose[best], residual[best], jacobian[best]
-        normal = jacobian.transpose(0, 2, 1) @ jacobian
-        normal += 1e-3 * np.eye(3) * (1.0 + np.trace(normal, axis1=1, axis2=2))[:, None, None] / 3
-        gradient = jacobian.transpose(0, 2, 1) @ residual[:, :, None]
-        pose = pose - np.linalg.solve(normal, gradient)[:, :, 0]
-    squares = np.sort(_residuals(pose, a, b, distance)[0] ** 2, axis=1)[:, : -(len(distance) // 10) or None]
-    return float(np.sqrt(squares.mean(axis=1).min()))
-
-
-def _residuals(pose: Array, a: Array, b: Array, distance: Array) -> tuple[Array, Array]:
-    """Return the range residuals (S, K) and their Jacobians (S, K, 3) for S poses of the frame of ``b``."""
-    c, s = np.cos(pose[:, 2, None]), np.sin(pose[:, 2, None])
-    rotated = np.stack([c * b[:, 0] - s * b[:, 1], s * b[:, 0] + c * b[:, 1]], axis=2)
-    offset = rotated + pose[:, None, :2] - a
-    length = np.maximum(np.linalg.norm(offset, axis=2), 1e-6)
-    direction = offset / length[:, :, None]
-    by_heading = direction[:, :, 1] * rotated[:, :, 0] - direction[:, :, 0] * rotated[:, :, 1]
-    return length - distance, np.concatenate([direction, by_heading[:, :, None]], axis=2)
+    a, b, count = a - a.mean(axis=0), b - b.mean(axis=0), len(distance)
+    graph, ones = _core.Graph([0, 0], [True, False]), np.ones(count, int)
+    graph.add_ranges(0 * ones, ones, a, b, height * ones, distance, _SIGMA_M * ones, _core.HUBER, _HUBER_WIDTH)
+    radii = np.sqrt(np.maximum(distance**2 - height**2, _SIGMA_M**2))
+    rings = [[*a[k], *b[k], radii[k], 0.0, share, share] for share in _RINGS for k in [int(share * count)]]
+    poses = _core.find_candidates(graph, graph, rings, np.zeros((0, 7)), np.zeros((0, 3)), _WEAK_PRIOR, _ALIGNMENTS)[0]
+    residuals = _SIGMA_M * np.array([graph.residuals([np.zeros(3), pose])[0][1][:, 0] for pose in poses])
+    return float(np.sqrt(np.sort(residuals**2)[:, : count - count // 10].mean(axis=1).min()))
