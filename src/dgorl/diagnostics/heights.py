@@ -11,7 +11,7 @@ raised and varies more than the best bias and the range noise can explain. The t
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from itertools import combinations, islice
 from math import sqrt
 
@@ -20,7 +20,7 @@ import numpy as np
 from dgorl.calibration.statistics import FEWEST, jackknife
 from dgorl.configuration import Configuration
 from dgorl.diagnostics.findings import Finding, note, warning
-from dgorl.diagnostics.repairs.streams import Link, split_into_links
+from dgorl.diagnostics.repairs.streams import Link, interpolate_ranges, split_into_links
 from dgorl.estimator.sensors.height import Heights, heights_of
 from dgorl.logs.log import Log
 from dgorl.logs.stamps import active_spans
@@ -29,8 +29,8 @@ from dgorl.se2 import Array
 from dgorl.sensing.radio import antennas_of
 
 AREA = "log"
-_SAMPLE_PERIOD_S, _NEAREST_RANGE_S = 1.0, 1.0
-"""Ranges are interpolated every ``_SAMPLE_PERIOD_S``, where one lies within ``_NEAREST_RANGE_S`` on each side."""
+_SAMPLE_PERIOD_S = 1.0
+"""The ranges are interpolated at this interval."""
 _MOST_QUADRUPLES = 35
 """At most this many sets of four robots are tested, which is all sets in a team of seven."""
 _MOST_CANDIDATES = 100_000
@@ -75,7 +75,7 @@ def _height_error(log: Log, configuration: Configuration, heights: Mapping[str, 
     by_pair = defaultdict[Pair, list[Link]](list)
     for link in (link for link in links if z.keys() >= {*link.ends}):
         by_pair[min(link.ends), max(link.ends)].append(link)
-    planar = {(a, b): _interpolate(grid, own) ** 2 - (z[a] - z[b]) ** 2 for (a, b), own in by_pair.items()}
+    planar = {(a, b): interpolate_ranges(grid, own) ** 2 - (z[a] - z[b]) ** 2 for (a, b), own in by_pair.items()}
     table = np.concatenate([np.zeros((0, 4)), *_third_eigenvalues(grid, planar)])
     if len(table) < FEWEST:
         return 0.0
@@ -104,12 +104,3 @@ def _third_eigenvalues(grid: Array, planar: Mapping[Pair, Array]) -> Iterator[Ar
         by_each = u[:, :, None] * distance * u[:, None]  # The derivative by the range d_ij is −2 d_ij u_i u_j.
         sigma = _RANGE_ERROR_M * np.sqrt(2 * (by_each**2).sum(axis=(1, 2)))
         yield np.column_stack([grid[known], values[:, 0], -by_each.sum(axis=(1, 2)), sigma])[sigma > 0]
-
-
-def _interpolate(grid: Array, links: Sequence[Link]) -> Array:
-    """Interpolate the ranges of a pair's links at the times of a grid. The result is NaN where no range is near."""
-    rows = np.hstack([(link.stamp, link.meters) for link in links])
-    stamps, meters = rows[:, rows[0].argsort()]
-    after = np.searchsorted(stamps, grid).clip(1, len(stamps) - 1) if len(stamps) > 1 else np.zeros(len(grid), int)
-    near = (np.abs(stamps[after] - grid) <= _NEAREST_RANGE_S) & (np.abs(grid - stamps[after - 1]) <= _NEAREST_RANGE_S)
-    return np.where(near, np.interp(grid, stamps, meters), np.nan)

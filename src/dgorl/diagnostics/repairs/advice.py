@@ -71,7 +71,7 @@ def try_repairs(
     search.run()
     is_proved = _prove(search)
     # The proof holds only for all repairs together, so one that cannot be written holds back the others.
-    is_written = is_proved and not search.change.edits and not any(mistake.rivals for mistake in search.mistakes)
+    is_written = is_proved and _has_settings(search) and not any(mistake.rivals for mistake in search.mistakes)
     mistakes, remarks, written = list[Finding](), list[Finding](), search.change if is_written else Change()
     given = with_agent_corrections(log, configuration)  # The advice replaces that line of the team file.
     for mistake in search.mistakes if is_proved else ():
@@ -125,6 +125,11 @@ def _find_broken_streams(streams: Streams) -> Iterator[tuple[Finding, Collection
         yield problem(AREA, what, "give each radio its own address"), twins
 
 
+def _has_settings(search: Search) -> bool:
+    """Return whether settings can make all accepted repairs."""
+    return not search.change.edits and not any(mistake.verdict.is_approximate for mistake in search.mistakes)
+
+
 def _prove(search: Search) -> bool:
     """Return whether the repaired data fit as a healthy team's do, in the windows and in a replay."""
     grade = overall_grade(search.fits)
@@ -132,7 +137,7 @@ def _prove(search: Search) -> bool:
         return False
     if least_clear_share(search.fits) < TUNING.least_clear_share:
         return False
-    if search.change.edits:  # No setting makes them, so there is nothing to replay.
+    if not _has_settings(search):  # There is nothing to replay.
         return True
     gains = [new.gain_over(old) for new, old in zip(search.fits, search.unrepaired, strict=True)]
     is_fact = all(mistake.repair.when is When.FACT for mistake in search.mistakes)
@@ -141,7 +146,7 @@ def _prove(search: Search) -> bool:
 
 
 def _describe_mistake(mistake: Trial, configuration: Configuration, streams: Streams, *, is_written: bool) -> Finding:
-    what, remedy, _ = mistake.verdict
+    what, remedy = mistake.verdict.what, mistake.verdict.remedy
     settings = settings_for(mistake.change, configuration, tuple(streams.wheels))
     lines = " and ".join(f"`{yaml_line({key: value})}`" for key, value in settings.items())
     if mistake.rivals:

@@ -29,11 +29,15 @@ _SPEED_UNITS = {1 / 3.6: "km/h", 0.44704: "mph", _FOOT_M: "ft/s", 0.01: "cm", 0.
 _TURN_UNITS = {pi / 180: "degrees", pi / 30: "revolutions per minute"}
 _UNIT_TOLERANCE = 0.07
 """A scale is taken for a unit if it is within this fraction of it."""
-_LEAST_DELAY_S, _LEAST_OFFSET_M, _LEAST_HEIGHT_M, _LEAST_SPEED_FACTOR = 0.4, 0.7, 1.0, 1.22
+_LEAST_DELAY_S, _LEAST_OFFSET_M, _LEAST_SPEED_FACTOR = 0.4, 0.7, 1.22
 _USUAL_TURN_FACTORS, _UNDECLARED_TURN_FACTORS = (0.75, 1.33), (0.45, 1.4)
 """Smaller errors are no mistakes, because online calibration corrects them. Without a type, that includes skidding."""
 _CRAWLING_SPEED = 0.05
 """A scale that leaves less than this speed in m/s only removes the motion, so it is no correction."""
+_FASTEST_SPEED = 40.0
+"""No robot is faster than this many m/s, so a higher speed is in a wrong unit."""
+_TALLEST_ROBOT_M = 5.0
+"""An antenna that is raised further cannot be on a robot's mast, so its height is not written."""
 _LARGEST_DRIFT = 0.2
 """A timestamp drifts by at most this many seconds per second. More would distort any path into another."""
 _BACKWARD_SHARE = 0.75
@@ -56,6 +60,8 @@ class Verdict(NamedTuple):
     what: str
     remedy: str
     change: Change | None = None
+    is_approximate: bool = False
+    """Whether the change only shows the mistake. It is then neither written nor the basis of further repairs."""
 
 
 class When(IntEnum):
@@ -133,6 +139,8 @@ def list_repairs(streams: Streams, last_stamp: float, inverted: Mapping[Axis, Co
         yield from _delays(author, ("range",), span)
     for name in (None, *robots) if None in varying else robots:
         yield from _scales(streams, name)
+    if (speed := clues.rejected_speed(streams)) and speed <= _FASTEST_SPEED:
+        yield _speed_limit(streams, speed)
     copied = clues.copied_gyros(streams)
     for robot in robots:
         motion, delay = _motion_sensors(streams, robot), clues.recording_delay(streams, robot)
@@ -147,8 +155,7 @@ def list_repairs(streams: Streams, last_stamp: float, inverted: Mapping[Axis, Co
             yield replace(_fixed("copy", (robot,), change, verdict, When.FACT), is_plain=True)
         elif robot in streams.gyros:
             yield from _gyro_repairs(streams, robot)
-    flying = {m.robot for m in streams.heights}
-    yield from (_height(name) for name in varying if name and name not in flying)
+    yield from (raised_antenna(streams, name) for name in linked if may_be_raised(streams, name))
 
 
 def _fixed(kind: str, robots: tuple[str, ...], change: Change, verdict: Verdict, when: When = When.STRAIN) -> Repair:
@@ -272,13 +279,43 @@ def _link_offset(streams: Streams, pair: tuple[str, str]) -> Repair:
     return Repair("offset", pair, change, describe, [(1.5,), (4.0,)], (0.8,))
 
 
-def _height(name: str) -> Repair:
+def beacons_without_height(streams: Streams) -> set[str]:
+    """Return the beacons whose height the configuration does not state."""
+    return streams.configuration.beacons.keys() - streams.configuration.antennas.keys()
+
+
+def may_be_raised(streams: Streams, name: str) -> bool:
+    """Return whether the ranges can show that an antenna is higher than stated.
+
+    They cannot in a formation, or if all its peers are beacons without a height, whose own heights explain the same.
+    """
+    peers = {end for link in streams.links_of(name) for end in link.ends} - {name}
+    if peers <= beacons_without_height(streams) or clues.keeps_formation(streams, name):
+        return False
+    return all(m.robot != name for m in streams.heights)
+
+
+def raised_antenna(streams: Streams, name: str, likely_m: float = 1.6) -> Repair:
+    """Return the repair that raises the antennas of one name."""
+
     def describe(meters: float) -> Verdict | None:
         what = f"the antenna of {name} is about {meters:.1f} m higher than stated"
         remedy = "measure its height; it may also be as much lower than the others, or fly without reporting heights"
-        return Verdict(what, remedy) if meters >= _LEAST_HEIGHT_M else None
+        is_too_tall = name in streams.wheels and meters > _TALLEST_ROBOT_M
+        return Verdict(what, remedy, is_approximate=is_too_tall) if meters >= TUNING.least_height_m else None
 
-    return Repair("height", (name,), lambda z: Change(heights=((name, z),)), describe, [(1.6,)], (0.8,), When.ALWAYS)
+    def change(meters: float) -> Change:
+        return Change(heights=((name, meters),))
+
+    return Repair("height", (name,), change, describe, [(likely_m,)], (0.8,), When.ALWAYS)
+
+
+def _speed_limit(streams: Streams, speed: float) -> Repair:
+    """Return the repair that takes the speed as real. It is of the same kind as the scales, which are its rivals."""
+    limit = streams.configuration.motion.maximum_speed
+    what = f"the robots drive at up to {speed:.2g} m/s, but `motion.maximum_speed` is {limit:g}"
+    verdict = Verdict(f"{what}, so their odometry is left out", "state their top speed")
+    return _fixed("speed", (), Change(maximum_speeds=(speed,)), verdict, When.CLUE)
 
 
 def _whose(robot: str | None, sensors: Sequence[SensorName]) -> str:

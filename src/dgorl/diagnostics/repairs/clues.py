@@ -8,7 +8,7 @@ from itertools import combinations
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from dgorl.diagnostics.repairs.streams import Link, Streams
+from dgorl.diagnostics.repairs.streams import JUMP_FACTOR, Link, Streams
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import DEFAULT_RANGE_SIGMA
@@ -17,6 +17,8 @@ _NOISY_FACTOR = 2.0
 """Online calibration adapts to ranges that scatter up to this many times as much as assumed, or as the default."""
 _FASTEST_TURN_RATE = 3.0
 """Turn rates that stay below this value are in rad/s. In deg/s or rpm, the robot would hardly turn."""
+_TOP_PERCENTILE = 98.0
+"""This percentile of a robot's speeds is its top speed. Faster steps are noise or jumps."""
 _LEAST_BIAS, _LEAST_BIAS_SIGMAS = 0.01, 6.0
 """A jump of a gyro's bias is tried from this size in rad/s, and from this many standard errors."""
 _COMPARED_S = 120.0
@@ -58,6 +60,13 @@ def turns_too_fast(streams: Streams, robot: str) -> bool:
 def top_speed(streams: Streams, robot: str | None) -> float:
     """Return the speed in m/s that a robot, or the team's median robot, reports when it drives fast."""
     return float(np.median([wheels.top_speed for name, wheels in streams.wheels.items() if robot in (None, name)]))
+
+
+def rejected_speed(streams: Streams) -> float | None:
+    """Return the team's top speed in m/s, if the estimator takes a robot's ordinary odometry for jumps."""
+    speeds = (np.percentile(w.rates(np.abs(w.move)), _TOP_PERCENTILE) for w in streams.wheels.values())
+    top = float(max(speeds, default=0.0))
+    return top if top > JUMP_FACTOR * streams.configuration.motion.maximum_speed else None
 
 
 def longest_gaps(streams: Streams, robot: str) -> list[tuple[float, float]]:

@@ -15,6 +15,7 @@ from dgorl.diagnostics.repairs.candidates import Repair, Verdict, When
 from dgorl.diagnostics.repairs.excerpts import Window
 from dgorl.diagnostics.repairs.geometry import find_shadow
 from dgorl.diagnostics.repairs.judge import HEALTHY, Fit, Paths, Score, fit_window, overall_grade, search_window
+from dgorl.diagnostics.repairs.missing_heights import find_missing_heights
 from dgorl.diagnostics.repairs.streams import Change
 from dgorl.diagnostics.repairs.tuning import TUNING
 from dgorl.estimator.sensors.models import Parameter
@@ -67,6 +68,8 @@ class Search:
         """Accept one repair after another, and drop those that the later ones make unnecessary."""
         while len(self.mistakes) < TUNING.most_repairs and (trials := self._try_round()):
             self._accept(trials)
+            if self.mistakes[-1].verdict.is_approximate:  # Another repair would only make up for its error.
+                break
         for mistake in self.mistakes[:-1]:
             others = sum((each.change for each in self.mistakes if each is not mistake), Change())
             fits = [self._fit(k, others, fit.paths) for k, fit in enumerate(self.fits)]
@@ -99,6 +102,8 @@ class Search:
         waiting, trials = [self._probe(repair.with_hint(calibration)) for repair in self._repairs], list[Trial]()
         if not self.mistakes:
             waiting += find_shadow(self.windows, self.fits)
+        if all(mistake.repair.kind != "height" for mistake in self.mistakes):
+            waiting += find_missing_heights([self.windows[k] for k in _worst_first(self.fits)], self.change)
 
         def attempt(is_due: Callable[[Repair], object]) -> None:
             due, waiting[:] = list(filter(is_due, waiting)), [repair for repair in waiting if not is_due(repair)]
@@ -247,7 +252,7 @@ class Search:
         elif repair.hints and is_large and gains.min() > 0 and all(fit.is_clean for fit in trial.fits):
             # Online calibration absorbs a part of such an error, which caps the gain.
             least = max(TUNING.backed_gain, TUNING.least_gain_per_range * counts.sum() / 2)
-        elif not is_large and not repair.robots:
+        elif (not is_large and not repair.robots) or (trial.verdict.is_approximate and not trial.values):
             least = max(least, TUNING.common_gain_per_range * counts.sum())
         # A swap is wrong at all times. In one window, it may only exchange a blocked robot for another.
         if repair.kind.startswith("swap") and np.mean(gains > TUNING.least_gain_per_range * counts) <= 0.5:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, fields, replace
 from math import tau
 from typing import Any, NamedTuple
@@ -12,7 +12,8 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from dgorl.configuration import Configuration, Correction, Motion
+from dgorl.configuration import Configuration, Correction, Motion, merge
+from dgorl.estimator.sensors.height import Heights
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.io.text import as_dict
 from dgorl.measurements import Displacement, Height, Measurement, Movement, Range, YawRate
@@ -20,10 +21,12 @@ from dgorl.se2 import Array
 from dgorl.sensing.kinds import BY_NAME
 from dgorl.sensing.radio import antennas_of
 
-_JUMP_FACTOR = 5.0
+JUMP_FACTOR = 5.0
 """An odometry step is a jump if it is this many times as fast as both the limit and the robot's usual motion."""
 _SCATTER_SPAN_S = 3.5
 """The distance between two robots follows a parabola over this many seconds."""
+_NEAREST_RANGE_S = 1.0
+"""Ranges are interpolated where one lies within this many seconds on each side."""
 ByRobot = tuple[tuple[str | None, float], ...]
 """Pairs of a name and a value. The name None stands for the whole team."""
 
@@ -42,6 +45,7 @@ class Change:
     range_thinnings: tuple[float, ...] = ()
     heights: tuple[tuple[str, float], ...] = ()
     """The meters by which the antennas of a name are raised."""
+    maximum_speeds: tuple[float, ...] = ()
     edits: tuple[Callable[[Measurement], Measurement], ...] = ()
     """Corrections that no setting can make. They only serve to name a mistake."""
 
@@ -62,6 +66,8 @@ def settings_for(change: Change, configuration: Configuration, robots: tuple[str
                 continue
             for robot in robots if name is None else (name,):
                 devices.setdefault(robot, {})[key] = own[robot]
+    for speed in change.maximum_speeds:
+        motion["maximum_speed"] = float(f"{speed:.2g}")
     for name, meters in change.range_offsets:
         if name is None:
             ranging["offset"] = round(ranging.get("offset", configuration.ranging.offset) + meters, 2)
@@ -97,6 +103,12 @@ def as_entry(rule: Correction) -> dict[str, Any]:
     default, digits = asdict(Correction()), {"since": 3, "time_offset": 2, "time_drift": 6, "yaw_rate_offset": 4}
     chosen = {key: value for key, value in asdict(rule).items() if value != default[key]}
     return {key: round(value, digits[key]) if key in digits else as_dict(value) for key, value in chosen.items()}
+
+
+def configured(change: Change, streams: Streams) -> Configuration:
+    """Return the configuration of some streams after a change, without the corrections of single measurements."""
+    settings = settings_for(replace(change, corrections=()), streams.configuration, tuple(streams.wheels))
+    return merge(streams.configuration, settings, "the repair")
 
 
 class Wheels(NamedTuple):
@@ -201,6 +213,27 @@ def split_into_links(measurements: Iterable[Measurement], configuration: Configu
     return [Link(key[:2], t, x, sigma, _scatter(t, x)) for key, (t, x, sigma) in tables.items()]
 
 
+def interpolate_ranges(grid: Array, links: Sequence[Link]) -> Array:
+    """Interpolate the ranges of a pair's links at the times of a grid. The result is NaN where no range is near."""
+    rows = np.hstack([(link.stamp, link.meters) for link in links])
+    stamps, meters = rows[:, rows[0].argsort()]
+    after = np.searchsorted(stamps, grid).clip(1, len(stamps) - 1) if len(stamps) > 1 else np.zeros(len(grid), int)
+    near = (np.abs(stamps[after] - grid) <= _NEAREST_RANGE_S) & (np.abs(grid - stamps[after - 1]) <= _NEAREST_RANGE_S)
+    return np.where(near, np.interp(grid, stamps, meters), np.nan)
+
+
+def height_gap(
+    configuration: Configuration, heights: Mapping[str, Heights], ends: tuple[str, str], stamps: Array
+) -> Array:
+    """Return by how many meters the second antenna is stated or reported to be above the first, at some times."""
+    low, high = (
+        antennas_of(configuration, name)[""][2]
+        + (heights[name].at(stamps, np.inf)[0] if name in heights else np.zeros(len(stamps)))
+        for name in ends
+    )
+    return high - low
+
+
 def measure_steps(steps: Sequence[Movement], motion: Motion) -> tuple[Array, Array, NDArray[np.complex128], Array]:
     """Return the start, the end, the move and the turn of each step, as in :class:`Wheels` but with their jumps."""
     start, end, x, y, turn, is_twist, is_aided = np.array(
@@ -221,7 +254,7 @@ def _wheels(unsorted: Iterable[Movement], motion: Motion) -> Wheels:
     start, end, move, turn = measure_steps(steps, motion)
     for values, limit in ((move, motion.maximum_speed), (turn, motion.maximum_turn_rate)):
         usual = max(limit, float(np.percentile(np.abs(values) / (end - start), 95)))
-        values[np.abs(values) > _JUMP_FACTOR * usual * np.maximum(end - start, 0.1)] = 0.0
+        values[np.abs(values) > JUMP_FACTOR * usual * np.maximum(end - start, 0.1)] = 0.0
     top_speed = float(np.percentile(np.abs(move) / (end - start), 90))
     return Wheels(steps, start, end, move, turn, any(m.gyro_aided for m in steps), top_speed)
 

@@ -57,7 +57,10 @@ class Tuning:
     least_gain_per_range: float = 0.02
     """Errors of the noise model add up with the number of ranges, so a repair without a clue must also gain this."""
     common_gain_per_range: float = 0.1
-    """A small error of the whole team must gain this. A smaller speed also means less noise, which gains a little."""
+    """A small error of the whole team must gain this, and so must guessed heights of several names.
+
+    A smaller speed also means less noise, and heights damp the drift of the odometry. Both gain a little.
+    """
     parameter_cost: float = 4.0
     """A more complex repair must gain this much more for each further parameter."""
     suspicion_gains_per_range: tuple[float, float] = (0.1, 0.3)
@@ -66,6 +69,10 @@ class Tuning:
     """The windows that a repair makes worse may lose this share of its gain."""
     least_shadow_m: float = 0.3
     """An antenna has a shadow if its ranges are this much too long in one direction."""
+    least_height_m: float = 1.0
+    """A smaller error of an antenna's height is no mistake, because it hardly changes the ranges."""
+    rigid_s: float = 30.0
+    """Heights are guessed from pieces of the odometry of this length, over which it hardly drifts."""
     culprit_gain_per_range: float = 0.15
     """One robot is blamed if the others fit without it, and this much better than without any other."""
     tie_share: float = 0.03
@@ -86,6 +93,10 @@ class Tuning:
     """The proof replays this much of the log, and judges its second half."""
     most_faults: float = 0.2
     """At most this share of the repaired estimates may report a faulty robot or a model mismatch."""
+    range_tolerance_m: float = 0.5
+    """The replay explains a range that is within this distance and 3 σ of its poses. That allows for a radio's bias."""
+    most_short: float = 0.1
+    """At most this share of a name's ranges may be too short for the replay's poses. No obstacle shortens a range."""
     most_lost: float = 0.15
     """The repairs may lower the share of sound, located estimates by this much, as a later first fix does by chance."""
 

@@ -1,0 +1,98 @@
+"""The doctor names missing heights, and writes only repairs that are plausible and explain the ranges."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from dgorl import Configuration, Range
+from dgorl.diagnostics.repairs.advice import try_repairs
+from dgorl.diagnostics.repairs.candidates import list_repairs, raised_antenna
+from dgorl.diagnostics.repairs.excerpts import choose_windows
+from dgorl.diagnostics.repairs.proof import survives_replay
+from dgorl.diagnostics.repairs.streams import Change, Streams
+from dgorl.logs.log import Log, in_order
+from tests.support.wired_team import change, scaled_speed, wired_team, with_mistakes
+
+CORNERS = {"a1": (-1.0, -5.0), "a2": (11.0, -5.0), "a3": (11.0, 5.0), "a4": (-1.0, 5.0)}
+PLANAR = Configuration(beacons=CORNERS)
+HEIGHTS = (4.4, 7.7, 7.7, 4.4)
+
+
+def hall(heights: tuple[float, ...], offset: float = 0.0) -> Log:
+    """Return the log of one robot among four beacons."""
+    log, random = wired_team(1, 40.0), np.random.default_rng(0)
+    ranges = [
+        Range("r1", name, t, float(random.normal(np.linalg.norm([x - u, y - v, z]) + offset, 0.05)), 0.05)
+        for (name, (u, v)), z in zip(CORNERS.items(), heights, strict=True)
+        for t, x, y, _ in log.truth["r1"][::5].tolist()
+    ]
+    return replace(log, measurements=in_order([*log.measurements, *ranges]), truth={})
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("heights", [HEIGHTS, (4.0,) * 4])
+def test_missing_heights_of_beacons_are_named_and_nothing_is_written(heights: tuple[float, ...]) -> None:
+    report = try_repairs(hall(heights), PLANAR)
+    (finding,) = report.mistakes
+    assert finding.what.startswith("the heights of the beacons are missing")
+    assert f"about {np.mean(heights):.0f} m" in finding.what
+    assert not report.settings
+
+
+@pytest.mark.long
+def test_an_offset_among_beacons_on_the_floor_is_not_taken_for_their_heights() -> None:
+    report = try_repairs(hall((0.0,) * 4, offset=2.0), PLANAR)
+    assert report.settings == {"ranging": {"offset": pytest.approx(-2.0, abs=0.3)}}
+
+
+@pytest.mark.long
+def test_missing_heights_of_three_drones_are_named() -> None:
+    z = {"r1": 1.0, "r2": 3.5, "r3": 6.0}
+    flying = change(Range, None, range=lambda m: float(np.hypot(m.range, z[m.robot] - z[m.peer])))
+    report = try_repairs(with_mistakes(wired_team(seconds=40.0), flying), Configuration())
+    (finding,) = report.mistakes
+    assert finding.what == "the robots are not on one plane: the heights of r1 and r3 differ by about 5 m"
+    assert not report.settings
+
+
+@pytest.mark.parametrize(
+    ("repair", "is_proved"),
+    [
+        (Change(heights=tuple(zip(CORNERS, HEIGHTS, strict=True))), True),
+        (Change(range_offsets=((None, -4.0),)), False),
+        (Change(heights=(("r1", 2.4),)), False),
+    ],
+    ids=["the true heights", "an offset", "a raised antenna"],
+)
+def test_a_replay_proves_only_a_repair_that_explains_the_ranges(repair: Change, is_proved: bool) -> None:
+    (window,) = choose_windows(Streams(hall(HEIGHTS).measurements, PLANAR))
+    assert survives_replay(window, repair, must_improve=False) == is_proved
+
+
+def test_an_antenna_is_raised_only_against_known_heights_and_within_reason() -> None:
+    def raised(streams: Streams) -> set[str]:
+        return {name for r in list_repairs(streams, 40.0, {}) if r.kind == "height" for name in r.robots}
+
+    surveyed = Configuration(beacons={name: (*at, 2.0) for name, at in CORNERS.items()})
+    unknown, known = (Streams(hall(HEIGHTS).measurements, each) for each in (PLANAR, surveyed))
+    assert raised(known) - raised(unknown) == {"r1"}
+    assert [raised_antenna(known, "r1").describe(meters).is_approximate for meters in (3.0, 8.0)] == [False, True]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("size", "settings"),
+    [(11.0, {"maximum_speed": pytest.approx(7.3, abs=0.3)}), (1.0, {"linear_scale": pytest.approx(1 / 11, rel=0.1)})],
+    ids=["real", "a wrong scale"],
+)
+def test_a_high_speed_is_written_as_the_limit_only_if_the_ranges_confirm_it(size: float, settings: object) -> None:
+    def scaled(m: Range) -> float:
+        a, b = (log.truth[name][round(10 * m.stamp), 1:3] for name in (m.robot, m.peer))
+        return m.range + (size - 1) * float(np.linalg.norm(a - b))
+
+    log = wired_team(2, 30.0)
+    fast = with_mistakes(log, scaled_speed("r1", 11.0), scaled_speed("r2", 11.0), change(Range, None, range=scaled))
+    assert try_repairs(fast, Configuration()).settings == {"motion": settings}
