@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
-from math import copysign, degrees, inf, log2, radians
+from math import copysign, degrees, inf, log2, radians, sqrt
 from statistics import median
 from typing import NamedTuple
 
@@ -40,6 +40,12 @@ class _Tuning:
     """The number of windows and the radians that a comparison needs, and those after which it looks no further back."""
     least_correlation: float = 0.5
     """Below this, the gyro and the wheels are unrelated."""
+    clean_correlation: float = 0.9
+    """Below this, one sensor is erratic. A wrong unit or full scale beside good wheels would not lower it."""
+    correlation_sigmas: float = 2.0
+    """A correlation is taken to be uncertain by this many standard errors."""
+    grip_m_s2: float = 4.0
+    """A turn that needs more lateral acceleration says nothing about the gyro, because the tires slide."""
     agreement: float = 0.08
     """Wheels and a gyro agree within this fraction. Online calibration estimates a smaller error of the scale."""
     slip_variation: float = 0.25
@@ -224,7 +230,8 @@ def _turning(windows: Sequence[Window], enough: tuple[int, float]) -> list[Windo
     noise = min(CHECK.noise_factor * median(changes or [0.0]), CHECK.largest_noise_rad)
     least = max(CHECK.least_window_rad, noise)
     for window in reversed(windows):
-        if window.gyro is not None and abs(window.wheels) > least:
+        has_grip = abs(window.chord * window.wheels) <= CHECK.grip_m_s2 * (window.end - window.start) ** 2
+        if window.gyro is not None and abs(window.wheels) > least and has_grip:
             found.append(window)
             total += abs(window.wheels)
             if len(found) >= enough[0] and total >= enough[1]:
@@ -244,6 +251,16 @@ def _ratio(windows: Sequence[Window]) -> float | None:
     return ratio if len(windows) >= CHECK.least_turn[0] or abs(ratio) > CHECK.degree_ratios[0] else None
 
 
+def _may_slide(windows: Sequence[Window], scale: float) -> bool:
+    """Return whether erratic wheels may explain the turns of a gyro at ``scale``, as in a car that is driven hard."""
+    wheels, gyro = np.array([(w.wheels, scale * (w.gyro or 0.0)) for w in windows]).reshape(-1, 2).T
+    of_wheels, of_gyro = sqrt(wheels @ wheels), sqrt(gyro @ gyro)
+    if not CHECK.wheel_ratios[0] * of_wheels < of_gyro < CHECK.degree_ratios[0] * of_wheels:
+        return False
+    least = CHECK.least_correlation - CHECK.correlation_sigmas / sqrt(len(windows))
+    return bool(least < wheels @ gyro / (of_wheels * of_gyro) < CHECK.clean_correlation)
+
+
 def _is_near(ratio: float, settled: float, scale: float) -> bool:
     """Return whether a ratio is still the one that was explained by using the gyro at ``scale``."""
     if abs(settled) < CHECK.wheel_ratios[0] and not scale:
@@ -255,6 +272,8 @@ def _is_near(ratio: float, settled: float, scale: float) -> bool:
 def _likeliest_scale(ratio: float, trusted: float, windows: Sequence[Window], context: Context) -> float:
     """Return the scale of the gyro, or 0, that explains a ratio best without the ranges."""
     trusted = trusted or 1.0
+    if _may_slide(windows, trusted):
+        return trusted
     if CHECK.wheel_ratios[0] <= abs(ratio * trusted) <= CHECK.wheel_ratios[1]:
         return -trusted if ratio * trusted < 0 and context.is_mounting_assumed else trusted
     if not ratio:

@@ -96,6 +96,18 @@ def test_a_good_gyro_is_kept_beside_faulty_wheels(wheels: Change, words: list[st
     assert all(text in fault.what for text, fault in zip(words, log.faults, strict=True))
 
 
+@pytest.mark.parametrize("seed", range(5))
+def test_a_good_gyro_is_kept_in_a_car_that_is_driven_hard(seed: int) -> None:
+    """The steering is a command. The car follows it late, and turns only as far as 3 m/s² of grip allow."""
+    check, rng, turn = GyroCheck(), np.random.default_rng(seed), 0.0
+    for k in range(120):
+        speed = rng.uniform(0.5, 4.0)
+        wheels = 0.7 * speed * rng.choice([-1.0, -0.2, 0.2, 1.0])
+        turn = 0.4 * turn + 0.6 * float(np.clip(0.8 * wheels, -1.5 / speed, 1.5 / speed))
+        check = check.after(Window(k / 2, (k + 1) / 2, speed / 2, wheels, turn, turn), "r1", Context())
+        assert check.scale == 1.0, k
+
+
 def test_without_ranges_a_wrong_sign_is_blamed_on_neither_sensor() -> None:
     (fault,) = checked(measurements(np.negative, ranges=False)).faults
     assert "do not show which is right" in fault.what
