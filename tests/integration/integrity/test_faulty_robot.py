@@ -47,12 +47,14 @@ def test_a_robot_with_faulty_ranges_from_the_start_is_excluded_alone():
     assert result.detection_delay <= 30.0
 
 
-@pytest.mark.xfail(strict=True, reason="The search merges the faulty robot 5 m off, and the replay bends a peer to it.")
 def test_others_are_located_without_a_robot_that_reports_faulty_ranges_from_the_start():
-    """Only the faulty robot measures its links. It distorts every hypothesis, but no other robot is blamed."""
+    """Only the faulty robot measures its links. It distorts every hypothesis, but no other robot is blamed.
+
+    The search merges it 5 m off, and the replay refuses that. The new search adds 10 s to the 20 s of an exclusion.
+    """
     result = faulty_robot.trial(3, replace(TEAM, steps=160), 0.0, "faulty", "unknown")
     assert_harmless(result)
-    assert result.detection_delay <= 20.0
+    assert result.detection_delay <= 30.0
     assert result.ratio <= 1.1
 
 

@@ -14,6 +14,7 @@ from math import floor, inf, nextafter
 import numpy as np
 
 from dgorl import _core, se2
+from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.scatter import measure_scatter
 from dgorl.estimator.graph.component import Component, PoseSequence, Step, find_links, with_links
 from dgorl.estimator.graph.marginalization import relative_covariance
@@ -23,7 +24,7 @@ from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.model import TrackerModel, build_model, judge_sensors
-from dgorl.estimator.tracking.track import Paths, Track
+from dgorl.estimator.tracking.track import Paths, Track, excess_of
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.se2 import Array
 
@@ -32,7 +33,7 @@ def hand_over(store: MeasurementStore, component: Component, stamp: float, befor
     """Return the track of a component that was optimized with the measurements up to ``stamp`` seconds.
 
     It continues the largest of the tracks ``before`` that it covers. ``store`` leaves out the blocked ranges. Raises
-    Undetermined if the measurements leave a pose undetermined.
+    Undetermined if the measurements leave a pose undetermined, or if the replay does not fit them.
     """
     step, earlier = Step(store, {each.key: each for each in store.segments}, stamp), _continued(component, before)
     firsts = (component.sequences[key].first for key in component.segments)
@@ -52,7 +53,10 @@ def hand_over(store: MeasurementStore, component: Component, stamp: float, befor
     # With far too little noise, the tracker would take most ranges for blocked ones, and never learn better.
     noise = {**store.sensors.estimated_noise, **measure_scatter(window, store.sensors)}
     store = store.with_calibration(replace(store.sensors, estimated_noise=noise))
-    return _replay(step, start_track(store, replace(early, covariance=covariance), begin, earlier, stamp), stamp)
+    track = _replay(step, start_track(store, replace(early, covariance=covariance), begin, earlier, stamp), stamp)
+    if excess_of(track.misfit) > 1.0:
+        raise Undetermined("the innovations of the replay contradict the merged poses")
+    return track
 
 
 def hand_over_linked(

@@ -212,13 +212,8 @@ class Run:
 
     @property
     def widening(self) -> float:
-        """The factor by which the innovations exceed their predicted variance, or 1 if that may be chance.
-
-        It rises continuously from the limit of chance to the maximum likelihood estimate.
-        """
-        (misfit, freedom), sigmas = self.misfit, TRACKING.widening_sigmas
-        excess = misfit / (freedom + sigmas * sqrt(2 * freedom) + sigmas**2)
-        return min(excess**2, misfit / freedom) if excess > 1.0 else 1.0
+        """The factor by which the covariance is widened, because the innovations are too large."""
+        return excess_of(self.misfit)
 
     @cached_property
     def window(self) -> _core.Window:
@@ -255,6 +250,16 @@ class Run:
         found = Tags(keys, tuple(map(TagState._make, tags)), with_tags[0], factor * with_tags[1])
         contradicted = frozenset(tag.name for tag in found.states if tag.modes and tag.is_contradicted)
         return replace(state, contradicted=contradicted, tags=found)
+
+
+def excess_of(misfit: tuple[float, float]) -> float:
+    """Return the factor by which a χ² statistic exceeds its degrees of freedom, or 1 if that may be chance.
+
+    It rises continuously from the limit of chance to the maximum likelihood estimate.
+    """
+    (statistic, freedom), sigmas = misfit, TRACKING.widening_sigmas
+    excess = statistic / (freedom + sigmas * sqrt(2 * freedom) + sigmas**2)
+    return min(excess**2, statistic / freedom) if excess > 1.0 else 1.0
 
 
 def clip(paths: Paths, first: int) -> Paths:
