@@ -106,6 +106,7 @@ Mixture empty_mixture(const Model& given, const Builder& builder, nb::sequence r
                          field<int>(role, "robot")};
     for (const nb::handle each : role.attr("classes"))
       member.classes.push_back({Vector3(field<std::array<double, 3>>(each, "noise").data()),
+                                field<double>(each, "turning_noise"), field<double>(each, "slip"),
                                 field<double>(each, "command_log_odds")});
     const auto is_valid = [&](int index) { return is_parameter(index, model.parameters.size()); };
     require(member.offsets.size() == model.sources.size() && member.robot >= kNoRobot &&

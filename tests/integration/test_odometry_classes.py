@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 from benchmarks.scoring import run, score
 
-from dgorl import Configuration, Displacement, Localizer, Odometry, se2
-from dgorl.configuration import Priors
+from dgorl import Configuration, Displacement, Localizer, Odometry, RelativePose, se2
+from dgorl.configuration import Priors, merge
 from dgorl.estimator.calibration.priors import Provenance
 from dgorl.estimator.tracking.model import _describe_source
 from dgorl.estimator.tracking.priors import Circumstances, TeamPriors
@@ -20,7 +20,7 @@ from tests.support.driven import log_of, walks
 from tests.support.teams import all_measurements, simulated
 
 CENTERS = np.array([[0.0, 0.0], [9.0, 0.0], [4.0, 8.0]])
-USUAL = Circumstances(Provenance.UNKNOWN, False, True, frozenset(), frozenset())
+USUAL = Circumstances(Provenance.UNKNOWN, False, True, frozenset())
 
 
 def wheeled_log(report=lambda m: m, steps=120):
@@ -93,6 +93,31 @@ def test_a_short_failure_of_one_odometry_misleads_nobody():
     pairs = run(log, "known", odometry={"default": "differential"}).between_robots()
     recovered = score(pairs, since=35.0)
     assert (recovered.wrong, recovered.located > 0.9, recovered.coverage > 0.85) == (0.0, True, True)
+
+
+def sigma_after(twists, **settings):
+    """Return the position σ of a robot that drives the twists at 10 Hz, as a parked one sees it without any range."""
+    localizer = Localizer("a", merge(Configuration(odometry={"default": "differential"}), settings, "test"))
+    localizer.add(RelativePose("a", "b", 0.0, 5.0, 0.0, 0.0, (1e-6, 0.0, 0.0, 1e-6, 0.0, 1e-8), prior=True))
+    jitter = np.random.default_rng(0).normal(1.0, 1e-3, len(twists))  # Exact repeats would count as commands.
+    for k, (v, omega) in enumerate(np.multiply(twists, jitter[:, None]).tolist()):
+        localizer.add(Odometry("a", k / 10, (k + 1) / 10, 0.0, 0.0))
+        localizer.add(Odometry("b", k / 10, (k + 1) / 10, v, omega))
+    return float(np.sqrt(localizer.update(len(twists) / 10)["b"].covariance[0, 0]))
+
+
+def test_a_turn_on_the_spot_makes_the_position_uncertain():
+    """The robot turns by 6 rad, and encoders have 0.012 m/√rad."""
+    parked, turning = sigma_after([(0.0, 0.0)] * 60), sigma_after([(0.0, 1.0)] * 60)
+    assert np.sqrt(turning**2 - parked**2) == pytest.approx(0.012 * np.sqrt(6.0), rel=0.25)
+
+
+def test_hard_accelerations_make_the_distance_uncertain_unless_the_noise_is_supplied():
+    """Both robots drive 3 m, and end at the same speed."""
+    steady, jerky = [(1.0, 0.0)] * 30, ([(1.8, 0.0)] * 3 + [(0.2, 0.0)] * 3) * 4 + [(1.0, 0.0)] * 6
+    assert sigma_after(jerky) > 1.3 * sigma_after(steady)
+    supplied = {"motion": {"forward_per_metre": 0.02}}
+    assert sigma_after(jerky, **supplied) == pytest.approx(sigma_after(steady, **supplied), rel=0.05)
 
 
 def test_a_wide_prior_of_the_range_bias_leaves_the_offsets_of_links_alone():

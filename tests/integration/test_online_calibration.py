@@ -83,10 +83,8 @@ def estimated_value(records: Records, name: str, checkpoints: int = 1) -> float:
     )
 
 
-@pytest.mark.xfail(
-    strict=True, reason="With otherwise good encoders, most of a long lag passes for a delay of the ranges."
-)
 def test_the_ellipses_cover_a_long_lag_of_undeclared_odometry() -> None:
+    """With otherwise good encoders, most of it passes for a delay of the ranges."""
     assert_located_consistently(team(lag=0.3))
 
 

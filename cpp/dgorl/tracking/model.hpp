@@ -45,6 +45,8 @@ struct ParameterModel {
 // What a class of odometry implies for one member, apart from the priors of its parameters.
 struct OdometryClass {
   Vector3 noise;            // the factors on the configured standard deviations in x, y and heading
+  double turning_noise;     // the noise in position that turns cause [m/sqrt(rad)]
+  double slip;              // that which accelerations cause [m/sqrt(m) per m/s^2]
   double command_log_odds;  // the evidence for this class if the odometry repeats its twists exactly
 };
 

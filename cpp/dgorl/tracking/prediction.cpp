@@ -9,7 +9,8 @@ namespace {
 
 using Calibration = OdometryCalibration;
 
-constexpr double kRecent = 2.0;  // Motion is told from noise over this time [s].
+constexpr double kRecent = 2.0;         // Motion is told from noise over this time [s].
+constexpr double kVelocitySpan = 0.25;  // An acceleration is the change between two spans of this time [s].
 // Motion within this many standard deviations of none is noise.
 constexpr double kSignificant = 3.0;
 // The same for a turn. Each noisy step that passes for one shrinks the turn scales, and a straight path has
@@ -80,6 +81,11 @@ Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, cons
   Matrix3 noise = step.sum.measured.cwiseProduct(factors * factors.transpose());
   if (step.recent.sideways > kSideways * step.recent.motion.head<2>().norm())
     noise(1, 1) = std::max(noise(0, 0), noise(1, 1));
+  if (!member.classes.empty()) {
+    const OdometryClass& own = member.classes[h.choices.class_of(member.robot)];
+    const Vector2 slip = square(own.slip) * motion.head<2>().norm() * step.acceleration.cwiseAbs2();
+    noise.diagonal().head<2>().array() += slip.array() + square(own.turning_noise) * std::abs(motion.z());
+  }
   const Vector3 raised = (levels.array() - 1.0).max(0.0).matrix();
   noise.diagonal() += square(kLeastNoise) * motion.head<2>().norm() * raised.cwiseAbs2();
   if (member.robot != kNoRobot && h.choices.failing == member.robot) {
@@ -110,6 +116,16 @@ void add_drift(const Mixture& mixture, Hypothesis& h, int member, const Odometry
   for (const int offset : mixture.members[member].offsets) drift(offset, 1.0);
 }
 
+// Returns the reported acceleration just before `to` [s], including the centripetal one.
+Vector2 acceleration_before(const Segment& segment, double to) {
+  const double middle = to - kVelocitySpan, first = middle - kVelocitySpan;
+  const OdometrySum early = segment.sum(first, middle), late = segment.sum(middle, to);
+  if (first < segment.begin || !early.bridged.isZero(0.0) || !late.bridged.isZero(0.0))
+    return Vector2::Zero();
+  const Vector2 moved = late.motion.head<2>();
+  return (moved - early.motion.head<2>() + late.motion.z() * quarter_turn(moved)) / square(kVelocitySpan);
+}
+
 }  // namespace
 
 OdometryStep read_step(const Segment& segment, double from, double to) {
@@ -119,7 +135,8 @@ OdometryStep read_step(const Segment& segment, double from, double to) {
           {position.x(), position.y(), wrap(-back.theta)},
           segment.turn_source(segment.uses_gyro(to), to),
           segment.sum(from, to),
-          segment.sum(to - kRecent, to)};
+          segment.sum(to - kRecent, to),
+          acceleration_before(segment, to)};
 }
 
 CalibratedMotion calibrate_motion(const OdometryStep& step, const Calibration& calibration) {

@@ -10,7 +10,8 @@ struct OdometryStep {
   double duration = 0.0;
   Vector3 delta = Vector3::Zero();  // the reported motion
   TurnSource source = TurnSource::kOdometry;
-  OdometrySum sum = {}, recent = {};  // of this step, and of the last seconds including it
+  OdometrySum sum = {}, recent = {};       // of this step, and of the last seconds including it
+  Vector2 acceleration = Vector2::Zero();  // in the robot's frame [m/s^2]
 };
 
 OdometryStep read_step(const Segment& segment, double from, double to);

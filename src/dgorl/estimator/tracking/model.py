@@ -158,9 +158,8 @@ def _parts_of(parameter: Parameter) -> list[Parameter]:
 def judge_sensors(store: MeasurementStore, now: float) -> Circumstances:
     """Return what the measurements up to ``now`` seconds show about the sensors."""
     precise = (store.tables[kind].between(store.horizon(now), now, ends=False).sigma for kind in ("range", "bearing"))
-    with_gyro = frozenset(each.key.robot for each in store.segments if each.core.uses_gyro(now))
     stating = frozenset(robot for robot in store.trajectories if store.covariance_since.get(robot, inf) < now)
-    return Circumstances(*find_provenance(store, now), any(map(len, precise)), with_gyro, stating)
+    return Circumstances(*find_provenance(store, now), any(map(len, precise)), stating)
 
 
 def build_model(

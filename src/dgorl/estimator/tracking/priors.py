@@ -41,9 +41,11 @@ class ClassPriors(NamedTuple):
 
 
 class ClassNoise(NamedTuple):
-    """The factors on a robot's configured noise in x, y and heading in one class, and that class's other evidence."""
+    """A robot's noise in one class. ``OdometryClass`` in ``cpp/dgorl/tracking/model.hpp`` explains the fields."""
 
     noise: tuple[float, float, float]
+    turning_noise: float
+    slip: float
     command_log_odds: float
 
 
@@ -54,9 +56,8 @@ class Circumstances(NamedTuple):
     has_shadowing: bool
     shows_turns: bool
     """Whether any measurement is precise enough to show a turn scale."""
-    with_gyro: frozenset[str]
     with_covariance: frozenset[str]
-    """The robots whose turns a gyro measures, and those whose odometry states its noise."""
+    """The robots whose odometry states its noise."""
 
 
 @dataclass(frozen=True)
@@ -101,6 +102,8 @@ class TeamPriors:
         return [
             ClassNoise(
                 (1.0, 1.0, 1.0) if is_fixed else _noise_factors(each, motion),
+                0.0 if is_fixed else each.turning_noise,
+                0.0 if is_fixed else self.statistics.slip_s2_m,
                 0.0 if self.is_declared else each.command_log_odds / len(self.robots),
             )
             for each, _ in self._classes[robot]
@@ -128,9 +131,7 @@ class TeamPriors:
             found = [(statistics.classes.poor, each) for each in (1.0, statistics.wrong_declaration_odds)]
         if self.configuration.calibration is not True:  # Nothing could choose between classes.
             return [(replace(found[:2][-1][0], typical_turn_scale=found[0][0].typical_turn_scale), 1.0)]
-        # Another turn scale gets a class only where it matters and can be seen.
-        is_open = self.circumstances.shows_turns and robot not in self.circumstances.with_gyro
-        if not is_open or self._has_turn_scale(robot):
+        if not self.circumstances.shows_turns:  # Another turn scale gets a class only if it can be seen.
             found[2:] = [each for each in found[2:] if each[0].typical_turn_scale == found[0][0].typical_turn_scale]
         return found + [(found[0][0], 0.0)] * (max(map(len, statistics.class_odds.values())) - len(found))
 

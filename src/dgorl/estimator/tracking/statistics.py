@@ -34,6 +34,8 @@ class OdometryClass:
     """In m/√m."""
     heading_noise: float
     """In radians, after driving one meter and turning half a radian in two seconds."""
+    turning_noise: float
+    """In m/√rad. A robot that turns does not pivot exactly about its origin."""
     typical_turn_scale: float = 1.0
     """The median of the true turn divided by the reported one."""
     command_log_odds: float = 0.0
@@ -44,19 +46,19 @@ class OdometryClass:
 class OdometryClasses:
     """The classes of odometry. Their scales and drifts are those of twelve real platforms, somewhat widened."""
 
-    inertial: OdometryClass = OdometryClass(0.025, 0.006, 0.001, 0.0002, 0.0003, 0.07, 0.025, 0.025, 0.005)
+    inertial: OdometryClass = OdometryClass(0.025, 0.006, 0.001, 0.0002, 0.0003, 0.07, 0.025, 0.025, 0.005, 0.012)
     """A gyro or a camera measures the turn."""
-    drifting: OdometryClass = OdometryClass(0.1, 0.015, 0.002, 0.002, 0.004, 0.1, 0.06, 0.06, 0.012)
+    drifting: OdometryClass = OdometryClass(0.1, 0.015, 0.002, 0.002, 0.004, 0.1, 0.06, 0.06, 0.012, 0.035)
     """The same with a gyro that has a bias, or a camera that misjudges distances."""
-    encoders: OdometryClass = OdometryClass(0.03, 0.03, 0.006, 0.006, 0.0005, 0.07, 0.024, 0.019, 0.013)
+    encoders: OdometryClass = OdometryClass(0.03, 0.03, 0.006, 0.006, 0.0005, 0.1, 0.02, 0.014, 0.013, 0.012)
     """Wheels that grip."""
-    slipping: OdometryClass = OdometryClass(0.045, 0.06, 0.015, 0.012, 0.0005, 0.07, 0.035, 0.035, 0.033)
+    slipping: OdometryClass = OdometryClass(0.045, 0.06, 0.015, 0.012, 0.0005, 0.1, 0.035, 0.035, 0.033, 0.025)
     """Omni wheels, a car's steering, or skid steering whose driver corrects the turns."""
     skidding: OdometryClass = OdometryClass(
-        0.045, 0.12, 0.015, 0.01, 0.0005, 0.12, 0.04, 0.03, 0.064, typical_turn_scale=SKID_TURN_SCALE
+        0.045, 0.12, 0.015, 0.01, 0.0005, 0.2, 0.045, 0.03, 0.064, 0.06, typical_turn_scale=SKID_TURN_SCALE
     )
     """Skid steering without that correction."""
-    poor: OdometryClass = OdometryClass(0.065, 0.16, 0.02, 0.022, 0.003, 0.17, 0.06, 0.025, 0.08, 1.0, 6.0)
+    poor: OdometryClass = OdometryClass(0.065, 0.16, 0.02, 0.022, 0.003, 0.17, 0.06, 0.025, 0.08, 0.025, 1.0, 6.0)
     """Velocity commands, and anything else that is far off."""
 
 
@@ -67,7 +69,7 @@ def _odds_of_classes() -> dict[DeclaredType | None, dict[str, float]]:
         "differential": {"encoders": 1.0, "poor": 0.1},
         "skid_steer": {"skidding": 1.0, "poor": 0.05, "slipping": 0.25},
         "omnidirectional": {"slipping": 1.0, "poor": 0.1},
-        "ackermann": {"slipping": 1.0, "poor": 0.4},
+        "ackermann": {"slipping": 1.0, "poor": 0.4, "skidding": 0.2},
         "gyro_aided": inertial,
         "visual_inertial": inertial,
         "commanded": {"poor": 1.0},
@@ -198,6 +200,8 @@ class TrackerStatistics:
     """A parameter drifts by the standard deviation of a robot's own part in this time."""
     gyro_bias_walk: float = 6e-5
     """The drift of a gyro's bias in rad/s/√s."""
+    slip_s2_m: float = 0.045
+    """The noise in m/√m for each m/s² of acceleration, along it. Tires slip in proportion to their load."""
     supplied_share: float = 0.37
     """A parameter whose value the user has supplied has this share of its usual standard deviation."""
     wrong_declaration_odds: float = 0.02
