@@ -58,7 +58,7 @@ class OdometryClasses:
         0.045, 0.12, 0.015, 0.01, 0.0005, 0.2, 0.045, 0.03, 0.064, 0.06, typical_turn_scale=SKID_TURN_SCALE
     )
     """Skid steering without that correction."""
-    poor: OdometryClass = OdometryClass(0.065, 0.16, 0.02, 0.022, 0.003, 0.17, 0.06, 0.025, 0.08, 0.025, 1.0, 6.0)
+    poor: OdometryClass = OdometryClass(0.065, 0.16, 0.02, 0.022, 0.003, 0.17, 0.06, 0.025, 0.08, 0.025, 1.0, 10.0)
     """Velocity commands, and anything else that is far off."""
 
 
