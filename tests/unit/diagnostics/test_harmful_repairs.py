@@ -7,7 +7,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl import Configuration, Range
+from dgorl import Configuration, Range, YawRate
 from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.diagnostics.repairs.candidates import list_repairs, raised_antenna
 from dgorl.diagnostics.repairs.excerpts import choose_windows
@@ -96,3 +96,12 @@ def test_a_high_speed_is_written_as_the_limit_only_if_the_ranges_confirm_it(size
     log = wired_team(2, 30.0)
     fast = with_mistakes(log, scaled_speed("r1", 11.0), scaled_speed("r2", 11.0), change(Range, None, range=scaled))
     assert try_repairs(fast, Configuration()).settings == {"motion": settings}
+
+
+@pytest.mark.long
+def test_a_skid_steer_driver_that_corrects_its_turns_is_no_mistake() -> None:
+    log = wired_team(seconds=40.0)
+    wheels = replace(log, measurements=tuple(m for m in log.measurements if not isinstance(m, YawRate)))
+    report = try_repairs(wheels, Configuration(odometry={"default": "skid_steer"}))
+    assert not report.mistakes
+    assert not report.settings

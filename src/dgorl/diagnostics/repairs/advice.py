@@ -172,7 +172,9 @@ def _describe_fit(search: Search, *, is_proved: bool) -> Iterator[Finding]:
             advice = "this repair helps, but the data still do not fit as a healthy team's do, so it is not written"
             yield warning(AREA, f"it is possible that {trial.verdict.what}", advice)
     if not is_misfit:
-        yield ok(AREA, f"the ranges fit the odometry{' after the repair' * is_proved}")
+        is_named = any(mistake.verdict.is_approximate for mistake in search.mistakes)
+        condition = " if that is corrected" if is_named else " after the repair"
+        yield ok(AREA, f"the ranges fit the odometry{condition * is_proved}")
         return
     what = f"the ranges{f' of {culprit}' * bool(culprit)} do not fit the odometry, and no repair explains that"
     advice = (

@@ -52,6 +52,7 @@ _STATISTICS = replace(
     class_odds={
         **{kind: {next(iter(odds)): 1.0} for kind, odds in STATISTICS.class_odds.items()},
         None: {"poor": 1.0, "encoders": 0.03, "skidding": 0.1},
+        "skid_steer": {"skidding": 1.0, "slipping": 0.25},  # A driver may correct the turns already.
     },
     filter=replace(
         STATISTICS.filter,
