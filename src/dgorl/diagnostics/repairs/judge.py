@@ -251,6 +251,8 @@ def _track(data: _Data, paths: Paths) -> Fit:
     configuration, keys, loaded = store.given, first.segments, load_into_core(store, first)
     # The levels grade the fit, so they must refer to the configured noise and not to that of a class.
     circumstances = judge_sensors(store, end)._replace(with_covariance=frozenset(key.robot for key in keys))
+    if all(each.core.uses_gyro(end) for each in store.segments if not each.key.beacon):
+        circumstances = circumstances._replace(shows_turns=False)  # Skidding would differ only in its wide priors.
     model = build_model(configuration, keys, circumstances, {}, statistics=_STATISTICS)
     poses = np.concatenate([first.sequences[key].poses[0] for key in keys])
     covariance = np.diag(np.tile(TUNING.start_sigmas, len(keys)) ** 2)
