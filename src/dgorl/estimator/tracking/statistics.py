@@ -201,7 +201,7 @@ class TrackerStatistics:
     gyro_bias_walk: float = 6e-5
     """The drift of a gyro's bias in rad/s/√s."""
     slip_s2_m: float = 0.045
-    """The noise in m/√m for each m/s² of acceleration, along it. Tires slip in proportion to their load."""
+    """The noise in m/√m for each m/s² of acceleration, along it. Tires slip in proportion to their traction force."""
     supplied_share: float = 0.37
     """A parameter whose value the user has supplied has this share of its usual standard deviation."""
     wrong_declaration_odds: float = 0.02
