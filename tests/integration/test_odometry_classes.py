@@ -61,6 +61,31 @@ def test_twists_that_repeat_exactly_are_taken_for_commands(jitter, is_commanded)
     assert (factor > 0.8) == is_commanded
 
 
+def share_of_heading_noise(twists, jitter, is_wanted):
+    """Return the probability of the hypotheses whose factor on the heading noise is wanted, after these twists."""
+    starts, random = np.column_stack([CENTERS, [0.0, 2.0, 4.0]]), np.random.default_rng(0)
+    log = with_starts(log_of(starts, np.repeat(np.array(twists)[:, None], 3, axis=1)))
+    localizer = Localizer("r1", replace(log, configuration={}).settings({}))
+    for m in all_measurements(log):
+        v, omega = twists[round(2 * m.start)] if isinstance(m, Displacement) else (None, None)
+        localizer.add(m if v is None else Odometry(m.robot, m.start, m.end, v * random.normal(1.0, jitter), omega))
+    localizer.update(len(twists) / 2)
+    shares, factors = localizer.team.checkpoint.tracks[0].core.start().odometry_noise()
+    return np.array(shares)[is_wanted(factors.reshape(len(shares), -1, 3)[:, 0, 2])].sum()
+
+
+def test_skidding_is_possible_in_the_first_turn_however_accurate_the_way_there():
+    """The turn is on the spot, so no range shows it. Only the overturning class has between 0.7 and 0.9."""
+    straight, turn = [(0.5, 0.0)] * 76, [(0.0, 0.5)] * 4
+    share = share_of_heading_noise(straight + turn + turn, 1e-3, lambda factor: (factor > 0.7) & (factor < 0.9))
+    assert share > 0.02
+
+
+def test_commands_stay_commands_in_their_first_turn():
+    twists = [(0.05, 0.0)] * 16 + [(0.0, 0.5)] * 8
+    assert share_of_heading_noise(twists, 0.0, lambda factor: factor < 0.45) < 0.015
+
+
 def test_declared_commands_keep_their_noise_although_the_twists_vary():
     log = wheeled_log(steps=14)
     measured, commanded = (calibration_at(log, 6.5, odometry=each) for each in ({}, {"default": "commanded"}))

@@ -15,11 +15,6 @@ from dgorl.evaluation.records import PairRecord, collect
 
 TEAMS = range(7, 15)
 """These teams include every route, a late start, and teams of two to seven robots."""
-UNDECLARED_SKIDDING = pytest.mark.xfail(
-    strict=True,
-    raises=AssertionError,
-    reason="a known fault: without a gyro or a declared type, this skid-steer team is misled for up to 20 s",
-)
 
 
 def pair_with(errors_m: list[float], excluded_updates: int = 0) -> PairRecord:
@@ -76,7 +71,7 @@ def test_random_healthy_teams_are_located_and_rarely_misled() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("number", [40, 42, pytest.param(58, marks=UNDECLARED_SKIDDING)])
+@pytest.mark.parametrize("number", [40, 42, 58])
 def test_parallel_lanes_do_not_make_the_turn_scales_seem_known(number):
     """Neither the noise of a straight lane nor its accurate speeds say how far these teams turn at its end."""
     outcome = population.judge(run(draw_team(number).simulate(), "known").between_robots())
@@ -86,14 +81,7 @@ def test_parallel_lanes_do_not_make_the_turn_scales_seem_known(number):
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("initial", "number"),
-    [
-        ("known", 26),
-        ("known", 47),
-        pytest.param("known", 65, marks=UNDECLARED_SKIDDING),
-        ("known", 74),
-        ("unknown", 49),
-        ("unknown", 97),
-    ],
+    [("known", 26), ("known", 47), ("known", 65), ("known", 74), ("unknown", 49), ("unknown", 97)],
 )
 def test_a_team_that_release_0_4_0_misled_is_located_rightly(initial, number):
     outcome = population.judge(run(draw_team(number).simulate(), initial).between_robots())

@@ -21,6 +21,7 @@ struct OdometryRecord {
   bool has_gyro = false;                 // whether a gyro has measured its last turn
   double moving = 0.0, repeating = 0.0;  // as in OdometrySum
   bool is_commanded = false;             // whether the repeats have counted as evidence
+  double turned = 0.0;                   // how far it has turned [rad] without a gyro while it was measured
 };
 
 // What all hypotheses know about one member.

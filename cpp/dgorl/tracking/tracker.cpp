@@ -111,7 +111,11 @@ void begin_keyframe(Mixture& mixture, const Component& component, std::int64_t k
     const OdometrySum sum = segment.sum(mixture.members[k].stamp, segment.covered_until(to));
     const double speed = sum.motion.head<2>().norm() * kKeyframesPerSecond;
     if (speed > kDriving) speeds[k] = speed;
-    is_turning |= !mixture.members[k].odometry_record.has_gyro && std::abs(sum.motion.z()) > kTurning;
+    OdometryRecord& record = mixture.members[k].odometry_record;
+    if (!record.has_gyro && std::abs(sum.motion.z()) > kTurning) {
+      is_turning = true;
+      record.turned += std::abs(sum.motion.z());
+    }
     const bool is_failing = mixture.best().choices.failing == mixture.members[k].robot;
     if ((phase + k) % 2 == 0) {
       if (sum.moving > 0.0) try_other_class(mixture, k);

@@ -9,10 +9,22 @@ namespace {
 // Recorded commands have at least 28 %, and measured twists at most 4 %.
 constexpr double kRepeatedShare = 0.15, kRepeatedTime = 1.0;
 
+// Returns the evidence for some choices that the members' repeated twists have given so far.
+double command_evidence(const Mixture& mixture, const Choices& choices) {
+  double sum = 0.0;
+  for (const TrackedMember& member : mixture.members)
+    if (member.odometry_record.is_commanded && !member.classes.empty())
+      sum += member.classes[choices.class_of(member.robot)].command_log_odds;
+  return sum;
+}
+
 // Adds a copy of the best hypothesis with other choices, and returns it. Returns null if such a trial is
 // under way. Trials must not add up, or the choices would wander off while the measurements say nothing about
 // them.
 Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost) {
+  // Commands stay commands, so a trial that leaves their class must also overcome that evidence.
+  cost +=
+      std::max(command_evidence(mixture, mixture.best().choices) - command_evidence(mixture, choices), 0.0);
   const double weight = mixture.best().weight - cost;
   const auto is_under_way = [&](const Hypothesis& h) {
     return h.choices == choices && h.weight >= weight - 1e-9;
@@ -103,13 +115,17 @@ void try_other_class(Mixture& mixture, int number) {
 
 void try_other_team_classes(Mixture& mixture) {
   const TrackerModel& model = *mixture.model;
+  const FilterStatistics& statistics = model.statistics;
+  const bool has_turned = std::any_of(mixture.members.begin(), mixture.members.end(), [&](const auto& each) {
+    return each.odometry_record.turned > statistics.first_turn_rad;
+  });
+  const double cost = has_turned ? statistics.team_change_cost : statistics.first_turn_cost;
   Choices choices = mixture.best().choices;
   const int present = choices.team_class;
   for (int k = 1; k < static_cast<int>(model.class_probabilities.size()); ++k) {
     if (k == present || model.class_probabilities[k] == 0.0) continue;
     choices.team_class = k;
-    if (Hypothesis* trial = begin_trial(mixture, choices, model.statistics.team_change_cost))
-      change_priors(mixture, *trial);
+    if (Hypothesis* trial = begin_trial(mixture, choices, cost)) change_priors(mixture, *trial);
   }
 }
 

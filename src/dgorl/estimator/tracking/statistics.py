@@ -9,7 +9,7 @@ is a negative log probability in nats. A noise is a random walk, per âˆšm, per â
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from dgorl.configuration import DeclaredType
 from dgorl.estimator.sensors.odometry import SKID_TURN_SCALE
@@ -58,6 +58,13 @@ class OdometryClasses:
         0.045, 0.12, 0.015, 0.01, 0.0005, 0.2, 0.045, 0.03, 0.064, 0.06, typical_turn_scale=SKID_TURN_SCALE
     )
     """Skid steering without that correction."""
+    overturning: OdometryClass = replace(
+        skidding,
+        forward_noise=encoders.forward_noise,
+        lateral_noise=encoders.lateral_noise,
+        turning_noise=encoders.turning_noise,
+    )
+    """Skid steering on firm ground. Without this class, accurate positions in a turn would rule out skidding."""
     poor: OdometryClass = OdometryClass(0.065, 0.16, 0.02, 0.022, 0.003, 0.17, 0.06, 0.025, 0.08, 0.025, 1.0, 10.0)
     """Velocity commands, and anything else that is far off."""
 
@@ -65,9 +72,9 @@ class OdometryClasses:
 def _odds_of_classes() -> dict[DeclaredType | None, dict[str, float]]:
     inertial = {"inertial": 1.0, "drifting": 0.2}
     return {
-        None: {"encoders": 1.0, "poor": 0.2, "slipping": 0.6, "skidding": 0.05},
+        None: {"encoders": 1.0, "poor": 0.2, "slipping": 0.6, "overturning": 0.05},
         "differential": {"encoders": 1.0, "poor": 0.1},
-        "skid_steer": {"skidding": 1.0, "poor": 0.05, "slipping": 0.25},
+        "skid_steer": {"skidding": 1.0, "poor": 0.05, "slipping": 0.25, "overturning": 0.25},
         "omnidirectional": {"slipping": 1.0, "poor": 0.1},
         "ackermann": {"slipping": 1.0, "poor": 0.4, "skidding": 0.2},
         "gyro_aided": inertial,
@@ -159,6 +166,9 @@ class FilterStatistics:
     """The cost of one robot's leaving the class of its team."""
     team_change_cost: float = 7.0
     """That of the whole team's change to another class."""
+    first_turn_cost: float = 3.0
+    first_turn_rad: float = 1.5
+    """The same until one robot has turned this far. Accurate straight driving says little about the turn scale."""
     failure_cost: float = 8.0
     recovery_cost: float = 1.0
     """The cost of the start and the end of a short failure of one robot's odometry."""
