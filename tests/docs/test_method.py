@@ -1,0 +1,33 @@
+"""The method's tables of odometry classes agree with the tracker's statistics."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import fields
+from math import ceil
+
+from dgorl.estimator.tracking.statistics import STATISTICS
+from tests.docs.pages import ROOT
+
+
+def rows_of(header):
+    table = (ROOT / "docs" / "method.md").read_text("utf-8").split(header)[1].split("\n\n")[0]
+    return [[cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines()[2:]]
+
+
+def test_each_class_is_listed_with_the_prior_of_its_turn_scale():
+    listed = {name.lower(): turns for name, _, turns in rows_of("| Class | Odometry | Turns |")}
+    assert listed.keys() == {each.name for each in fields(STATISTICS.classes)}
+    for name, turns in listed.items():
+        odometry = getattr(STATISTICS.classes, name)
+        assert f"within {ceil(round(100 * odometry.turn_scale, 6))} %" in turns.lower()
+        assert (f"{odometry.typical_turn_scale:g} times" in turns) == (odometry.typical_turn_scale != 1.0)
+
+
+def test_each_odometry_type_is_listed_with_its_classes():
+    listed = {
+        kind: re.findall(r"\w+", f"{usual} {others}".lower())
+        for kinds, usual, others in rows_of("| Odometry type | Usual class | Other classes |")
+        for kind in re.findall(r"`(\w+)`", kinds) or [None]
+    }
+    assert listed == {kind: list(odds) for kind, odds in STATISTICS.class_odds.items()}
