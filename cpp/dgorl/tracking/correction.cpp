@@ -18,6 +18,8 @@ constexpr double kLongestCounted = 5.0;  // Of a longer gap [s], only this much 
 constexpr double kAbsurd = 1e4;
 // Without a state of its own, a slow error counts as white noise that this many measurements share at most.
 constexpr double kLongestRun = 20.0;
+// The rotation of a formation can be linearized up to this standard deviation [rad].
+constexpr double kLinearRotation = 0.15;
 
 // Returns the log density of Student's distribution.
 double log_student(double x, double variance, double freedom) {
@@ -343,6 +345,26 @@ class Correction {
         (std::max(parent.of_poses - square(moved) / variance, 0.0) + parent.expected.second_order) /
             square(parent.unit));
     apply(mixture_, h, gain, innovation, variance);
+    if (!hides_rotation(h)) return;
+    // This undoes the correction of the mean heading, which is the rotation of the formation in the shape
+    // frame.
+    const int n = mixture_.size();
+    std::vector<double> part(gain.size());
+    double mean = 0.0;
+    for (int k = 0; k < n; ++k) mean += gain[3 * k + 2] / n;
+    for (int k = 0; k < n; ++k) part[3 * k + 2] = mean;
+    h.gaussian.undo_update(part.data(), innovation, variance);
+  }
+
+  // Returns whether the measurement is a distance within a team that drives in one formation, whose rotation
+  // is too uncertain to be linearized. At a wrong estimate of that angle, a steady distance would seem to
+  // confirm the drift so far.
+  bool hides_rotation(const Hypothesis& h) const {
+    const int n = mixture_.size();
+    if (h.formation_size(0) < n || z_.a.twist.head<2>().norm() <= kDriving ||
+        z_.type == FactorType::kBearing || !z_.a.antenna.isZero() || !z_.b.antenna.isZero())
+      return false;
+    return h.gaussian.variance_of_sum(2, 3, n) > square(n * kLinearRotation);
   }
 
   // Each sample counts with the share of its information that is about the variance in question.

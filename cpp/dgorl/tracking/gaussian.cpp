@@ -88,6 +88,18 @@ double Gaussian::covariance(const LinearForm& a, const LinearForm& b) const {
   return sum;
 }
 
+double Gaussian::variance_of_sum(int first, int step, int count) const {
+  const auto sum_of = [&](const double* values) {
+    double sum = 0.0;
+    for (int k = 0; k < count; ++k) sum += values[first + k * step];
+    return sum;
+  };
+  double sum = 0.0;
+  for (int k = 0; k < count; ++k) sum += sum_of(row(first + k * step));
+  for (int k = 0; k < pending_; ++k) sum += signs_[k] * sum_of(root(k)) * sum_of(root(k));
+  return sum;
+}
+
 void Gaussian::times(const LinearForm& h, double* out) const {
   std::array<const double*, LinearForm::kCapacity + kMaxPending> rows;
   std::array<double, LinearForm::kCapacity + kMaxPending> factors;

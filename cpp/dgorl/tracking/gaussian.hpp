@@ -53,6 +53,8 @@ class Gaussian {
   }
   double covariance(const LinearForm& a, const LinearForm& b) const;
   double variance(const LinearForm& form) const { return covariance(form, form); }
+  // Returns the variance of the sum of `count` states, which lie `step` apart.
+  double variance_of_sum(int first, int step, int count) const;
   // Writes P h' to `out`, which has one entry for each state.
   void times(const LinearForm& h, double* out) const;
 
