@@ -14,6 +14,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache
+from math import remainder, tau
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -34,6 +35,12 @@ def make_parser(description: str | None, source_help: str) -> argparse.ArgumentP
     parser.add_argument("peers", nargs="+", metavar="ID=ROBOT", help=PEER_HELP)
     parser.add_argument("--antenna", help="The name of this radio's antenna, if the robot has several.")
     return parser
+
+
+def add_angle_options(parser: argparse.ArgumentParser) -> None:
+    """Add the option of every recipe that reads angles."""
+    text = "The radio's angles are positive to the right. Check this: a peer on the left must get a positive bearing."
+    parser.add_argument("--clockwise", action="store_true", help=text)
 
 
 def parse_arguments(
@@ -114,6 +121,11 @@ def range_line(stamp: float, peer: str, meters: float) -> Line:
     return {"type": "range", "stamp": stamp, "peer": robot, "range": meters} | (
         {"to_antenna": antenna} if antenna else {}
     )
+
+
+def bearing_line(stamp: float, peer: str, radians: float) -> Line:
+    """Return a bearing, counterclockwise from straight ahead. Give it the timestamp of the range that came with it."""
+    return {"type": "bearing", "stamp": stamp, "peer": peer.partition(":")[0], "bearing": remainder(radians, tau)}
 
 
 def rssi_line(stamp: float, peer: str, dbm: float) -> Line:

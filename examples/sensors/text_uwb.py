@@ -1,8 +1,9 @@
-"""Read UWB ranges from a DW1000 or DW3000 board that prints lines of text.
+"""Read UWB ranges and angles from a DW1000 or DW3000 board that prints lines of text.
 
     python text_uwb.py /dev/ttyUSB0 1782=r2 --preset arduino-dw1000 | dgorl agent --robot r1 --team team.yaml --stdin
     python text_uwb.py /dev/ttyACM0 0=r2 1=r3 --preset makerfabs
     python text_uwb.py /dev/ttyUSB0 a=r2 --pattern 'to (?P<id>[a-z]+): (?P<range>[0-9]+)' --unit mm
+    python text_uwb.py /dev/ttyUSB0 7=person --pattern '(?P<id>[0-9]+),(?P<range>[^,]+),(?P<angle>[^,]+)' --clockwise
 
 Both firmwares measure only between tags and anchors. This recipe has not been run on hardware.
 
@@ -30,6 +31,9 @@ firmware 1.1.6 need --baud 250000.
 
 A --pattern is a regular expression with the groups `id` and `range`. Both may be lists with commas. Without `id`, the
 position in the list is the ID. The bits of an optional hexadecimal `mask` say which entries are valid.
+
+The optional group `angle` reads a radio that measures the angle of arrival. Zero must be straight ahead, or else set
+`bearings.offset`. A radio with two antennas cannot tell front from back, so set `bearings.mirrored` for it.
 """
 
 from __future__ import annotations
@@ -40,9 +44,21 @@ import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import count
-from math import inf
+from math import inf, isfinite, nan, pi
 
-from feeder import Line, LineReader, find_peer, make_parser, open_serial, parse_arguments, range_line, send, warn_once
+from feeder import (
+    Line,
+    LineReader,
+    add_angle_options,
+    bearing_line,
+    find_peer,
+    make_parser,
+    open_serial,
+    parse_arguments,
+    range_line,
+    send,
+    warn_once,
+)
 
 PRESETS = {
     "arduino-dw1000": (r"from: (?P<id>(?:0[xX])?[0-9A-Fa-f]{1,4})\s+Range: (?P<range>\S+) m\b", "m"),
@@ -54,6 +70,7 @@ PRESETS = {
 }
 """The pattern of each firmware, and the unit of its ranges."""
 METERS = {"m": 1.0, "cm": 0.01, "mm": 0.001}
+RADIANS = {"deg": pi / 180, "rad": 1.0}
 SILENCE_S = 5.0
 
 
@@ -62,20 +79,31 @@ def normalize(radio_id: str) -> str:
     return radio_id.strip().upper().removeprefix("0X").lstrip("0") or "0"
 
 
-def ranges_in(match: re.Match[str]) -> list[tuple[str, float]]:
-    """Return the valid ranges of a line in its own unit, each with its ID. Raises ValueError for a damaged line."""
+def ranges_in(match: re.Match[str]) -> list[tuple[str, float, float]]:
+    """Return the ID, the range and the angle or NaN of each valid entry of a line, in the line's own units.
+
+    Raises ValueError for a damaged line.
+    """
     groups = match.groupdict()
     ranges = [float(text) for text in (groups["range"] or "").split(",")]
     ids = groups["id"].split(",") if groups.get("id") else map(str, range(len(ranges)))
     mask = int(groups.get("mask") or "-1", 16)
-    entries = enumerate(zip(ids, ranges, strict=True))
-    return [(normalize(radio_id), value) for slot, (radio_id, value) in entries if mask >> slot & 1 and 0 < value < inf]
+    angles = map(float, groups["angle"].split(",")) if groups.get("angle") else [nan] * len(ranges)
+    entries = enumerate(zip(map(normalize, ids), ranges, angles, strict=True))
+    return [entry for slot, entry in entries if mask >> slot & 1 and 0 < entry[1] < inf]
 
 
 def measurements(
-    lines: Iterable[str | None], pattern: re.Pattern[str], unit: str, peers: Mapping[str, str]
+    lines: Iterable[str | None],
+    pattern: re.Pattern[str],
+    unit: str,
+    peers: Mapping[str, str],
+    angle_scale: float = RADIANS["deg"],
 ) -> Iterator[Line]:
-    """Yield the ranges in the lines that match the pattern. None stands for a time without any line."""
+    """Yield the measurements in the lines that match the pattern. None stands for a time without any line.
+
+    ``angle_scale`` converts an angle to counterclockwise radians.
+    """
     tags = set[str | None]()
     matched_at = valid_at = time.monotonic()
     for line in lines:
@@ -97,9 +125,13 @@ def measurements(
                 valid_at = time.monotonic()
             elif time.monotonic() - valid_at >= SILENCE_S:
                 warn_once("Leaving out ranges that are not positive. Check the antenna delay and the anchors.")
-            for radio_id, value in found:
+            for radio_id, value, angle in found:
                 if peer := find_peer(peers, radio_id):
                     yield range_line(stamp, peer, value * METERS[unit])
+                    if isfinite(angle) and abs(angle * angle_scale) <= 2 * pi:
+                        yield bearing_line(stamp, peer, angle * angle_scale)
+                    elif isfinite(angle):
+                        warn_once("Leaving out angles of more than a full turn. Check --angle-unit.")
 
 
 def range_pattern(text: str) -> re.Pattern[str]:
@@ -118,15 +150,18 @@ def main() -> None:
     format_options.add_argument("--preset", choices=PRESETS, help="The board's firmware.")
     format_options.add_argument("--pattern", type=range_pattern, help="A regular expression for another firmware.")
     parser.add_argument("--unit", choices=METERS, help="The unit of the ranges (default: that of the preset, or m).")
+    parser.add_argument("--angle-unit", choices=RADIANS, default="deg", help="The unit of the angles (default: deg).")
+    add_angle_options(parser)
     parser.add_argument("--baud", type=int, default=115200, help="The speed of the serial port.")
     options, peers = parse_arguments(parser, normalize)
     if options.baud <= 0:
         parser.error("--baud must be positive, such as 115200.")
     pattern, unit = PRESETS.get(options.preset, (options.pattern, "m"))
+    angle_scale = RADIANS[options.angle_unit] * (-1.0 if options.clockwise else 1.0)
     with open_serial(options.source, options.baud) as port:
         reader = LineReader(port, ends_at_return=True)
         lines = (reader.read(time.monotonic() + SILENCE_S) for _ in count())
-        send(measurements(lines, re.compile(pattern), options.unit or unit, peers), options.antenna)
+        send(measurements(lines, re.compile(pattern), options.unit or unit, peers, angle_scale), options.antenna)
 
 
 if __name__ == "__main__":

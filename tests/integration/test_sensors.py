@@ -56,11 +56,14 @@ def recipe(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
 
 
 def first(count: int, lines: Iterable[dict[str, Any]]) -> list[tuple[str, float]]:
-    """Return the peer and the value of the first ranges or RSSI lines, after checking that an agent accepts them."""
+    """Return the peer and the value of the first lines, after checking that an agent accepts them."""
     taken = list(islice(lines, count))
     for line in taken:
         read_line(json.dumps(line).encode(), "r1", ("r1", "r2", "r3"), time.time(), 180.0)
-    return [(line.get("peer") or line["transmitter"], line.get("range") or line["dbm"]) for line in taken]
+    return [
+        (line.get("peer") or line["transmitter"], line.get("range") or line.get("bearing") or line["dbm"])
+        for line in taken
+    ]
 
 
 def test_wifi_reports_rssi_once_per_new_packet(recipe: Any, tmp_path: Path, monkeypatch: Any, capsys: Any) -> None:
@@ -105,6 +108,17 @@ def test_text_recipe_says_that_it_leaves_out_negative_ranges(recipe: Any, capsys
     pattern = text.range_pattern(text.PRESETS["arduino-dw1000"][0])
     assert not list(text.measurements(["from: A82\t Range: -3200.37 m"], pattern, "m", {"A82": "r2"}))
     assert "ranges that are not positive" in capsys.readouterr().err
+
+
+def test_text_recipe_reads_angles_and_leaves_out_those_in_another_unit(recipe: Any, capsys: Any) -> None:
+    text = recipe("text_uwb")
+    pattern = text.range_pattern(r"(?P<id>\d+),(?P<range>[^,]+),(?P<angle>[^,]+)")
+    lines, peers = ["7,2.5,30", "7,2.5,350", "7,2.5,nan", "7,2.5,x"], {"7": "r2"}
+    found = [value for _, value in first(9, text.measurements(lines, pattern, "m", peers))]
+    assert found == pytest.approx([2.5, radians(30), 2.5, radians(-10), 2.5])
+    clockwise_radians = text.measurements(["7,2.5,0.5", "7,2.5,30"], pattern, "m", peers, -1.0)
+    assert first(9, clockwise_radians) == [("r2", 2.5), ("r2", -0.5), ("r2", 2.5)]
+    assert "--angle-unit" in capsys.readouterr().err
 
 
 def test_text_recipe_refuses_the_reports_of_an_anchor(recipe: Any) -> None:
@@ -187,6 +201,15 @@ def test_linktrack_separates_roles_and_skips_damaged_frames(recipe: Any, frame_t
     with LinkTrack(b"\x55\x05noise\x55" + damaged + good) as module, linktrack.open_serial(module.path) as port:
         expected = [("r2", 2.345), ("r2", -79.0), ("r3", 70.0), ("r3", -79.0)]
         assert first(8, linktrack.measurements(port, peers)) == expected * 2
+
+
+@pytest.mark.parametrize("is_clockwise", [False, True])
+def test_linktrack_reads_the_angles_of_an_aoa_module(recipe: Any, is_clockwise: bool) -> None:
+    pytest.importorskip("serial")
+    linktrack = recipe("linktrack")
+    with LinkTrack(node_frame(7, [(2, 1, 2345)])) as module, linktrack.open_serial(module.path) as port:
+        found = first(3, linktrack.measurements(port, {"T1": "r2"}, is_clockwise=is_clockwise))
+    assert [value for _, value in found] == pytest.approx([2.345, radians(30 if is_clockwise else -30), -79.0])
 
 
 def test_crazyflie_converts_log_packets_to_measurements(recipe: Any) -> None:

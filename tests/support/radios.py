@@ -142,10 +142,14 @@ class LinkTrack(SerialDevice):
 
 
 def node_frame(frame_type: int, modules: list[tuple[int, int, int]]) -> bytes:
-    """Return a LinkTrack frame. Each module is a role, a number and a range in millimeters; its RSSI is -79 dBm."""
-    header_size, record_size = {4: (119, 13), 5: (21, 7)}[frame_type]
+    """Return a LinkTrack frame. Each module is a role, a number and a range in millimeters; its RSSI is -79 dBm.
+
+    In the frame type 7 of a LinkTrack AOA, its angle is -30°.
+    """
+    header_size, record_size = {4: (119, 13), 5: (21, 7), 7: (21, 11)}[frame_type]
+    rest = (-3000).to_bytes(2, "little", signed=True) * (frame_type == 7) + b"\xa0\x9e"
     records = b"".join(
-        (bytes([role, number]) + millimeters.to_bytes(3, "little") + b"\xa0\x9e").ljust(record_size, b"\x00")
+        (bytes([role, number]) + millimeters.to_bytes(3, "little") + rest).ljust(record_size, b"\x00")
         for role, number, millimeters in modules
     )
     length = header_size + len(records) + 1
