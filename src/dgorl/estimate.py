@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from dgorl.polar import Polar, to_polar
 from dgorl.runtime.deferred import Deferring, changed, deferrable
 from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
@@ -160,6 +161,37 @@ class PeerEstimate(Deferring):
     measurement_age: float | None = None
     """The seconds since a tag, or a robot that is located as one, was last measured. It is None for all other peers."""
     __eq__ = same
+
+    @property
+    def distance(self) -> float | None:
+        """The horizontal distance of ``pose`` in meters, or None if there is no pose or the data contradict it."""
+        return polar_of(self).distance
+
+    @property
+    def distance_sigma(self) -> float | None:
+        """The standard deviation of ``distance`` over all hypotheses, in meters."""
+        return polar_of(self).distance_sigma
+
+    @property
+    def bearing(self) -> float | None:
+        """The direction of ``pose`` in radians, counterclockwise from straight ahead. It needs a ``distance``."""
+        return polar_of(self).bearing
+
+    @property
+    def bearing_sigma(self) -> float | None:
+        """The standard deviation of ``bearing`` over all hypotheses, in radians."""
+        return polar_of(self).bearing_sigma
+
+
+_CONTRADICTED = frozenset({ReasonCode.INCONSISTENT, ReasonCode.SUSPECTED, ReasonCode.PREDICTION_CONTRADICTED})
+
+
+def polar_of(peer: PeerEstimate) -> Polar:
+    """Return the distance and the bearing of a peer, with their standard deviations."""
+    if peer.pose is None or peer.covariance is None or peer.reason_code in _CONTRADICTED:
+        return Polar()
+    modes = peer.hypotheses or (PeerHypothesis(1.0, peer.pose, peer.covariance, peer.tangent_covariance),)
+    return to_polar(peer.pose, [(h.probability, h.pose, h.covariance, h.tangent_covariance) for h in modes])
 
 
 def data_age(peer: PeerEstimate) -> float:
@@ -442,6 +474,7 @@ def _plain(value: Any) -> Any:
         # The calibration's matrix grows quadratically with the team, so it is too large for a JSON line.
         omitted = "covariance" if isinstance(value, TeamCalibration) else None
         told = {f.name: _plain(getattr(value, f.name)) for f in fields(value) if f.name != omitted}
+        told |= polar_of(value)._asdict() if isinstance(value, PeerEstimate) else {}
         return {name: item for name, item in told.items() if item is not None or name not in ("z", "z_sigma")}
     if isinstance(value, Maneuver):
         return value._asdict()

@@ -42,7 +42,7 @@ LINK_COUNTS_HEADER = "nlos,stale,recorded"
 FORMATION_HEADER = "t,robot_a,robot_b,weight,erpmg,components,rank,needed_rank"
 TANGENT_HEADER = "var_tangent_xx,var_tangent_xy,var_tangent_xt,var_tangent_yy,var_tangent_yt,var_tangent_tt"
 HEIGHT_HEADER = "z,z_sigma"
-CONTROL_HEADER = "vx,vy,omega,reason_code,jumps,measurement_age"
+CONTROL_HEADER = "vx,vy,omega,reason_code,jumps,measurement_age,distance,distance_sigma,bearing,bearing_sigma"
 TEAM_FRAME_HEADER = "t,robot,frame,x,y,theta,var_xx,var_xy,var_xt,var_yy,var_yt,var_tt,jumps"
 _LINES_PER_WRITE = 1000
 _UPPER = np.triu_indices(3)
@@ -137,6 +137,7 @@ def csv_lines(record: PairRecord, heights: bool = False) -> Iterator[str]:
         [",,"] * count if record.velocity is None else _rows(record.velocity, missing=""),
         *([""] * count if column is None else map(str, column) for column in (record.reason_code, record.jumps)),
         [""] * count if record.measurement_age is None else _rows(record.measurement_age[:, None], missing=""),
+        [",,,"] * count if record.polar is None else _rows(record.polar, missing=""),
     ]
     yield from map(",".join, zip(*columns, strict=True))
 

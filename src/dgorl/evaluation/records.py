@@ -21,6 +21,7 @@ from dgorl.estimate import (
     TeamCalibration,
     TeamFormation,
     TeamPose,
+    polar_of,
 )
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.measurements import WORLD
@@ -52,6 +53,7 @@ class PairRecord:
         reason_code: The stable code for the reason in each row.
         jumps: In each row, a counter that rises when a relocalization or a new hypothesis makes the pose jump.
         measurement_age: The time in seconds since a peer that is estimated as a tag was last measured, shape (T,).
+        polar: The distance, the bearing and their standard deviations in the order of ``Polar``, shape (T, 4).
     """
 
     ego: str
@@ -73,6 +75,7 @@ class PairRecord:
     reason_code: tuple[ReasonCode, ...] | None = None
     jumps: tuple[int, ...] | None = None
     measurement_age: Array | None = None
+    polar: Array | None = None
 
     @property
     def located(self) -> NDArray[np.bool_]:
@@ -254,4 +257,5 @@ def _record(ego: str, peer: str, t: Array, estimates: Sequence[PeerEstimate], tr
         reason_code=tuple(e.reason_code for e in estimates),
         jumps=tuple(e.jumps for e in estimates),
         measurement_age=np.array([e.measurement_age for e in estimates], dtype=float),
+        polar=np.array(list(map(polar_of, estimates)), dtype=float),
     )

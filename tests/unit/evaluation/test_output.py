@@ -53,7 +53,8 @@ def write(record: PairRecord, folder: Path) -> dict[str, object]:
 def test_csv_reads_back_to_the_last_bit(record: PairRecord, tmp_path: Path) -> None:
     write(record, tmp_path)
     text = (tmp_path / "relative/r1/r2.csv").read_text(encoding="utf-8")
-    assert text.splitlines()[0] == f"{HEADER},{TANGENT},vx,vy,omega,reason_code,jumps,measurement_age"
+    polar = "distance,distance_sigma,bearing,bearing_sigma"
+    assert text.splitlines()[0] == f"{HEADER},{TANGENT},vx,vy,omega,reason_code,jumps,measurement_age,{polar}"
     rows = list(csv.DictReader(text.splitlines()))
     assert [r["status"] for r in rows] == ["isolated", "ambiguous", "position", "tracked"]
     assert [r["reason"] for r in rows] == list(record.reason)

@@ -14,6 +14,7 @@ from dgorl.estimate import Status, TeamFrameStatus
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import Move, OwnPose, Peer, Report, Upper
 from dgorl.motion.faults import SensorFault
+from dgorl.polar import Polar
 
 POSE = "geometry_msgs/msg/PoseWithCovarianceStamped"
 VELOCITY = "geometry_msgs/msg/TwistStamped"
@@ -138,6 +139,7 @@ def status(
                 jumps=peer.jumps,
                 kept_as_obstacle="yes" if name in lost else "no",
                 measurement_age="" if peer.measurement_age is None else f"{peer.measurement_age:.1f}",
+                **{key: "" if (value := getattr(peer, key)) is None else f"{value:.3f}" for key in Polar._fields},
                 **_maneuver_values(report.maneuvers.get(name)),
             ),
         }

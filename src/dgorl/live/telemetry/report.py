@@ -19,6 +19,7 @@ from dgorl.estimate import (
     TeamCalibration,
     TeamFrameStatus,
     TeamPose,
+    polar_of,
 )
 from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array
@@ -61,6 +62,10 @@ class Peer(msgspec.Struct, frozen=True):
     reason_code: ReasonCode = ReasonCode.NONE
     jumps: int = 0
     measurement_age: float | None = None
+    distance: float | None = None
+    distance_sigma: float | None = None
+    bearing: float | None = None
+    bearing_sigma: float | None = None
 
 
 class OwnPose(msgspec.Struct, frozen=True):
@@ -307,6 +312,7 @@ def _peer(peer: PeerEstimate) -> Peer:
         peer.reason_code,
         peer.jumps,
         None if peer.measurement_age is None else float(peer.measurement_age),
+        *polar_of(peer),
     )
 
 
