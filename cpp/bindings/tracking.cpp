@@ -55,10 +55,10 @@ SourceModel source_of(nb::handle given) {
 
 void make_model(Model* self, nb::handle statistics, nb::iterable parameters, nb::iterable sources,
                 const std::vector<double>& classes, std::array<double, 2> radio, bool learns,
-                std::array<int, 2> levels, std::array<double, 3> jump, double wrong_scale,
-                double tag_offset) {
-  TrackerModel model{{},        {},        {},      classes, radio[0], radio[1],    learns,
-                     levels[0], levels[1], jump[0], jump[1], jump[2],  wrong_scale, tag_offset};
+                std::array<int, 2> levels, std::array<double, 3> jump, double wrong_scale, double tag_offset,
+                double antenna_offset) {
+  TrackerModel model{{},        {},      {},      classes, radio[0],    radio[1],   learns,        levels[0],
+                     levels[1], jump[0], jump[1], jump[2], wrong_scale, tag_offset, antenna_offset};
 #define DGORL_READ(name) model.statistics.name = field<double>(statistics, #name);
   DGORL_FILTER_STATISTICS(DGORL_READ)
 #undef DGORL_READ
@@ -172,9 +172,11 @@ nb::tuple publish_run(const Run& run, const Builder& builder) {
     for (const TagMode& mode : found.tags[k])
       modes_of_tag.push_back({mode.share, mode.velocity.x(), mode.velocity.y()});
     tags.append(nb::make_tuple(name_of(tag.name), tag.measured, tag.count_observers(), tag.is_confirmed(),
-                               tag.is_contradicted(), modes_of_tag));
+                               tag.is_contradicted(), tag.can_flip(), modes_of_tag));
   }
-  return nb::make_tuple(team_of(found.team), modes, team_of(found.with_tags), tags);
+  const auto with_tags =
+      nb::make_tuple(to_numpy(found.with_tags.poses), to_numpy(found.with_tags.covariances));
+  return nb::make_tuple(team_of(found.team), modes, with_tags, tags);
 }
 
 nb::dict tag_jumps(const Run& run) {
@@ -278,7 +280,8 @@ void bind_tracking(nb::module_& m) {
   m.def("find_faults", &faults_of, "residuals"_a, "members"_a);
   nb::class_<Model>(m, "TrackerModel")
       .def("__init__", &make_model, "statistics"_a, "parameters"_a, "sources"_a, "classes"_a, "radio"_a,
-           "learns"_a, "levels"_a, "jump"_a, "wrong_scale"_a = 0.0, "tag_offset"_a = 0.0);
+           "learns"_a, "levels"_a, "jump"_a, "wrong_scale"_a = 0.0, "tag_offset"_a = 0.0,
+           "antenna_offset"_a = 0.0);
   nb::class_<Run>(m, "TrackerRun")
       .def("publish", &publish_run, "component"_a)
       .def("tag_jumps", &tag_jumps)

@@ -52,14 +52,17 @@ void add_member(Builder& builder, std::shared_ptr<Segment> segment, std::int64_t
 }
 
 void add_radio(Builder& builder, nb::handle name, int member, double top_speed,
-               const std::vector<Triple>& antennas, nb::handle heights) {
+               const std::vector<Triple>& antennas, nb::handle heights, bool is_tag, double boresight,
+               bool starts_in_front) {
   if (member < -1 || member >= static_cast<int>(builder.open().members.size()))
     throw std::invalid_argument("member: index out of range");
   if (!(top_speed > 0.0)) throw std::invalid_argument("top_speed: must be positive");
-  Radio radio{bytes_of(name), member, top_speed, {}, {}};
+  Radio radio{bytes_of(name), member, top_speed, {}, {}, is_tag, boresight, starts_in_front};
   if (!heights.is_none()) radio.heights = heights_of(heights);
   for (const Triple& position : antennas) radio.antennas.emplace_back(position.data());
-  builder.open().radios.push_back(std::move(radio));
+  std::vector<Radio>& radios = builder.open().radios;
+  const auto is_before = [&](const Radio& each) { return each.name < radio.name; };
+  radios.insert(std::partition_point(radios.begin(), radios.end(), is_before), radio);
 }
 
 void add_measurements(Builder& builder, std::shared_ptr<Table> table, const std::string& factor, double unit,
@@ -229,7 +232,8 @@ void bind_window(nb::module_& m) {
            "calibration"_a.none(), "noise"_a, "antennas"_a, "heights"_a.none() = nb::none())
       .def("add_measurements", &add_measurements, "table"_a, "factor"_a, "unit"_a, "kernel"_a, "width"_a,
            "scale"_a, "corrections"_a, "correlated_share"_a = 0.0, "delay"_a = 0.0)
-      .def("add_radio", &add_radio, "name"_a, "member"_a, "top_speed"_a, "antennas"_a, "heights"_a.none())
+      .def("add_radio", &add_radio, "name"_a, "member"_a, "top_speed"_a, "antennas"_a, "heights"_a.none(),
+           "is_tag"_a, "boresight"_a, "starts_in_front"_a)
       .def("add_link", &add_link, "members"_a, "stamps"_a, "delta"_a, "information"_a, "is_measured"_a)
       .def("leave_out", &leave_out, "keys"_a)
       .def(

@@ -546,11 +546,13 @@ class Component:
         Each measurement is ``delay`` seconds older than its timestamp.
         """
     def add_radio(
-        self, name: str, member: int, top_speed: float, antennas: Sequence[Sequence[float]], heights: ArrayLike | None
+        self, name: str, member: int, top_speed: float, antennas: Sequence[Sequence[float]], heights: ArrayLike | None,
+        is_tag: bool, boresight: float, starts_in_front: bool,
     ) -> None:
         """Add a radio that the tracker follows as a tag while it has no odometry.
 
-        ``member`` is the index of its newest segment, or -1. ``top_speed`` is in m/s.
+        ``member`` is the index of its newest segment, or -1. ``top_speed`` is in m/s. ``boresight`` is the direction in
+        radians that its bearing sensor faces if that is mirrored, and otherwise NaN.
         """
     def add_link(
         self,
@@ -619,7 +621,7 @@ class TrackerModel:
     ``levels`` limits the odometry noise to these powers of two. A relative pose jumps if it changes by more than
     ``jump``, which is in meters, in meters per meter of distance and in radians. ``wrong_scale`` is the probability
     that the ranges are at fault if the wheels of all robots disagree with them. ``tag_offset`` is the prior variance
-    of the range offset between a member and a tag.
+    of the range offset between a member and a tag, and ``antenna_offset`` is that of each single antenna.
     """
 
     def __init__(
@@ -634,6 +636,7 @@ class TrackerModel:
         jump: tuple[float, float, float],
         wrong_scale: float = 0.0,
         tag_offset: float = 0.0,
+        antenna_offset: float = 0.0,
     ) -> None: ...
 
 _Team = tuple[_Array, _Array]
@@ -645,7 +648,7 @@ class TrackerRun:
     def publish(self, component: Component) -> tuple[_Team, list[tuple[float, _Team]], _Team, list[Any]]:
         """Return the poses and covariance of ``Window.propagate``, the distinct modes, and the tags.
 
-        The last two results are the poses of the members and of the tags' modes, and the fields of each ``TagState``.
+        The last two results are the ``poses`` and ``covariances`` of ``Tags``, and the fields of each ``TagState``.
         """
     def tag_jumps(self) -> dict[str, int]:
         """Return how often each tag has been found or has jumped since the tracker's start."""

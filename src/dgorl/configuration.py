@@ -14,7 +14,7 @@ from types import MappingProxyType
 from typing import Any, Literal
 
 from dgorl.errors import ConfigurationError
-from dgorl.io.size_limits import CANDIDATES
+from dgorl.io.size_limits import CANDIDATES, TAGS
 from dgorl.io.text import (
     MAX_COORDINATE_M,
     NAME,
@@ -40,6 +40,8 @@ OdometryType = Literal[MeasuredOdometry, "commanded"]
 DeclaredType = Literal[OdometryType, "none"]
 """What the setting `odometry` can say of a name. ``none`` declares a tag."""
 Place = tuple[float, float, float]
+ANTENNA_MARK = ":"
+"""Separates a robot from one of its antennas in a name under `devices`."""
 SensorName = Literal["odometry", "gyro", "range", "rssi", "bearing"]
 
 
@@ -182,6 +184,8 @@ class Bearings:
     """Use one bearing per observer and target in this many seconds. Zero uses all bearings."""
     mirrored: bool | tuple[str, ...] = False
     """The robots whose sensor reports a peer behind it as if in front, as radios with two antennas do. True is all."""
+    starts_in_front: bool = False
+    """Whether a tag is in front of such a mirrored sensor when it is first measured. Otherwise both sides are kept."""
 
     def is_mirrored(self, robot: str) -> bool:
         """Return whether a robot's bearings cannot tell front from back."""
@@ -305,7 +309,10 @@ class Configuration:
     """Odometry type of each robot, which selects its noise model, or of all others as `default`. `none` is a tag."""
     maneuvers: Maneuvers = field(default_factory=Maneuvers)
     devices: Mapping[str, Mapping[str, float]] = field(default_factory=lambda: MappingProxyType({}))
-    """By name, a linear_scale, an angular_scale, a range_offset in meters, and a maximum_speed without odometry."""
+    """By name, a linear_scale, an angular_scale, a range_offset in meters, and a maximum_speed without odometry.
+
+    A name such as `r1:front` gives the range_offset of one antenna.
+    """
     reference: str | None = None
     """The robot whose odometry frame is the team frame, unless there is a world frame. Null selects the first name."""
     corrections: tuple[Mapping[str, Any], ...] = ()
@@ -364,6 +371,7 @@ class Configuration:
             "a tag's name must not be `world`, and may contain only letters, digits, `_`, `-` and dots": all(
                 map(NAME.fullmatch, self.tags)
             ),
+            f"odometry may declare at most {TAGS.maximum:,} tags": not TAGS.problem(len(self.tags)),
             "a beacon cannot have the odometry type `none`, which declares a tag": self.tags.isdisjoint(self.beacons),
             "a tag cannot be the `reference` or `maneuvers.leader`": self.tags.isdisjoint(roles_of(self).values()),
             "maneuvers.speed must be positive": self.maneuvers.speed > 0,
@@ -430,6 +438,11 @@ def tags_in(settings: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the names of the tags in settings as a file holds them."""
     types = settings.get("odometry")
     return tuple(name for name, kind in types.items() if kind == "none") if isinstance(types, Mapping) else ()
+
+
+def has_surveyed_beacons(settings: Mapping[str, Any]) -> bool:
+    """Return whether enough beacons have known positions to fix the world frame, in settings by name."""
+    return sum(place is not None for place in settings.get("beacons", {}).values()) >= 2
 
 
 def roles_of(configuration: Configuration) -> dict[str, str | None]:
@@ -543,6 +556,8 @@ def _device(value: Any, name: str) -> Mapping[str, float]:
     if not isinstance(value, Mapping):
         raise ConfigurationError(f"`{name}` must be a mapping such as {{range_offset: 0.1}}, got {brief(repr(value))}")
     found = typed(_Device, value, f"{name}.")
+    if ANTENNA_MARK in name and found.keys() - {"range_offset"}:
+        raise ConfigurationError(f"`{name}` is an antenna, which has only a range_offset; give the rest for its robot")
     if any(scale <= 0 for key, scale in found.items() if key != "range_offset"):
         raise ConfigurationError(f"the scales in `{name}` must be positive, and so must its speed")
     return MappingProxyType(found)

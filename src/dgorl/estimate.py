@@ -71,6 +71,7 @@ class ReasonCode(StrEnum):
     FLIP_AMBIGUITY = "flip_ambiguity"
     NOT_MEASURED = "not_measured"
     OBSERVERS_NOT_LOCATED = "observers_not_located"
+    NO_RANGES = "no_ranges"
 
 
 class TeamFrameStatus(StrEnum):

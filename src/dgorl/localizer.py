@@ -34,6 +34,7 @@ from dgorl.estimator.output.team_frame import TeamFrame, current_segment
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.updates import Updates
 from dgorl.estimator.output.view import View
+from dgorl.estimator.output.world_view import view_from_world
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.subset import restrict_store
@@ -217,7 +218,9 @@ class Team:
             return self._updates_of(checkpoint).at(self._among(checkpoint.members), now)
 
     def view(self, robot: str, state: TeamNow, now: float) -> Estimate:
-        """Return the estimate in the frame of one robot."""
+        """Return the estimate in the frame of one robot, or of the world."""
+        if robot == WORLD:
+            return view_from_world(self._among(state.members), state, now)
         estimate = View(self._among(state.members), state, robot, now).estimate()
         if (own := current_segment(self.history, robot, now)) is None or is_missing(own, now):
             estimate = changed(estimate, maneuvers={})  # Nothing is known to be safe while the robot's motion is not.
@@ -329,9 +332,9 @@ class Team:
 class Localizer:
     """Estimates the poses of one robot's peers, from its own and received measurements.
 
-    ``robot`` is the robot's name. The names in ``robots`` have an entry in every estimate, even before their data
-    arrives. Localizers of robots that receive the same data can share one ``team``. Threads may share a localizer: all
-    calls except ``add`` and ``predict`` wait for one another.
+    ``robot`` is the robot's name, or ``WORLD`` for the tags in the frame of surveyed beacons. The names in ``robots``
+    have an entry in every estimate, even before their data arrives. Localizers of robots that receive the same data can
+    share one ``team``. Threads may share a localizer: all calls except ``add`` and ``predict`` wait for one another.
     """
 
     def __init__(
@@ -353,7 +356,7 @@ class Localizer:
             expect_members(roles_of(self.team.configuration), {robot, *self.robots})
             warn_of_unknown_names(self.team.configuration, {robot, *self.robots})
             with self.team.lock:
-                self.team.frame.robots.update(self.robots - self.team.configuration.tags, [robot])
+                self.team.frame.robots.update({robot, *self.robots} - self.team.configuration.tags - {WORLD})
 
     __reduce__ = _refuse_copy
 

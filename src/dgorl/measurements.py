@@ -19,6 +19,9 @@ from dgorl.runtime.pickles import restorable
 
 WORLD = "world"
 
+BODY_ORIGIN = "body_origin"
+"""The antenna at both ends of a range that is part of a measured position. It is at the origin of the body frame."""
+
 LARGEST = MAX_COORDINATE_M
 """The largest accepted timestamp, distance or rate. A larger value is certainly in the wrong unit."""
 
@@ -229,7 +232,11 @@ class Range:
 
 @dataclass(frozen=True, slots=True)
 class Bearing:
-    """The direction from ``observer`` to ``target`` in radians, counterclockwise from the observer's x axis."""
+    """The direction from ``observer`` to ``target`` in radians, counterclockwise from the observer's x axis.
+
+    The bearing of a tag is taken from the observer's antenna. If there are several, it is that of the range with the
+    same timestamp. All other bearings are taken from the origin of the body frame.
+    """
 
     observer: str
     target: str

@@ -21,7 +21,7 @@ from dgorl.logs.odometry_timeline import OdometryTimeline, as_displacement
 from dgorl.logs.team_yaml import SECTIONS, TeamYaml
 from dgorl.measurements import WORLD, Displacement, Height, Measurement, Movement, Range, RelativePose, Rssi, valid_name
 from dgorl.runtime.resources import before_termination
-from dgorl.sensing.kinds import robots_of
+from dgorl.sensing.kinds import is_position, robots_of
 from dgorl.sensing.radio import antennas_of
 
 WRITE_PERIOD_S = 1.0
@@ -44,7 +44,7 @@ class Recording:
         self._starts: dict[str, RelativePose] = {}
         self._is_reported: dict[str, bool] = {}
         """For each reason for leaving measurements out, whether ``save`` has warned of it."""
-        self._is_empty = True
+        self._is_empty, self._has_positions = True, False
         self._writing = Lock()
         self._folder = FolderAppender(path, self._team())
 
@@ -87,6 +87,7 @@ class Recording:
             self._is_reported.setdefault(problem, False)
             return False
         self._names.update(names)
+        self._has_positions |= is_position(m)
         if is_start and isinstance(m, RelativePose) and (first := self._starts.setdefault(m.robot, m)) != m:
             self._starts[m.robot] = m if m.stamp < first.stamp else first
             self._is_reported.setdefault(f"a log holds only the first known pose of {m.robot}", False)
@@ -117,6 +118,7 @@ class Recording:
             {robot: (float(m.x), float(m.y), float(m.theta)) for robot, m in starts},
             {robot: float(m.stamp) for robot, m in starts},
             {name: value for name, value in supplied_settings(self._configuration).items() if name in SECTIONS},
+            has_positions=self._has_positions,
         )
 
 
@@ -131,7 +133,7 @@ def record(localizer: Localizer, path: str | Path) -> Iterator[Recording]:
     expect(localizer, Localizer, "record takes a Localizer, as record(localizer, 'my_log')")
     path = Path(path).absolute()
     for name in (localizer.robot, *localizer.robots):
-        if not valid_name(name):
+        if not valid_name(name) and not name == localizer.robot == WORLD:
             raise LogError(path, None, f"{_NAME_RULE}; rename the robot {name!r}")
     recording, stop = Recording(localizer, path), Event()
     writer = Thread(target=recording._write_until, args=(stop,), name="dgorl-record", daemon=True)
@@ -166,6 +168,6 @@ def _find_problem(m: Measurement, names: Sequence[str], configuration: Configura
         return f"each {type(m).__name__} of {names[0]} is left out, because it is a tag; check the setting `odometry`"
     antennas: Mapping[str, str | None] = {m.robot: m.from_antenna, m.peer: m.to_antenna} if isinstance(m, Range) else {}
     for name, antenna in antennas.items():
-        if antenna and antenna not in antennas_of(configuration, name):
+        if antenna and antenna not in antennas_of(configuration, name) and not is_position(m):
             return f"the ranges of the antenna {antenna!r} of {name} are left out; add it to the setting `antennas`"
     return None

@@ -28,6 +28,7 @@ from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.journal import run_configuration
 from dgorl.logs.log import LiveStep, Log, Part
 from dgorl.measurements import (
+    WORLD,
     ClockKey,
     Height,
     Measurement,
@@ -146,7 +147,7 @@ class Replay:
                 shared_s = time.process_time() - began
                 for ego in egos:
                     began = time.process_time()
-                    estimates[ego] = team.view(ego, state, now).of_team(self.robots)
+                    estimates[ego] = team.view(ego, state, now).of_team(() if ego == WORLD else self.robots)
                     cpu_s[ego] = shared_s + time.process_time() - began
             yield Tick(now, estimates, cpu_s, exchanges)
 
@@ -269,6 +270,7 @@ def replay(
         configuration: The estimator's settings.
         initial: ``known`` uses the log's initial poses. A journal always uses those that its agent had.
         egos: The robots whose estimates are wanted. The default is all robots, or the robot that wrote the journal.
+            ``WORLD`` gives the tags in the world frame, and is the default in a log without robots.
         estimator: One of ``baselines.estimators.NAMES``. If the initial poses are unknown, a baseline starts from the
             first poses that DGORL tracks.
 
@@ -276,11 +278,14 @@ def replay(
         DgorlError: An ego robot or the estimator is unknown, a required input is missing, or a size limit is exceeded.
     """
     driven = tuple(robot for robot in log.robots if robot not in configuration.tags)
-    chosen = tuple(dict.fromkeys(egos)) if egos else (log.live.robot,) if log.live else driven
+    chosen = tuple(dict.fromkeys(egos)) if egos else (log.live.robot,) if log.live else driven or (WORLD,)
     for ego in chosen:
         if ego in configuration.tags:
-            raise DgorlError(f"{log.path}: `{ego}` is a tag, which has no frame; choose one of {', '.join(driven)}")
-        if ego not in log.robots:
+            frames = ", ".join(driven or (WORLD,))
+            raise DgorlError(f"{log.path}: `{ego}` is a tag, which has no frame; choose one of {frames}")
+        if ego == WORLD and estimator not in estimators.OURS:
+            raise DgorlError(f"{log.path}: only DGORL locates tags in the frame `world`; leave out --estimator")
+        if ego not in log.robots and not (ego == WORLD and configuration.tags):
             raise DgorlError(f"{log.path}: no robot named `{ego}`; the log has {', '.join(log.robots)}")
     expect_distinct_names(log.robots, configuration.beacons, f"{log.path}: ")
     if log.live is None:  # A journal lists only the robots whose data arrived, not the whole team.

@@ -19,6 +19,7 @@ from dgorl.logs.log import Live, LiveStep, Log, Part
 from dgorl.logs.odometry_timeline import as_displacement
 from dgorl.measurements import Movement, Range, known_at
 from dgorl.replay import known_starts
+from tests.support.carts import cart_log
 
 TEAM: dict[str, Any] = {"robots": 3, "area": 8.0, "period": 0.2, "steps": 35, "seed": 1, "route": "warehouse"}
 
@@ -72,6 +73,11 @@ SCENES = {
     "late": Scene(RANGES | {"steps": 75}, edit=with_late_ranges),
     "silent": Scene(edit=with_silent_robot),
     "stated": Scene(edit=with_stated_covariances),
+    "angle": Scene(
+        settings={"bearings": {"mirrored": True}},
+        initial="unknown",
+        edit=lambda _: cart_log(lambda _: (3.0, 1.0), 7.0, antennas={"radio": (0, 0, 0)}, angle=float, robot="r1"),
+    ),
 }
 
 CHANGES: dict[str, dict[str, Any]] = {
@@ -114,6 +120,7 @@ CHANGES: dict[str, dict[str, Any]] = {
         **{"motion.predicted_speed_sigma": 0.9, "motion.predicted_turn_rate_sigma": 1.9},
     },
     "stated": {"motion.stated_covariance": False},
+    "angle": {"bearings.starts_in_front": True},
 }
 
 

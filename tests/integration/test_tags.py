@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import random
 from dataclasses import replace
+from itertools import combinations
 from math import dist, sin
 
 import numpy as np
@@ -135,6 +136,31 @@ def test_a_turn_on_the_line_between_two_robots_is_not_taken_for_a_crossing():
     tag = localizer.update(13.0)["tag"]
     assert tag.status is Status.AMBIGUOUS
     assert sorted(round(each.pose[1]) for each in tag.hypotheses) == [-5, 5]
+
+
+@pytest.mark.parametrize("seed", [0, 12])
+def test_a_robot_without_odometry_is_not_located_at_the_mirror_image_that_curves_less(seed):
+    """Its two peers drive too. The image once gained a little with every curve, until it seemed certain."""
+    rng, localizer = np.random.default_rng(seed), Localizer("r1")
+    poses = {"r1": np.zeros(3), "r2": np.array([6.0, 1.0, 1.0]), "r3": np.array([2.0, 5.0, -2.0])}
+    for prior in start_priors({name: Start(0.0, tuple(pose)) for name, pose in poses.items()}):
+        localizer.add(prior)
+    phases, wrong, located = dict(zip(poses, rng.uniform(0, 6.28, 3), strict=True)), 0, 0
+    for k in range(1, 351):
+        t = k / 5
+        for name, pose in poses.items():
+            is_dead = name == "r3" and t > 10
+            v, omega = (0.8, 0.4) if is_dead else (0.4, 0.6 * sin(0.4 * t + phases[name]))
+            poses[name] = se2.compose(pose, se2.exp(np.array([v, 0.0, omega]) / 5))
+            if not is_dead:
+                localizer.add(Odometry(name, (k - 1) / 5, t, v + rng.normal(0, 0.005), omega, gyro_aided=True))
+        for a, b in combinations(poses, 2):
+            localizer.add(Range(a, b, t, abs(dist(poses[a][:2], poses[b][:2]) + rng.normal(0, 0.08)), 0.1))
+        if k % 5 == 0 and t > 12 and (peer := localizer.update(t)["r3"]).status is Status.POSITION:
+            error = (peer.pose - se2.between(poses["r1"], poses["r3"]))[:2]
+            wrong += error @ error > 1 and error @ np.linalg.solve(peer.covariance[:2, :2], error) > 25
+            located += 1
+    assert (wrong, located > 5) == (0, True)
 
 
 def test_one_antenna_gives_a_ring():

@@ -22,7 +22,8 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
   X(team_change_cost) X(first_turn_cost) X(first_turn_rad) X(failure_cost) X(recovery_cost) \
   X(failure_position_noise) X(failure_heading_noise) X(short_shadowing_m) X(long_shadowing_m) \
   X(shadowing_cost) X(tempering) \
-  X(tag_velocity_time_s) X(tag_rebirth_cost) X(tag_turn_cost)
+  X(tag_velocity_time_s) X(tag_rebirth_cost) X(tag_turn_cost) X(tag_turn_time_s) X(tag_single_antenna_share) \
+  X(tag_antenna_time_s) X(tag_body_excess_m) X(tag_body_sigma_m) X(tag_bearing_walk_rad)
 // clang-format on
 
 struct FilterStatistics {
@@ -79,7 +80,8 @@ struct TrackerModel {
   double jump_distance, jump_per_metre, jump_angle;
   // The probability that the ranges have the wrong scale if the wheels of all robots disagree with them.
   double wrong_scale_probability;
-  double tag_offset;  // the prior variance of the range offset between a member and a tag
+  double tag_offset;      // the prior variance of the range offset between a member and a tag
+  double antenna_offset;  // that of the offset of each single antenna that measures a tag
 };
 
 }  // namespace dgorl

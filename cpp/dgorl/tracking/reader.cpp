@@ -50,12 +50,8 @@ Reader::Reader(const Component& component, const Mixture& start) : component_(co
   for (const SourceModel& source : start.model->sources)
     delays_.push_back(to_grid(start.best().gaussian.value(start.state_of(source.delay))));
   for (const Source& source : component.sources) {
-    const std::vector<std::string>& names = source.table->names();
-    std::vector<int>& radios = radios_.emplace_back(names.size(), -1);
-    for (std::size_t k = 0; k < component.radios.size(); ++k)
-      if (const auto found = std::find(names.begin(), names.end(), component.radios[k].name);
-          found != names.end())
-        radios[found - names.begin()] = static_cast<int>(k);
+    std::vector<int>& radios = radios_.emplace_back();
+    for (const std::string& name : source.table->names()) radios.push_back(component.find_radio(name));
   }
 }
 
@@ -163,7 +159,7 @@ Observation Reader::observe(int number, const Measurement& row, const A& a, cons
   z.radio_log_odds = radio_log_odds(row.nlos);
   z.is_burst = (row.result.labels.nlos & 1U) != 0;
   z.key = key_of(row, number);
-  if (source.type == FactorType::kBearing) return z;
+  if (source.type == FactorType::kBearing || row.a.antenna == kOrigin) return z;
   double height_variance = 0.0;
   const auto mount = [&](SensorPlace& end, const auto& owner, int antenna) {
     const Vector3 position = owner.antennas.empty() ? Vector3(0.0, 0.0, 0.0) : owner.antennas.at(antenna);
@@ -212,18 +208,30 @@ std::vector<PoseObservation> Reader::poses(const Mixture& mixture, double from, 
   return out;
 }
 
-std::vector<std::pair<int, Observation>> Reader::sightings(const Mixture& mixture, double from,
-                                                           double to) const {
-  std::vector<std::pair<int, Observation>> out;
+std::vector<Sighting> Reader::sightings(const Mixture& mixture, double from, double to) const {
+  std::vector<Sighting> out;
+  std::map<std::tuple<double, int, int>, Vector2> ranged;  // the antenna of each range
   for_each_sighting(from, to, [&](int source, const Measurement& row, int member, int radio) {
     if (row.stamp > mixture.members[member].stamp) return;
-    Observation z = observe(source, row, component_.members[member], component_.radios[radio], to);
-    move_to(z.a, place(mixture, member, row.stamp, source));
-    z.link = {source, 0, 0, 256 * (256 * std::int64_t{row.a.robot} + row.a.antenna) + row.b.antenna};
-    out.emplace_back(radio, z);
+    const Member& observer = component_.members[member];
+    Sighting s{observe(source, row, observer, component_.radios[radio], to), radio, member};
+    if (s.z.type == FactorType::kRange) {
+      s.has_several_antennas = observer.antennas.size() > 2 && row.a.antenna != kOrigin;
+      ranged.try_emplace({row.stamp, member, radio}, s.z.a.antenna);
+    } else if (const int own = radios_[source][row.a.robot]; own >= 0 && component_.radios[radio].is_tag) {
+      // An angle radio measures a range with the same timestamp, which names its antenna.
+      const auto range = ranged.find({row.stamp, member, radio});
+      if (!observer.antennas.empty())
+        s.z.a.antenna = range != ranged.end() ? range->second : Vector2(observer.antennas[0].head<2>());
+      s.boresight = component_.radios[own].boresight;
+      s.starts_in_front = component_.radios[own].starts_in_front;
+    }
+    move_to(s.z.a, place(mixture, member, row.stamp, source));
+    s.z.link = {source, 0, 0, 256 * (256 * std::int64_t{row.a.robot} + row.a.antenna) + row.b.antenna};
+    out.push_back(s);
   });
   std::stable_sort(out.begin(), out.end(),
-                   [](const auto& a, const auto& b) { return a.second.stamp < b.second.stamp; });
+                   [](const auto& a, const auto& b) { return a.z.stamp < b.z.stamp; });
   return out;
 }
 

@@ -5,6 +5,28 @@
 
 namespace dgorl {
 
+// A range or a bearing between a member and a radio without odometry.
+struct Sighting {
+  Observation z;  // Its end `a` is the member.
+  int radio, member;
+  bool has_several_antennas = false;  // whether the member measures ranges from several places
+  double boresight = NAN;        // the direction in the body frame [rad] that a mirrored bearing sensor faces
+  bool starts_in_front = false;  // see Radio
+  // SensorLocator adds the pose of the sensor, and the variance of the tag's own range offset if the members
+  // know anything about offsets.
+  Pose sensor = {};
+  double offset_variance = NAN;
+
+  bool is_mirrored() const { return !std::isnan(boresight); }
+  // Returns the direction in the members' frame in which a mirrored sensor faces.
+  Vector2 ahead() const { return sensor.rotate({std::cos(boresight), std::sin(boresight)}); }
+  // Returns the true minus the reported bearing of a position, which is zero unless that is mirrored.
+  double mirror_angle(const Vector2& position) const {
+    const bool is_behind = is_mirrored() && (position - sensor.position()).dot(ahead()) < 0.0;
+    return is_behind ? wrap(kPi + 2.0 * (boresight - z.value)) : 0.0;
+  }
+};
+
 // Each method covers the times after `from` up to and including `to` [s], and uses only what was known at
 // `to`.
 class Reader {
@@ -18,9 +40,8 @@ class Reader {
   // Returns the scalar measurements that the poses of the mixture's members have reached.
   std::vector<Observation> observations(const Mixture& mixture, double from, double to) const;
   std::vector<PoseObservation> poses(const Mixture& mixture, double from, double to) const;
-  // Returns the ranges and bearings between members and the other radios of the component, in time order,
-  // each with the index of that radio. The member is the end `a`.
-  std::vector<std::pair<int, Observation>> sightings(const Mixture& mixture, double from, double to) const;
+  // Returns the sightings in time order.
+  std::vector<Sighting> sightings(const Mixture& mixture, double from, double to) const;
 
  private:
   template <class Visit>

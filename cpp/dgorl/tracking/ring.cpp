@@ -27,7 +27,8 @@ double cost_of(const Sighting& other, const Sighting& ring, const Vector2& posit
   const double own = square(z.sigma) + z.added_variance + z.added_slow_variance;
   const double between_samples = 0.5 * kStep * radius;
   if (z.type == FactorType::kBearing) {
-    const double error = wrap(z.value + other.sensor.theta - std::atan2(apart.y(), apart.x()));
+    const double error =
+        wrap(z.value + other.mirror_angle(position) + other.sensor.theta - std::atan2(apart.y(), apart.x()));
     const double variance = own + (moved + square(between_samples)) / (apart.squaredNorm() + 1e-6);
     return std::min(0.5 * square(error) / variance, kWrongCost);
   }

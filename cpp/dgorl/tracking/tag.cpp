@@ -2,7 +2,9 @@
 
 #include <Eigen/LU>
 #include <algorithm>
+#include <utility>
 
+#include "dgorl/links/nlos.hpp"
 #include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/ring.hpp"
 #include "dgorl/tracking/splitting.hpp"
@@ -13,41 +15,65 @@ namespace {
 
 // The mixture has two members: the tag, and the members' frame, which is exact and carries their sensors.
 constexpr int kTag = 0, kFrame = 1;
-// Its parameters are the tag's velocity and its range offset. Their states follow those of the two poses.
-constexpr int kOffset = 2, kVelocityState = 6, kOffsetState = kVelocityState + kOffset;
+// Its parameters are the tag's velocity, its range offset, and the shift of the present sighting by a shared
+// error or a mirror. Their states follow those of the two poses.
+constexpr int kOffset = 2, kShift = 3;
+constexpr int kVelocityState = 6, kOffsetState = kVelocityState + kOffset,
+              kShiftState = kVelocityState + kShift;
 
 constexpr double kTopSpeedSigmas = 2.0;  // The top speed is this many standard deviations of the velocity.
-// The accelerations of a tag that curves are up to 2^level times as large, as in Choices::levels. One
-// robot cannot tell a lag from slow errors of its links, so they are twice as large again.
+// The accelerations of a tag that curves are up to 2^level times as large, as in Choices::levels. If the
+// sightings leave much to the prediction, they are twice as large again.
 constexpr int kHighestLevel = 1;
 constexpr std::size_t kBudget = 8;
 constexpr double kPruning = 15.0;  // This must exceed the cost of a rebirth [nats].
 constexpr double kRecent = 1.0;    // Sightings count as simultaneous within this time [s].
-constexpr double kTurnTime = 1.5;  // A sharp turn reaches a near mirror image in this time [s].
-constexpr double kNearLine = 1.0;  // A sensor further from a line [m] soon resolves the flip.
-constexpr double kSameCandidate =
-    4.0;  // Within this squared Mahalanobis distance, a hypothesis covers a candidate.
+// A sensor further from a line [m] soon resolves the flip. On one robot, a smaller distance does.
+constexpr double kNearLine = 1.0, kNearOwnLine = 0.05;
+constexpr double kJumpSigmas = 2.0;  // A smaller innovation gives no reason to branch on a shared error.
+constexpr double kAnyAngle = 2.5;    // A Gaussian with this sigma [rad] has the density of a uniform angle.
+constexpr double kLeastCosine = 1.0 / 3.0;  // limits the noise of a mirrored bearing at the sensor's sides
+// Within this squared Mahalanobis distance, a hypothesis covers a candidate.
+constexpr double kSameCandidate = 4.0;
 // A hypothesis is lost if its standard deviation exceeds both of these: a length [m], and a share of its
 // distance from the nearest sensor. It then lies on a ring, which a few Gaussians cannot cover.
 constexpr double kLostSigma = 2.0, kLostAngle = 0.5;
 
-std::shared_ptr<const TrackerModel> model_of_tag(const TrackerModel& members, double speed_variance) {
+std::shared_ptr<const TrackerModel> model_of_tag(const TrackerModel& members, double speed_variance,
+                                                 bool has_several_antennas) {
   TrackerModel model = members;
   model.learns = true;
   model.lowest_level = 0;
   model.highest_level = kHighestLevel;
   model.parameters.clear();
-  for (const double variance : {speed_variance, speed_variance, members.tag_offset})
+  for (const double variance : {speed_variance, speed_variance, members.tag_offset, 0.0})
     model.parameters.push_back({kNoParameter, kNoRobot, {{0.0, 0.0, variance, 0.0}}});
-  for (SourceModel& source : model.sources) source.shift = source.gain = source.delay = kNoParameter;
+  if (has_several_antennas) {
+    // The members estimate the delay of a robot's only antenna. Each of several is a link offset that lasts.
+    model.statistics.link_offset_time_s = model.statistics.tag_antenna_time_s;
+    model.statistics.clear_time_s /= model.statistics.tag_single_antenna_share;
+  }
+  for (SourceModel& source : model.sources) {
+    source.shift = kShift;
+    source.gain = source.delay = kNoParameter;
+    if (has_several_antennas && source.link_offset > 0.0) source.link_offset = members.antenna_offset;
+  }
   return std::make_shared<const TrackerModel>(std::move(model));
+}
+
+// The error that all of a member's sightings of one kind share has a link of its own.
+LinkKey shared_link(const Observation& z) { return {z.source, kTag, kFrame, -1 - z.link[3] / (256 * 256)}; }
+bool is_shared(const TrackedLink& link) { return link.key[3] < 0; }
+
+Vector2 velocity_of(const Hypothesis& h) {
+  return {h.gaussian[kVelocityState], h.gaussian[kVelocityState + 1]};
 }
 
 TagMode mode_of(const Hypothesis& h, double share) {
   const Gaussian& g = h.gaussian;
   Matrix2 covariance;
   covariance << g.covariance(0, 0), g.covariance(0, 1), g.covariance(1, 0), g.covariance(1, 1);
-  return {share, h.position(kTag), {g[kVelocityState], g[kVelocityState + 1]}, covariance};
+  return {share, h.position(kTag), velocity_of(h), covariance};
 }
 
 TagMode combine(const TagMode& a, const TagMode& b) {
@@ -61,24 +87,71 @@ double squared_distance(const TagMode& from, const Vector2& to) {
   return (to - from.position).dot(from.covariance.inverse() * (to - from.position));
 }
 
-// Turns the straight step of a correction from `before` into an arc around `center`, and the covariance with
-// it. Otherwise the ranges from there would seem to cross the old ellipse at an angle, and to give a
-// direction.
-void bend_correction(Hypothesis& h, const Vector2& before, const Vector2& center) {
-  const Vector2 arm = before - center, step = h.position(kTag) - before;
+// The antennas of one robot: their positions around their center, and the links of their ranges.
+struct Antennas {
+  Vector2 center = Vector2::Zero();
+  std::vector<Vector2> arms;
+  std::vector<int> links;
+};
+
+Antennas antennas_of(const Mixture& mixture, const std::vector<Sighting>& sightings) {
+  Antennas out;
+  for (const Sighting& each : sightings) {
+    const auto link = mixture.link_numbers.find(each.z.link);
+    if (each.z.type != FactorType::kRange || link == mixture.link_numbers.end()) continue;
+    out.arms.push_back(each.sensor.position());
+    out.links.push_back(link->second);
+  }
+  if (out.arms.size() >= LinearForm::kCapacity) out.arms.resize(LinearForm::kCapacity - 1);
+  if (out.arms.empty()) out.center = sightings.front().sensor.position();
+  for (const Vector2& each : out.arms) out.center += each / out.arms.size();
+  for (Vector2& each : out.arms) each -= out.center;
+  return out;
+}
+
+// Turns the straight step of a correction into an arc around the antennas. One robot hardly sees a rotation
+// of the tag about it, together with the tag's velocity and with link errors that resemble the opposite
+// rotation. That direction of the state depends on the estimate, so the covariance must follow the
+// correction, as in an invariant filter (Barrau and Bonnabel, IEEE TAC 2017). Otherwise the ranges would seem
+// to reveal it.
+void bend_correction(const Mixture& mixture, Hypothesis& h, const Vector2& position_before,
+                     const Vector2& velocity_before, const Antennas& antennas) {
+  const Vector2 arm = position_before - antennas.center, step = h.position(kTag) - position_before;
   if (arm.squaredNorm() <= step.squaredNorm()) return;
-  const Pose turn(center.x(), center.y(), quarter_turn(arm).dot(step) / arm.squaredNorm());
+  const Vector2 angle_per_meter = quarter_turn(arm) / arm.squaredNorm();
+  const Pose turn(antennas.center.x(), antennas.center.y(), angle_per_meter.dot(step));
   h.set_pose(kTag, turn.transform(arm * (1.0 + arm.dot(step) / arm.squaredNorm())), 0.0);
-  thread_local std::vector<LinearForm> rows(2);
-  rows[0].size = rows[1].size = 0;
-  rows[0].add(0, turn.c).add(1, -turn.s);
-  rows[1].add(0, turn.s).add(1, turn.c);
+  thread_local std::vector<LinearForm> rows;
+  rows.resize(h.gaussian.size());
+  for (int k = 0; k < h.gaussian.size(); ++k) {
+    rows[k].size = 0;
+    rows[k].add(k, 1.0);
+  }
+  const Matrix2 change = turn.rotation() - Matrix2::Identity();
+  const Matrix2 shear = quarter_turn(velocity_of(h) - velocity_before) * angle_per_meter.transpose();
+  for (int axis = 0; axis < 2; ++axis) {
+    rows[axis].add(0, change(axis, 0)).add(1, change(axis, 1));
+    rows[kVelocityState + axis].add(0, shear(axis, 0)).add(1, shear(axis, 1));
+  }
+  Matrix2 inertia = square(kNearOwnLine) * Matrix2::Identity();
+  for (const Vector2& each : antennas.arms) inertia += each * each.transpose();
+  const Matrix2 mixing = change * inertia.inverse();
+  for (std::size_t i = 0; i < antennas.arms.size(); ++i)
+    for (std::size_t j = 0; j < antennas.arms.size(); ++j) {
+      const int a = antennas.links[i], b = antennas.links[j];
+      const TrackedLink &to = mixture.links[a], &from = mixture.links[b];
+      const double factor = antennas.arms[i].dot(mixing * antennas.arms[j]);
+      if (to.offset != kNoState) rows[to.offset].add(from.offset, factor);
+      if (to.state != kNoState && !h.links[a].is_blocked && !h.links[b].is_blocked)
+        rows[to.state].add(from.state, factor);
+    }
   h.gaussian.transform(rows);
 }
 
 }  // namespace
 
-Sighting SensorLocator::locate(Observation z, bool has_several_antennas) {
+Sighting SensorLocator::locate(Sighting out) {
+  const Observation& z = out.z;
   const Hypothesis& best = members_.best();
   const Gaussian& g = best.gaussian;
   const int member = z.a.member;
@@ -95,9 +168,13 @@ Sighting SensorLocator::locate(Observation z, bool has_several_antennas) {
     }
   }
   const int offset = members_.members[member].offsets[z.source];
-  Sighting out{z, member, sensor.pose, NAN};
-  out.z.value -= g.value(members_.state_of(source.shift)) + g.value(members_.state_of(offset));
+  const double bias = g.value(members_.state_of(source.shift)) + g.value(members_.state_of(offset));
+  out.sensor = sensor.pose;
+  out.z.value -= bias;
   if (z.type == FactorType::kBearing) {
+    out.boresight -= bias;
+    // Two antennas measure the sine of the angle.
+    if (out.is_mirrored()) out.z.sigma /= std::max(std::abs(std::cos(z.value - out.boresight)), kLeastCosine);
     out.z.added_slow_variance += doubt.heading;
     if (offset != kNoParameter)
       out.z.added_slow_variance += g.variance(LinearForm().add(members_.state_of(offset), 1.0));
@@ -114,22 +191,20 @@ Sighting SensorLocator::locate(Observation z, bool has_several_antennas) {
   out.z.value *= std::exp(g.value(members_.state_of(source.gain)));
   // The antennas of one robot share the error of its position, so that does not blur their direction.
   out.z.added_slow_variance +=
-      has_several_antennas ? z.a.antenna.squaredNorm() * doubt.heading : doubt.position;
+      out.has_several_antennas ? z.a.antenna.squaredNorm() * doubt.heading : doubt.position;
   out.z.added_variance += sensor.rest;
   return out;
 }
 
 Tag::Tag(const TrackerModel& members, std::string name_, double top_speed, double stamp)
-    : name(std::move(name_)),
-      since(stamp),
-      speed_variance_(square(top_speed / kTopSpeedSigmas)),
-      stamp_(stamp) {
+    : name(std::move(name_)), speed_variance_(square(top_speed / kTopSpeedSigmas)), stamp_(stamp) {
   TrackedMember member{true, false, {}, std::vector<int>(members.sources.size(), kNoParameter), stamp};
   member.odometry.fill(kNoParameter);
-  mixture_ = {model_of_tag(members, speed_variance_), {member, member}, false};
+  models_ = {model_of_tag(members, speed_variance_, false), model_of_tag(members, speed_variance_, true)};
+  mixture_ = {models_[0], {member, member}, false};
   mixture_.most_hypotheses = kBudget;
   mixture_.pruning = kPruning;
-  mixture_.parameter_states = {kVelocityState, kVelocityState + 1, kOffsetState};
+  mixture_.parameter_states = {kVelocityState, kVelocityState + 1, kOffsetState, kShiftState};
   for (std::size_t k = 0; k < members.sources.size(); ++k)
     if (members.sources[k].has_pair_offsets) mixture_.members[kTag].offsets[k] = kOffset;
 }
@@ -141,7 +216,7 @@ void Tag::add_hypothesis(const TagMode& at, double weight) {
     mixture_.link_numbers.clear();
   }
   const TrackerModel& model = *mixture_.model;
-  const int size = is_found() ? mixture_.best().gaussian.size() : kOffsetState + 1;
+  const int size = is_found() ? mixture_.best().gaussian.size() : kShiftState + 1;
   Hypothesis h{Gaussian(Eigen::VectorXd::Zero(size)), weight};
   h.sources = is_found() ? mixture_.best().sources : std::vector<SourceBelief>(model.sources.size());
   h.links.resize(mixture_.links.size());
@@ -156,6 +231,7 @@ void Tag::add_hypothesis(const TagMode& at, double weight) {
   g.add_covariance(kOffsetState, kOffsetState, std::fmin(offset_variance_, model.tag_offset));
   for (std::size_t k = 0; k < mixture_.links.size(); ++k) {
     const TrackedLink& link = mixture_.links[k];
+    if (is_shared(link)) continue;
     const SourceModel& source = model.sources[link.key[0]];
     h.links[k].variance = slow_variance(model, h, link.key[0]);
     if (link.state != kNoState) g.add_covariance(link.state, link.state, h.links[k].variance);
@@ -191,8 +267,7 @@ void Tag::predict(double stamp) {
   for (Hypothesis& h : mixture_.hypotheses) {
     Gaussian& g = h.gaussian;
     g.transform(rows);
-    const double variance =
-        speed_variance_ * std::ldexp(1.0, 2 * (h.choices.levels[0] + mixture_.holds_offsets));
+    const double variance = speed_variance_ * std::ldexp(1.0, 2 * (h.choices.levels[0] + is_agile_));
     for (int axis = 0, v = kVelocityState; axis < 2; ++axis, ++v) {
       g[axis] += reach * g[v];
       g[v] *= 1.0 - lost;
@@ -214,21 +289,92 @@ void Tag::observe(Sighting sighting) {
   const auto known =
       std::find_if(newest_.begin(), newest_.end(), [&](const Sighting& s) { return s.z.link == z.link; });
   (known == newest_.end() ? newest_.emplace_back(sighting) : *known) = sighting;
+  mixture_.model = models_[sighting.has_several_antennas];
   if (!is_found()) return;
   // One robot cannot tell the tag's offset from its distance, and would move it to where it seems slowest.
   z.is_polar = mixture_.holds_offsets = has_one_observer();
-  // A branch inherits the path of its parent, which so carries the position from before the correction.
-  if (z.is_polar)
-    for (Hypothesis& h : mixture_.hypotheses) h.paths = {{h.pose(kTag).vec()}};
-  sightings_ += 1.0;
-  misfits_ += !correct(mixture_, z, true).is_steady;
-  Vector2 center = Vector2::Zero();
-  for (const Sighting& each : newest_) center += each.sensor.position() / newest_.size();
+  branch_on_shared_error(sighting);
   for (Hypothesis& h : mixture_.hypotheses) {
-    if (z.is_polar) bend_correction(h, h.paths[0][0].head<2>(), center);
+    // A branch inherits the path of its parent, which so carries the position and the velocity from before.
+    h.paths = {{h.pose(kTag).vec(), Vector3(velocity_of(h).x(), velocity_of(h).y(), 0.0)}};
+    h.gaussian[kShiftState] -= sighting.mirror_angle(h.position(kTag));
+  }
+  const Verdict verdict = correct(mixture_, z, true);
+  sightings_ += 1.0;
+  misfits_ += !verdict.is_steady;
+  is_doubted_ |= !verdict.is_clear;
+  const Antennas antennas = z.is_polar ? antennas_of(mixture_, newest_) : Antennas();
+  for (Hypothesis& h : mixture_.hypotheses) {
+    h.gaussian.fade(kShiftState, 0.0, 0.0);
+    if (z.is_polar) bend_correction(mixture_, h, h.paths[0][0].head<2>(), h.paths[0][1].head<2>(), antennas);
     h.left_out.clear();
     h.paths.clear();
   }
+}
+
+// A body lengthens the ranges of all antennas of a robot together. A reflection, or a phase that wraps, turns
+// its bearings by any angle.
+void Tag::branch_on_shared_error(const Sighting& sighting) {
+  const Observation& z = sighting.z;
+  const TrackerModel& model = *mixture_.model;
+  const FilterStatistics& statistics = models_[0]->statistics;
+  const bool is_bearing = z.type == FactorType::kBearing;
+  if (!is_bearing && !(sighting.has_several_antennas && model.sources[z.source].can_be_blocked)) return;
+  const TrackedLink own = mixture_.links[mixture_.find_link(z.link)];
+  const int number = mixture_.find_link(shared_link(z));
+  const int state = mixture_.links[number].state;
+  if (state == kNoState) return;
+  const double elapsed = std::min(z.stamp - std::exchange(mixture_.links[number].stamp, z.stamp), kRecent);
+  const double gap = std::clamp(z.stamp - own.stamp, 1e-3, kRecent);
+  const double walk = is_bearing ? statistics.tag_bearing_walk_rad : kExcessWalk;
+  const double sigma = is_bearing ? kAnyAngle : statistics.tag_body_sigma_m;
+  for (std::size_t k = 0, count = mixture_.hypotheses.size(); k < count; ++k) {
+    Hypothesis& h = mixture_.hypotheses[k];
+    const bool has_error = h.links[number].is_blocked;
+    const double lasts = has_error ? statistics.blocked_time_s : statistics.clear_time_s;
+    if (has_error) h.gaussian.add_covariance(state, state, square(walk) * elapsed);
+    h.weight -= elapsed / lasts;
+    Expectation e = expect(mixture_, h, z);
+    for (const int each : {state, own.state, own.offset}) {
+      e.row.add(each, 1.0);
+      e.residual -= h.gaussian.value(each);
+    }
+    if (is_bearing) e.residual = wrap(e.residual + sighting.mirror_angle(h.position(kTag)));
+    const double variance = h.gaussian.variance(e.row) + square(z.sigma) * white_noise(model, h, z.source);
+    if (square(e.residual) < square(kJumpSigmas) * variance) continue;
+    Hypothesis changed = h;
+    changed.weight += std::log(gap / lasts);
+    if (!is_bearing && !has_error && e.residual < 0.0) {
+      // An excess that began unnoticed has ended, so the tag has been closer all along.
+      const Vector2 outward = (h.position(kTag) - sighting.sensor.position()).normalized();
+      for (int i = 0; i < 2; ++i) {
+        changed.gaussian[i] -= statistics.tag_body_excess_m * outward[i];
+        for (int j = i; j < 2; ++j)
+          changed.gaussian.add_covariance(i, j, square(sigma) * outward[i] * outward[j]);
+      }
+    } else {
+      changed.links[number].is_blocked = !has_error;
+      changed.gaussian.fade(state, 0.0, has_error ? 0.0 : square(sigma));
+      if (!has_error) changed.gaussian[state] = is_bearing ? e.residual : statistics.tag_body_excess_m;
+    }
+    mixture_.hypotheses.push_back(std::move(changed));
+  }
+  std::vector<LinearForm> rows(kShiftState + 1);
+  for (int k = 0; k <= kShiftState; ++k) rows[k].add(k < kShiftState ? k : state, 1.0);
+  for (Hypothesis& h : mixture_.hypotheses) {
+    if (!h.links[number].is_blocked) continue;
+    h.gaussian.transform(rows);
+    h.gaussian[kShiftState] = h.gaussian[state];
+  }
+}
+
+bool Tag::is_contradicted() const {
+  for (const Sighting& each : newest_) {
+    if (each.z.type != FactorType::kBearing || !is_found() || !has_one_observer()) continue;
+    const auto link = mixture_.link_numbers.find(shared_link(each.z));
+    if (link != mixture_.link_numbers.end() && mixture_.best().links[link->second].is_blocked) return true;
+  }
+  return misfits_ > 0.5 * sightings_;
 }
 
 bool Tag::has_one_observer() const {
@@ -251,6 +397,9 @@ void Tag::conclude(double stamp) {
   const double widest = std::max(kLostSigma, kLostAngle * nearest);
   if (!(best.covariance.trace() <= square(widest) && all.position.allFinite() && all.covariance.allFinite()))
     return mixture_.hypotheses.clear();
+  const bool is_too_fast = best.velocity.squaredNorm() > square(kTopSpeedSigmas) * speed_variance_;
+  const bool is_doubted = std::exchange(is_doubted_, false) || is_too_fast || is_contradicted();
+  doubted_ = std::max(doubted_ + (is_doubted ? elapsed : -elapsed), 0.0);
   const TrackerModel& model = *mixture_.model;
   jumps +=
       (all.position - expected_).norm() > std::max(model.jump_distance, model.jump_per_metre * nearest) &&
@@ -260,18 +409,17 @@ void Tag::conclude(double stamp) {
 }
 
 void Tag::branch() {
-  // One robot measures the direction so poorly that the estimate would lag behind a curve by meters.
-  if (is_found() && (has_one_observer() || mixture_.best().choices.levels[0] > 0))
-    try_other_levels(mixture_, 0);
+  // One robot measures the direction so poorly that the estimate would lag behind a curve by meters. And of
+  // two mirror images, the one that happens to curve less would win within a minute.
+  is_agile_ = has_one_observer() || can_flip();
+  if (is_found() && (is_agile_ || mixture_.best().choices.levels[0] > 0)) try_other_levels(mixture_, 0);
   reflect();
   split();
   search();
   if (is_found()) mixture_.reduce();
 }
 
-// If all sensors lie near one line, a turn on it gives the same ranges as a straight path across it.
-void Tag::reflect() {
-  if (!is_found() || newest_.size() < 2 || (newest_.size() > 2 && has_one_observer())) return;
+std::optional<Pose> Tag::mirror_line() const {
   Vector2 origin = Vector2::Zero(), along = Vector2::Zero();
   for (const Sighting& a : newest_)
     for (const Sighting& b : newest_)
@@ -279,17 +427,38 @@ void Tag::reflect() {
         origin = a.sensor.position();
         along = apart;
       }
-  if (along.norm() < Range::kNearest) return;
+  for (const Sighting& each : newest_) {
+    if (each.z.type != FactorType::kBearing) continue;
+    if (!each.is_mirrored()) return {};
+    origin = each.sensor.position();
+    along = quarter_turn(each.ahead());
+  }
+  if (along.norm() < Range::kNearest) return {};
+  const Pose line(origin.x(), origin.y(), std::atan2(along.y(), along.x()));
+  const double tolerance = has_one_observer() ? kNearOwnLine : kNearLine;
   for (const Sighting& each : newest_)
-    if (std::abs(quarter_turn(along).normalized().dot(each.sensor.position() - origin)) > kNearLine) return;
-  const Matrix2 flip = 2.0 * along * along.transpose() / along.squaredNorm() - Matrix2::Identity();
+    if (std::abs(line.unrotate(each.sensor.position() - origin).y()) > tolerance) return {};
+  return line;
+}
+
+// The tag may have left the best hypothesis by a sharp turn, or at any time since that began to fit badly.
+double Tag::reach_cost(const Vector2& position) const {
+  TagMode reached = mode_of(mixture_.best(), 1.0);
+  const double time = mixture_.model->statistics.tag_turn_time_s + doubted_;
+  reached.covariance.diagonal().array() += speed_variance_ * square(time);
+  return 0.5 * squared_distance(reached, position);
+}
+
+// A turn on the mirror line gives the same sightings as a straight path across it.
+void Tag::reflect() {
+  const std::optional<Pose> line = mirror_line();
+  if (!is_found() || !line) return;
+  const Vector2 origin = line->position(), along(line->c, line->s);
+  const Matrix2 flip = 2.0 * along * along.transpose() - Matrix2::Identity();
   Hypothesis image = mixture_.best();
   const TagMode best = mode_of(image, 1.0);
   const Vector2 position = origin + flip * (best.position - origin), velocity = flip * best.velocity;
-  const double by_turn =
-      0.5 * (position - best.position).squaredNorm() / (speed_variance_ * square(kTurnTime));
-  const FilterStatistics& statistics = mixture_.model->statistics;
-  image.weight -= std::min(statistics.tag_rebirth_cost, statistics.tag_turn_cost + by_turn);
+  image.weight -= mixture_.model->statistics.tag_turn_cost + reach_cost(position);
   for (const Hypothesis& h : mixture_.hypotheses)
     if (h.weight >= image.weight && squared_distance(mode_of(h, 1.0), position) <= kSameCandidate) return;
   std::vector<LinearForm> rows(kOffsetState);
@@ -322,24 +491,31 @@ void Tag::split() {
 
 void Tag::search() {
   const bool was_found = is_found();
-  const double least = was_found ? mixture_.best().weight - mixture_.model->statistics.tag_rebirth_cost : 0.0;
   for (const TagMode& candidate : search_ring(newest_, speed_variance_)) {
+    const auto is_behind = [&](const Sighting& s) {
+      return s.starts_in_front && s.mirror_angle(candidate.position) != 0.0;
+    };
+    if (found_at_ == -INFINITY && !was_found && std::any_of(newest_.begin(), newest_.end(), is_behind))
+      continue;
+    const double weight = was_found ? mixture_.best().weight - mixture_.model->statistics.tag_rebirth_cost -
+                                          reach_cost(candidate.position)
+                                    : std::log(candidate.share);
     const auto covers = [&](const Hypothesis& h) {
-      return h.weight >= least - 1.0 && squared_distance(candidate, h.position(kTag)) <= kSameCandidate;
+      return h.weight >= weight - 1.0 && squared_distance(candidate, h.position(kTag)) <= kSameCandidate;
     };
     if (!was_found || std::none_of(mixture_.hypotheses.begin(), mixture_.hypotheses.end(), covers))
-      add_hypothesis(candidate, was_found ? least : std::log(candidate.share));
+      add_hypothesis(candidate, weight);
   }
   if (was_found || !is_found()) return;
   found_at_ = stamp_;
-  sightings_ = misfits_ = 0.0;
+  sightings_ = misfits_ = doubted_ = 0.0;
   ++jumps;
 }
 
 void Tag::forget_links(double before) {
   std::vector<char> is_kept;
   for (const TrackedLink& link : mixture_.links) is_kept.push_back(link.stamp >= before);
-  if (is_found()) mixture_ = mixture_.marginal({1, 1}, is_kept, {1, 1, 1});
+  if (is_found()) mixture_ = mixture_.marginal({1, 1}, is_kept, {1, 1, 1, 1});
 }
 
 bool Tag::is_confirmed() const { return stamp_ - found_at_ >= kRecent; }

@@ -2,25 +2,21 @@
 // members, with their link model. It reads the members' poses and never corrects them.
 #pragma once
 
+#include <array>
+#include <optional>
+
 #include "dgorl/tracking/moments.hpp"
-#include "dgorl/tracking/observation.hpp"
+#include "dgorl/tracking/reader.hpp"
 
 namespace dgorl {
-
-// A measurement of a tag by a member, without the errors that the members' calibration explains.
-struct Sighting {
-  Observation z;  // Its end `a` is the member.
-  int member;
-  Pose sensor;
-  double offset_variance;  // of the tag's own range offset, or NaN if the members know nothing about offsets
-};
 
 // Returns where the members' sensors were, according to the best hypothesis.
 class SensorLocator {
  public:
   explicit SensorLocator(const Mixture& members) : members_(members), doubts_(members.size()) {}
 
-  Sighting locate(Observation z, bool has_several_antennas);
+  // Also removes the errors that the members' calibration explains.
+  Sighting locate(Sighting sighting);
 
  private:
   struct Doubt {
@@ -61,11 +57,12 @@ class Tag {
   int count_observers() const { return static_cast<int>(newest_.size()); }
   // Whether its position has predicted the sightings for long enough.
   bool is_confirmed() const;
-  // Whether most of the recent sightings were not steady, as Verdict defines it.
-  bool is_contradicted() const { return misfits_ > 0.5 * sightings_; }
+  // Whether most of the recent sightings were not steady, as Verdict defines it, or its only bearing is off.
+  bool is_contradicted() const;
+  // Whether a mirror image fits the newest sightings equally well.
+  bool can_flip() const { return mirror_line().has_value(); }
 
   std::string name;
-  double since;                 // Only later sightings [s] are used.
   double measured = -INFINITY;  // the time of the last sighting [s]
   int jumps = 0;  // how often it has been found or its position has jumped since the last checkpoint
 
@@ -73,17 +70,29 @@ class Tag {
   void add_hypothesis(const TagMode& at, double weight);
   // Whether all of the newest sightings come from one member.
   bool has_one_observer() const;
+  // Returns a pose whose x axis is the line in which the newest sightings are symmetric, if there is one.
+  std::optional<Pose> mirror_line() const;
+  // Returns the cost [nats] of having moved from the best hypothesis to another position.
+  double reach_cost(const Vector2& position) const;
+  // Adds the branches in which an error begins or ends that the sighting shares with all others of its kind
+  // and its member, and shifts the sighting by that error.
+  void branch_on_shared_error(const Sighting& sighting);
   void predict(double stamp);
   void reflect();
   void split();
   void search();
 
   Mixture mixture_;
+  std::array<std::shared_ptr<const TrackerModel>, 2>
+      models_;  // for members with one antenna, and with several
   double speed_variance_, stamp_, found_at_ = -INFINITY;
   double offset_variance_ = NAN;
   std::vector<Sighting> newest_;            // of each link that has just been measured
   double sightings_ = 0.0, misfits_ = 0.0;  // fading counts
-  Vector2 expected_ = Vector2::Zero();      // where the last conclusion's velocity has taken the tag
+  double doubted_ = 0.0;                    // for how long [s] the best hypothesis may have been wrong
+  bool is_doubted_ = false;  // whether a sighting since the last conclusion has given a reason for that
+  bool is_agile_ = false;    // whether the prediction allows for larger accelerations
+  Vector2 expected_ = Vector2::Zero();  // where the last conclusion's velocity has taken the tag
   Vector2 velocity_ = Vector2::Zero();
 };
 

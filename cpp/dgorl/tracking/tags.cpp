@@ -7,13 +7,6 @@
 namespace dgorl {
 namespace {
 
-template <class Named>
-auto find_named(Named& all, const std::string& name) -> decltype(&all.front()) {
-  const auto found =
-      std::find_if(all.begin(), all.end(), [&](const auto& each) { return each.name == name; });
-  return found == all.end() ? nullptr : &*found;
-}
-
 // A longer gap is never bridged, so the member's segment has ended unless its odometry is merely delayed.
 bool lacks_odometry(const Track& track, const Radio& radio) {
   return radio.member < 0 || track.stamp - track.mixture.members[radio.member].stamp > kMaxBridgedGap;
@@ -33,79 +26,78 @@ TagMode last_state(const Track& track, const Component& component, int member) {
 
 void follow_tags(Track& track, const Component& component, const Reader& reader, double from) {
   const Mixture& mixture = track.mixture;
+  const std::vector<Radio>& radios = component.radios;
   const auto has_ended = [&](const Tag& tag) {
-    const Radio* radio = find_named(component.radios, tag.name);
-    return !radio || !lacks_odometry(track, *radio);
+    const int radio = component.find_radio(tag.name);
+    return radio < 0 || !lacks_odometry(track, radios[radio]);
   };
   track.tags.erase(std::remove_if(track.tags.begin(), track.tags.end(), has_ended), track.tags.end());
+  std::vector<int> tag_of(radios.size(), -1);
+  for (std::size_t k = 0; k < track.tags.size(); ++k)
+    tag_of[component.find_radio(track.tags[k].name)] = static_cast<int>(k);
+  const auto add_tag = [&](std::size_t radio, double since) -> Tag& {
+    tag_of[radio] = static_cast<int>(track.tags.size());
+    return track.tags.emplace_back(*mixture.model, radios[radio].name, radios[radio].top_speed, since);
+  };
   // The sightings since a member's last odometry have waited until now.
-  const std::size_t old = track.tags.size();
-  double first = from;
-  bool is_needed = false;
-  for (const Radio& radio : component.radios) {
-    if (!lacks_odometry(track, radio)) continue;
-    is_needed = true;
-    const double reached = radio.member < 0 ? -INFINITY : mixture.members[radio.member].stamp;
-    if (from - reached > kMaxBridgedGap || track.aside[radio.member].holds_at(track.stamp)) continue;
-    if (find_named(track.tags, radio.name)) continue;
-    track.tags.emplace_back(*mixture.model, radio.name, radio.top_speed, reached)
-        .start_from(last_state(track, component, radio.member));
-    first = std::min(first, reached);
+  std::vector<double> used_after(radios.size(), INFINITY);
+  double first = INFINITY;
+  for (std::size_t k = 0; k < radios.size(); ++k) {
+    if (!lacks_odometry(track, radios[k])) continue;
+    const int member = radios[k].member;
+    const double reached = member < 0 ? -INFINITY : mixture.members[member].stamp;
+    const bool has_just_ended =
+        tag_of[k] < 0 && from - reached <= kMaxBridgedGap && !track.aside[member].holds_at(track.stamp);
+    if (has_just_ended) add_tag(k, reached).start_from(last_state(track, component, member));
+    used_after[k] = has_just_ended ? reached : from;
+    first = std::min(first, used_after[k]);
   }
-  if (!is_needed) return;
-  const Tag* const first_new = track.tags.data() + old;
-  std::vector<double> used_after(component.radios.size(), from);
-  for (const Tag* tag = first_new; tag != track.tags.data() + track.tags.size(); ++tag)
-    used_after[find_named(component.radios, tag->name) - component.radios.data()] = tag->since;
-
+  if (first == INFINITY) return;
   SensorLocator locator(mixture);
-  for (const auto& [index, z] : reader.sightings(mixture, first, track.stamp)) {
-    const Radio& radio = component.radios[index];
-    if (z.stamp <= used_after[index] || !lacks_odometry(track, radio) ||
-        track.aside[z.a.member].holds_at(z.stamp))
-      continue;
-    Tag* tag = find_named(track.tags, radio.name);
-    if (!tag) tag = &track.tags.emplace_back(*mixture.model, radio.name, radio.top_speed, from);
-    tag->observe(locator.locate(z, component.members[z.a.member].antennas.size() > 1));
+  for (const Sighting& each : reader.sightings(mixture, first, track.stamp)) {
+    if (each.z.stamp <= used_after[each.radio] || track.aside[each.member].holds_at(each.z.stamp)) continue;
+    Tag& tag = tag_of[each.radio] < 0 ? add_tag(each.radio, from) : track.tags[tag_of[each.radio]];
+    tag.observe(locator.locate(each));
   }
 }
 
 bool add_tags(const Track& track, const Component& component, const std::vector<std::vector<TagMode>>& modes,
-              Poses& members, Team& team) {
+              Poses& members, SeparatePoses& all) {
   if (modes.empty()) return false;
-  const int n = track.mixture.size();
-  std::vector<TagMode> all;
+  const int n = track.mixture.poses();
+  all.poses.resize(n);
+  all.covariances.resize(n);
   bool has_replaced = false;
   for (std::size_t k = 0; k < modes.size(); ++k) {
-    const Radio* radio = find_named(component.radios, track.tags[k].name);
-    if (!radio || modes[k].empty()) {
-      all.insert(all.end(), modes[k].begin(), modes[k].end());
-      continue;
-    }
+    const int radio = component.find_radio(track.tags[k].name);
     // Without a heading, an antenna may lie in any direction from the center.
     double arm = 0.0;
-    for (const Vector3& antenna : radio->antennas) arm = std::max(arm, antenna.head<2>().squaredNorm());
-    const std::size_t whole = all.size();
-    for (const TagMode& mode : modes[k]) all.emplace_back(mode).covariance += 0.5 * arm * Matrix2::Identity();
-    if (radio->member < 0) continue;
-    const int x = 3 * radio->member;
-    members.mean.segment<2>(x) = all[whole].position;
+    if (radio >= 0)
+      for (const Vector3& antenna : component.radios[radio].antennas)
+        arm = std::max(arm, antenna.head<2>().squaredNorm());
+    const std::size_t whole = all.poses.size();
+    for (const TagMode& mode : modes[k]) {
+      all.poses.emplace_back(mode.position.x(), mode.position.y(), 0.0);
+      all.covariances.emplace_back(Matrix3::Zero()).topLeftCorner<2, 2>() =
+          mode.covariance + 0.5 * arm * Matrix2::Identity();
+    }
+    if (radio < 0 || modes[k].empty() || component.radios[radio].member < 0) continue;
+    const int x = 3 * component.radios[radio].member;
+    members.mean.segment<2>(x) = all.poses[whole].position();
     members.covariance.middleRows<2>(x).setZero();
     members.covariance.middleCols<2>(x).setZero();
-    members.covariance.block<2, 2>(x, x) = all[whole].covariance;
+    members.covariance.block<2, 2>(x, x) = all.covariances[whole].topLeftCorner<2, 2>();
     has_replaced = true;
   }
-  const auto size = static_cast<Eigen::Index>(3 * (n + all.size()));
-  team.covariance = Matrix::Zero(size, size);
   for (int k = 0, x = 0; k < n; ++k, x += 3) {
-    team.poses.emplace_back(&members.mean[x]);
-    team.covariance.block<3, 3>(x, x) =
-        rotate_covariance(-members.mean[x + 2], members.covariance.block<3, 3>(x, x));
+    all.poses[k] = Pose(&members.mean[x]);
+    all.covariances[k] = rotate_covariance(-members.mean[x + 2], members.covariance.block<3, 3>(x, x));
   }
-  for (const TagMode& mode : all) {
-    const auto x = static_cast<Eigen::Index>(3 * team.poses.size());
-    team.poses.emplace_back(mode.position.x(), mode.position.y(), 0.0);
-    team.covariance.block<2, 2>(x, x) = mode.covariance;
+  if (track.mixture.has_world) {
+    const Pose to_origin(-track.mixture.anchor.x(), -track.mixture.anchor.y(), 0.0);
+    const Matrix3 back = inverse_adjoint(to_origin);
+    all.poses[n - 1] = all.poses[n - 1] * to_origin;
+    all.covariances[n - 1] = back * all.covariances[n - 1] * back.transpose();
   }
   return has_replaced;
 }

@@ -10,9 +10,9 @@ namespace dgorl {
 // radio gets its tag at its first sighting, and a member gets one when its odometry goes missing.
 void follow_tags(Track& track, const Component& component, const Reader& reader, double from);
 
-// Gives each member without odometry the position of its tag, and returns whether there was any. `team`
+// Gives each member without odometry the position of its tag, and returns whether there was any. `all`
 // becomes Published::with_tags.
 bool add_tags(const Track& track, const Component& component, const std::vector<std::vector<TagMode>>& modes,
-              Poses& members, Team& team);
+              Poses& members, SeparatePoses& all);
 
 }  // namespace dgorl

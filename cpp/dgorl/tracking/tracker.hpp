@@ -46,15 +46,21 @@ Track start_track(Mixture empty, const Eigen::VectorXd& poses, const Matrix& cov
 Track join_track(const Track& earlier, const Continuation& continuation, Mixture empty,
                  const Eigen::VectorXd& poses, const Matrix& covariance);
 
+// Poses whose errors are independent, each with the covariance of its right perturbation.
+struct SeparatePoses {
+  std::vector<Pose> poses;
+  std::vector<Matrix3> covariances;
+};
+
 // The poses of a component at one time.
 struct Published {
   Team team;
   // The share and the poses of each distinct mode, the likeliest first. There are none if all hypotheses
   // agree.
   std::vector<std::pair<double, Team>> modes;
-  // The members, followed by the modes of each of the track's tags, in a frame in which the errors of the
-  // tags are independent. It is empty without tags.
-  Team with_tags;
+  // The members, the world if it is known, and the modes of each of the track's tags, in a frame in which the
+  // errors of the tags are independent. It is empty without tags.
+  SeparatePoses with_tags;
   std::vector<std::vector<TagMode>> tags;
 };
 

@@ -215,7 +215,6 @@ Measurements Window::read(const Source& source, double low, double limit) const 
   }
   reserve(inside.size(), out.stamp, out.value, out.sigma, out.height, out.antennas, out.nlos, out.key);
   for (Ends* ends : {&out.a, &out.b}) reserve(inside.size(), ends->pose, ends->at, ends->body, ends->twist);
-  const bool antennas = source.type != FactorType::kBearing;
   const std::vector<Labels> labels = labels_of(inside, *source.table);
   for (std::size_t k = 0; k < inside.size(); ++k) {
     const Measurement* row = inside[k];
@@ -227,6 +226,7 @@ Measurements Window::read(const Source& source, double low, double limit) const 
       continue;
     }
     const double inflation = std::sqrt(1.0 + source.correlated_share * (row->result.correlated - 1.0));
+    const bool antennas = source.type != FactorType::kBearing && row->a.antenna != kOrigin;
     out.stamp.push_back(row->stamp);
     out.value.push_back(source.scale * (row->value - row->result.asymmetry - source.offset(a, b)));
     out.sigma.push_back(row->sigma * source.noise(a, b) * inflation);

@@ -31,7 +31,13 @@ struct Radio {
   double top_speed;  // [m/s]
   std::vector<Vector3> antennas;
   std::vector<Height> heights;
+  bool is_tag;           // whether it never has odometry
+  double boresight;      // the direction [rad] that its bearing sensor faces if that is mirrored, or else NaN
+  bool starts_in_front;  // whether a tag is ahead of that sensor when it is first found
 };
+
+// The antenna of both ends of a range that is part of a measured position. It lies at the body's origin.
+constexpr int kOrigin = 255;
 
 enum class FactorType { kRange, kRssi, kBearing };
 
@@ -72,9 +78,15 @@ struct Component {
   double rssi_at_1m, exponent;
   std::vector<Source> sources = {};
   std::vector<PoseLink> links = {};
-  std::vector<Radio> radios = {};
+  std::vector<Radio> radios = {};     // sorted by name
   std::vector<RowKey> left_out = {};  // sorted measurements that tests have rejected
 
+  // Returns the index of a radio, or -1.
+  int find_radio(const std::string& name) const {
+    const auto found = std::partition_point(radios.begin(), radios.end(),
+                                            [&](const Radio& each) { return each.name < name; });
+    return found != radios.end() && found->name == name ? static_cast<int>(found - radios.begin()) : -1;
+  }
   bool is_left_out(const RowKey& key) const {
     return std::binary_search(left_out.begin(), left_out.end(), key);
   }

@@ -13,8 +13,7 @@ from dgorl.cli.terminal import print_line, terminal
 from dgorl.errors import ConfigurationError
 from dgorl.logs.account import ReadReport
 from dgorl.logs.log import Log, select
-from dgorl.logs.stamps import odometry_span
-from dgorl.logs.truth import read_truth
+from dgorl.logs.truth import read_truth_of
 from dgorl.sensing.kinds import BY_NAME
 
 if TYPE_CHECKING:
@@ -88,7 +87,7 @@ class EstimationOptions:
             log = select(log, self.measurements)
         if self.truth is not None:
             report = ReadReport()
-            truth = read_truth(self.truth, log.members, odometry_span(log.measurements), report)
+            truth = read_truth_of(log, self.truth, report)
             for note in report.notes:
                 print_line(terminal(stderr=True), note)
             log = dataclasses.replace(log, truth=truth, skipped={**log.skipped, **report.skipped})

@@ -35,7 +35,7 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
     if len(robots) < 2 and not any(scores["peers"] for scores in egos.values()):
         console.print(plain_text(f"{robots[0]} is alone in this log, so there is no peer to localize."))
         return
-    title = f"{len(robots)} robots" if len(robots) > 1 else "1 robot"
+    title = f"{len(robots)} robots" if len(robots) > 1 else "1 robot" if robots else "Tags among beacons"
     title += f", {summary['ticks']} updates" + ", smoothed" * ("smoothed" in summary)
     padding = (0, 1) if console.width >= WIDE_TERMINAL else (0, 1, 0, 0)
     table = Table(box=box.SIMPLE_HEAD, title=title, title_justify="left", padding=padding)

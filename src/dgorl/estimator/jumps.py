@@ -32,7 +32,7 @@ def add_tag_jumps(counts: Mapping[Pair, int], runs: Sequence[Run], configuration
     for run in runs:
         for tag, count in run.core.tag_jumps().items():
             first = -1 if configuration.odometry.get(tag) == "none" else 0
-            for robot in {key.robot for key in run.track.component.segments} - {tag} if count else ():
+            for robot in {key.robot for key in run.track.members if not key.beacon} - {tag} if count else ():
                 pair = min(robot, tag), max(robot, tag)
                 more[pair] = counts.get(pair, first) + count
     return {**counts, **more} if more else counts

@@ -37,6 +37,8 @@ ROBOTS = Limit(500, "robots")
 """The limit on robots in a log or a simulation. Every robot estimates every other one, so costs grow quadratically."""
 BEACONS = Limit(2_000, "beacons")
 """The limit on beacons in a log, a configuration or a simulation."""
+TAGS = Limit(2_000, "tags")
+"""The limit on declared tags. Their cost grows linearly."""
 LOG_DURATION_S = Limit(7 * 86_400, "seconds of recorded activity")
 """The limit on the duration of a log, not counting the pauses that a replay skips."""
 REPLAY_UPDATES = Limit(2_000_000, "updates")

@@ -101,7 +101,7 @@ class Account:
         left_out = [f"Left out {count:,}: {reason}." for reason, count in Counter(self.left_out).most_common()]
         unread = [f"Not read: {name} ({reason})." for name, reason in self.unread.items()]
         return [
-            f"Input: {self.used_text} from {counted(len(self.robots), 'robot')}.",
+            f"Input: {self.used_text}" + (f" from {counted(len(self.robots), 'robot')}." if self.robots else "."),
             *_shortened(left_out, "reasons"),
             *_shortened(unread, "unread items"),
         ]

@@ -9,9 +9,10 @@ from dataclasses import replace
 from itertools import chain, pairwise
 from pathlib import Path
 
-from dgorl.configuration import tags_in
+from dgorl.configuration import has_surveyed_beacons, tags_in
 from dgorl.errors import LogError
 from dgorl.io.size_limits import LOG_DURATION_S
+from dgorl.io.text import brief
 from dgorl.logs import layouts, sensor_tables
 from dgorl.logs.account import KIDNAPPED, ReadReport
 from dgorl.logs.columns import Layout
@@ -26,7 +27,7 @@ from dgorl.logs.terrain import read_terrain
 from dgorl.logs.text import rounding
 from dgorl.logs.time_units import Timebase
 from dgorl.logs.truth import first_odometry, starts_from, truth_of
-from dgorl.measurements import Measurement, Movement, Start
+from dgorl.measurements import Measurement, Movement, Range, Start
 from dgorl.sensing.kinds import KINDS, Kind
 from dgorl.sensing.screening import screen
 
@@ -51,6 +52,9 @@ class _FolderReader:
         names = dict.fromkeys((*self._team.robots, *self._tags))
         self._roster = Roster(names, beacons, self._report, is_open=not self._team.robots)
         self._timebase, self._stamps = Timebase(self._report), LogStamps()
+        types = self._team.configuration.get("odometry", {})
+        expects_odometry = isinstance(types, str) or len(types) > len(self._tags)
+        self._needs_odometry = expects_odometry or not has_surveyed_beacons(self._team.configuration)
 
     def read(self) -> Log:
         report = self._report
@@ -60,11 +64,14 @@ class _FolderReader:
         altitudes = tuple(row for table in altitude_tables for row in sensor_tables.altitudes(table, report))
         self._stamps.check()
         ends = [step for steps in odometry.values() for step in (steps[0], steps[-1])]
-        span, first = odometry_span(ends), first_odometry(ends, self._roster.beacons)
+        if not odometry:
+            self._declare_tags(measurements)
+        span, first = odometry_span(ends or measurements), first_odometry(ends, self._roster.beacons)
         robots = self._team.robots or self._found_robots(first)
         self._team.check_names(self._team_path, robots)
         self._check_team_times(span)
-        truth = truth_of(list(self._tables("groundtruth", layouts.POSES, ["robot"])), span, report)
+        truth_layouts = layouts.POSES if odometry else layouts.POSES_OR_POSITIONS
+        truth = truth_of(list(self._tables("groundtruth", truth_layouts, ["robot"])), span, report)
         if "groundtruth" in self._files and not truth:
             for file in self._files["groundtruth"]:
                 report.unread.setdefault(file.path.name, "it has no valid rows")
@@ -87,13 +94,14 @@ class _FolderReader:
 
     def _odometry(self) -> tuple[dict[str, Sequence[Movement]], Counter[str]]:
         """Return each robot's odometry in the order of time, and the number of rows that each robot has."""
-        if "odometry" not in self._files:
+        if "odometry" not in self._files and self._needs_odometry:
             unread = "".join(f"; {name} is not read ({why})" for name, why in list(self._report.unread.items())[:2])
             what = f"no such file; a log needs odometry.csv, or a file such as r1.tum for each robot{unread}"
-            raise LogError(self._path / "odometry.csv", None, what)
+            anchors = "; tags among anchors need none, if team.yaml gives the anchors' positions under `beacons`"
+            raise LogError(self._path / "odometry.csv", None, what + anchors)
         row_counts = Counter[str]()
         parts: dict[str, list[tuple[Path, Sequence[Movement]]]] = {}
-        for file in self._files["odometry"]:
+        for file in self._files.get("odometry", ()):
             table = read_odometry_table(file.path, self._report, may_be_tum=bool(file.qualifier))
             table = self._timebase.convert_odometry(self._cleaned(table, file, ["robot"]))
             self._stamps.add_table(table, "odometry")
@@ -108,10 +116,21 @@ class _FolderReader:
                     place = f"{file.path.name}:{rows.lines[0]}"
                     self._report.note(f"{place}: one row of {robot} alone gives no odometry. Check the robot's name.")
         odometry = {robot: steps for robot, own in parts.items() if (steps := self._with_epochs(robot, own))}
-        if not odometry:
+        if not odometry and (self._needs_odometry or row_counts):
             what = "holds no odometry; each robot needs at least two rows with different timestamps"
             raise LogError(self._files["odometry"][0].path, None, what)
         return odometry, row_counts
+
+    def _declare_tags(self, measurements: Sequence[Measurement]) -> None:
+        """Declare all names but the beacons as tags, in a log without odometry. Raises LogError if it has no range."""
+        if not any(isinstance(m, Range) for m in measurements):
+            what = "the log has neither odometry nor ranges; add odometry.csv, or ranges.csv for tags among anchors"
+            raise LogError(self._path, None, what)
+        if new := [name for name in self._roster.robots if name not in self._tags]:
+            self._report.note(f"The log has no odometry, so these names are read as tags: {brief(', '.join(new))}.")
+            self._tags += tuple(new)
+            settings = {**self._team.configuration, "odometry": dict.fromkeys(self._tags, "none")}
+            self._team = replace(self._team, configuration=settings)
 
     def _with_epochs(self, robot: str, parts: list[tuple[Path, Sequence[Movement]]]) -> Sequence[Movement]:
         """Return a robot's odometry steps from all its files, each with its epoch number.
@@ -172,7 +191,9 @@ class _FolderReader:
                 self._report.unread[str(file.path.relative_to(self._path))] = error.what
                 files.remove(file)
                 continue
-            table = self._timebase.convert(self._cleaned(table, file, names, role))
+            is_first = role == "ranges" and self._timebase.span is None  # The log has no odometry.
+            table = self._cleaned(table, file, names, role)
+            table = self._timebase.convert_ranges(table) if is_first else self._timebase.convert(table)
             if role != "groundtruth":
                 self._stamps.add_table(table, role.replace("_", " "))
             yield table

@@ -28,7 +28,7 @@ _TARGET = "to_id to_robot robot_to target target_id dst dst_id dest destination"
 _TRANSMITTER = "transmitter transmitter_id tx tx_id sender sender_id"
 _RECEIVER = "receiver receiver_id rx rx_id"
 
-ROBOT = Column("robot", f"{_ROBOT} bot namespace name node node_id device device_id id", "text")
+ROBOT = Column("robot", f"{_ROBOT} bot namespace name node node_id device device_id tag tag_id id", "text")
 FRAME = Column("frame", "*child_frame_id", "text")
 FROM = Column(
     "from",
@@ -102,6 +102,8 @@ QUATERNION_POSES = Layout("t,robot,x,y,qx,qy,qz,qw", (T, X, Y, QZ, QW), (*_STAMP
 
 ODOMETRY = (TWIST_INTERVALS, DISPLACEMENTS, QUATERNION_POSES, HELD_TWISTS, PLANAR_POSES, INCREMENTS)
 POSES = (PLANAR_POSES, QUATERNION_POSES)
+POSES_OR_POSITIONS = (*POSES, Layout("t,robot,x,y", (T, X, Y), _STAMPED))
+"""The ground truth of a log that has only tags needs no headings."""
 GYRO = Layout("t,robot,yaw_rate", (T, YAW_RATE), _STAMPED)
 HEIGHTS = Layout(
     "t,robot,z,sigma", (T, Column("z", "height altitude alt", units=LENGTH)), (*_STAMPED, _sigma("z", LENGTH), VARIANCE)

@@ -25,6 +25,8 @@ def planar_poses(table: Table) -> Array:
     x, y = table.numbers["x"], table.numbers["y"]
     for index in np.flatnonzero(np.isfinite(x + y) & (np.abs(x) + np.abs(y) > LARGEST))[:1]:
         raise table.row(index).error(f"`x` and `y` must be in meters, but they are {x[index]:g} and {y[index]:g}")
+    if "theta" not in table and "qw" not in table:
+        return np.column_stack([x, y, np.zeros(len(table))])
     return np.column_stack([x, y, table.numbers["theta"] if "theta" in table else quaternion_yaw(table, check=True)])
 
 

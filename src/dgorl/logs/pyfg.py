@@ -31,7 +31,7 @@ from dgorl.logs.text import Columns, Row, TimeOrderCheck, lines_of, without_dupl
 from dgorl.logs.time_units import unit_of_stamps
 from dgorl.logs.truth import first_odometry, fixed_truth, starts_from, unique_by_time
 from dgorl.measurements import LONGEST, Bearing, Covariance, Displacement, Measurement, Range, RelativePose, Start
-from dgorl.sensing.kinds import relative_position
+from dgorl.sensing.kinds import relative_position, without_antennas
 from dgorl.sensing.screening import invalid_value, screen
 
 _RECORDS: Mapping[str, Columns] = {
@@ -296,7 +296,8 @@ def _sightings(
         if row.fields[2] in beacons or row.fields[3] not in beacons:
             raise row.error("EDGE_SE2_XY must lead from a pose to a landmark (a VERTEX_XY)")
         x, y, xx, xy, yy = row.numbers(4, 9)
-        yield from row.make(relative_position, robot, beacon, row.number(1), x, y, (xx, xy, yy))
+        distance, bearing = row.make(relative_position, robot, beacon, row.number(1), x, y, (xx, xy, yy))
+        yield from (without_antennas(distance), bearing)  # This format has no antennas.
 
 
 def _pose_priors(rows: Sequence[Row], chains: Mapping[str, _Chain], report: ReadReport) -> dict[str, Start]:

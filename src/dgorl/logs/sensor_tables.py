@@ -22,7 +22,7 @@ from dgorl.logs.odometry import covariance_of
 from dgorl.logs.pose_tables import quaternion_yaw
 from dgorl.logs.table import Table, Texts
 from dgorl.logs.text import Row
-from dgorl.measurements import SMALLEST_SIGMA, Bearing, Height, Measurement, RelativePose, Scalar, YawRate
+from dgorl.measurements import BODY_ORIGIN, SMALLEST_SIGMA, Bearing, Height, Measurement, RelativePose, Scalar, YawRate
 from dgorl.sensing.kinds import Kind, relative_position
 from dgorl.sensing.screening import invalid_value
 
@@ -58,13 +58,10 @@ def between_robots(kind: Kind, table: Table, settings: Mapping[str, Any], report
         if kind.measurement is Bearing and source in passive:
             what = "beacon" if source in beacons else "tag"
             raise row.error(f"{source} is a {what}, and a {what} has no heading to measure from; remove its bearings")
-        optional = (
-            sigma,
-            _exchange(row, exchange),
-            _antenna(row, own_antenna, source, antennas),
-            _antenna(row, peer_antenna, target, antennas),
-            nlos,
-        )
+        if not own_antenna == peer_antenna == BODY_ORIGIN:
+            own_antenna = _antenna(row, own_antenna, source, antennas)
+            peer_antenna = _antenna(row, peer_antenna, target, antennas)
+        optional = sigma, _exchange(row, exchange), own_antenna, peer_antenna, nlos
         measurement = row.make(construct, source, target, stamp, value, *optional[: len(kind.optional)])
         yield attribute_to_robot(measurement, passive) if source in passive else measurement
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from array import array
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -14,7 +14,7 @@ from dgorl.errors import LogError
 from dgorl.io.text import UNITS, time_unit_hint
 from dgorl.logs.table import Table
 from dgorl.logs.text import Row
-from dgorl.measurements import LONGEST, Measurement, Movement
+from dgorl.measurements import LONGEST, Measurement, Movement, known_at
 from dgorl.se2 import Array
 
 Span = tuple[float, float]
@@ -124,10 +124,11 @@ def check_overlap(path: Path, lines: Iterable[int], stamps: Array, span: Span, r
     check_within(path, lines[-1], "t", last, span)
 
 
-def odometry_span(measurements: Iterable[Measurement]) -> Span:
-    """Return the start of the first odometry step and the end of the last one. There must be some odometry."""
-    steps = [m for m in measurements if isinstance(m, Movement)]
-    return min(m.start for m in steps), max(m.end for m in steps)
+def odometry_span(measurements: Sequence[Measurement]) -> Span:
+    """Return the start of the first odometry step and the end of the last one, or else the span of all timestamps."""
+    spans = [(m.start, m.end) for m in measurements if isinstance(m, Movement)]
+    starts, ends = zip(*spans or ((known_at(m), known_at(m)) for m in measurements), strict=True)
+    return min(starts), max(ends)
 
 
 def active_spans(stamps: Array) -> list[Span]:

@@ -23,7 +23,7 @@ from dgorl.sensing.kinds import KINDS
 FORMAT_VERSION = 2
 """The newest version of the log folder format. A team.yaml without the key ``version`` has version 1.
 
-Version 2 added tags, ``commanded``, the top speeds of devices, ``carried`` and ``reference``. Other logs get version 1.
+A log gets it only if release 0.4.0 could not read it, as ``docs/reference/compatibility.md`` lists.
 """
 
 SECTIONS = (
@@ -50,6 +50,8 @@ class TeamYaml:
     configuration: Mapping[str, Any] = field(default_factory=dict)
     lines: Mapping[str, int] = field(default_factory=dict, compare=False)
     carried: Mapping[str, tuple[tuple[float, float], ...]] = field(default_factory=dict)
+    has_positions: bool = field(default=False, compare=False)
+    """Whether a range of the log names the antenna ``body_origin``, which needs version 2."""
 
     def epoch(self, robot: str, start: float) -> int:
         """Return how many times the robot was kidnapped up to the time ``start``.
@@ -96,9 +98,12 @@ def read_team(path: Path) -> TeamYaml:
 
 def team_text(team: TeamYaml) -> str:
     """Return the YAML text of a team, from which :func:`read_team` restores the same team."""
-    is_new = team.carried or "reference" in team.configuration or is_newer_than_0_4(team.configuration)
+    is_new = (
+        team.carried or team.has_positions or "reference" in team.configuration or is_newer_than_0_4(team.configuration)
+    )
     data: dict[str, Any] = {"version": FORMAT_VERSION} if is_new else {}
-    data["robots"] = list(team.robots)
+    if team.robots:
+        data["robots"] = list(team.robots)
     if team.epochs:
         data["epochs"] = {robot: list(stamps) for robot, stamps in team.epochs.items()}
     if team.carried:

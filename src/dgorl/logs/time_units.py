@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 
 import numpy as np
@@ -47,10 +48,17 @@ class Timebase:
 
     def convert_odometry(self, table: Table) -> Table:
         """Return an odometry table in seconds. An undeclared unit is found from the time between its rows."""
+        return self._convert_leading(table, _odometry_unit)
+
+    def convert_ranges(self, table: Table) -> Table:
+        """Convert the first table of a log without odometry, which then sets the unit for the others."""
+        return self._convert_leading(table, lambda each: unit_of_stamps(_stamps(each))[0])
+
+    def _convert_leading(self, table: Table, find_unit: Callable[[Table], int]) -> Table:
         table = _prepared(table)
         if not len(table):
             return table
-        self._ticks_per_second = _declared(table) or _odometry_unit(table)
+        self._ticks_per_second = _declared(table) or find_unit(table)
         self._odometry_has_local_dates |= "local" in table.dates
         table = self._converted(table, self._ticks_per_second)
         first, last = float(_stamps(table).min()), float(table.numbers.get("end", _stamps(table)).max())

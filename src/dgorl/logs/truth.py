@@ -10,9 +10,10 @@ import numpy as np
 from dgorl.errors import LogError
 from dgorl.logs import layouts
 from dgorl.logs.account import ReadReport
+from dgorl.logs.log import Log
 from dgorl.logs.names import Roster, with_robot_column
 from dgorl.logs.pose_tables import planar_poses
-from dgorl.logs.stamps import Span, active_spans, check_overlap
+from dgorl.logs.stamps import Span, active_spans, check_overlap, odometry_span
 from dgorl.logs.table import Table, read_table
 from dgorl.logs.time_units import Timebase
 from dgorl.measurements import Measurement, Movement, Start
@@ -20,7 +21,12 @@ from dgorl.se2 import Array
 
 
 def read_truth(
-    path: str | Path, robots: Collection[str], span: Span | None = None, report: ReadReport | None = None
+    path: str | Path,
+    robots: Collection[str],
+    span: Span | None = None,
+    report: ReadReport | None = None,
+    *,
+    needs_headings: bool = True,
 ) -> dict[str, Array]:
     """Read a ground truth table with the columns ``t,robot,x,y,theta``, or with quaternions.
 
@@ -29,6 +35,7 @@ def read_truth(
         robots: The names that the file may contain.
         span: The period of the odometry in seconds, which each robot's ground truth must overlap.
         report: Receives what was left out or assumed.
+        needs_headings: If false, ``t,robot,x,y`` is enough, and the headings are then zero.
 
     Returns:
         For each robot, an array of shape (T, 4) with t, x, y and theta in seconds, meters and radians, sorted by time.
@@ -37,12 +44,18 @@ def read_truth(
         LogError: The file is corrupt or empty, names an unknown robot, or is on another clock.
     """
     path, report = Path(path), ReadReport() if report is None else report
-    table = with_robot_column(read_table(path, layouts.POSES, report), "robot", "")
+    wanted = layouts.POSES if needs_headings else layouts.POSES_OR_POSITIONS
+    table = with_robot_column(read_table(path, wanted, report), "robot", "")
     table = Roster(robots, (), report, is_open=False).resolve(table, "robot").complete(["t", "robot"], report)
     truth = truth_of([Timebase(report, span).convert(table)], span, report)
     if not truth:
         raise LogError(path, None, "holds no ground truth; it needs at least one row with a valid pose")
     return truth
+
+
+def read_truth_of(log: Log, path: Path, report: ReadReport) -> dict[str, Array]:
+    """Read a ground truth table for the members and the period of a log. Tags alone need no headings."""
+    return read_truth(path, log.members, odometry_span(log.measurements), report, needs_headings=bool(log.robots))
 
 
 def truth_of(tables: Sequence[Table], span: Span | None, report: ReadReport) -> dict[str, Array]:

@@ -23,7 +23,7 @@ from dgorl.measurements import (
     YawRate,
     valid_name,
 )
-from dgorl.sensing.kinds import KINDS, Kind, base_class, values_of
+from dgorl.sensing.kinds import KINDS, Kind, base_class, is_position, values_of
 
 FILES = (
     "odometry.csv", *(kind.file for kind in KINDS), "heights.csv", "relative_poses.csv", "altitude.csv", "terrain.npz",
@@ -66,7 +66,14 @@ def _team(log: Log, path: Path) -> TeamYaml:
             raise LogError(path, None, f"a log folder cannot hold the setting `{key}`; put it in a configuration file")
     start = {robot: start.pose for robot, start in log.starts.items()}
     stamps = {robot: start.stamp for robot, start in log.starts.items()}
-    team = TeamYaml(log.robots, _epochs(log), start, stamps, log.configuration)
+    team = TeamYaml(
+        log.robots,
+        _epochs(log),
+        start,
+        stamps,
+        log.configuration,
+        has_positions=any(map(is_position, log.measurements)),
+    )
     for m in log.measurements:
         if isinstance(m, Movement) and (
             team.epoch(m.robot, m.start) != m.epoch or team.is_kidnapped_within(m.robot, m.start, m.end)
@@ -100,7 +107,7 @@ def _tables(log: Log, path: Path) -> Iterator[tuple[str, _Table]]:
         raise LogError(path, None, "a log folder holds known initial poses only in team.yaml; remove the priors")
     if {Odometry, Displacement} <= set(map(base_class, set(map(type, log.measurements)))):
         raise LogError(path, None, "a log folder holds either twists or displacements as odometry, not both")
-    yield from measurement_tables(log.measurements)
+    yield from (each for each in measurement_tables(log.measurements) if log.robots or each[0] != "odometry.csv")
     if log.altitudes:
         yield "altitude.csv", ("t,robot,height,sigma", [(m.stamp, m.robot, m.height, m.sigma) for m in log.altitudes])
     if truth := [(t, robot, *pose) for robot, rows in log.truth.items() for t, *pose in rows.tolist()]:

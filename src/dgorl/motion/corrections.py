@@ -14,6 +14,7 @@ from dgorl.io.text import brief, nearest, quoted
 from dgorl.measurements import LARGEST, LONGEST, Displacement, Measurement, Movement, Odometry, Scalar, YawRate
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import kind_of, robots_of
+from dgorl.sensing.radio import name_devices
 
 Times = TypeVar("Times", float, Array)
 _OWN_MOTION = ("odometry", "gyro")
@@ -37,13 +38,16 @@ def describe_unknown_names(configuration: Configuration, robots: Iterable[str]) 
     """
     known = sorted({*robots, *configuration.beacons, *configuration.tags})
     named = [("corrections", name) for name in corrected_names(configuration)]
-    named += [("devices", name) for name in configuration.devices]  # This setting has no `default`.
+    devices = name_devices(configuration, known)
+    named += [("devices", name) for name in configuration.devices if name not in devices]  # It has no `default`.
     for setting in ("antennas", "odometry"):
         named += [(setting, name) for name in getattr(configuration, setting) if name != "default"]
     for setting, name in named:
         if name not in known:
             what = f"`{setting}` names {quoted(name)}, but the team's names are {brief(', '.join(known))}"
-            yield what + (nearest(name, known) or "; correct the name, or remove the entry")
+            yield what + (
+                nearest(name, devices if setting == "devices" else known) or "; correct the name, or remove the entry"
+            )
 
 
 def warn_of_unknown_names(configuration: Configuration, robots: Iterable[str]) -> None:

@@ -51,8 +51,8 @@ class TeamView:
 def team_view(records: Records, ego: str, longest: float | None = None) -> TeamView:
     """Return the team as the robot ``ego`` estimated it in the last ``longest`` seconds of a run (default: 120).
 
-    The frame is the world frame if the ego has estimated it. Otherwise it is the ground-truth frame, with the ego at
-    its true pose. Without ground truth, it is the ego's body frame.
+    The frame is the world frame if the ego is the world or has estimated it. Otherwise it is the ground-truth frame,
+    with the ego at its true pose. Without ground truth, it is the ego's body frame.
     """
     stamps = records.stamps
     recent = stamps >= stamps[-1] - (MAX_DURATION_S if longest is None else longest)
@@ -67,7 +67,9 @@ def team_view(records: Records, ego: str, longest: float | None = None) -> TeamV
     }
     world = records.pairs.get((ego, WORLD))
     labels, is_body_frame = ("x [m]", "y [m]"), False
-    if world is not None and np.isfinite(world.pose).any():
+    if ego == WORLD:
+        ego_pose, note, known = np.zeros((len(t), 3)), "world frame", dict[str, Array]()
+    elif world is not None and np.isfinite(world.pose).any():
         ego_pose = inverse(world.pose[recent])
         note, known = f"world frame, as estimated by {ego}", {ego: ego_pose}
     elif np.isfinite(truth_at(records.truth, ego, t)).any():

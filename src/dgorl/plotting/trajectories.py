@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from dgorl.evaluation.records import Records
+from dgorl.measurements import WORLD
 from dgorl.plotting.frames import MAX_DURATION_S, TeamView, decorate, team_view
 from dgorl.plotting.graph import draw_graph
 from dgorl.plotting.labels import write_names
@@ -33,6 +34,9 @@ def plot_trajectories(records: Records, path: Path) -> None:
     with picture(path, 11.0, height) as figure:
         figure.set_layout_engine("constrained", rect=(0, footer / height, 1, 1 - footer / height))
         write_notes(figure, lines)
+        if view.ego == WORLD:  # Its peers are tags, which are in no graph.
+            draw_paths(figure.subplots(), view, colors)
+            return
         paths, graph = figure.subplots(1, 2)
         draw_paths(paths, view, colors)
         draw_graph(figure, graph, records.last[view.ego], view, colors)

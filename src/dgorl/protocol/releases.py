@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from dgorl.configuration import overlay, tags_in
+from dgorl.configuration import ANTENNA_MARK, overlay, tags_in
 
 Settings = Mapping[str, Any]
 
@@ -108,10 +108,11 @@ def without_released_defaults(settings: Settings) -> dict[str, Any]:
 
 def is_newer_than_0_4(settings: Settings) -> bool:
     """Return whether version 0.4.0 would reject nested settings, so that a file with them needs a later format."""
-    has_top_speed = any("maximum_speed" in entry for entry in settings.get("devices", {}).values())
+    has_device = any("maximum_speed" in v or ANTENNA_MARK in k for k, v in settings.get("devices", {}).items())
     types = settings.get("odometry")
     is_commanded = "commanded" in (types.values() if isinstance(types, Mapping) else (types,))
-    return has_top_speed or is_commanded or bool(tags_in(settings)) or "optimize" in settings
+    has_key = "optimize" in settings or "starts_in_front" in (settings.get("bearings") or ())
+    return has_device or is_commanded or has_key or bool(tags_in(settings))
 
 
 def unknown_to_earlier_releases(settings: Settings) -> list[str]:

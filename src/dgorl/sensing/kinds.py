@@ -8,7 +8,7 @@ format, JSON lines, log files and settings all follow from the description here.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from enum import IntEnum
 from functools import cached_property
 from math import atan2, copysign, hypot, isfinite, pi, remainder, sin, sqrt, tau
@@ -17,9 +17,10 @@ from types import MappingProxyType
 from typing import Any, Literal, NamedTuple, Protocol, get_args
 
 from dgorl import se2
-from dgorl.configuration import Configuration, Kernel
+from dgorl.configuration import ANTENNA_MARK, Configuration, Kernel
 from dgorl.errors import MeasurementError
 from dgorl.measurements import (
+    BODY_ORIGIN,
     SMALLEST_SIGMA,
     Bearing,
     Displacement,
@@ -168,7 +169,9 @@ def _range(m: Range, configuration: Configuration) -> tuple[float, float]:
     ranging = configuration.ranging
     offset = ranging.offset
     if devices := configuration.devices:
-        offset += sum(devices[name].get("range_offset", 0.0) for name in (m.robot, m.peer) if name in devices)
+        ends = (m.robot, m.from_antenna), (m.peer, m.to_antenna)
+        names = (m.robot, m.peer, *(f"{robot}{ANTENNA_MARK}{antenna}" for robot, antenna in ends if antenna))
+        offset += sum(devices[name].get("range_offset", 0.0) for name in names if name in devices)
     value = max(ranging.scale * m.range + offset, 0.0)
     sigma = m.sigma if ranging.sigma is None else ranging.sigma + ranging.sigma_per_metre * value
     return value, sigma or DEFAULT_RANGE_SIGMA
@@ -177,7 +180,8 @@ def _range(m: Range, configuration: Configuration) -> tuple[float, float]:
 def _bearing(m: Bearing, configuration: Configuration) -> tuple[float, float]:
     bearings = configuration.bearings
     value, sigma = m.bearing, (m.sigma if bearings.sigma is None else bearings.sigma) or DEFAULT_BEARING_SIGMA
-    if bearings.is_mirrored(m.observer):  # The two possible directions are equally far from the sensor's side.
+    # A tag's filter branches on the two possible directions. For others, only the side between them is used.
+    if bearings.is_mirrored(m.observer) and configuration.odometry.get(m.target) != "none":
         side = copysign(pi / 2, sin(value))
         value, sigma = side, MIRRORED_WIDENING * hypot(sigma, remainder(value - side, tau))
     value += bearings.offset
@@ -223,13 +227,24 @@ def robots_of(measurement: Measurement) -> tuple[str, ...]:
     return (second, first) if kind.author else (first, second)
 
 
+def is_position(m: object) -> bool:
+    """Return whether a measurement is the range of a :func:`relative_position`."""
+    return isinstance(m, Range) and m.from_antenna == m.to_antenna == BODY_ORIGIN
+
+
+def without_antennas(m: Range) -> Range:
+    """Return a range that names no antennas."""
+    return replace(m, from_antenna=None, to_antenna=None)
+
+
 def relative_position(
     observer: str, target: str, stamp: float, x: float, y: float, covariance: tuple[float, float, float]
 ) -> tuple[Range, Bearing]:
     """Convert the position (x, y) of ``target`` in the observer's frame into a range and a bearing.
 
     ``covariance`` is (xx, xy, yy) in m². Errors along and across the line of sight are usually independent. If they are
-    correlated, both standard deviations are widened to compensate. Raises MeasurementError.
+    correlated, both standard deviations are widened to compensate. The range names the antenna ``body_origin`` at
+    both ends, so the setting `antennas` does not apply. Raises MeasurementError.
     """
     xx, xy, yy = covariance
     if not all(map(isfinite, (x, y, xx, xy, yy))):
@@ -245,6 +260,8 @@ def relative_position(
     shared = c * s * (yy - xx) + (c * c - s * s) * xy
     wider = sqrt(1 + abs(shared) / sqrt(along * across))
     return (
-        Range(observer, target, stamp, distance, max(wider * sqrt(along), SMALLEST_SIGMA)),
+        Range(
+            observer, target, stamp, distance, max(wider * sqrt(along), SMALLEST_SIGMA), None, BODY_ORIGIN, BODY_ORIGIN
+        ),
         Bearing(observer, target, stamp, atan2(y, x), max(wider * sqrt(across) / distance, SMALLEST_SIGMA)),
     )

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 import numpy as np
 from numpy.typing import ArrayLike
 
-from dgorl.configuration import Configuration, Place, Radio
+from dgorl.configuration import ANTENNA_MARK, Configuration, Place, Radio
 from dgorl.se2 import Array
 
 MINIMUM_DISTANCE = 0.1
@@ -29,6 +29,18 @@ def antennas_of(configuration: Configuration, robot: str) -> Mapping[str, Place]
         return {"": known}
     x, y, z = (sum(place[k] for place in known.values()) / len(known) for k in range(3))
     return {"": (x, y, z), **{name: known[name] for name in sorted(known)}}
+
+
+def needs_origin(configuration: Configuration, *names: str) -> bool:
+    """Return whether a position that is measured between some names differs from a range between their antennas."""
+    is_off_center = (any(map(any, antennas_of(configuration, name).values())) for name in names)
+    return any(is_off_center) or any(configuration.odometry.get(name) == "none" for name in names)
+
+
+def name_devices(configuration: Configuration, names: Iterable[str]) -> list[str]:
+    """Return the keys that the setting ``devices`` can have for some names: these, and their named antennas."""
+    keys = ((name, antenna) for name in names for antenna in antennas_of(configuration, name))
+    return [f"{name}{ANTENNA_MARK}{antenna}" if antenna else name for name, antenna in keys]
 
 
 def range_to_rssi(distance: ArrayLike, radio: Radio) -> Array:

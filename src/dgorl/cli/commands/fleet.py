@@ -112,6 +112,8 @@ def fleet_of(options: Options) -> Fleet:
     Its working folder is not created yet. Raises DgorlError for invalid options.
     """
     log = _load_log(options)
+    if not log.robots:
+        raise DgorlError(f"{log.path}: the log has only tags, which run no agents; replay it with `dgorl run`")
     size_limits.FLEET_ROBOTS.check(len(log.robots), log.path, "replay a team of this size with `dgorl run`")
     changes = options.settings()
     if options.clock_offset or options.clock_drift:

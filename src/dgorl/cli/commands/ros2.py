@@ -142,6 +142,7 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     from dgorl.live.agent.announcer import reference_of
     from dgorl.live.ros2.live_map import ABSOLUTE_NAME, read_live_map, resolve
     from dgorl.live.ros2.settings import BridgeSettings, Frames, check_ros_names
+    from dgorl.logs.bags.antennas import with_configured_antennas
     from dgorl.sensing.radio import antennas_of
 
     if options.local is not None and options.use_sim_time:
@@ -165,7 +166,8 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         team = team_of(options.team, options.robot)
         beacons, tags = team.configuration.beacons, sorted(team.configuration.tags)
         names = [*team.robots, *beacons, *tags]
-        return read_live_map(options.map, options.robot, names, options.namespace, beacons, tags)
+        bag_map = read_live_map(options.map, options.robot, names, options.namespace, beacons, tags)
+        return with_configured_antennas(bag_map, team.configuration)
 
     team = team_of(options.team, options.robot)
     robots = [*team.robots, *sorted(team.configuration.tags)]

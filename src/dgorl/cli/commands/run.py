@@ -37,7 +37,8 @@ class Options(EstimationOptions):
     """Folder for the results. Earlier results in it are replaced, and other files are kept. (default: out/NAME for a
     log called NAME, or out/NAME-2 if that holds the results of another log)"""
     ego: Names = ()
-    """Write only the estimates of this robot. By default, those of all robots are written."""
+    """Write only the estimates of this robot. By default, those of all robots are written. `world` gives the tags in
+    the frame of surveyed beacons."""
     solver: Annotated[Solver | None, arg(metavar="{native,g2o,gtsam}", help_behavior_hint="")] = None
     """Factor graph solver. g2o and gtsam reach the same optimum more slowly. (default: native)"""
     smooth: bool = False

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from dgorl import _core
+from dgorl import _core, se2
 from dgorl.configuration import Configuration
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.marginalization import optimize_window
@@ -73,7 +73,7 @@ class TagState(NamedTuple):
 
     ``modes`` holds the probability and the velocity (m/s) of all its hypotheses together, followed by those of each
     distinct mode if there are several. It is empty if the tag is not found. ``observers`` counts the antennas and
-    cameras that have just measured it.
+    cameras that have just measured it, and it ``can_flip`` if a mirror image fits their measurements too.
     """
 
     name: str
@@ -81,20 +81,30 @@ class TagState(NamedTuple):
     observers: int
     is_confirmed: bool
     is_contradicted: bool
+    can_flip: bool
     modes: Sequence[tuple[float, float, float]]
 
 
 class Tags(NamedTuple):
-    """The tags of a track. ``poses`` and ``covariance`` cover its ``members``, and then the modes of each tag."""
+    """The tags of a track. ``poses`` (N, 3) covers its ``members``, and then the modes of each tag.
+
+    Their errors are independent, and their right perturbations have the ``covariances`` (N, 3, 3).
+    """
 
     members: tuple[SegmentKey, ...]
     states: tuple[TagState, ...]
     poses: Array
-    covariance: Array
+    covariances: Array
 
     def relative(self, ego: SegmentKey) -> dict[str, tuple[TagState, list[Relative]]]:
         """Return each tag that has been found, with its modes in the frame of a member."""
-        seen = iter(relative_to(self.poses, self.covariance, self.members.index(ego))[len(self.members) :])
+        own, first = self.members.index(ego), len(self.members)
+        poses = se2.between(self.poses[own], self.poses[first:])
+        back = se2.adjoint(se2.inverse(poses))
+        tangents = self.covariances[first:] + back @ self.covariances[own] @ back.swapaxes(1, 2)
+        linear = first_order(poses, tangents)
+        # No range is measured from the origin of the world, so errors are no arcs around it.
+        seen = map(Relative, poses, linear if ego == WORLD_KEY else with_second_order(poses, linear), tangents)
         return {tag.name: (tag, list(islice(seen, len(tag.modes)))) for tag in self.states if tag.modes}
 
 

@@ -63,7 +63,8 @@ class Predictor(NamedTuple):
         elapsed = now - estimate.stamp
         if not elapsed > 0:
             return estimate
-        own = self.dead_reckoning.step(estimate.robot, now, estimate.twist, elapsed)
+        is_world = estimate.robot == WORLD
+        own = _AT_REST if is_world else self.dead_reckoning.step(estimate.robot, now, estimate.twist, elapsed)
         peers, moving, tags = dict(estimate.peers), {}, set[str]()
         for name, peer in estimate.peers.items():
             age, is_fixed = peer.age + elapsed, name in configuration.beacons or name == WORLD
@@ -114,8 +115,9 @@ class Predictor(NamedTuple):
         status, reason = classify(ego, pose, covariance, configuration)
         if _RANK[status] <= _RANK[peer.status]:
             return peer
-        age = self.dead_reckoning.odometry_age(ego, self.estimate.stamp + elapsed) if own.age is None else own.age
-        reason = blame_own_odometry(ego, seen, status, own.predicted_noise, age, configuration) or reason
+        if ego != WORLD:
+            age = self.dead_reckoning.odometry_age(ego, self.estimate.stamp + elapsed) if own.age is None else own.age
+            reason = blame_own_odometry(ego, seen, status, own.predicted_noise, age, configuration) or reason
         return changed(
             peer, status=status, reason=reason.text, reason_code=reason.code, resolve_by=reason.remedy or _WAIT
         )

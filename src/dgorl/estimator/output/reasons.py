@@ -104,16 +104,20 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         _MORE_ANTENNAS + ", and name the antenna of each range in `from_antenna`",
     ),
     ReasonCode.FLIP_AMBIGUITY: (
-        "a flip ambiguity remains: a mirror image of {robot} fits its ranges too",
+        "a flip ambiguity remains: a mirror image of {robot} fits its measurements too",
         _MORE_ANTENNAS,
     ),
     ReasonCode.NOT_MEASURED: (
-        "no robot measures {robot}",
+        "no robot or beacon measures {robot}",
         "come into range, and check the names of the tag and of the antennas",
     ),
+    ReasonCode.NO_RANGES: (
+        "{robot} is measured, but without ranges, and its bearings or RSSI alone do not locate a tag",
+        "measure ranges to {robot} too",
+    ),
     ReasonCode.OBSERVERS_NOT_LOCATED: (
-        "the robots that measure {robot} are not located relative to this one yet, or too close together",
-        "keep moving within range",
+        "the robots or beacons that measure {robot} are not located in this frame yet, or too close together",
+        "keep moving within range, or enter the positions of the beacons",
     ),
 }
 

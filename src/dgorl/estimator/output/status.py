@@ -14,6 +14,7 @@ from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import Segment
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 
 
@@ -56,6 +57,7 @@ def classify(
     """
     limits = configuration.status
     sigma, accuracy, heading = measure_uncertainty(pose, covariance, limits)
+    accuracy = limits.accuracy if ego == WORLD else accuracy  # The origin of the world may be anywhere.
     if not (isfinite(sigma) and isfinite(heading)) or sigma > accuracy:
         directions = _Directions(ego, pose, covariance if linear is None else linear, accuracy, radians(limits.heading))
         reason = because(ReasonCode.POSITION_UNCERTAIN, sigma=sigma, limit=accuracy, directions=directions)

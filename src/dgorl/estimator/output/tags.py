@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
+from collections.abc import Set
 from math import inf
 
 import numpy as np
@@ -48,7 +50,8 @@ def estimate_tag(
     elif modes and tag.observers:
         shares = [(1.0 - OUTPUT.missed_mode_probability) * share for share, _, _ in tag.modes[1:]]
         hypotheses = tuple(PeerHypothesis(share, *mode) for share, mode in zip(shares, modes, strict=True))
-        status, reason = Status.AMBIGUOUS, because(ReasonCode.FLIP_AMBIGUITY, robot=tag.name)
+        code = ReasonCode.FLIP_AMBIGUITY if tag.can_flip else ReasonCode.SEVERAL_HYPOTHESES
+        status, reason = Status.AMBIGUOUS, because(code, robot=tag.name)
         index, probability, whole = 1, shares[0], modes[0]
     velocity = relative_velocity(relative[index].pose, twist, (*tag.modes[index][1:], 0.0)) * _POSITION
     peer = PeerEstimate(
@@ -66,22 +69,39 @@ def estimate_tag(
     return peer, reason
 
 
-def explain_unfound_tag(store: MeasurementStore, name: str, now: float) -> tuple[Status, Reason, float]:
-    """Return the status of a declared tag that has no position, its reason, and the age of its last range."""
-    rows = store.tables["range"].core.tuples(now - store.configuration.status.age, now)
-    ends = [
-        (stamp, b, of_b) if a == name else (stamp, a, of_a)
-        for stamp, a, b, _, _, of_a, of_b, *_ in rows
-        if name in (a, b)
-    ]
-    if not ends:
-        return Status.ISOLATED, because(ReasonCode.NOT_MEASURED, robot=name), inf
-    newest = ends[-1][0]
-    antennas = {(robot, antenna) for stamp, robot, antenna in ends if stamp >= newest - OUTPUT.missing_odometry_s}
-    if now - newest > OUTPUT.missing_odometry_s:
-        return Status.ISOLATED, because(ReasonCode.NOT_MEASURED, robot=name), now - newest
-    code = ReasonCode.ONE_ANTENNA if len(antennas) == 1 else ReasonCode.OBSERVERS_NOT_LOCATED
-    return Status.AMBIGUOUS, because(code, robot=name), now - newest
+def advise_on_tag(reason: Reason) -> str:
+    """Return the advice to the user on how to get a declared tag located."""
+    return reason.remedy or ("" if reason.code is ReasonCode.TAG else "come closer, or add antennas or robots")
+
+
+def explain_unfound_tags(
+    store: MeasurementStore, names: Set[str], ego: str, now: float
+) -> dict[str, tuple[Status, Reason, float]]:
+    """Return for declared tags without a position the status, its reason, and the age of the last measurement."""
+    tags, newest = store.configuration.tags, dict[str, float]()
+    sensors = defaultdict[str, set[tuple[str, str, int]]](set)
+    for kind, table in store.tables.items() if names else ():
+        for stamp, a, b, _, _, of_a, of_b, _ in table.core.tuples(now - store.configuration.status.age, now):
+            name, observer, antenna = (b, a, of_a) if b in tags else (a, b, of_b)
+            if name in names and observer not in tags and (kind != "bearing" or observer == a):
+                newest[name] = max(newest.get(name, -inf), stamp)
+                if now - stamp <= OUTPUT.missing_odometry_s:
+                    sensors[name].add((kind, observer, antenna))
+    found = {}
+    for name in names:
+        used = [(kind, observer) for kind, observer, _ in sensors[name] if kind != "rssi"]
+        if not sensors[name]:
+            code = ReasonCode.NOT_MEASURED
+        elif all(kind != "range" for kind, _ in used):
+            code = ReasonCode.NO_RANGES
+        elif len(used) == 1:
+            code = ReasonCode.ONE_ANTENNA
+        else:
+            is_own = all(observer == ego for _, observer in used)
+            code = ReasonCode.TOO_FEW_MEASUREMENTS if is_own else ReasonCode.OBSERVERS_NOT_LOCATED
+        status = Status.AMBIGUOUS if sensors[name] else Status.ISOLATED
+        found[name] = status, because(code, robot=name), now - newest.get(name, -inf)
+    return found
 
 
 def _without_heading(seen: Relative) -> Relative:

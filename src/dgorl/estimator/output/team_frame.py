@@ -21,7 +21,7 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import _core, se2
-from dgorl.configuration import Configuration, StatusLimits
+from dgorl.configuration import Configuration, StatusLimits, has_surveyed_beacons
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status, TeamFrameStatus, TeamPose
 from dgorl.estimator.graph.propagation import rotate_covariance
 from dgorl.estimator.output.chain import Step, compose_steps
@@ -41,7 +41,7 @@ _ROUNDING_S = 1e-3
 
 def has_surveyed_world(configuration: Configuration) -> bool:
     """Return whether enough beacons have known positions to fix the world frame."""
-    return sum(place is not None for place in configuration.beacons.values()) >= 2
+    return has_surveyed_beacons(vars(configuration))
 
 
 class _Carrier(NamedTuple):

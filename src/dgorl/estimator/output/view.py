@@ -21,7 +21,7 @@ from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
 from dgorl.estimator.output.prediction import Twist, calibrated_twist, relative_velocity
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
-from dgorl.estimator.output.tags import estimate_tag, explain_unfound_tag
+from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unfound_tags
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
@@ -111,9 +111,10 @@ class View:
         tags = next((each for each in self._team.tags if own is not None and own.key in each.members), None)
         seen = tags.relative(own.key) if tags is not None and own is not None else {}
         declared = store.configuration.tags - {self._robot}
+        unfound_tags = explain_unfound_tags(store, declared - seen.keys(), self._robot, now)
         for name in sorted(declared | (seen.keys() - {self._robot})):
             if name not in seen:
-                status, reason, age = explain_unfound_tag(store, name, now)
+                status, reason, age = unfound_tags[name]
                 if own is None:
                     status, reason = Status.ISOLATED, because(ReasonCode.NO_OWN_ODOMETRY, robot=self._robot)
                 elif own.key in self._team.failed:
@@ -370,9 +371,7 @@ def _text_of(reason: Reason, robot: PeerEstimate | None) -> str:
 
 
 def _remedy_of(reason: Reason, robot: PeerEstimate | None) -> str:
-    if robot is not None:
-        return robot.resolve_by
-    return reason.remedy or ("" if reason.code is ReasonCode.TAG else "come closer, or add antennas or robots")
+    return advise_on_tag(reason) if robot is None else robot.resolve_by
 
 
 def _as_relative(mode: PeerHypothesis) -> Relative:

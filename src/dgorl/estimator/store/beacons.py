@@ -1,4 +1,4 @@
-"""Synthetic odometry for beacons, which report zero motion for as long as any robot has odometry."""
+"""Synthetic odometry for beacons, which report zero motion while a robot has odometry or they measure a tag."""
 
 from __future__ import annotations
 

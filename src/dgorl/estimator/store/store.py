@@ -28,8 +28,10 @@ from dgorl.estimator.store.pending import Batch, PendingQueue
 from dgorl.estimator.store.segments import Segment, SegmentKey, Trajectory, find_pose_segments, motion_values
 from dgorl.estimator.store.selection import UNREPORTED, ScalarMeasurement
 from dgorl.estimator.store.tables import Rows, Table
+from dgorl.estimator.store.tags import explain_unused, find_beacon_times, sight_tag
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import (
+    BODY_ORIGIN,
     WORLD,
     Displacement,
     Height,
@@ -44,11 +46,15 @@ from dgorl.motion.faults import SensorFault
 from dgorl.motion.gyro_check import Context
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import BY_CLASS, KINDS, OPTIONAL, Kind
-from dgorl.sensing.radio import antennas_of
+from dgorl.sensing.radio import antennas_of, needs_origin
 
 if TYPE_CHECKING:  # These modules are loaded only if there are heights or beacons.
     from dgorl.estimator.sensors.height import Heights
     from dgorl.estimator.store.beacons import Beacons
+
+
+ORIGIN_INDEX = 255
+"""The index by which the core knows the antenna ``BODY_ORIGIN``."""
 
 
 class MeasurementStore:
@@ -170,7 +176,9 @@ class MeasurementStore:
                 for robot, trajectory in self.trajectories.items()
                 if robot not in self.configuration.beacons
             ]
-            self._extend_trajectories(self._beacons.cover(np.concatenate([np.zeros((0, 2)), *driven])))
+            ranges = self.tables["range"].core.tuples(-inf, since) if self._tags else ()
+            ranged = find_beacon_times(ranges, self._tags, self.configuration.beacons)
+            self._extend_trajectories(self._beacons.cover(np.concatenate([ranged, *driven])))
         for table in self.tables.values():
             table.keep(-inf, since)
             for robot in before:
@@ -233,10 +241,11 @@ class MeasurementStore:
         return next(each.core for each in self.trajectories[key.robot].segments if each.key == key)
 
     def next_odometry(self, after: float) -> float:
-        """Return the first time from ``after`` seconds on at which a robot has new odometry, or infinity."""
-        driven = (
-            trajectory for robot, trajectory in self.trajectories.items() if robot not in self.configuration.beacons
-        )
+        """Return the first time from ``after`` seconds on at which a robot has new odometry, or infinity.
+
+        If there are tags, the beacons count too.
+        """
+        driven = (trajectory for trajectory in self.trajectories.values() if self._tags or not trajectory.beacon)
         return min(
             (segment.core.next_odometry(after) for trajectory in driven for segment in trajectory.segments), default=inf
         )
@@ -255,10 +264,11 @@ class MeasurementStore:
         """Return the positions (M, 3) of the two antennas of each measurement, in meters in the robots' body frames."""
         own = [list(self.mounted(key.robot).values()) for key in self.numbers]
         most = max(map(len, self._antennas.values()), default=1)
-        positions = np.zeros((len(own) + 1, most, 3))  # The last entry is for rows without a segment.
+        positions = np.zeros((len(own) + 1, most + 1, 3))  # The last entries are for no segment, and for the origin.
         for row, antennas in zip(positions, own, strict=False):
             row[: len(antennas)] = antennas
-        return positions[rows.segment_a, rows.antenna_a], positions[rows.segment_b, rows.antenna_b]
+        a, b = np.minimum(rows.antenna_a, most), np.minimum(rows.antenna_b, most)
+        return positions[rows.segment_a, a], positions[rows.segment_b, b]
 
     def mounted(self, robot: str) -> Mapping[str, Place]:
         """Return a robot's antenna positions in meters in its body frame, ordered by antenna index."""
@@ -303,7 +313,9 @@ class MeasurementStore:
             first, second, stamp, _, _, exchange, one, other, nlos = values(m) + padding
             value, sigma = calibrated(m, self.configuration)
             a = b = 0
-            if one or other:
+            if one == other == BODY_ORIGIN:
+                a = b = ORIGIN_INDEX if needs_origin(self.configuration, first, second) else 0
+            elif one or other:
                 try:
                     a, b = list(self.mounted(first)).index(one or ""), list(self.mounted(second)).index(other or "")
                 except ValueError:
@@ -315,6 +327,7 @@ class MeasurementStore:
         if not fresh:
             return inf
         by_class = defaultdict(list, fresh)
+        self._add_sightings(by_class)
         odometry = _by_robot(by_class[Odometry] + by_class[Displacement])
         earliest_change = [self._take_odometry(odometry, _by_robot(by_class[YawRate]))]
         earliest_change += [
@@ -323,7 +336,7 @@ class MeasurementStore:
         earliest_change += [
             self._take_scalars(kind, by_class[measurement_class])
             for measurement_class, kind in BY_CLASS.items()
-            if measurement_class in fresh
+            if by_class[measurement_class]
         ]
         # The gyro checks consult the ranges and the peers' motion, so they come last.
         raw = [known_at(m) for kind in (Odometry, Displacement, YawRate) for m in by_class[kind]] if self._gyros else ()
@@ -338,6 +351,17 @@ class MeasurementStore:
             table.core.assign_segments(self._cores)
         self._mark_gyro_rests()
         return min(earliest_change)
+
+    def _add_sightings(self, by_class: dict[type, list[Any]]) -> None:
+        """Add the range and the bearing of each relative pose of a tag to the lists of their classes."""
+        tags, sightings = self._tags, list[Any]()
+        for pose in (m for m in by_class[RelativePose] if m.robot in tags or m.reference in tags):
+            if isinstance(found := sight_tag(pose, tags, self.configuration.beacons), str):
+                self.rejected[found] += 1
+            else:
+                sightings.append(found)
+        for new in zip(*sightings, strict=True):
+            by_class[type(new[0])] = sorted([*by_class[type(new[0])], *new], key=_STAMP)
 
     def _mark_gyro_rests(self) -> None:
         """Tell the segments until when their gyro's bias was unknown. Gyro-aided odometry counts as corrected."""
@@ -355,7 +379,13 @@ class MeasurementStore:
                 first = dict(zip(reversed(names), reversed(stamps), strict=True))
                 for robot, last in dict(zip(names, stamps, strict=True)).items():
                     _widen(self.named, robot, first[robot], last)
-        return self.tables[kind.name].add(scalars)
+        changed, beacons = self.tables[kind.name].add(scalars), self.configuration.beacons
+        if self._tags:
+            self.rejected.update(explain_unused(kind.name, scalars, self._tags, beacons))
+            if self._beacons and kind.name == "range":  # Beacons can locate a tag without any robot.
+                covering = self._beacons.cover(find_beacon_times(scalars, self._tags, beacons))
+                changed = min(changed, self._extend_trajectories(covering))
+        return changed
 
     def _take_odometry(self, odometry: dict[str, list[Movement]], yaw_rates: Mapping[str, list[YawRate]]) -> float:
         for robot in sorted(odometry.keys() & self.configuration.beacons.keys()):

@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import _core
-from dgorl.configuration import Configuration, supplied_names
+from dgorl.configuration import ANTENNA_MARK, Configuration, supplied_names
 from dgorl.estimator.calibration.priors import find_provenance, typical_rssi_noise
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.sensors.models import GYRO_PARAMETERS, ODOMETRY_PARAMETERS, OFFSETS, SHARED, Calibration, Parameter
@@ -199,6 +199,7 @@ def build_model(
         jump=(jump * limits.accuracy, jump * limits.accuracy_per_metre, jump * radians(limits.heading)),
         wrong_scale=0.0 if has_scale else statistics.wrong_scale_probability,
         tag_offset=team.tag_offset_variance() if configuration.calibration else 0.0,
+        antenna_offset=_antenna_offset_sigma(configuration, statistics) ** 2,
     )
     offsets, roles = [OFFSETS[kind.name].name if kind.name in OFFSETS else "" for kind in KINDS], []
     for key in keys:
@@ -206,6 +207,12 @@ def build_model(
         role = Role(configuration.beacons.get(key.robot) is not None, next(own), next(own))
         roles.append(role if key.beacon else role._replace(robot=numbers[key.robot], classes=team.noise_of(key.robot)))
     return TrackerModel(priors, team.probabilities, core, roles, beacons, noise)
+
+
+def _antenna_offset_sigma(configuration: Configuration, statistics: TrackerStatistics) -> float:
+    """Return the prior σ in meters of the range offset of one antenna that measures a tag."""
+    is_supplied = any(ANTENNA_MARK in name for name in configuration.devices)
+    return statistics.sensors.own_range_offset_m * (statistics.supplied_share if is_supplied else 1.0)
 
 
 def _describe_source(team: TeamPriors, kind: Kind, index: Mapping[Parameter, int], known: Noise | None) -> CoreSource:

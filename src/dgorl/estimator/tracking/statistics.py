@@ -191,6 +191,17 @@ class FilterStatistics:
     """The cost of any other position that fits the newest measurements of a tag."""
     tag_turn_cost: float = 3.0
     """The cost of a sharp turn that leads to a tag's mirror image."""
+    tag_turn_time_s: float = 1.5
+    """Both cost more if the tag could not have reached that position in this time."""
+    tag_antenna_time_s: float = 1000.0
+    """The correlation time of the range offset of one antenna that measures a tag."""
+    tag_body_excess_m: float = 0.4
+    tag_body_sigma_m: float = 0.2
+    """The mean and the standard deviation of the excess that a body adds to the ranges of all antennas of a robot."""
+    tag_single_antenna_share: float = 0.2
+    """One of a robot's antennas is blocked alone this often, relative to all of them together."""
+    tag_bearing_walk_rad: float = 0.1
+    """The noise in rad/√s of the error of a bearing that has wrapped or is reflected."""
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
-from math import floor, inf, sqrt
+from math import floor, inf, nan, sqrt
 
 import numpy as np
 
@@ -92,10 +92,12 @@ class Track:
         recent = Component(clip(self.paths, floor((self.stamp - OUTPUT.edge_age_s) * KEYFRAMES_PER_SECOND)))
         loaded = load_into_core(store.leaving_out(self.left_out), replace(recent, links=links_within(recent, links)))
         members = {key.robot: k for k, key in enumerate(recent.segments) if not key.beacon}
-        for name in sorted({*members, *store.sensors.tagged_robots, *store.configuration.tags}):
+        tags, bearings = store.configuration.tags, store.given.bearings
+        for name in sorted({*members, *store.sensors.tagged_robots, *tags}):
             heights = store.heights[name].since(recent.start) if name in store.heights else None
             speed, antennas = top_speed(store.configuration, name), list(store.mounted(name).values())
-            loaded.add_radio(name, members.get(name, -1), speed, antennas, heights)
+            mirror = bearings.offset if bearings.is_mirrored(name) else nan, bearings.starts_in_front
+            loaded.add_radio(name, members.get(name, -1), speed, antennas, heights, name in tags, *mirror)
         if not links:
             self._loaded.clear()
             self._loaded[inputs] = loaded
@@ -247,7 +249,7 @@ class Run:
             state = replace(state, modes=parts, close_pass=passes[0].pair if passes else None)
         if not tags:
             return state
-        found = Tags(keys, tuple(map(TagState._make, tags)), with_tags[0], factor * with_tags[1])
+        found = Tags(track.members, tuple(map(TagState._make, tags)), with_tags[0], factor * with_tags[1])
         contradicted = frozenset(tag.name for tag in found.states if tag.modes and tag.is_contradicted)
         return replace(state, contradicted=contradicted, tags=found)
 

@@ -130,7 +130,9 @@ class Agent:
         """
         history = self.team.configuration.history
         try:
-            measured = read_line(line, self.robot, self.team.roster.members, now, history, ahead)
+            measured = read_line(
+                line, self.robot, self.team.roster.members, now, history, ahead, self.team.configuration
+            )
             for each in measured if isinstance(measured, tuple) else (measured,):
                 if isinstance(each, FramePose):
                     self._announcer.state(each)

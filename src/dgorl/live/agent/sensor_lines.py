@@ -12,6 +12,7 @@ from typing import Any, Union
 
 import msgspec
 
+from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.io.size_limits import LINE_BYTES, json_problem
 from dgorl.io.text import nearest
@@ -30,7 +31,8 @@ from dgorl.measurements import (
     known_at,
 )
 from dgorl.protocol.bundles.bundle import Moved
-from dgorl.sensing.kinds import KINDS, Kind, kind_of, relative_position, robots_of
+from dgorl.sensing.kinds import KINDS, Kind, kind_of, relative_position, robots_of, without_antennas
+from dgorl.sensing.radio import needs_origin
 from dgorl.sensing.screening import invalid_value
 
 LONGEST_LINE = LINE_BYTES.maximum
@@ -156,12 +158,19 @@ _VALUE_KEYS = {
 
 
 def read_line(
-    line: bytes, robot: str, team: Collection[str], now: float, history: float, ahead: float = 0.0
+    line: bytes,
+    robot: str,
+    team: Collection[str],
+    now: float,
+    history: float,
+    ahead: float = 0.0,
+    configuration: Configuration | None = None,
 ) -> Measurement | Notice | tuple[Range, Bearing]:
     """Parse a line that ``robot`` measured. A position line gives a range and a bearing.
 
     ``team`` holds the names of all robots, beacons and tags. Lines older than ``history`` seconds before ``now`` are
-    refused. ``ahead`` is subtracted from the timestamps to bring them onto the robot's clock.
+    refused. ``ahead`` is subtracted from the timestamps to bring them onto the robot's clock. The range of a
+    position names its antennas only if the ``configuration`` needs that, because earlier releases would not use it.
 
     Raises InvalidValue if the sensor reported no measurement, and MeasurementError for any other problem.
     """
@@ -172,6 +181,8 @@ def read_line(
         measured = _measured(_shift_timestamps(parsed, ahead) if ahead else parsed, robot)
     except ArithmeticError as error:
         raise MeasurementError(f"the values are too large or too small to compute with: {error}") from error
+    if isinstance(measured, tuple) and not (configuration and needs_origin(configuration, *robots_of(measured[0]))):
+        measured = without_antennas(measured[0]), measured[1]
     first = measured[0] if isinstance(measured, tuple) else measured
     for peer in () if isinstance(first, Notice) else robots_of(first)[1:]:
         if peer not in team:

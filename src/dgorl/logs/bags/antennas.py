@@ -1,4 +1,4 @@
-"""Finds the position of each robot's antennas in TF, from the frames that its radio messages name."""
+"""Finds the positions of the antennas that a topic map does not give, in the settings or in TF."""
 
 from __future__ import annotations
 
@@ -7,11 +7,13 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+from dgorl.configuration import Configuration
 from dgorl.logs.bags.bag import Bag
 from dgorl.logs.bags.mapping import SECTIONS, Antenna, BagMap
 from dgorl.logs.bags.naming import robot_in_topic
 from dgorl.logs.bags.readings import RadioNames, id_sources, plain_id, rows
 from dgorl.logs.bags.transforms import TransformTree
+from dgorl.sensing.radio import antennas_of
 
 RADIO_SECTIONS = ("ranges", "rssi")
 
@@ -26,6 +28,15 @@ def antenna_in(tree: TransformTree, frame: str) -> Antenna | None:
 def frame_of(message: Any) -> str:
     """Return the frame in a message's header, or an empty string."""
     return str(getattr(getattr(message, "header", None), "frame_id", ""))
+
+
+def with_configured_antennas(bag_map: BagMap, configuration: Configuration) -> BagMap:
+    """Return the topic map in which each radio ID that is the name of one of its robot's `antennas` is that antenna."""
+    robots = dict(bag_map.robots)
+    for name, robot in bag_map.robots.items():
+        named = {plain_id(key): (key, place) for key, place in antennas_of(configuration, name).items() if key}
+        robots[name] = replace(robot, tags=dict(named.get(plain_id(tag), (tag, at)) for tag, at in robot.tags.items()))
+    return replace(bag_map, robots=robots)
 
 
 def with_antennas_from_tf(bag: Bag, bag_map: BagMap, trees: Mapping[str, TransformTree], notes: list[str]) -> BagMap:

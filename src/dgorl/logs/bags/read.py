@@ -9,11 +9,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from dgorl.configuration import Configuration, load, merge
+from dgorl.configuration import Configuration, has_surveyed_beacons, load, merge
 from dgorl.errors import LogError
 from dgorl.io import size_limits
 from dgorl.logs.bags import message_types
-from dgorl.logs.bags.antennas import with_antennas_from_tf
+from dgorl.logs.bags.antennas import with_antennas_from_tf, with_configured_antennas
 from dgorl.logs.bags.bag import Bag, open_bag
 from dgorl.logs.bags.clocks import Clocks, Pairs, StreamTimes, align_clocks
 from dgorl.logs.bags.guess import guess
@@ -74,6 +74,8 @@ def read_bag(path: Path, options: BagOptions = GUESSED) -> Log:
             account.notes += _inferences(bag, bag_map)
             account.unread |= _unknown_radios(bag, bag_map) | guessed.passed_over
         size_limits.ROBOTS.check(len(bag_map.robots), bag_map.path, "name fewer robots in a map")
+        if options.config is not None:
+            bag_map = with_configured_antennas(bag_map, Configuration.load(options.config))
         return apply_map(bag, replace(bag_map, beacons={**bag_map.beacons, **beacons}), account, options)[0]
 
 
@@ -105,7 +107,8 @@ def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) 
         has_jitter = any(s.is_odometry and s.name not in clocks.shifts for s in robot.streams)
         measurements += (*robot.odometry(has_jitter=has_jitter), *robot.yaw_rates())
     first = first_odometry(measurements)
-    if not first:
+    has_only_tags = bag_map.passive >= bag_map.robots.keys() and has_surveyed_beacons({"beacons": bag_map.beacons})
+    if not first and not (has_only_tags and measurements):
         raise LogError(bag.path, None, "the bag contains no valid odometry, so the robots' motion is unknown")
     truth = {name: rows for name, robot in robots.items() if (rows := robot.truth()) is not None}
     if unused := [name for name, topic in bag.topics.items() if topic.count and name not in {*used, *account.unread}]:

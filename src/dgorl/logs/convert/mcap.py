@@ -25,7 +25,7 @@ from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Log, Part
 from dgorl.measurements import ClockReading, known_at
 from dgorl.protocol.releases import is_newer_than_0_4
-from dgorl.sensing.kinds import robots_of
+from dgorl.sensing.kinds import is_position, robots_of
 
 FORMAT_VERSION = 4
 """The newest version of DGORL's MCAP format.
@@ -86,7 +86,7 @@ def write_mcap(log: Log, path: Path, estimates: Iterable[PeerSeries] = (), watch
 def _format_version(log: Log) -> int:
     """Return the oldest format version from 2 on that can hold a log, because more releases read it."""
     runs = [step.settings for step in (log.live.steps if log.live else ()) if isinstance(step, RunStart)]
-    if any(map(is_newer_than_0_4, (log.configuration, *runs))):
+    if any(map(is_newer_than_0_4, (log.configuration, *runs))) or any(map(is_position, log.measurements)):
         return FORMAT_VERSION
     return 3 if any(getattr(m, "nlos_probability", None) is not None for m in log.measurements) else 2
 

@@ -17,8 +17,8 @@ from dgorl.io.text import as_dict, nearest, quoted
 from dgorl.logs.log import Log, transform_measurements
 from dgorl.logs.team_yaml import SECTIONS
 from dgorl.logs.truth import first_odometry, starts_from
-from dgorl.measurements import Displacement, Measurement, Odometry, Range
-from dgorl.sensing.kinds import KINDS, robots_of
+from dgorl.measurements import BODY_ORIGIN, Displacement, Measurement, Odometry, Range
+from dgorl.sensing.kinds import KINDS, robots_of, without_antennas
 
 ODOMETRY, YAW_RATE = "odometry", "yaw-rate"
 ANTENNAS = ("from_antenna", "to_antenna")
@@ -196,10 +196,6 @@ def _starts(log: Log) -> int:
     return sum(start != derived.get(robot) for robot, start in log.starts.items())
 
 
-def _without_antennas(m: Range) -> Range:
-    return dataclasses.replace(m, from_antenna=None, to_antenna=None)
-
-
 PARTS: Mapping[str, Part] = {
     "exchange": Part(
         "the numbers of {} two-way exchanges",
@@ -213,8 +209,10 @@ PARTS: Mapping[str, Part] = {
     ),
     "antennas": Part(
         "the antenna names of {} ranges",
-        lambda log: sum(any(getattr(m, name, None) for name in ANTENNAS) for m in log.measurements),
-        lambda log: _each(log, lambda m: _without_antennas(m) if isinstance(m, Range) else m),
+        lambda log: sum(
+            any(getattr(m, name, None) not in (None, BODY_ORIGIN) for name in ANTENNAS) for m in log.measurements
+        ),
+        lambda log: _each(log, lambda m: without_antennas(m) if isinstance(m, Range) else m),
     ),
     "epochs": Part(
         "{} odometry discontinuities",

@@ -84,7 +84,8 @@ class Report {
     $("kind").textContent = `DGORL report${summary.traffic ? " · live team" : ""}${summary.smoothed ? " · smoothed" : ""}`;
     const duration = this.end >= 120 ? `${(this.end / 60).toFixed(1)} min` : `${this.end.toFixed(0)} s`;
     const sensors = (summary.measurements ?? []).join(" + ");
-    $("about").textContent = [`${robots.length} robots`, duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
+    const team = summary.robots?.length === 0 ? "tags among beacons" : `${robots.length} robots`;
+    $("about").textContent = [team, duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
     showFigures(summary);
     showFaults(summary.faults ?? []);
     showTrajectories(this.data.trajectories, this.data.colors);
