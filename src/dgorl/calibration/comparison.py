@@ -17,6 +17,7 @@ from dgorl.estimator.sensors.height import heights_of
 from dgorl.estimator.sensors.models import OFFSETS
 from dgorl.evaluation.records import truth_at
 from dgorl.logs.log import Log
+from dgorl.measurements import BODY_ORIGIN
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import Kind, values_of
 from dgorl.sensing.radio import antennas_of
@@ -70,16 +71,23 @@ def compare(log: Log, kind: Kind) -> Comparison:
         stamp, measured = np.array(samples).T
         pose_a, pose_b = (truth_at(log.truth, robot, stamp) for robot in robots)
         at_a, at_b = np.zeros(3), np.zeros(3)
-        if measures_distance(kind.name):
+        is_planar = antennas == (BODY_ORIGIN, BODY_ORIGIN)
+        if measures_distance(kind.name) and not is_planar:
             at_a, at_b = (np.array(antennas_of(configuration, r)[n]) for r, n in zip(robots, antennas, strict=True))
+        elif kind.name == "bearing" and robots[1] in configuration.tags:
+            at_a = np.array(antennas_of(configuration, robots[0])[""])
         horizontal = se2.transform(pose_b, at_b[:2]) - se2.transform(pose_a, at_a[:2])
-        z_a, z_b = (heights[r].at(stamp, np.inf)[0] if r in heights else 0.0 for r in robots)
+        z_a, z_b = (heights[r].at(stamp, np.inf)[0] if r in heights and not is_planar else 0.0 for r in robots)
         distance = np.hypot(np.hypot(horizontal[:, 0], horizontal[:, 1]), at_b[2] + z_b - at_a[2] - z_a)
         T_a_b = se2.between(pose_a, pose_b)
         pair = pairs.index(tuple(sorted(robots)))
         source = pair if OFFSETS[kind.name][1] else observers.index(robots[0])
         numbers = np.tile([pair, link if kind.directed else pair, source], (len(stamp), 1))
-        blocks.append(np.column_stack([stamp, numbers, measured, distance, np.arctan2(T_a_b[:, 1], T_a_b[:, 0])]))
+        blocks.append(
+            np.column_stack(
+                [stamp, numbers, measured, distance, np.arctan2(T_a_b[:, 1] - at_a[1], T_a_b[:, 0] - at_a[0])]
+            )
+        )
     table = np.concatenate(blocks)
     table = table[np.isfinite(table).all(axis=1)]
     columns = table[np.lexsort(table.T[::-1])].T

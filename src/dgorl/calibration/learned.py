@@ -52,7 +52,7 @@ def fit_estimated(log: Log) -> tuple[Fit, ...]:
     Raises LogError if the log does not determine any setting.
     """
     configuration = log.settings({"period": CHECKPOINT_INTERVAL, "neighbourhood": "all"})
-    calibration, scatter = _estimate(log, configuration)
+    calibration, scatter = _estimate(log, configuration) if log.robots else (None, {})
     rows = Counter(
         _section_and_robots(m) for m in log.measurements if not isinstance(m, Height | RelativePose | YawRate)
     )

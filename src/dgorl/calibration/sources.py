@@ -6,6 +6,7 @@ import dataclasses
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
+from dgorl.calibration.antennas import fit_antenna_offsets
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.learned import fit_estimated
 from dgorl.calibration.path_loss import fit_table
@@ -17,8 +18,7 @@ from dgorl.logs.account import ReadReport
 from dgorl.logs.bags.read import GUESSED, BagOptions
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
-from dgorl.logs.stamps import odometry_span
-from dgorl.logs.truth import read_truth
+from dgorl.logs.truth import read_truth_of
 
 
 def calibrate(path: Path, truth: Path | None = None, bag: BagOptions = GUESSED) -> tuple[Fit, ...]:
@@ -40,9 +40,22 @@ def fit_input(path: Path, truth: Path | None, bag: BagOptions) -> tuple[tuple[Fi
     log = formats.read(path, bag=bag)
     log = apply_corrections(log, log.settings())[0]
     if truth is not None:
-        log = dataclasses.replace(log, truth=read_truth(truth, log.members, odometry_span(log.measurements), report))
-    fits = fit_recording(log) if log.truth else fit_estimated(log)
+        log = dataclasses.replace(log, truth=read_truth_of(log, truth, report))
+    fits = _fit_log(log)
     return _with_input_notes(fits, (*log.notes, *report.notes), {**log.skipped, **report.skipped}), log
+
+
+def _fit_log(log: Log) -> tuple[Fit, ...]:
+    """Return the fits of a log, the team's first. The offsets of the antennas may be all that it determines."""
+    antennas = tuple(fit_antenna_offsets(log, log.settings()))
+    try:
+        fits = fit_recording(log) if log.truth else fit_estimated(log)
+    except LogError as error:
+        if not any(fit.values for fit in antennas):
+            hints = "".join(f". {note.removesuffix('.')}" for fit in antennas for note in fit.notes)
+            raise LogError(log.path, None, error.what + hints) from error
+        fits = (Fit("ranging", 0, {}, notes=("The log determines only the offsets of the antennas.",)),)
+    return (*fits, *antennas)
 
 
 def _with_input_notes(fits: tuple[Fit, ...], notes: Iterable[str], skipped: Mapping[str, int]) -> tuple[Fit, ...]:

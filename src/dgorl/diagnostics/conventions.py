@@ -8,7 +8,7 @@ ways that can be told apart.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from math import pi
 from typing import Literal
 
@@ -41,6 +41,7 @@ _CLOCKWISE = (
     "it turns in the opposite direction to the odometry",
     "turn rates are positive counterclockwise; change their sign",
 )
+_CLOCKWISE_BEARINGS = "are clockwise, or else the turn rates are clockwise", "make both positive counterclockwise"
 _HEADING_ERRORS: Mapping[_Diagnosis, _Heading] = {
     ("is in degrees", "record radians, or name the column `theta [deg]`"): np.radians,
     ("is measured clockwise from north", "convert it with theta = π/2 − heading"): lambda t: pi / 2 - t,
@@ -54,33 +55,51 @@ _HEADING_ERRORS: Mapping[_Diagnosis, _Heading] = {
 
 
 def check_bearings(
-    bearings: Sequence[Bearing], trajectories: Mapping[str, Trajectory], angular_scale: float
+    bearings: Sequence[Bearing],
+    trajectories: Mapping[str, Trajectory],
+    angular_scale: float,
+    tags: Collection[str] = (),
 ) -> Iterator[Finding]:
-    """Report robots whose bearings do not change as their own turns require."""
+    """Report robots whose bearings of other robots or of ``tags`` do not change as their own turns require."""
     pairs: dict[tuple[str, str], list[tuple[float, float]]] = defaultdict(list)
     for m in bearings:
-        if m.observer in trajectories and m.target in trajectories:
+        if m.observer in trajectories and (m.target in trajectories or m.target in tags):
             pairs[m.observer, m.target].append((m.stamp, m.bearing))
-    changes: dict[str, list[Array]] = defaultdict(list)
+    changes: dict[tuple[str, bool], list[Array]] = defaultdict(list)
     for (observer, target), rows in pairs.items():
         stamps, angles = np.array(sorted(rows)).T
-        both = trajectories[observer], trajectories[target]
-        first, last = _intervals(stamps, *both)
-        own, other = (angular_scale * trajectory.turn_between(stamps[first], stamps[last]) for trajectory in both)
-        changes[observer].append(np.stack([angles[last] - angles[first], own, other])[:, np.abs(own) > _LEAST_TURN_RAD])
-    found: dict[_Diagnosis, list[str]] = defaultdict(list)
-    for observer, parts in changes.items():
-        measured, own, other = np.concatenate(parts, axis=1)
-        residuals = {
-            ("are clockwise, or else the turn rates are clockwise", "make both positive counterclockwise"): measured
-            - own,
-            ("are measured from a fixed direction", "subtract the robot's heading from them"): measured,
-            ("were measured by the other robot", "`from` is the observer; swap `from` and `to`"): measured + other,
-        }
-        if diagnosis := _best_explanation(measured + own, residuals):
-            found[diagnosis].append(observer)
+        known = [trajectories[name] for name in (observer, target) if name in trajectories]
+        first, last = _intervals(stamps, *known)
+        turns = [angular_scale * trajectory.turn_between(stamps[first], stamps[last]) for trajectory in known]
+        table = np.stack([angles[last] - angles[first], *turns])
+        changes[observer, len(known) == 1].append(table[:, np.abs(turns[0]) > _LEAST_TURN_RAD])
+    found: dict[_Diagnosis, set[str]] = defaultdict(set)
+    for (observer, is_of_tags), parts in changes.items():
+        if diagnosis := (_tag_bearing_error if is_of_tags else _bearing_error)(*np.concatenate(parts, axis=1)):
+            found[diagnosis].add(observer)
     for (what, advice), names in found.items():
         yield problem(AREA, f"the bearings of {', '.join(sorted(names))} {what}", advice)
+
+
+def _bearing_error(measured: Array, own: Array, other: Array) -> _Diagnosis | None:
+    """Return the error that explains the changes of bearings, given the turns of the observer and of its targets."""
+    residuals = {
+        _CLOCKWISE_BEARINGS: measured - own,
+        ("are measured from a fixed direction", "subtract the robot's heading from them"): measured,
+        ("were measured by the other robot", "`from` is the observer; swap `from` and `to`"): measured + other,
+    }
+    return _best_explanation(measured + own, residuals)
+
+
+def _tag_bearing_error(measured: Array, own: Array) -> _Diagnosis | None:
+    """Return the error that explains the changes of the bearings of tags, given the turns of the observer.
+
+    A robot that follows a tag keeps its bearing constant, and a tag may overtake a turn in one direction. So only a
+    wrong sign can be told, and only if it shows in both directions.
+    """
+    sides = (own > 0, own < 0)
+    found = [_best_explanation((measured + own)[k], {_CLOCKWISE_BEARINGS: (measured - own)[k]}) for k in sides]
+    return _CLOCKWISE_BEARINGS if all(found) else None
 
 
 def check_truth(

@@ -18,6 +18,7 @@ from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import FitReport, try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
+from dgorl.diagnostics.tags import check_tags
 from dgorl.diagnostics.timing import check_clocks
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.io.text import counted
@@ -41,7 +42,7 @@ def check_log(log: Log) -> tuple[Finding, ...]:
     findings = (*dict.fromkeys(_check_data(log, configuration, fit)), *names)
     if not _has_problem(findings):  # Wrong units or clocks would make right initial poses look wrong.
         findings += tuple(check_initial_poses(log, configuration))
-    if log.live is not None or _has_problem(findings):
+    if log.live is not None or not log.robots or _has_problem(findings):
         return (*findings, *coincident_beacons(configuration))
     return (*findings, *check_beacons(log, configuration))
 
@@ -62,7 +63,8 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     spans = active_spans(np.array([known_at(m) for m in log.measurements]))
     pauses = [(before[1], after[0]) for before, after in pairwise(spans)]
     first, last = spans[0][0], spans[-1][1]
-    team = f"{counted(len(log.robots), 'robot')} ({', '.join(log.robots)})"
+    names = log.robots or log.tags
+    team = f"{counted(len(names), 'robot' if log.robots else 'tag')} ({', '.join(names)})"
     yield ok(AREA, f"{log.path}: {team}, {last - first:.1f} s from t = {first:.12g} s")
     yield from _account(log)
     for robot, steps in odometry.items():
@@ -75,7 +77,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     clocks = list(check_clocks(measured, odometry)) if is_shared else []
     conventions, inverted = _check_against_odometry(log, odometry, configuration) if is_shared else ([], {})
     is_unusable = _has_problem([*clocks, *uncertainties]) or any(map(has_wrapped_turns, odometry.values()))
-    report = FitReport() if is_unusable else fit(inverted)
+    report = FitReport() if is_unusable or not log.robots else fit(inverted)
     yield from (*report.mistakes, *report.remarks, *report.untested)
     repaired = merge(configuration, report.settings, "the repairs")
     yield from check_plausibility(log, odometry, repaired)
@@ -89,6 +91,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
         yield note(AREA, f"{what} from t = {start:.12g} s", "a replay skips pauses, so no action is needed")
     yield from check_heights(log, configuration) if is_shared and not report.mistakes else ()
     yield from conventions
+    yield from check_tags(log, configuration)
 
 
 def _account(log: Log) -> Iterator[Finding]:
@@ -134,7 +137,7 @@ def _odometry(robot: str, steps: Sequence[Movement], row_count: int, pauses: Seq
 def _initial_poses_and_truth(log: Log) -> Iterator[Finding]:
     if without := [robot for robot in log.robots if robot not in log.starts]:
         yield note(AREA, f"there is no initial pose for {', '.join(without)}, so `--initial known` cannot be used")
-    else:
+    elif log.robots:
         yield ok(AREA, "all robots have an initial pose")
     if not log.truth:
         yield note(
@@ -151,4 +154,4 @@ def _check_against_odometry(
     bearings = [m for m in bearings if not configuration.bearings.is_mirrored(m.observer)]
     trajectories = {robot: dead_reckon(steps) for robot, steps in odometry.items() if steps and (bearings or log.truth)}
     findings, inverted = check_truth(log.truth, trajectories, scales)
-    return [*check_bearings(bearings, trajectories, scales[1]), *findings], inverted
+    return [*check_bearings(bearings, trajectories, scales[1], configuration.tags), *findings], inverted

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from dgorl.configuration import Configuration
+from dgorl.configuration import ANTENNA_MARK, Configuration
 from dgorl.diagnostics.findings import Finding, warning
 from dgorl.io.text import brief, quoted
 from dgorl.logs.log import Log
@@ -12,6 +12,7 @@ from dgorl.logs.names import similar_name
 from dgorl.measurements import Movement
 from dgorl.motion.corrections import corrected_names
 from dgorl.sensing.kinds import robots_of
+from dgorl.sensing.radio import name_devices
 
 AREA = "config"
 
@@ -27,7 +28,7 @@ def check_setting_names(log: Log, configuration: Configuration) -> Iterator[Find
     radios = (*log.robots, *configuration.beacons, *log.tags)
     sections: dict[str, tuple[Iterable[str], tuple[str, ...], str]] = {
         "odometry": (configuration.odometry, (*log.robots, *log.tags), "robot"),
-        "devices": (configuration.devices, radios, "robot or beacon"),
+        "devices": (configuration.devices, tuple(name_devices(configuration, radios)), "robot or beacon"),
         "corrections": (corrected_names(configuration), radios, "robot or beacon"),
         "antennas": (configuration.antennas, radios, "robot or beacon"),
     }
@@ -41,7 +42,7 @@ def check_setting_names(log: Log, configuration: Configuration) -> Iterator[Find
                     what = f"`corrections` names {quoted(name)}, but"
                 yield warning(
                     AREA,
-                    f"{what} the log has no {noun} of that name",
+                    f"{what} the log has no {'antenna' if ANTENNA_MARK in name else noun} of that name",
                     f"did you mean `{similar}`?" if similar else f"the names are {brief(', '.join(members))}",
                 )
     yield from _unmeasured_names(log, configuration) if configuration.tags or configuration.beacons else ()

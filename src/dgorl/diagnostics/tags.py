@@ -1,0 +1,39 @@
+"""Checks what the tags of a log are measured by."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import replace
+
+from dgorl.calibration.antennas import fit_antenna_offsets
+from dgorl.calibration.settings import settings
+from dgorl.configuration import Configuration
+from dgorl.diagnostics.findings import Finding, problem, warning
+from dgorl.logs.log import Log
+from dgorl.measurements import Range, RelativePose, Scalar
+from dgorl.sensing.kinds import robots_of
+
+AREA = "log"
+_HARMLESS_OFFSET_M = 0.05
+"""A smaller offset of an antenna is within the slow error of its ranges."""
+
+
+def check_tags(log: Log, configuration: Configuration) -> Iterator[Finding]:
+    """Report tags that no range measures, and antennas of one robot whose range offsets differ."""
+    tags, has_range = configuration.tags, defaultdict[str, bool](bool)
+    for m in log.measurements if tags else ():
+        if isinstance(m, Scalar | RelativePose) and len(ends := tags.intersection(robots_of(m))) == 1:
+            has_range[min(ends)] |= isinstance(m, Range | RelativePose)
+    for tag in sorted(name for name, is_ranged in has_range.items() if not is_ranged):
+        yield problem(AREA, f"the tag {tag} has no ranges, and bearings or RSSI alone do not locate it", "add ranges")
+    fits = [fit for fit in fit_antenna_offsets(log, configuration) if fit.of]
+    wrong = []
+    for fit in fits:
+        value, given = fit.values["range_offset"], configuration.devices.get(fit.of, {}).get("range_offset", 0.0)
+        if max(value.low - given, given - value.high) > _HARMLESS_OFFSET_M:
+            wrong.append(f"{fit.of} by {given - value.value:+.2f} m")
+    if wrong:
+        what = f"the range offsets of some antennas differ from their robot's mean: {', '.join(wrong)}"
+        advice = "that turns the direction of a tag; use the settings of --write or of `dgorl calibrate`"
+        yield replace(warning(AREA, what, advice), settings=settings(fits))
