@@ -1,4 +1,4 @@
-"""One robot with three antennas follows a simulated person, and stops when the person is lost.
+"""One robot with three antennas follows a simulated person with a tag on the chest, and stops when that is lost.
 
 python follow_me.py [--seed 0]
 """
@@ -6,12 +6,14 @@ python follow_me.py [--seed 0]
 from __future__ import annotations
 
 import argparse
-from math import atan2, cos, dist, hypot
+from math import cos, dist
 
-from dgorl import ClosedLoop, Configuration, Estimate, Person, Status
+from dgorl import ClosedLoop, Configuration, Estimate, Motion, Person
 
-ANTENNAS = {"front": (0.3, 0.0, 0.0), "left": (-0.15, 0.26, 0.0), "right": (-0.15, -0.26, 0.0)}
-DISTANCE_M, TOP_SPEED, TOP_TURN_RATE = 2.0, 1.4, 1.5
+ANTENNAS = {"front": (0.35, 0.0, 0.5), "left": (-0.175, 0.3, 0.5), "right": (-0.175, -0.3, 0.5)}
+TAG_HEIGHT_M, DISTANCE_M, TOP_SPEED, TOP_TURN_RATE = 1.3, 2.0, 1.6, 1.5
+WIDEST_SIGMA_RAD = 0.8
+"""Up to this standard deviation, driving along the bearing leads closer, even if the person is not located."""
 OLDEST_S = 1.0
 """The robot stops if the tag has not been measured for this long, even while its prediction is still precise."""
 
@@ -19,9 +21,11 @@ OLDEST_S = 1.0
 def follow(estimate: Estimate) -> tuple[float, float]:
     """Return the speed and the turn rate that keep the robot behind the person, or zeros if the person is lost."""
     person = estimate.get("person")
-    if person is None or person.pose is None or person.status is not Status.POSITION or person.age > OLDEST_S:
+    if person is None or person.age > OLDEST_S:
         return 0.0, 0.0
-    distance, bearing = hypot(*person.pose[:2]), atan2(person.pose[1], person.pose[0])
+    distance, bearing, sigma = person.distance, person.bearing, person.bearing_sigma
+    if distance is None or bearing is None or sigma is None or sigma > WIDEST_SIGMA_RAD:
+        return 0.0, 0.0
     speed = min(max(1.2 * (distance - DISTANCE_M), 0.0), TOP_SPEED) * max(cos(bearing), 0.0)
     return speed, min(max(1.5 * bearing, -TOP_TURN_RATE), TOP_TURN_RATE)
 
@@ -29,13 +33,14 @@ def follow(estimate: Estimate) -> tuple[float, float]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seed", type=int, default=0, help="Random seed.")
-    route = [(2, 1), (14, 2), (18, 10), (10, 16), (0, 12), (-12, 20)]
+    route = [(2, 1), (14, 2), (18, 10), (10, 16), (0, 12), (-12, 20), (-20, 10)]
+    antennas = {"robot": ANTENNAS, "person": (0.0, 0.0, TAG_HEIGHT_M)}
     loop = ClosedLoop(
         {"robot": (0.0, 0.0, 0.0)},
-        Configuration(antennas={"robot": ANTENNAS}, period=0.2),
+        Configuration(antennas=antennas, motion=Motion(maximum_speed=TOP_SPEED), period=0.2),
         seed=parser.parse_args().seed,
         range_sigma=0.05,
-        people={"person": Person(route, speed=0.8, starts_after=7.0, on_helmet=True, silent_after=50.0)},
+        people={"person": Person(route, speed=1.2, starts_after=7.0, silent_after=50.0)},
     )
     for step in loop.run(follow, seconds=60.0):
         if step.stamp % 10 == 0:
