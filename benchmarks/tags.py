@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import numpy as np
 
+from benchmarks import tag_population
 from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, number, run, score, table
 from dgorl import Scenario, simulate
 
@@ -40,7 +41,7 @@ TEAMS = {
 
 
 def measure(options: Options) -> str:
-    """Return the scores of the tags, the error of their direction, and what they cost the robots."""
+    """Return the scores of the tags, the error of their direction, what they cost, and how many mislead."""
     seeds, rows = options.seed_range(SEEDS), []
     for title, team in TEAMS.items():
         runs = [run(simulate(options.scenario(team, seed)), "known", egos=["r1"]) for seed in seeds]
@@ -57,4 +58,4 @@ def measure(options: Options) -> str:
         of_robots = number(score(robots, FIRST_SCORED_S).rmse_m)
         rows.append([title, *score(tags, FIRST_SCORED_S).cells()[:4], direction, of_robots, update])
     header = ("Team", *SCORE_COLUMNS[:4], "Direction (°)", "RMSE of robots (m)", "Update (ms)")
-    return f"{table(header, rows)}\n\n{describe_seeds(seeds)}"
+    return f"{table(header, rows)}\n\n{describe_seeds(seeds)}\n\n{tag_population.measure(options)}"
