@@ -10,6 +10,8 @@ from math import dist, sin
 
 import numpy as np
 import pytest
+from benchmarks.scoring import is_wrong
+from benchmarks.tags import TEAMS
 
 import dgorl
 from dgorl import (
@@ -161,6 +163,14 @@ def test_a_robot_without_odometry_is_not_located_at_the_mirror_image_that_curves
             wrong += error @ error > 1 and error @ np.linalg.solve(peer.covariance[:2, :2], error) > 25
             located += 1
     assert (wrong, located > 5) == (0, True)
+
+
+def test_a_mirror_image_does_not_win_because_only_it_has_a_branch_for_a_blocked_link():
+    """The two robots pass each other, which leaves many hypotheses, and then the person's body blocks one link."""
+    log = simulate(replace(TEAMS["2 robots, 1 person"], seed=1))
+    pair = collect(dgorl.localize(log, initial="known", egos=["r1"]), log.truth).pairs["r1", "p1"]
+    assert pair.located.any()
+    assert not is_wrong(pair).any()
 
 
 def test_one_antenna_gives_a_ring():

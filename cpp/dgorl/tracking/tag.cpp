@@ -412,6 +412,8 @@ void Tag::branch() {
   // One robot measures the direction so poorly that the estimate would lag behind a curve by meters. And of
   // two mirror images, the one that happens to curve less would win within a minute.
   is_agile_ = has_one_observer() || can_flip();
+  // When a link becomes blocked, each mirror image needs room for that branch, or it loses for good.
+  mixture_.most_hypotheses = can_flip() ? 2 * kBudget : kBudget;
   if (is_found() && (is_agile_ || mixture_.best().choices.levels[0] > 0)) try_other_levels(mixture_, 0);
   reflect();
   split();
@@ -539,7 +541,7 @@ std::vector<TagMode> Tag::modes() const {
   }
   std::stable_sort(out.begin() + 1, out.end(),
                    [](const auto& a, const auto& b) { return a.share > b.share; });
-  if (out.size() == 2) out.pop_back();
+  out.resize(out.size() == 2 ? 1 : std::min(out.size(), 1 + kBudget));
   return out;
 }
 
