@@ -546,8 +546,15 @@ class Component:
         Each measurement is ``delay`` seconds older than its timestamp.
         """
     def add_radio(
-        self, name: str, member: int, top_speed: float, antennas: Sequence[Sequence[float]], heights: ArrayLike | None,
-        is_tag: bool, boresight: float, starts_in_front: bool,
+        self,
+        name: str,
+        member: int,
+        top_speed: float,
+        antennas: Sequence[Sequence[float]],
+        heights: ArrayLike | None,
+        is_tag: bool,
+        boresight: float,
+        starts_in_front: bool,
     ) -> None:
         """Add a radio that the tracker follows as a tag while it has no odometry.
 
