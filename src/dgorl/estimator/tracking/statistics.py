@@ -9,7 +9,7 @@ is a negative log probability in nats. A noise is a random walk, per âˆšm, per â
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from dgorl.configuration import DeclaredType
 from dgorl.estimator.sensors.odometry import SKID_TURN_SCALE
@@ -58,13 +58,10 @@ class OdometryClasses:
         0.045, 0.12, 0.015, 0.01, 0.0005, 0.2, 0.045, 0.03, 0.064, 0.06, typical_turn_scale=SKID_TURN_SCALE
     )
     """Skid steering without that correction."""
-    overturning: OdometryClass = replace(
-        skidding,
-        forward_noise=encoders.forward_noise,
-        lateral_noise=encoders.lateral_noise,
-        turning_noise=encoders.turning_noise,
+    overturning: OdometryClass = OdometryClass(
+        0.045, 0.12, 0.015, 0.01, 0.0005, 0.2, 0.02, 0.014, 0.064, 0.012, typical_turn_scale=SKID_TURN_SCALE
     )
-    """Skid steering on firm ground. Without this class, accurate positions in a turn would rule out skidding."""
+    """The same with the position noise of encoders, so that accurate positions in a turn do not rule out skidding."""
     poor: OdometryClass = OdometryClass(0.065, 0.16, 0.02, 0.022, 0.003, 0.17, 0.06, 0.025, 0.08, 0.025, 1.0, 10.0)
     """Velocity commands, and anything else that is far off."""
 
