@@ -114,6 +114,13 @@ def test_a_person_on_one_side_does_not_calibrate_the_antennas():
     assert (fit.values, "walk slowly around it" in fit.notes[0]) == ({}, True)
 
 
+def test_a_second_tag_that_lacks_an_antenna_and_names_an_unknown_one_is_left_out_of_the_fit(circled):
+    strays = tuple(dgorl.Range("cart", "dog", 45.0, 3.0, from_antenna=name) for name in ("front", "rear"))
+    log = replace(circled, measurements=circled.measurements + strays)
+    fits = fit_antenna_offsets(log, log.settings({"odometry": {"dog": "none"}}))
+    assert {fit.of: fit.values["range_offset"].value for fit in fits} == pytest.approx(CORRECTIONS, abs=0.02)
+
+
 def test_the_doctor_names_the_offsets_of_the_antennas_until_they_are_supplied(circled):
     (finding,) = (each for each in check_log(circled) if "antennas differ" in each.what)
     assert "cart:left by +0.1" in finding.what

@@ -60,7 +60,7 @@ def fit_antenna_offsets(log: Log, configuration: Configuration) -> Iterator[Fit]
 
 def _simultaneous(links: Mapping[str, Sequence[tuple[float, float]]], names: Sequence[str], height: float) -> Array:
     """Return rows (N, 2 + K) of a time, the tag's ``height`` and its ranges to the K antennas ``names``."""
-    if links.keys() < set(names):
+    if not links.keys() >= set(names):
         return np.zeros((0, 2 + len(names)))
     series = [np.array(sorted(links[name])).T for name in names]
     grid = np.unique(np.round(series[0][0] / PERIOD_S)) * PERIOD_S
