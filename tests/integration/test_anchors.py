@@ -11,6 +11,7 @@ import pytest
 import dgorl
 from dgorl import WORLD, Configuration, Localizer, Range, ReasonCode, Status
 from dgorl.cli.main import main
+from dgorl.diagnostics.log import check_log
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.size_limits import TAGS
 from tests.support.bags.team import COUNT, UWB, record, write
@@ -70,6 +71,20 @@ def test_a_log_without_odometry_needs_the_positions_of_its_anchors(folder):
     (folder / "team.yaml").write_text("beacons: {a1: null, a2: null, a3: null, a4: null}\n")
     with pytest.raises(LogError, match="positions under `beacons`"):
         dgorl.open(folder)
+
+
+@pytest.mark.parametrize(("antennas", "is_reported"), [("", True), ("antennas: {badge: [0, 0, 1.3]}", False)])
+def test_a_tag_without_a_height_is_reported_if_the_anchors_have_one(folder, antennas, is_reported):
+    (folder / "team.yaml").write_text(f"beacons: { {name: [*at, 2.5] for name, at in CORNERS.items()} }\n{antennas}\n")
+    assert any("on the ground: badge" in each.what for each in check_log(dgorl.open(folder))) == is_reported
+
+
+def test_a_run_points_out_a_misspelled_anchor(folder, tmp_path, capsys):
+    (folder / "team.yaml").write_text((folder / "team.yaml").read_text().replace("a3", "a33"))
+    assert main(["run", str(folder), "-o", str(tmp_path / "out"), "--no-report"]) == 0
+    printed = " ".join("".join(capsys.readouterr()).split())
+    assert "a3 counts as a tag" in printed
+    assert "did you mean `a33`" in printed
 
 
 def test_a_bag_may_hold_only_tags_and_anchors(tmp_path):

@@ -21,6 +21,7 @@ from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import find_broken_sensors
 from dgorl.diagnostics.setting_names import check_setting_names
+from dgorl.diagnostics.tags import check_tag_settings
 from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.evaluation import output
 from dgorl.evaluation.baselines.estimators import OURS
@@ -153,6 +154,7 @@ def print_setup_warnings(log: Log, configuration: Configuration, initial: str, c
     findings = [*map(finding_of, log.faults), *check_setting_names(log, configuration)]
     log, configuration = apply_corrections(log, configuration)
     findings += check_plausibility(log, odometry_by_robot(log), configuration)
+    findings += check_tag_settings(log, configuration)
     if initial == "known":
         findings += check_initial_poses(log, configuration)
     for finding in findings:
