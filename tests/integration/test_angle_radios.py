@@ -127,6 +127,16 @@ def test_the_doctor_finds_clockwise_bearings_of_a_tag(sign):
     assert any("clockwise" in finding.what for finding in check_log(log)) == (sign < 0)
 
 
+def test_the_doctor_suggests_a_mirrored_radio_for_a_tag_that_stays_behind_it():
+    def weaving(t, _):
+        return 0.0, 0.5 * cos(0.6 * t)
+
+    log = cart_log(lambda _: (-3.0, 0.0), 30.0, drive=weaving, antennas=CENTER, angle=two_antennas)
+    assert any("mirrored: true" in finding.advice for finding in check_log(log))
+    declared = replace(log, configuration={**log.configuration, "bearings": {"mirrored": True}})
+    assert not any("clockwise" in finding.what for finding in check_log(declared))
+
+
 @pytest.mark.parametrize("rate", [0.5, 0.9])
 def test_the_true_bearings_of_a_cart_that_follows_are_taken_neither_for_clockwise_nor_for_mirrored(rate, tmp_path):
     def slalom(t):

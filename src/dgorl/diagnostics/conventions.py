@@ -42,6 +42,10 @@ _CLOCKWISE = (
     "turn rates are positive counterclockwise; change their sign",
 )
 _CLOCKWISE_BEARINGS = "are clockwise, or else the turn rates are clockwise", "make both positive counterclockwise"
+_CLOCKWISE_OR_MIRRORED = (
+    f"{_CLOCKWISE_BEARINGS[0]}, or the radio reports a tag behind it as if in front",
+    f"set `bearings: {{mirrored: true}}` if the radio has only two antennas, and otherwise {_CLOCKWISE_BEARINGS[1]}",
+)
 _HEADING_ERRORS: Mapping[_Diagnosis, _Heading] = {
     ("is in degrees", "record radians, or name the column `theta [deg]`"): np.radians,
     ("is measured clockwise from north", "convert it with theta = π/2 − heading"): lambda t: pi / 2 - t,
@@ -99,7 +103,7 @@ def _tag_bearing_error(measured: Array, own: Array) -> _Diagnosis | None:
     """
     sides = (own > 0, own < 0)
     found = [_best_explanation((measured + own)[k], {_CLOCKWISE_BEARINGS: (measured - own)[k]}) for k in sides]
-    return _CLOCKWISE_BEARINGS if all(found) else None
+    return _CLOCKWISE_OR_MIRRORED if all(found) else None
 
 
 def check_truth(

@@ -105,7 +105,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ),
     ReasonCode.FLIP_AMBIGUITY: (
         "a flip ambiguity remains: a mirror image of {robot} fits its measurements too",
-        _MORE_ANTENNAS,
+        "drive a curve, or " + _MORE_ANTENNAS,
     ),
     ReasonCode.NOT_MEASURED: (
         "no robot or beacon measures {robot}",
