@@ -104,6 +104,7 @@ def test_an_antenna_has_only_a_range_offset():
 def test_calibrate_fits_the_offsets_of_the_antennas_without_ground_truth(circled, tmp_path):
     write_folder(replace(circled, truth={}), tmp_path / "log")
     assert main(["calibrate", str(tmp_path / "log"), "-o", str(tmp_path / "fit.yaml")]) == 0
+    assert "no better" not in (tmp_path / "fit.yaml").read_text()
     fitted = Configuration.load(tmp_path / "fit.yaml").devices
     assert {name: fitted[name]["range_offset"] for name in CORRECTIONS} == pytest.approx(CORRECTIONS, abs=0.02)
 

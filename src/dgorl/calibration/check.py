@@ -89,7 +89,11 @@ def describe_check(check: ReplayCheck) -> tuple[str, str]:
         Verdict.MIXED: "Warning: the result is no better overall. Try the settings on another log first.",
         Verdict.WORSE: "Warning: the result is worse with these settings. Do not use them for logs like this one.",
     }[check.verdict]
-    if len(changes) == 1:
+    if len(changes) == 1 and check.verdict is Verdict.SAME:
+        conclusion = (
+            "Without ground truth of located peers, a replay cannot show whether the settings reduce the error."
+        )
+    elif len(changes) == 1:
         conclusion += " The accuracy could not be compared, which needs ground truth of located peers."
     return f"In a replay from {check.initial} initial poses, the settings change {', '.join(changes)}.", conclusion
 
