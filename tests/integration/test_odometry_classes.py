@@ -154,6 +154,12 @@ def test_a_wide_prior_of_the_range_bias_leaves_the_offsets_of_links_alone():
     assert wide == usual > 0.0
 
 
+def test_the_overturning_class_has_the_turns_of_skidding_and_the_position_noise_of_encoders():
+    """A fit of either class must be copied into this one."""
+    classes, names = STATISTICS.classes, ("forward_noise", "lateral_noise", "turning_noise")
+    assert classes.overturning == replace(classes.skidding, **{name: getattr(classes.encoders, name) for name in names})
+
+
 @pytest.mark.parametrize("kind", STATISTICS.class_odds)
 def test_the_second_class_of_every_type_has_the_widest_priors(kind):
     classes = [getattr(STATISTICS.classes, name) for name in STATISTICS.class_odds[kind]]
