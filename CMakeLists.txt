@@ -6,6 +6,17 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 option(DGORL_SANITIZE "Build the core with AddressSanitizer and UBSan" OFF)
+option(CMAKE_UNITY_BUILD "Compile many sources at once, which instantiates their templates only once" ON)
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
+
+# A compiler needs up to 1.2 GB, so a small computer cannot run one on each core.
+cmake_host_system_information(RESULT memory_mb QUERY TOTAL_PHYSICAL_MEMORY)
+math(EXPR compilers "(${memory_mb} + 600) / 1500")
+if(compilers LESS 1)
+  set(compilers 1)
+endif()
+set(CMAKE_JOB_POOLS compilers=${compilers})
+set(CMAKE_JOB_POOL_COMPILE compilers)
 
 # SKBUILD_SABI_COMPONENT is set when a stable-ABI wheel is requested (wheel.py-api), and is empty otherwise.
 find_package(Python 3.11 REQUIRED COMPONENTS Interpreter Development.Module ${SKBUILD_SABI_COMPONENT})
@@ -38,12 +49,23 @@ target_link_libraries(dgorl_core PUBLIC Eigen3::Eigen)
 target_compile_options(dgorl_core PRIVATE -O3 -Wall -Wextra -Wpedantic)
 target_compile_options(dgorl_core PUBLIC -ffp-contract=off -fno-math-errno $<$<CXX_COMPILER_ID:GNU>:-Wno-psabi>)
 target_compile_definitions(dgorl_core PUBLIC EIGEN_DONT_PARALLELIZE EIGEN_DONT_VECTORIZE)
-# Most sources include these headers, and parsing them takes longer than compiling a small source.
-target_precompile_headers(dgorl_core PRIVATE <Eigen/Core> <Eigen/LU>)
+
+# The core is compiled in three units of similar cost. Names in anonymous namespaces must be unique within a unit.
+set_target_properties(dgorl_core PROPERTIES UNITY_BUILD_MODE GROUP)
+foreach(source IN LISTS core_sources)
+  set(unit measurements)
+  if(source MATCHES "/tracking/[^/]*$")
+    set(unit tracker)
+  elseif(source MATCHES "/(elimination|graph|solver)/[^/]*$")
+    set(unit solver)
+  endif()
+  set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${unit})
+endforeach()
 
 file(GLOB binding_sources CONFIGURE_DEPENDS cpp/bindings/*.cpp)
 nanobind_add_module(_core STABLE_ABI NB_STATIC NOMINSIZE ${binding_sources})
 target_link_libraries(_core PRIVATE dgorl_core)
+target_compile_options(_core PRIVATE -O2)
 
 # The build omits -g, which takes a third of the compile time. Reports therefore name functions but not lines.
 # The instrumented core takes much longer to compile than to test, so it is barely optimized. The bindings do little of

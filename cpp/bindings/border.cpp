@@ -43,8 +43,8 @@ void append(const Matrix& values, std::vector<double>& out) {
   out.insert(out.end(), values.data(), values.data() + values.size());
 }
 
-nb::tuple optimize(Border& border, nb::handle initial, nb::handle start, bool is_free, int max_iterations,
-                   double step_tolerance) {
+nb::tuple optimize_border(Border& border, nb::handle initial, nb::handle start, bool is_free,
+                          int max_iterations, double step_tolerance) {
   const Options options{max_iterations, step_tolerance};
   check(options);
   const Batch batch(border, initial, start);
@@ -65,8 +65,8 @@ nb::tuple optimize(Border& border, nb::handle initial, nb::handle start, bool is
                         to_numpy(std::move(values), batch.all_values.shape()), to_numpy(std::move(costs)));
 }
 
-nb::tuple evidence_of(Border& border, nb::handle poses, nb::handle values, nb::handle select, nb::handle soft,
-                      nb::handle information) {
+nb::tuple border_evidence(Border& border, nb::handle poses, nb::handle values, nb::handle select,
+                          nb::handle soft, nb::handle information) {
   const Batch batch(border, poses, values);
   const Layout& layout = border.graph().layout();
   const std::vector<int> selected = checked_selection(layout, IndexArgument("select", select));
@@ -101,10 +101,10 @@ void bind_border(nb::module_& m) {
   nb::class_<Border>(m, "Border")
       .def("__init__", &make_border, "graph"_a, "mean"_a, "information"_a, nb::keep_alive<1, 2>())
       .def("add", &add, "group"_a, "parameters"_a, "derivatives"_a)
-      .def("optimize", &optimize, "initial"_a, "values"_a, "is_free"_a, "max_iterations"_a,
+      .def("optimize", &optimize_border, "initial"_a, "values"_a, "is_free"_a, "max_iterations"_a,
            "step_tolerance"_a)
       .def("eliminate", &eliminate, "poses"_a, "select"_a)
-      .def("evidence", &evidence_of, "poses"_a, "values"_a, "select"_a, "soft"_a, "information"_a);
+      .def("evidence", &border_evidence, "poses"_a, "values"_a, "select"_a, "soft"_a, "information"_a);
 }
 
 }  // namespace dgorl::bindings

@@ -74,7 +74,7 @@ nb::set partners(const Table& table, nb::handle robot, double low, double high) 
   return out;
 }
 
-nb::tuple between(const Table& table, double low, double high, nb::handle numbers, bool ends) {
+nb::tuple rows_between(const Table& table, double low, double high, nb::handle numbers, bool ends) {
   std::optional<IndexArgument> among;
   if (!numbers.is_none()) among.emplace("numbers", numbers);
   const auto segment = [&](const End& end) -> std::int64_t {
@@ -128,7 +128,7 @@ std::vector<Odometry::Row> rows_of(const Odometry& odometry) {
   return rows;
 }
 
-nb::object spans(const Odometry& odometry) {
+nb::object odometry_spans(const Odometry& odometry) {
   std::vector<double> out;
   for (std::size_t k = 0; k < odometry.size(); ++k) out.insert(out.end(), {odometry[k][0], odometry[k][1]});
   return to_numpy(std::move(out), {odometry.size(), 2});
@@ -143,7 +143,7 @@ void bind_store(nb::module_& m) {
           "motion"_a)
       .def_prop_ro("segments", [](const Odometry& self) { return self.trajectory().segments(); })
       .def_prop_ro("jumps", &Odometry::jumps)
-      .def_prop_ro("spans", &spans)
+      .def_prop_ro("spans", &odometry_spans)
       .def_prop_ro("rows", &rows_of)
       .def("replace", &Odometry::replace, "since"_a, "rows"_a)
       .def("has", &Odometry::has, "row"_a)
@@ -172,7 +172,7 @@ void bind_store(nb::module_& m) {
       .def("tuples", &tuples, "low"_a, "high"_a)
       .def("max_counts", &max_counts, "low"_a, "high"_a)
       .def("partners", &partners, "robot"_a, "low"_a, "high"_a)
-      .def("between", &between, "low"_a, "high"_a, "numbers"_a.none(), "ends"_a);
+      .def("between", &rows_between, "low"_a, "high"_a, "numbers"_a.none(), "ends"_a);
 }
 
 }  // namespace dgorl::bindings

@@ -14,6 +14,8 @@ using Matrix3 = Eigen::Matrix3d;
 
 constexpr double kPi = 3.14159265358979323846;
 
+inline double square(double x) { return x * x; }
+
 // Wraps an angle to (-pi, pi]. Most angles are already in range, which saves the slow std::remainder.
 inline double wrap(double angle) {
   if (angle > -kPi && angle <= kPi) return angle;

@@ -9,10 +9,10 @@
 namespace dgorl {
 namespace {
 
-constexpr std::size_t kKept = 4;            // pool size; a solve uses three buffers
+constexpr std::size_t kPoolSize = 4;        // A solve uses three buffers.
 constexpr std::size_t kLargest = 1u << 20;  // Buffers with more doubles than this (8 MB) are freed.
 
-std::vector<Buffer::Memory>& store() {
+std::vector<Buffer::Memory>& pool() {
   static thread_local std::vector<Buffer::Memory> buffers;
   return buffers;
 }
@@ -21,9 +21,9 @@ std::vector<Buffer::Memory>& store() {
 
 Buffer::Buffer(std::size_t size) : size_(size) {
   size += kPadding;
-  if (!store().empty()) {
-    memory_ = std::move(store().back());
-    store().pop_back();
+  if (!pool().empty()) {
+    memory_ = std::move(pool().back());
+    pool().pop_back();
   }
   if (memory_.capacity >= size) return;
   // calloc makes the padding hold valid numbers, and for a large array it only touches the pages that are
@@ -34,8 +34,8 @@ Buffer::Buffer(std::size_t size) : size_(size) {
 }
 
 Buffer::~Buffer() {
-  if (memory_.values && memory_.capacity <= kLargest && store().size() < kKept)
-    store().push_back(std::move(memory_));
+  if (memory_.values && memory_.capacity <= kLargest && pool().size() < kPoolSize)
+    pool().push_back(std::move(memory_));
 }
 
 }  // namespace dgorl

@@ -8,7 +8,7 @@
 namespace dgorl {
 namespace {
 
-constexpr int kStrip = 48;  // number of columns that stay in cache while the later columns are updated
+constexpr int kPanelStrip = 48;  // number of columns that stay in cache while the later columns are updated
 
 class PanelCholesky {
  public:
@@ -24,8 +24,8 @@ class PanelCholesky {
     if (damping > 0.0)
       for (int k = 0; k < panel_.size; ++k) values_[k * next] += damping * diagonal[k];
     // Compute D = L L' and G = C L^-T, one pose (three columns) at a time.
-    for (int from = 0; from < panel_.size; from += kStrip) {
-      const int to = std::min(from + kStrip, panel_.size);
+    for (int from = 0; from < panel_.size; from += kPanelStrip) {
+      const int to = std::min(from + kPanelStrip, panel_.size);
       for (int j = from; j < to; j += 3) {
         double* column = values_ + j * panel_.rows;
         if (j > from) subtract(column + j, panel_.rows, j, 3, j, from, j);

@@ -6,9 +6,9 @@
 namespace dgorl {
 namespace {
 
-constexpr double kJumpSigmas = 3.0;
+constexpr double kRangeJumpSigmas = 3.0;
 constexpr double kLeastSamples = 5.0;  // Fewer measurements at a new level may be outliers.
-constexpr double kMaxGap = 3.0;        // After a longer gap [s], a jump cannot be told from drift.
+constexpr double kMaxJumpGap = 3.0;    // After a longer gap [s], a jump cannot be told from drift.
 // An upward jump is this much evidence for an obstacle, in log odds, and is forgotten within this time [s].
 constexpr double kOnsetEvidence = 4.0, kOnsetMemory = 30.0;
 // An excess is equally likely up to twice the typical one. Beyond that, it decays over this length [m].
@@ -56,7 +56,7 @@ double log_blocked(double excess, double variance, double per_metre) {
 }  // namespace
 
 void LinkTest::observe(const Innovation& v) {
-  const double dt = std::clamp(v.stamp - stamp, 0.0, kMaxGap);
+  const double dt = std::clamp(v.stamp - stamp, 0.0, kMaxJumpGap);
   follow_level(v);
   stamp = v.stamp, predicted = v.predicted;
   judge(v, dt);
@@ -64,7 +64,7 @@ void LinkTest::observe(const Innovation& v) {
 
 void LinkTest::follow_level(const Innovation& v) {
   const double dt = std::max(v.stamp - stamp, 0.0), step = v.excess - level;
-  if (dt > kMaxGap) {
+  if (dt > kMaxJumpGap) {
     level = v.excess, variance = 1.0, samples = 1.0;
     onset = v.is_burst ? 1.0 : 0.0, last_step = drift = drift_variance = 0.0;
     return;
@@ -75,7 +75,7 @@ void LinkTest::follow_level(const Innovation& v) {
   drift *= kept, drift_variance = square(kept) * drift_variance + v.usual_share * change;
   onset *= std::exp(-dt / kOnsetMemory);
   const double noise = 1.0 + (is_blocked() ? square(kBlockedScatter * v.per_metre) : 0.0);
-  if (square(step) > square(kJumpSigmas) * (variance + noise)) {
+  if (square(step) > square(kRangeJumpSigmas) * (variance + noise)) {
     // A jump soon after another one either ends an outlier, or is part of a fast drift.
     const bool is_settled = samples >= kLeastSamples;
     if (is_settled)

@@ -6,8 +6,8 @@
 namespace dgorl {
 namespace {
 
-constexpr double kMaxGap = 1.0;  // Ranges that are further apart [s] are not compared.
-constexpr int kLeastPairs = 3;   // With fewer pairs, one outlier would decide the median.
+constexpr double kMaxPairGap = 1.0;  // Ranges that are further apart [s] are not compared.
+constexpr int kLeastPairs = 3;       // With fewer pairs, one outlier would decide the median.
 
 }  // namespace
 
@@ -15,7 +15,7 @@ double Asymmetry::update(double stamp, double range, double sigma, bool is_rever
   const double sign = is_reversed ? -1.0 : 1.0;
   const Sample& opposite = newest_[!is_reversed];
   newest_[is_reversed] = {stamp, range};
-  if (const double gap = stamp - opposite.stamp; gap <= kMaxGap) {
+  if (const double gap = stamp - opposite.stamp; gap <= kMaxPairGap) {
     halves_[count_++ % kKept] = static_cast<float>(sign * (range - opposite.range) / 2.0);
     auto sorted = halves_;
     const auto size = std::min<std::int64_t>(count_, kKept);

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "dgorl/links/nlos.hpp"
+#include "dgorl/se2.hpp"
 
 namespace dgorl {
 namespace {
@@ -27,8 +28,6 @@ constexpr double kDiscard = 0.3;
 constexpr double kPruned = 16.0;  // Paths this far below the best log probability are dropped.
 constexpr int kWarmUp = 8;  // number of measurements that the noise estimate needs before labeling starts
 constexpr double kLogTwoPi = 1.8378770664093453;
-
-double square(double x) { return x * x; }
 
 }  // namespace
 

@@ -19,8 +19,6 @@ constexpr double kExcessTime = 5.0;  // The excess is drawn toward the typical o
 // The Hessian cannot link blocks, so a blocked link gives it this information instead [1/(m^2 s)].
 constexpr double kBlockedInformation = 0.6;
 
-double square(double x) { return x * x; }
-
 // The distribution of the Cauchy kernel of width 2, for an error `x` with the scale `sigma`.
 struct Student {
   double weight, slope;  // The slope is that of the negative log density.

@@ -27,8 +27,6 @@ constexpr double kLimitSigmas = 4.0;
 // microseconds.
 constexpr double kRounding = 1e-6;
 
-inline double square(double x) { return x * x; }
-
 // The settings of dgorl.configuration.Motion, in the same order.
 struct MotionModel {
   double linear_scale, angular_scale, lag;

@@ -16,7 +16,7 @@ constexpr double kResponseTime = 0.05;
 constexpr double kHorizon = 10.0;       // After this time [s], the last twist says nothing about the motion.
 constexpr double kLongestArc = 0.5;     // The path is summed from arcs of at most this duration [s].
 constexpr double kDrivingSpeed = 0.25;  // The pose of a disturbed tracker wanders more slowly [m/s].
-constexpr double kMinVariance = 1e-12;  // [m^2, rad^2]
+constexpr double kMinUnknownVariance = 1e-12;  // [m^2, rad^2]
 
 // That a jump was no motion is an error of this many standard deviations. Its odds of 1 in 90 are too high
 // for the search to dismiss it, so a single jump is never believed without measurements that confirm it.
@@ -81,8 +81,8 @@ UncertainMotion unknown_motion(const Vector3& twist, double duration, const Moti
   const double turn =
       reached * rate_sigma(std::abs(twist.z()), m.maximum_turn_rate, m.predicted_turn_rate_sigma);
   UncertainMotion out = moments(twist, horizon, square(speed), square(turn));
-  out.covariance += diagonal(square(m.position_per_second) * horizon + kMinVariance,
-                             square(m.heading_per_second) * horizon + kMinVariance);
+  out.covariance += diagonal(square(m.position_per_second) * horizon + kMinUnknownVariance,
+                             square(m.heading_per_second) * horizon + kMinUnknownVariance);
   out.covariance +=
       diagonal(square(m.maximum_speed * rest), square(std::min(m.maximum_turn_rate * rest, kPi)));
   return out;

@@ -10,7 +10,7 @@
 namespace dgorl {
 namespace {
 
-constexpr double kRounding = 1e-13;      // A relative cost increase below this is rounding error.
+constexpr double kCostRounding = 1e-13;  // A relative cost increase below this is rounding error.
 constexpr double kNegligible = 1e-9;     // Smaller damping is dropped, so the last steps are undamped.
 constexpr double kSmallestRaise = 1e-8;  // Damping restarts at this value after it was dropped.
 constexpr double kGaugeDamping = 1e-8;   // This damping makes a graph with gauge freedom nonsingular.
@@ -122,7 +122,7 @@ Optimizer::Outcome Optimizer::try_step(std::vector<Pose>& poses, double damping,
   length_ = apply(poses, trial_);
   if (length_ < options.step_tolerance) return Outcome::kShort;
 
-  const double limit = normal_.cost + kRounding * (std::abs(normal_.cost) + scale_);
+  const double limit = normal_.cost + kCostRounding * (std::abs(normal_.cost) + scale_);
   // Newton's method converges quadratically, so the last two steps predict the next one. It is skipped if it
   // would be far below the tolerance.
   const double next = length_ * (length_ / before) * (length_ / before);

@@ -1,32 +1,31 @@
 #include "dgorl/store/odometry.hpp"
 
 #include <algorithm>
-#include <limits>
+#include <cmath>
 #include <stdexcept>
 
 namespace dgorl {
 namespace {
 
-using Row = Odometry::Row;
-constexpr double kInfinity = std::numeric_limits<double>::infinity();
+using StoredRow = Odometry::Row;
 
 // Compares rows lexicographically, with NaN sorted last.
-bool before(const Row& one, const Row& other) {
+bool before(const StoredRow& one, const StoredRow& other) {
   return std::lexicographical_compare(
       one.begin(), one.end(), other.begin(), other.end(),
       [](double a, double b) { return a < b || (std::isnan(b) && !std::isnan(a)); });
 }
 
-bool same(const Row& one, const Row& other) { return !before(one, other) && !before(other, one); }
+bool same(const StoredRow& one, const StoredRow& other) { return !before(one, other) && !before(other, one); }
 
-void sort_once_each(std::vector<Row>& rows) {
+void sort_once_each(std::vector<StoredRow>& rows) {
   std::stable_sort(rows.begin(), rows.end(), before);
   rows.erase(std::unique(rows.begin(), rows.end(), same), rows.end());
 }
 
 }  // namespace
 
-OdometryRow Odometry::parsed(const Row& p) {
+OdometryRow Odometry::parsed(const StoredRow& p) {
   for (int k = 0; k < 7; ++k)
     if (!std::isfinite(p[k])) throw std::invalid_argument("rows: must be finite");
   if (!(p[1] > p[0])) throw std::invalid_argument("rows: must end after they start");
@@ -39,8 +38,8 @@ OdometryRow Odometry::parsed(const Row& p) {
           p[3] >= 2.0};
 }
 
-Row Odometry::operator[](std::size_t k) const {
-  Row row;
+StoredRow Odometry::operator[](std::size_t k) const {
+  StoredRow row;
   row.fill(std::numeric_limits<double>::quiet_NaN());
   std::copy_n(rows_[k].begin(), 7, row.begin());
   const std::size_t without_covariance = rows_.size() - covariances_.size();
@@ -48,16 +47,16 @@ Row Odometry::operator[](std::size_t k) const {
   return row;
 }
 
-bool Odometry::has(const Row& row) const {
+bool Odometry::has(const StoredRow& row) const {
   auto at = std::partition_point(rows_.begin(), rows_.end(), [&](const auto& r) { return r[0] < row[0]; });
   for (; at != rows_.end() && (*at)[0] == row[0]; ++at)
     if (same((*this)[at - rows_.begin()], row)) return true;
   return false;
 }
 
-void Odometry::append(const std::vector<Row>& rows) {
+void Odometry::append(const std::vector<StoredRow>& rows) {
   std::vector<OdometryRow> steps;
-  for (const Row& row : rows) {
+  for (const StoredRow& row : rows) {
     steps.push_back(parsed(row));
     std::copy_n(row.begin(), 7, rows_.emplace_back().begin());
     if (!covariances_.empty() || !std::isnan(row[7]))
@@ -66,8 +65,8 @@ void Odometry::append(const std::vector<Row>& rows) {
   trajectory_.extend(steps);
 }
 
-std::vector<Row> Odometry::take_all() {
-  std::vector<Row> all;
+std::vector<StoredRow> Odometry::take_all() {
+  std::vector<StoredRow> all;
   for (std::size_t k = 0; k < size(); ++k) all.push_back((*this)[k]);
   rows_.clear();
   covariances_.clear();
@@ -75,24 +74,25 @@ std::vector<Row> Odometry::take_all() {
   return all;
 }
 
-double Odometry::add(std::vector<Row> rows) {
-  if (rows.empty()) return kInfinity;
+double Odometry::add(std::vector<StoredRow> rows) {
+  if (rows.empty()) return INFINITY;
   sort_once_each(rows);
-  jumps_ += std::count_if(rows.begin(), rows.end(),
-                          [&](const Row& row) { return is_discontinuity(parsed(row), trajectory_.model()); });
+  jumps_ += std::count_if(rows.begin(), rows.end(), [&](const StoredRow& row) {
+    return is_discontinuity(parsed(row), trajectory_.model());
+  });
   if (rows_.empty() || before((*this)[size() - 1], rows.front())) {
     const std::size_t known = trajectory_.segments().size();
     append(rows);
-    return trajectory_.segments().size() > known ? trajectory_.segments()[known]->begin : kInfinity;
+    return trajectory_.segments().size() > known ? trajectory_.segments()[known]->begin : INFINITY;
   }
-  std::vector<Row> all = take_all();
+  std::vector<StoredRow> all = take_all();
   all.insert(all.end(), rows.begin(), rows.end());
   sort_once_each(all);
   append(all);
-  return -kInfinity;
+  return -INFINITY;
 }
 
-void Odometry::replace(double since, std::vector<Row> rows) {
+void Odometry::replace(double since, std::vector<StoredRow> rows) {
   for (std::size_t k = 0; k < size(); ++k)
     if (rows_[k][1] > since && is_discontinuity(parsed((*this)[k]), trajectory_.model())) --jumps_;
   rewind(since);
@@ -109,8 +109,8 @@ void Odometry::forget(std::int64_t before) {
 }
 
 void Odometry::rewind(double since) {
-  std::vector<Row> all = take_all();
-  all.erase(std::remove_if(all.begin(), all.end(), [=](const Row& row) { return row[1] > since; }),
+  std::vector<StoredRow> all = take_all();
+  all.erase(std::remove_if(all.begin(), all.end(), [=](const StoredRow& row) { return row[1] > since; }),
             all.end());
   append(all);
 }

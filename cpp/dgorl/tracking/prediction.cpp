@@ -9,7 +9,7 @@ namespace {
 
 using Calibration = OdometryCalibration;
 
-constexpr double kRecent = 2.0;         // Motion is told from noise over this time [s].
+constexpr double kMotionSpan = 2.0;     // Motion is told from noise over this time [s].
 constexpr double kVelocitySpan = 0.25;  // An acceleration is the change between two spans of this time [s].
 // Motion within this many standard deviations of none is noise.
 constexpr double kSignificant = 3.0;
@@ -38,7 +38,7 @@ std::vector<Vector2> denoise_moves(const Mixture& mixture, Hypothesis& h,
   group.resize(n);
   std::vector<double> noise(n);
   // A stationary robot shares no move, because that would seem to show its heading.
-  const auto is_driving = [&](int k) { return recent[k].norm() > kDriving * kRecent; };
+  const auto is_driving = [&](int k) { return recent[k].norm() > kDriving * kMotionSpan; };
   for (int a = 0; a < n; ++a) {
     const double limit = square(kSignificant * std::max(h.noise_factors(mixture.members[a]).x(), 1.0));
     group[a] = a;
@@ -67,7 +67,7 @@ bool is_significant_turn(const OdometryStep& step, double factor) {
   const double limit = square(kSignificantTurn * std::max(factor, 1.0));
   const double turn = step.sum.motion.z(), noise = limit * step.sum.measured(2, 2);
   // A gentle curve shows only over several steps. A turn that has ended says nothing about this step.
-  const bool continues = square(turn - step.recent.motion.z() * step.duration / kRecent) < noise;
+  const bool continues = square(turn - step.recent.motion.z() * step.duration / kMotionSpan) < noise;
   return square(turn) >= noise ||
          (continues && square(step.recent.motion.z()) >= limit * step.recent.measured(2, 2));
 }
@@ -135,7 +135,7 @@ OdometryStep read_step(const Segment& segment, double from, double to) {
           {position.x(), position.y(), wrap(-back.theta)},
           segment.turn_source(segment.uses_gyro(to), to),
           segment.sum(from, to),
-          segment.sum(to - kRecent, to),
+          segment.sum(to - kMotionSpan, to),
           acceleration_before(segment, to)};
 }
 

@@ -11,7 +11,7 @@ constexpr double kLeastHeadingOdds = -3.0;  // No heading gets lower log odds, b
 // The second-order term of a range, or of the path that a robot drives in kBendTime [s], may reach this
 // length [m].
 constexpr double kLargestBend = 0.05, kBendTime = 4.0;
-constexpr std::size_t kLeastBudget = 4;  // With fewer hypotheses, most parts of a split would be dropped.
+constexpr std::size_t kSplitBudget = 4;  // With fewer hypotheses, most parts of a split would be dropped.
 
 struct Part {
   double offset, probability;
@@ -97,7 +97,7 @@ void Bend::split(Mixture& mixture, std::size_t index) const {
 }
 
 void split_wide_hypotheses(Mixture& mixture, const std::vector<double>& speeds, double now) {
-  if (mixture.budget() < kLeastBudget) return;
+  if (mixture.budget() < kSplitBudget) return;
   const double least = mixture.best().weight - kSplitMargin;
   for (std::size_t k = 0, count = mixture.hypotheses.size(); k < count; ++k)
     if (mixture.hypotheses[k].weight >= least && !split_heading(mixture, k, speeds))
