@@ -10,7 +10,7 @@ namespace dgorl {
 namespace {
 
 // Rows are padded with zeros to a multiple of this length, which leaves room to append states.
-constexpr int kPadding = 4;
+constexpr int kRowMultiple = 4;
 
 DGORL_INLINE void add_scaled(double* __restrict to, const double* __restrict from, double factor, int count) {
   for (int k = 0; k < count; ++k) to[k] += factor * from[k];
@@ -76,7 +76,7 @@ Gaussian::Gaussian(const Eigen::VectorXd& mean) {
 }
 
 void Gaussian::allocate(int size) {
-  stride_ = (size + kPadding - 1) / kPadding * kPadding;
+  stride_ = (size + kRowMultiple - 1) / kRowMultiple * kRowMultiple;
   mean_.assign(size, 0.0);
   covariance_.assign(static_cast<std::size_t>(stride_) * stride_, 0.0);
 }
@@ -227,6 +227,21 @@ Gaussian Gaussian::marginal(const std::vector<int>& states) const {
       if (states[j] != kNoState) out.open_row(i)[j] = covariance(states[i], states[j]);
   }
   return out;
+}
+
+void Gaussian::pack() {
+  std::vector<double> triangle;
+  triangle.reserve(static_cast<std::size_t>(size()) * (size() + 1) / 2);
+  for (int i = 0; i < size(); ++i) triangle.insert(triangle.end(), row(i) + i, row(i) + size());
+  covariance_ = std::move(triangle);
+}
+
+void Gaussian::unpack() {
+  const std::vector<double> triangle =
+      std::exchange(covariance_, std::vector<double>(static_cast<std::size_t>(stride_) * stride_));
+  const double* next = triangle.data();
+  for (int i = 0; i < size(); next += size() - i++) std::copy_n(next, size() - i, open_row(i) + i);
+  mirror(size());
 }
 
 }  // namespace dgorl

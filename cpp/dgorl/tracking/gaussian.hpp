@@ -89,6 +89,11 @@ class Gaussian {
   // Returns the marginal of some states. kNoState gives a new one that is exactly zero.
   Gaussian marginal(const std::vector<int>& states) const;
 
+  // Keeps only one triangle of the stored matrix, which halves the memory. Until `unpack`, nothing else may
+  // be called.
+  void pack();
+  void unpack();
+
  private:
   static constexpr int kMaxPending = 16;
 

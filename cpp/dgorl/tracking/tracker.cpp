@@ -75,7 +75,7 @@ int find_scale_state(const Mixture& mixture, const Component& component) {
 }
 
 // What the links of the last seconds can show.
-struct Evidence {
+struct LinkEvidence {
   std::vector<char> is_measured;
   // Whether a member has ranges whose blockage is modeled. Without them, a failure of its odometry would only
   // stand in for the errors of its links.
@@ -83,8 +83,8 @@ struct Evidence {
   bool has_shadowing = false;
 };
 
-Evidence find_evidence(const Mixture& mixture, const Component& component, double now) {
-  Evidence out{std::vector<char>(mixture.size()), std::vector<char>(mixture.size())};
+LinkEvidence find_evidence(const Mixture& mixture, const Component& component, double now) {
+  LinkEvidence out{std::vector<char>(mixture.size()), std::vector<char>(mixture.size())};
   for (const TrackedLink& link : mixture.links) {
     if (now - link.stamp > kMeasuredWithin) continue;
     out.is_measured[link.key[1]] = out.is_measured[link.key[2]] = 1;
@@ -99,7 +99,7 @@ Evidence find_evidence(const Mixture& mixture, const Component& component, doubl
 
 // Prepares the mixture for the time from a keyframe to `to` [s].
 void begin_keyframe(Mixture& mixture, const Component& component, std::int64_t keyframe, double to) {
-  const Evidence evidence = find_evidence(mixture, component, time_of(keyframe));
+  const LinkEvidence evidence = find_evidence(mixture, component, time_of(keyframe));
   const std::int64_t phase = (keyframe % kTrialPeriod + kTrialPeriod) % kTrialPeriod;
   mixture.to_shape_frame();
   mixture.begin_step(find_scale_state(mixture, component));
@@ -265,6 +265,11 @@ double next_stop(const Component& component, double from, double now) {
   return std::min(time_of(keyframe_before(next) + 1), now);
 }
 
+std::shared_ptr<const Track> with_each_gaussian(Track track, void (Gaussian::*change)()) {
+  for (Hypothesis& h : track.mixture.hypotheses) (h.gaussian.*change)();
+  return std::make_shared<const Track>(std::move(track));
+}
+
 }  // namespace
 
 std::pair<double, double> Track::misfit() const {
@@ -306,7 +311,18 @@ Track Track::restarted(const std::vector<char>& members, const std::vector<char>
   return out;
 }
 
+std::shared_ptr<const Track> Tracker::start() const {
+  return is_packed_ ? with_each_gaussian(*start_, &Gaussian::unpack) : start_;
+}
+
+void Tracker::forget() {
+  cache_.clear();
+  if (!std::exchange(is_packed_, true)) start_ = with_each_gaussian(*start_, &Gaussian::pack);
+}
+
 std::shared_ptr<const Track> Tracker::run(const Component& component, double now) {
+  start_ = start();
+  is_packed_ = false;
   const Reader reader(component, start_->mixture);
   std::shared_ptr<const Track> done = start_;
   std::size_t index = 0;
@@ -352,8 +368,9 @@ std::shared_ptr<const Track> Tracker::run(const Component& component, double now
 }
 
 std::pair<Track, std::vector<Score>> Tracker::score(const Component& component, double now) const {
-  const Reader reader(component, start_->mixture);
-  Track track = *start_;
+  const std::shared_ptr<const Track> first = start();
+  const Reader reader(component, first->mixture);
+  Track track = *first;
   std::vector<Score> scores;
   while (track.stamp < now) {
     const double to = next_stop(component, track.stamp, now);

@@ -79,7 +79,7 @@ class Tracker {
  public:
   explicit Tracker(Track start) : start_(std::make_shared<const Track>(std::move(start))) {}
 
-  const std::shared_ptr<const Track>& start() const { return start_; }
+  std::shared_ptr<const Track> start() const;
   // Returns the track at the time `now` [s].
   //
   // A member whose links suggest a fault is set aside from the fault's onset on, and the tracker runs again.
@@ -88,8 +88,8 @@ class Tracker {
   // Returns the track at the time `now` [s] without its paths and labels, and the score of each measurement.
   // No member is set aside, so that the scores of different data can be compared.
   std::pair<Track, std::vector<Score>> score(const Component& component, double now) const;
-  // Frees the cache.
-  void forget() { cache_.clear(); }
+  // Frees the cache, and packs the start until the next run. Old checkpoints take most of an agent's memory.
+  void forget();
 
  private:
   // The track after a keyframe, with the inputs that led to it. A run resumes from the last one whose inputs
@@ -100,6 +100,7 @@ class Tracker {
   };
 
   std::shared_ptr<const Track> start_;
+  bool is_packed_ = false;
   std::vector<Entry> cache_;
 };
 

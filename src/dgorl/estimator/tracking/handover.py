@@ -158,5 +158,6 @@ def _replay(step: Step, track: Track, until: float) -> Track:
     while track.stamp < until:
         now = min((floor(track.stamp / CHECKPOINT_INTERVAL) + 1) * CHECKPOINT_INTERVAL, until)
         links = find_links(step.store, step.segments, nextafter(track.stamp, inf), now)
-        track = track.as_origin().run(step.store, links, now).conclude()
+        earlier, track = track, track.as_origin().run(step.store, links, now).conclude()
+        earlier.free()  # It may stay as an origin.
     return track
