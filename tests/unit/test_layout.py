@@ -18,7 +18,7 @@ PACKAGE = ROOT / "src" / "dgorl"
 LAYERS = """
     estimator localizer live.clocks protocol logs recording simulation evaluation.baselines replay smoothing
     evaluation calibration live.transport live.gossip live live.telemetry live.agent live.ros2 live.fleet
-    diagnostics plotting cli __main__ evaluation.theory
+    diagnostics plotting cli __main__
 """.split()  # noqa: SIM905
 LAYERS.insert(0, "")
 """Each layer imports only itself and earlier layers. The first holds everything that is not named."""

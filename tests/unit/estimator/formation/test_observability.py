@@ -7,7 +7,7 @@ import pytest
 
 from dgorl import se2
 from tests.support.spectral import spectral_matrix, spectrally_observable
-from tests.unit.evaluation.theory.test_geometry import Array, Rng
+from tests.unit.theory.test_geometry import Array, Rng
 
 
 def windowed_rank(edges: Array, positions: Array, velocities: Array, yaw_rates: Array) -> int:

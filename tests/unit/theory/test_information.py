@@ -11,8 +11,9 @@ from dgorl import se2
 from dgorl.configuration import Motion
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import DensePrior, Problem, RelativePoses
-from dgorl.evaluation.theory.geometry import bars
-from dgorl.evaluation.theory.information import (
+from tests.support import excitation
+from tests.support.theory.geometry import bars
+from tests.support.theory.information import (
     Excitation,
     NewestPoseInformation,
     TrajectorySampler,
@@ -20,7 +21,6 @@ from dgorl.evaluation.theory.information import (
     measured,
     sharper,
 )
-from tests.support import excitation
 
 Array = np.ndarray
 

@@ -1,4 +1,4 @@
-"""Three observability tests for range measurements. The test suite uses them, and the estimator does not.
+"""Three observability tests for range measurements.
 
 ``structure`` uses only the graph, ``geometry`` adds the robots' trajectories, and ``information`` adds the noise.
 docs/paper.md explains how they relate to the paper.
