@@ -57,17 +57,6 @@ def bound_95(record: PairRecord) -> Array:
     return np.asarray(np.sqrt(CHI2_95_2DOF) * position_sigma(record.covariance))
 
 
-def nees_per_tick(records: Sequence[PairRecord]) -> tuple[Array, Array, NDArray[np.int64]]:
-    """Return the update times, the mean pose NEES over robot pairs at each of them, and the number of those pairs.
-
-    NEES is the normalized estimation error squared. Only pairs with the status ``tracked`` count. Pairs of one team
-    share errors, so the interval from :func:`nees_band` for that number is too narrow.
-    """
-    stamps, values = _pool(records, lambda r: r.t, _tracked), _pool(records, nees, _tracked)
-    t, tick, count = np.unique(stamps, return_inverse=True, return_counts=True)
-    return t, np.bincount(tick, values, len(t)) / count, count
-
-
 def nees_band(count: int, dof: int = 3, level: float = 0.95) -> tuple[float, float]:
     """Return the interval that holds the mean of ``count`` independent NEES values with probability ``level``.
 
@@ -77,31 +66,6 @@ def nees_band(count: int, dof: int = 3, level: float = 0.95) -> tuple[float, flo
     z = NormalDist().inv_cdf((1 + level) / 2) * np.sqrt(2 / (9 * n))
     center = 1 - 2 / (9 * n)
     return float(dof * max(center - z, 0.0) ** 3), float(dof * (center + z) ** 3)
-
-
-def predicted_over_measured(records: Sequence[PairRecord]) -> float | None:
-    """Return the position RMSE that the covariances predict, divided by the measured RMSE.
-
-    Only updates at which the peer's position is known count. A value below 1 means that the estimator is overconfident.
-    """
-    predicted = _pool(records, lambda r: r.covariance[:, 0, 0] + r.covariance[:, 1, 1], _located)
-    measured = _pool(records, _squared_position, _located)
-    return float(np.sqrt(predicted.mean() / measured.mean())) if len(measured) and measured.any() else None
-
-
-def bootstrap_rmse(
-    trials: Sequence[Array], level: float = 0.95, draws: int = 2000, seed: int = 0
-) -> tuple[float, float]:
-    """Return a confidence interval of the pooled RMSE, given the squared errors of each trial.
-
-    Whole trials are resampled, because errors within a trial are correlated.
-    """
-    total, count = np.array([np.sum(e) for e in trials]), np.array([len(e) for e in trials])
-    drawn = np.random.default_rng(seed).integers(len(trials), size=(draws, len(trials)))
-    with np.errstate(invalid="ignore"):
-        rmse = np.sqrt(total[drawn].sum(1) / count[drawn].sum(1))
-    low, high = np.nanquantile(rmse, [(1 - level) / 2, (1 + level) / 2])
-    return float(low), float(high)
 
 
 def time_to_track(record: PairRecord) -> float | None:

@@ -84,11 +84,6 @@ class Account:
     unread: Mapping[str, str]
 
     @property
-    def has_loss(self) -> bool:
-        """Whether any part of the input was not used."""
-        return bool(self.left_out or self.unread)
-
-    @property
     def used_text(self) -> str:
         """The counts of the measurements that were used, as one phrase."""
         return ", ".join(f"{count:,} {label}" for label, count in self.used.items()) or "no measurements"

@@ -52,16 +52,11 @@ def range_to_rssi(distance: ArrayLike, radio: Radio) -> Array:
     return np.asarray(radio.rssi_at_1m_dbm - 10.0 * radio.path_loss_exponent * np.log10(d))
 
 
-def rssi_to_range(rssi_dbm: ArrayLike, radio: Radio) -> Array:
-    """Return the most likely distance in meters for an RSSI: d = 10^((A − RSSI) / (10 η)).
+def distances(rssi_dbm: ArrayLike, rssi_at_1m_dbm: float, exponent: float) -> Array:
+    """Return the distances in meters for RSSI values in dBm, given the RSSI at 1 m and the path-loss exponent.
 
     With noisy RSSI, the result is on average too long by the factor exp(s² / 2), where s is :func:`relative_sigma`.
     """
-    return distances(rssi_dbm, radio.rssi_at_1m_dbm, radio.path_loss_exponent)
-
-
-def distances(rssi_dbm: ArrayLike, rssi_at_1m_dbm: float, exponent: float) -> Array:
-    """Return the distances in meters for RSSI values in dBm, given the RSSI at 1 m and the path-loss exponent."""
     decades = (rssi_at_1m_dbm - np.asarray(rssi_dbm, dtype=float)) / (10.0 * exponent)
     return np.asarray(10.0 ** np.clip(decades, -DECADES, DECADES))
 

@@ -121,33 +121,6 @@ def test_band_of_the_mean_nees(count: int, level: float) -> None:
     assert high == pytest.approx(stats.chi2.ppf(1 - tail, 3 * count) / count, rel=0.01)
 
 
-def test_nees_per_update_uses_the_tracked_pairs() -> None:
-    one = record([(1, 0, 0), (2, 0, 0), (5, 0, 0)], [T, T, U])
-    other = record([(0, 0, 0), (9, 0, 0), (9, 0, 0)], [T, P, P])
-    t, mean, count = metrics.nees_per_tick([one, other])
-    assert t.tolist() == [10.0, 10.5]
-    assert mean == pytest.approx([0.5, 4.0])
-    assert count.tolist() == [2, 1]
-    assert len(metrics.nees_per_tick([])[0]) == 0
-
-
-def test_ratio_of_predicted_to_measured_error() -> None:
-    r = record([(3, 4, 0), (0, 5, 0)], [T, P], variance=0.5)
-    assert metrics.predicted_over_measured([r]) == pytest.approx(1 / 5)
-    assert metrics.predicted_over_measured([record([(1, 0, 0)], [U])]) is None
-
-
-def test_bootstrap_resamples_whole_trials() -> None:
-    identical = [np.array([1.0, 9.0]), np.array([9.0, 1.0])]
-    assert metrics.bootstrap_rmse(identical) == pytest.approx((np.sqrt(5), np.sqrt(5)))
-    rng = np.random.default_rng(0)
-    trials = [rng.normal(size=40) ** 2 * rng.uniform(0.5, 2) for _ in range(30)]
-    low, high = metrics.bootstrap_rmse(trials)
-    assert low < np.sqrt(np.mean(np.concatenate(trials))) < high
-    assert metrics.bootstrap_rmse(trials) == (low, high)
-    assert metrics.bootstrap_rmse([np.array([]), np.array([4.0])]) == (2.0, 2.0)
-
-
 def test_truth_is_interpolated_on_the_circle_and_not_across_gaps() -> None:
     rows = np.array([[0, 0, 0, 3.0], [1, 2, 0, -3.0], [3, 2, 4, 0.0]])
     at = np.array([-0.5, 0.0, 0.5, 1.0, 2.0, 3.0, 3.5])

@@ -81,7 +81,9 @@ ONE_ROBOT = table("t,v,omega", ((t, 0.5, 0.4) for t in TIMES))
 def test_other_forms_give_the_clean_log(tmp_path: Path, files: dict[str, str]) -> None:
     log, clean = read(tmp_path / "other", files), read(tmp_path / "clean", CLEAN)
     assert (log.robots, log.measurements) == (("r1", "r2"), clean.measurements)
-    assert not account_of(log).has_loss
+    account = account_of(log)
+    assert not account.left_out
+    assert not account.unread
 
 
 @pytest.mark.parametrize("begin", [0, 1234, UNIX])

@@ -91,16 +91,6 @@ class Rpmg(Generic[Vertex]):
         return adjacency
 
     @property
-    def degree(self) -> Array:
-        """The weighted degree (n,) of each vertex, d(v_i) = Σ_j a_ij."""
-        return np.asarray(self.adjacency.sum(axis=1))
-
-    @property
-    def laplacian(self) -> Array:
-        """The graph Laplacian L = D − A, of shape (n, n)."""
-        return np.diag(self.degree) - self.adjacency
-
-    @property
     def incidence(self) -> Array:
         """The signed incidence matrix (m, n), with −1 for the first vertex of each edge and +1 for the second."""
         incidence = np.zeros((len(self.edges), len(self.names)))

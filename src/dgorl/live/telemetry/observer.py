@@ -131,10 +131,6 @@ class Observer:
                 seen.rejected[rejected.reason] += 1
                 seen.details[rejected.reason] = str(rejected)
 
-    def live_robots(self, now: float) -> frozenset[str]:
-        """Return the robots from which a valid message arrived recently."""
-        return frozenset(robot for robot, seen in self.robots.items() if seen.live(now))
-
     def _take(self, seen: Seen, message: Received) -> None:
         if not self._inbound[seen.robot].take(1.0, message.at):
             raise Rejected(Reason.RATE)

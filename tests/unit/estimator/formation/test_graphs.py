@@ -17,11 +17,11 @@ from dgorl.estimator.formation.formation import Rpmg, erpmg, rpmg
 from dgorl.estimator.formation.stationary import motion_constraint
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.evaluation.theory.structure import lemma_1
 from dgorl.measurements import Bearing, Measurement, Odometry, RelativePose, Rssi, known_at
-from dgorl.sensing.radio import rssi_to_range
+from dgorl.sensing.radio import distances
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from tests.support.theory.structure import lemma_1
 
 
 @st.composite
@@ -68,11 +68,9 @@ def test_components_are_the_connected_components(graph: Rpmg[str]) -> None:
 
 @given(graphs())
 def test_the_laplacian_matches_the_weighted_incidence_matrix(graph: Rpmg[str]) -> None:
-    np.testing.assert_allclose(
-        graph.laplacian, graph.incidence.T @ np.diag(graph.weights) @ graph.incidence, atol=1e-12
-    )
+    laplacian = np.diag(graph.adjacency.sum(axis=1)) - graph.adjacency
+    np.testing.assert_allclose(laplacian, graph.incidence.T @ np.diag(graph.weights) @ graph.incidence, atol=1e-12)
     np.testing.assert_array_equal(graph.adjacency, graph.adjacency.T)
-    np.testing.assert_allclose(graph.degree, graph.laplacian.diagonal())
 
 
 @pytest.mark.parametrize(
@@ -103,7 +101,8 @@ def expected(
     for m in measurements:
         match m:
             case Rssi():
-                ends, distance = (m.transmitter, m.receiver), float(rssi_to_range(m.dbm, store.configuration.radio))
+                radio, ends = store.configuration.radio, (m.transmitter, m.receiver)
+                distance = float(distances(m.dbm, radio.rssi_at_1m_dbm, radio.path_loss_exponent))
             case Range():
                 ends, distance = (m.robot, m.peer), m.range
             case Bearing():
