@@ -6,7 +6,7 @@ import dataclasses
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, Literal
 
-from tyro.conf import arg
+from tyro.conf import OmitArgPrefixes, arg
 
 from dgorl.cli.parsing import LOOPBACK, File, Folder, Seconds, Seed, Window
 from dgorl.cli.terminal import print_line, terminal
@@ -23,6 +23,22 @@ else:
 
 
 @dataclass(frozen=True, kw_only=True)
+class ResearchOptions:
+    """These options compare methods. A robot team rarely needs them."""
+
+    window: Window = None
+    """Greatest length of the factor graph's sliding window, a multiple of 5 s. (default: 30)"""
+    candidates: Annotated[int | None, arg(metavar="K", help_behavior_hint="")] = None
+    """Number of candidate poses kept for each robot during initialization. (default: 5)"""
+    distribution: Annotated[
+        Literal["gossip", "gbp", "consensus"] | None, arg(metavar="{gossip,gbp,consensus}", help_behavior_hint="")
+    ] = None
+    """How the optimization is shared. With gossip, every robot estimates the whole team. With gbp (Gaussian belief
+    propagation) or consensus (the paper's primal-dual method), each robot solves its own part and exchanges messages,
+    which is much slower. (default: gossip)"""
+
+
+@dataclass(frozen=True, kw_only=True)
 class EstimationOptions:
     """The options that ``run`` and ``fleet`` share. Those for settings default to None, which overrides nothing."""
 
@@ -31,22 +47,12 @@ class EstimationOptions:
     deviations of 0.05 m and 1°."""
     measurements: Annotated[tuple[Kind, ...], arg(help_behavior_hint="")] = ()
     """Use only these kinds of measurement, separated by commas. (default: all kinds in the log)"""
-    window: Window = None
-    """Greatest length of the sliding window, a multiple of 5 s. (default: 30)"""
     history: Seconds = None
     """Reject measurements that arrive more than this many seconds late. (default: 180)"""
     neighbourhood: Annotated[str | None, arg(metavar="N|all", help_behavior_hint="")] = None
     """In a large team, let each robot estimate only N robots, including itself. (default: all)"""
-    candidates: Annotated[int | None, arg(metavar="K", help_behavior_hint="")] = None
-    """Number of candidate poses kept for each robot during initialization. (default: 5)"""
     period: Seconds = None
     """Time between updates, in seconds. (default: 0.5)"""
-    distribution: Annotated[
-        Literal["gossip", "gbp", "consensus"] | None, arg(metavar="{gossip,gbp,consensus}", help_behavior_hint="")
-    ] = None
-    """How the optimization is shared. With gossip, every robot estimates the whole team. With gbp (Gaussian belief
-    propagation) or consensus (the paper's primal-dual method), each robot solves its own part and exchanges messages,
-    which is much slower. (default: gossip)"""
     truth: File = None
     """Ground truth to score against instead of the log's own: a CSV file with the columns t,robot,x,y,theta."""
     map: File = None
@@ -70,13 +76,15 @@ class EstimationOptions:
     """Skip the figures and report.html."""
     json: bool = False
     """Print the summary to stdout as one JSON object."""
+    research: OmitArgPrefixes[ResearchOptions] = ResearchOptions()
 
     def settings(self) -> dict[str, Any]:
         """Return the settings that were given as flags. Raises ConfigurationError if one is malformed."""
-        flags = {name: getattr(self, name) for name in ("history", "candidates", "period", "seed", "distribution")}
+        flags = {name: getattr(self, name) for name in ("history", "period", "seed")}
+        flags |= {name: getattr(self.research, name) for name in ("candidates", "distribution")}
         changes = {name: value for name, value in flags.items() if value is not None}
-        if self.window is not None:
-            changes["window"] = _parse_window(self.window)
+        if self.research.window is not None:
+            changes["window"] = _parse_window(self.research.window)
         if self.neighbourhood is not None:
             changes["neighbourhood"] = _parse_neighborhood(self.neighbourhood)
         return changes

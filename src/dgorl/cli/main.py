@@ -13,24 +13,33 @@ from dgorl.cli.signals import exit_code_after, interruptible
 from dgorl.errors import DgorlError
 from dgorl.io.text import nearest, printable
 
-COMMANDS = {
-    "demo": "Simulate a team, localize it and draw figures.",
-    "run": "Estimate the relative poses of the robots in a log.",
-    "convert": "Convert a log to another format.",
-    "inspect": "List the contents of a ROS bag or a log, and how each topic is used.",
-    "calibrate": "Fit sensor parameters to a log, or a radio model to a table.",
-    "simulate": "Write a simulated log with ground truth.",
-    "paper": "Reproduce the paper's experiment and test its claims.",
-    "bench": "Time the solver and the updates, and compare with g2o and GTSAM.",
-    "agent": "Run the estimator on one robot of a live team.",
-    "ros2": "Run an agent on ROS 2 topics. ROS does not have to be installed.",
-    "ros2sim": "Simulate a team of robots on ROS 2 topics.",
-    "fleet": "Run a live team on this machine, with simulated network faults.",
-    "monitor": "Show the status of a live team.",
-    "doctor": "Check the installation, a log, a journal or a team's network.",
-    "keys": "Create a robot's signing key, and print the public key for team.yaml.",
-    "config": "Print a configuration template with all settings and their defaults.",
+GROUPS = {
+    "Recorded logs": {
+        "demo": "Simulate a team, localize it and draw figures.",
+        "doctor": "Check the installation, a log, a journal or a team's network.",
+        "run": "Estimate the relative poses of the robots in a log.",
+        "inspect": "List the contents of a ROS bag or a log, and how each topic is used.",
+        "calibrate": "Fit sensor parameters to a log, or a radio model to a table.",
+        "convert": "Convert a log to another format.",
+        "config": "Print a configuration template with all settings and their defaults.",
+    },
+    "Live robots": {
+        "keys": "Create a robot's signing key, and print the public key for team.yaml.",
+        "agent": "Run the estimator on one robot of a live team.",
+        "ros2": "Run an agent on ROS 2 topics. ROS does not have to be installed.",
+        "monitor": "Show the status of a live team.",
+    },
+    "Simulation": {
+        "simulate": "Write a simulated log with ground truth.",
+        "fleet": "Run a live team on this machine, with simulated network faults.",
+        "ros2sim": "Simulate a team of robots on ROS 2 topics.",
+    },
+    "Research (see also the research options in `dgorl help run`)": {
+        "paper": "Reproduce the paper's experiment and test its claims.",
+        "bench": "Time the solver and the updates, and compare with g2o and GTSAM.",
+    },
 }
+COMMANDS = {name: summary for group in GROUPS.values() for name, summary in group.items()}
 OK, FAILURE, USAGE = 0, 1, 2
 
 
@@ -87,7 +96,10 @@ def _dispatch(arguments: list[str]) -> int:
 
 
 def _overview() -> str:
-    rows = "\n".join(f"  {name:<10} {message}" for name, message in COMMANDS.items())
+    rows = "\n\n".join(
+        f"{title}:" + "".join(f"\n  {name:<10} {summary}" for name, summary in group.items())
+        for title, group in GROUPS.items()
+    )
     return (
         "usage: dgorl [-h] [--version] [--install-completion [SHELL]] COMMAND ...\n\n"
         "Relative localization for robot teams from odometry and UWB ranges or RSSI.\n\n"

@@ -1,5 +1,5 @@
-"""Replay a log and estimate each robot's peers, using only the data available at each moment. Write the poses,
-covariances, error statistics, figures and an HTML report.
+"""Replay a log in time order, and estimate the peers of each robot. Write the poses, covariances, error statistics,
+figures and an HTML report.
 
 Examples:
   dgorl run logs/lab
@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated
 
-from tyro.conf import Positional, arg
+from tyro.conf import OmitArgPrefixes, Positional, arg
 
-from dgorl.cli.estimation import EstimationOptions
+from dgorl.cli.estimation import EstimationOptions, ResearchOptions
 from dgorl.cli.parsing import LogArgument, Names, OutFolder, one_of
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import check_outside_logs, default_folder
@@ -23,6 +23,18 @@ from dgorl.cli.session import Session, run_session
 from dgorl.configuration import Solver
 from dgorl.errors import ConfigurationError
 from dgorl.evaluation.baselines.estimators import NAMES
+
+
+@dataclass(frozen=True, kw_only=True)
+class MethodOptions(ResearchOptions):
+    """These options compare methods. A robot team rarely needs them."""
+
+    solver: Annotated[Solver | None, arg(metavar="{native,g2o,gtsam}", help_behavior_hint="")] = None
+    """Factor graph solver. g2o and gtsam reach the same optimum more slowly. (default: native)"""
+    estimator: Annotated[str, one_of(NAMES)] = "dgorl"
+    """Use dgorl, dgorl-graph (the paper's mode, which optimizes the graph at every update) or a baseline:
+    dead-reckoning, naive, ci, split-ci, trn or gtsam-fixed-lag. If the initial poses are unknown, a baseline
+    starts from the first poses that DGORL tracks."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -39,27 +51,22 @@ class Options(EstimationOptions):
     ego: Names = ()
     """Write only the estimates of this robot. By default, those of all robots are written. `world` gives the tags in
     the frame of surveyed beacons."""
-    solver: Annotated[Solver | None, arg(metavar="{native,g2o,gtsam}", help_behavior_hint="")] = None
-    """Factor graph solver. g2o and gtsam reach the same optimum more slowly. (default: native)"""
     smooth: bool = False
     """Estimate every pose from the whole log, including later measurements. Also write trajectories in one frame."""
-    estimator: Annotated[str, one_of(NAMES)] = "dgorl"
-    """Use dgorl, dgorl-graph (the paper's mode, which optimizes the graph at every update) or a baseline:
-    dead-reckoning, naive, ci, split-ci, trn or gtsam-fixed-lag. If the initial poses are unknown, a baseline
-    starts from the first poses that DGORL tracks."""
+    research: OmitArgPrefixes[MethodOptions] = MethodOptions()
 
 
 def main(options: Options) -> None:
     """Read the log, replay it, write the results and print the summary."""
-    paths = (options.log, *options.more_logs)
+    paths, method = (options.log, *options.more_logs), options.research
     out = default_folder(options.log) if options.out is None else check_outside_logs(options.out, *paths)
-    if options.distribution not in (None, "gossip") and (
-        options.solver not in (None, "native") or options.estimator != "dgorl"
+    if method.distribution not in (None, "gossip") and (
+        method.solver not in (None, "native") or method.estimator != "dgorl"
     ):
         raise ConfigurationError("command line: --distribution works only with --estimator dgorl and --solver native")
-    if options.smooth and options.estimator != "dgorl":
+    if options.smooth and method.estimator != "dgorl":
         raise ConfigurationError("command line: --smooth works only with --estimator dgorl")
-    changes = options.settings() | ({} if options.solver is None else {"solver": options.solver})
+    changes = options.settings() | ({} if method.solver is None else {"solver": method.solver})
     log = read(
         paths if options.more_logs else options.log, options.map, options.msgs, options.landmarks, options.config
     )
@@ -70,7 +77,7 @@ def main(options: Options) -> None:
         options.initial,
         options.ego,
         out,
-        estimator=options.estimator,
+        estimator=method.estimator,
         live=options.host if options.live else None,
         with_report=not options.no_report,
         paths=paths,
