@@ -167,10 +167,10 @@ def print_input_account(log: Log, console: Console) -> None:
         print_line(console, line)
 
 
-def draw_figures(records: Records, folder: Path, errors: Console) -> list[Path]:
+def draw_figures(records: Records, configuration: Configuration, folder: Path, errors: Console) -> list[Path]:
     """Draw the figures into ``folder/figures`` and return their paths. Without Matplotlib, print how to install it."""
     try:
-        return write_figures(records, folder / "figures")
+        return write_figures(records, folder / "figures", configuration.beacons)
     except MissingExtraError as error:
         print_line(errors, str(error))
         return []
@@ -230,7 +230,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
         with show_activity("writing results", errors):
             summary = output.write(records, configuration, about, folder, count_recorded(log.measurements))
             if session.with_report:
-                figures = draw_figures(records, folder, errors)
+                figures = draw_figures(records, configuration, folder, errors)
                 shown_summary = {**summary, "title": session.title, "obstacles": session.obstacles}
                 write_html_report(records, shown_summary, folder, errors)
     return summary, [session.out / figure.relative_to(folder) for figure in figures]

@@ -82,6 +82,16 @@ class PairRecord:
         """A mask of shape (T,) for the rows with the status ``position`` or ``tracked``."""
         return self.having(*LOCATED)
 
+    @property
+    def as_tag(self) -> NDArray[np.bool_]:
+        """A mask of shape (T,) for the rows in which the peer is estimated as a tag, which has no heading."""
+        return np.zeros(len(self.t), bool) if self.measurement_age is None else ~np.isnan(self.measurement_age)
+
+    @property
+    def is_tag(self) -> bool:
+        """Whether the peer has never been estimated as anything but a tag."""
+        return bool(self.as_tag.any() and self.as_tag[np.isfinite(self.pose[:, 0])].all())
+
     def having(self, *statuses: Status) -> NDArray[np.bool_]:
         """Return a mask of shape (T,) for the rows that have one of the given statuses."""
         return np.fromiter(map(set(statuses).__contains__, self.status), bool, len(self.status))

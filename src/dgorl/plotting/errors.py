@@ -140,9 +140,13 @@ def _draw_position(axes: Axes, record: PairRecord) -> None:
 
 
 def _draw_heading(axes: Axes, record: PairRecord) -> None:
-    ambiguous = record.having(Status.AMBIGUOUS)
-    error = np.where(ambiguous, np.nan, np.degrees(heading_error(record)))
-    bound = np.where(ambiguous, np.nan, np.degrees(1.96 * np.sqrt(record.covariance[:, 2, 2])).clip(max=180.0))
+    if record.is_tag:
+        axes.text(0.5, 0.5, "A tag has no heading.", transform=axes.transAxes, ha="center", color=GREY)
+        axes.set_yticks([])
+        return
+    is_hidden = record.having(Status.AMBIGUOUS) | record.as_tag
+    error = np.where(is_hidden, np.nan, np.degrees(heading_error(record)))
+    bound = np.where(is_hidden, np.nan, np.degrees(1.96 * np.sqrt(record.covariance[:, 2, 2])).clip(max=180.0))
     t, candidate_error, probability = _candidate_errors(record)
     angle = np.degrees(candidate_error[:, 2])
     _shade(axes, record)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from dgorl.evaluation.records import Records
@@ -11,13 +12,15 @@ from dgorl.plotting.sensors import plot_sensors
 from dgorl.plotting.trajectories import plot_trajectories
 
 
-def write_figures(records: Records, directory: Path) -> list[Path]:
+def write_figures(
+    records: Records, directory: Path, beacons: Mapping[str, Sequence[float] | None] | None = None
+) -> list[Path]:
     """Write trajectories.png, calibration.png and one error_EGO.png per observing robot into ``directory``.
 
     Figures without data are skipped. Returns the paths written. Raises MissingExtraError without matplotlib.
     """
     paths = [directory / "trajectories.png"]
-    plot_trajectories(records, paths[0])
+    plot_trajectories(records, paths[0], beacons)
     for ego in records.egos:
         paths.append(directory / f"error_{ego}.png")
         plot_errors(ego, records.of(ego), paths[-1], notes(ego, records.last[ego]))

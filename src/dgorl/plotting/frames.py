@@ -31,7 +31,8 @@ class TeamView:
     ``located`` maps robots to (T,) booleans.
 
     ``note`` describes the frame, and ``labels`` are the axis labels. ``start`` is the timestamp of the run's first
-    update. ``unknown_headings`` names the peers whose heading is unknown at the last update.
+    update. ``unknown_headings`` names the peers whose heading is unknown at the last update, and ``tags`` those of
+    them that are estimated as tags.
     """
 
     ego: str
@@ -46,6 +47,7 @@ class TeamView:
     start: float
     is_body_frame: bool = False
     unknown_headings: frozenset[str] = frozenset()
+    tags: frozenset[str] = frozenset()
 
 
 def team_view(records: Records, ego: str, longest: float | None = None) -> TeamView:
@@ -87,9 +89,9 @@ def team_view(records: Records, ego: str, longest: float | None = None) -> TeamV
     unknown = frozenset(
         peer for peer, record in peers.items() if not has_heading(record.covariance[-1], record.status[-1])
     )
-    start = float(stamps[0])
+    start, tags = float(stamps[0]), frozenset(peer for peer, record in peers.items() if record.as_tag[-1])
     return TeamView(
-        ego, t, ego_pose, estimates, located, candidates, truth, note, labels, start, is_body_frame, unknown
+        ego, t, ego_pose, estimates, located, candidates, truth, note, labels, start, is_body_frame, unknown, tags
     )
 
 

@@ -1,4 +1,4 @@
-"""Draw the optimized graph of one update: the robots, the measurements between them, and any outliers."""
+"""Draw the estimate of one update: the robots and tags, the measurements between them, and any outliers."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from dgorl.measurements import WORLD
 from dgorl.plotting.frames import TeamView, decorate
 from dgorl.plotting.hypotheses import candidate_label, draw_ellipse, draw_hypotheses
 from dgorl.plotting.labels import write_names
-from dgorl.plotting.style import GREY, OUTLIER_SIGMA, has_heading
+from dgorl.plotting.style import GREY, OUTLIER_SIGMA, TAG_MARKER, has_heading
 from dgorl.se2 import Array, compose, rotation
 from dgorl.sensing.kinds import BY_NAME
 
@@ -34,7 +34,7 @@ EDGE_SPACING_IN = 0.04
 
 def draw_graph(figure: Figure, axes: Axes, estimate: Estimate, view: TeamView, colors: dict[str, str]) -> None:
     """Draw the robots with their 95 % ellipses, their candidate poses, and one edge per pair and measurement type."""
-    decorate(axes, view, f"Optimized graph after {estimate.stamp - view.start:.1f} s")
+    decorate(axes, view, f"Estimate after {estimate.stamp - view.start:.1f} s")
     T_view_ego = view.ego_pose[-1]
     if not np.isfinite(T_view_ego).all():
         message = f"The final pose of {estimate.robot} in this frame is unknown"
@@ -45,6 +45,9 @@ def draw_graph(figure: Figure, axes: Axes, estimate: Estimate, view: TeamView, c
     poses = {
         robot: compose(T_view_ego, pose) for robot, pose in graph.poses.items() if robot not in (WORLD, *ambiguous)
     }
+    for name in sorted(view.tags - ambiguous):  # Tags are in no graph.
+        if name in estimate and (pose := estimate[name].pose) is not None:
+            poses[name] = compose(T_view_ego, pose)
     edges = [edge for edge in graph.edges if edge.a in poses and edge.b in poses]
     candidates = [compose(T_view_ego, h.pose)[:2] for peer in sorted(ambiguous) for h in estimate[peer].hypotheses]
     positions = {robot: pose[:2] for robot, pose in poses.items()}
@@ -87,7 +90,8 @@ def _draw_robots(
         if peer_estimate is None or has_heading(peer_estimate.covariance, peer_estimate.status):
             tip = pose[:2] + size * rotation(pose[2])[:, 0]
             axes.plot(*zip(pose[:2], tip, strict=True), color=color, lw=2.0, zorder=5)
-        axes.plot(pose[0], pose[1], "o", ms=8, color=color, mec="white", mew=1.0, zorder=5)
+        marker = "o" if peer_estimate is None or peer_estimate.measurement_age is None else TAG_MARKER
+        axes.plot(pose[0], pose[1], marker, ms=8, color=color, mec="white", mew=1.0, zorder=5)
         if peer_estimate is not None and peer_estimate.covariance is not None:
             draw_ellipse(axes, pose, rotation(T_view_ego[2]), peer_estimate.covariance[:2, :2], color)
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from textwrap import shorten
 from typing import TYPE_CHECKING
 
-from dgorl.estimate import PeerEstimate, Status
+from dgorl.estimate import PeerEstimate, ReasonCode, Status
 from dgorl.measurements import WORLD
 from dgorl.plotting.style import GREY
 
@@ -23,7 +23,7 @@ def notes(ego: str, peers: Mapping[str, PeerEstimate]) -> list[str]:
     """Return one line for each group of untracked peers that have the same status, reason and suggestion."""
     groups: dict[tuple[str, str, str], list[str]] = {}
     for peer, estimate in sorted(peers.items()):
-        if peer != WORLD and estimate.status is not Status.TRACKED:
+        if peer != WORLD and estimate.status is not Status.TRACKED and estimate.reason_code is not ReasonCode.TAG:
             groups.setdefault((estimate.status, estimate.reason, estimate.resolve_by), []).append(peer)
     lines = []
     for (status, reason, resolve_by), names in groups.items():

@@ -37,6 +37,8 @@ GREY = "#6B6B6B"
 TRUTH_OPACITY = 0.3
 """Opacity of ground-truth trajectories."""
 
+TAG_MARKER, BEACON_MARKER = "D", "s"
+
 OUTLIER_SIGMA = 3.0
 """Measurements with a larger residual, in standard deviations, are drawn as outliers."""
 MAX_HEADING_SIGMA = radians(20.0)

@@ -1,7 +1,8 @@
-"""Draw trajectories.png: the team's trajectories beside the optimized graph of the last update."""
+"""Draw trajectories.png: the team's trajectories beside the estimate of the last update."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -13,7 +14,7 @@ from dgorl.plotting.frames import MAX_DURATION_S, TeamView, decorate, team_view
 from dgorl.plotting.graph import draw_graph
 from dgorl.plotting.labels import write_names
 from dgorl.plotting.notes import height_of, notes, write_notes
-from dgorl.plotting.style import GREY, TRUTH_OPACITY, arrowhead, colors_of, picture
+from dgorl.plotting.style import BEACON_MARKER, GREY, TAG_MARKER, TRUTH_OPACITY, arrowhead, colors_of, picture
 from dgorl.se2 import Array
 
 if TYPE_CHECKING:
@@ -23,8 +24,13 @@ MAX_LABELED_ROBOTS = 12
 """The largest team whose robots are named on the trajectory map. In larger teams, names appear only in the graph."""
 
 
-def plot_trajectories(records: Records, path: Path) -> None:
-    """Draw the team's trajectories as the first robot estimated them. A run without updates produces no file."""
+def plot_trajectories(
+    records: Records, path: Path, beacons: Mapping[str, Sequence[float] | None] | None = None
+) -> None:
+    """Draw the team's trajectories as the first robot estimated them. A run without updates produces no file.
+
+    The map of tags among anchors also shows the ``beacons`` whose positions are known.
+    """
     if not records.egos:
         return
     view = team_view(records, records.egos[0])
@@ -35,18 +41,19 @@ def plot_trajectories(records: Records, path: Path) -> None:
         figure.set_layout_engine("constrained", rect=(0, footer / height, 1, 1 - footer / height))
         write_notes(figure, lines)
         if view.ego == WORLD:  # Its peers are tags, which are in no graph.
-            draw_paths(figure.subplots(), view, colors)
+            surveyed = {name: np.array(place[:2]) for name, place in (beacons or {}).items() if place is not None}
+            draw_paths(figure.subplots(), view, colors, surveyed)
             return
         paths, graph = figure.subplots(1, 2)
         draw_paths(paths, view, colors)
         draw_graph(figure, graph, records.last[view.ego], view, colors)
 
 
-def draw_paths(axes: Axes, view: TeamView, colors: dict[str, str]) -> None:
+def draw_paths(axes: Axes, view: TeamView, colors: dict[str, str], beacons: Mapping[str, Array] | None = None) -> None:
     """Draw the estimated trajectories over the ground truth. They are faint where the position is uncertain.
 
-    Each trajectory ends in an arrow, or in a dot if the heading is unknown. The marker is hollow if the robot has no
-    estimate at the end.
+    Each trajectory ends in an arrow, in a dot if the heading is unknown, or in a diamond for a tag. The marker is
+    hollow if the robot has no estimate at the end. ``beacons`` maps names to positions (2,).
     """
     from matplotlib.lines import Line2D
 
@@ -69,22 +76,32 @@ def draw_paths(axes: Axes, view: TeamView, colors: dict[str, str]) -> None:
         face, edge = (colors[robot], "white") if has_estimate or robot == view.ego else ("white", colors[robot])
         axes.plot(*starts[0, :2], "o", ms=5, mfc="white", mec=colors[robot], mew=1.3, zorder=4)
         marker, size = ("o", 8) if robot in view.unknown_headings else (arrowhead(end[2]), 11)
+        marker, size = (TAG_MARKER, 9) if robot in view.tags else (marker, size)
         axes.plot(*end[:2], marker=marker, ms=size, color=face, mec=edge, zorder=5)
         ends[robot] = end[:2]
+    beacons = beacons or {}
+    for place in beacons.values():
+        axes.plot(*place, BEACON_MARKER, ms=8, color=GREY, zorder=4)
     if len(ends) <= MAX_LABELED_ROBOTS:
         drawn = [*view.estimates.values(), *view.truth.values()]
-        write_names(axes, ends, colors, np.vstack(drawn)[:, :2])
+        write_names(axes, {**beacons, **ends}, dict.fromkeys(beacons, GREY) | colors, np.vstack(drawn)[:, :2])
     handles = [
         Line2D([], [], color=GREY, lw=1.3, label="estimate"),
         Line2D([], [], color=GREY, marker="o", mfc="white", ls="", ms=5, label="start"),
-        Line2D([], [], color=GREY, marker=arrowhead(np.pi / 2), ls="", ms=9, label="end"),
     ]
+    kinds = (
+        ("end", arrowhead(np.pi / 2), ends.keys() - view.unknown_headings),
+        ("end, no heading", "o", ends.keys() & (view.unknown_headings - view.tags)),
+        ("tag", TAG_MARKER, view.tags),
+        ("beacon", BEACON_MARKER, beacons.keys()),
+    )
+    handles += [Line2D([], [], color=GREY, marker=m, ls="", ms=7, label=label) for label, m, names in kinds if names]
     if view.truth:
         handles.insert(1, Line2D([], [], color=GREY, alpha=TRUTH_OPACITY, lw=4.0, label="ground truth"))
     if any(np.isfinite(poses).any() for poses in view.candidates.values()):
         handles.insert(1, Line2D([], [], color=GREY, marker=".", ms=4, ls="", alpha=0.6, label="best candidate"))
     decorate(axes, view, "Trajectories" + (f", last {MAX_DURATION_S:.0f} s" if view.t[0] > view.start else ""))
-    axes.legend(handles=handles, loc="upper center", bbox_to_anchor=(0.5, -0.12), ncols=len(handles), columnspacing=1.2)
+    axes.legend(handles=handles, loc="upper center", bbox_to_anchor=(0.5, -0.12), ncols=4, columnspacing=1.2)
 
 
 def _draw_candidates(axes: Axes, view: TeamView, colors: dict[str, str]) -> None:

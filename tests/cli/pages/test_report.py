@@ -153,6 +153,36 @@ def test_the_terms_of_the_paper_have_tooltips(page: Page) -> None:
         assert term.strip("()") in page.get_by_text(term).get_attribute("title")
 
 
+@pytest.mark.parametrize("chart", ["calibration", "contacts"])
+def test_internals_are_folded_away_until_they_are_opened(page: Page, chart: str) -> None:
+    assert not page.locator(f"#{chart}").is_visible()
+    page.locator(f"#{chart}-section summary").click()
+    canvas = page.locator(f"#{chart} canvas").first
+    page.wait_for_function("(canvas) => canvas.clientWidth > 500", arg=canvas.element_handle())
+    assert canvas.is_visible()
+
+
+def test_every_chart_has_a_legend(page: Page) -> None:
+    entries = page.eval_on_selector_all(".chart + .legend", "(legends) => legends.map((each) => each.children.length)")
+    assert len(entries) == page.locator(".chart").count()
+    assert min(entries) > 0
+
+
+def test_a_tag_has_a_marker_of_its_own_and_no_heading(browser: Browser, dgorl: Dgorl, tmp_path: Path) -> None:
+    team = Scenario(robots=3, people=1, route="warehouse", area=14.0, period=0.2, steps=40, sensors=("range",))
+    write_folder(simulate(team), tmp_path / "log")
+    assert dgorl("run", tmp_path / "log", "--initial", "known", "--ego", "r1", "-o", tmp_path / "out").returncode == 0
+    with opened(browser, f"{(tmp_path / 'out/report.html').as_uri()}#peer=p1") as page:
+        assert text(ready(page), "#about").startswith("3 robots and 1 tag")
+        assert "diamond" in page.evaluate("report.map.robots.source.data.marker")
+        assert "tag" in text(page, "#map-legend")
+        assert "Heading" not in text(page, "#peers li.selected")
+        assert page.locator("#heading-section").is_hidden()
+        page.locator("#peers .name", has_text="r2").click()
+        assert "Heading" in text(page, "#peers li.selected")
+        assert page.locator("#heading-section").is_visible()
+
+
 def test_the_report_can_be_printed(page: Page) -> None:
     assert page.pdf().startswith(b"%PDF")
 
@@ -187,7 +217,7 @@ def test_a_shared_link_opens_at_its_pair_and_time(unusual: Page) -> None:
 def test_log_names_are_not_interpreted_as_html(unusual: Page) -> None:
     assert text(unusual, "h1") == MARKUP
     assert unusual.locator("img").count() == 0
-    unusual.locator("summary").click()
+    unusual.locator("summary", has_text="Configuration").click()
     assert MARKUP in text(unusual, "#configuration")
 
 

@@ -192,7 +192,9 @@ def _write_results(
         if not options.no_report:
             if checks.last:
                 aligned = results.records_for_figures(fleet, reports, checks.last)
-                draw_figures(dataclasses.replace(aligned, calibrations=records.calibrations), folder, errors)
+                draw_figures(
+                    dataclasses.replace(aligned, calibrations=records.calibrations), fleet.configuration, folder, errors
+                )
             write_html_report(records, summary, folder, errors, results.losses_of(fleet, reports))
         _copy_agent_files(fleet.folder, folder / "live")
     return summary

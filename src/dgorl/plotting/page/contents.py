@@ -167,9 +167,9 @@ def _encode_view(records: Records, ego: str, rows: Rows) -> dict[str, Any]:
 def _encode_pair(record: PairRecord, rows: Rows, messages: dict[tuple[str, str], int]) -> dict[str, Any]:
     """Encode one robot's estimates of one peer as columns for the report.
 
-    Its (reason, advice) texts are added to the shared index ``messages``. ``status`` and ``has_heading`` are strings
-    with one digit per update. ``message_changes`` holds a pair of update index and message index for every change of
-    the message.
+    Its (reason, advice) texts are added to the shared index ``messages``. ``status``, ``has_heading`` and
+    ``as_tag`` are strings with one digit per update. ``message_changes`` holds a pair of update index and message index
+    for every change of the message.
     """
     message_changes: list[list[int]] = []
     for k, row in enumerate(rows):
@@ -179,13 +179,16 @@ def _encode_pair(record: PairRecord, rows: Rows, messages: dict[tuple[str, str],
             message_changes.append([k, index])
     covariance = _take(record.covariance, rows)
     statuses = [record.status[row] if row >= 0 else Status.ISOLATED for row in rows]
+    as_tag = record.as_tag[rows] & (rows >= 0)
     return {
         "pose": _columns(_take(record.pose, rows)),
         "ellipse": _columns(ellipse(covariance)),
-        "heading_bound": column(heading_bound(covariance), 1),
+        "heading_bound": column(np.where(as_tag, np.nan, heading_bound(covariance)), 1),
+        "as_tag": "".join("01"[each] for each in as_tag.tolist()),
+        "is_tag": record.is_tag,
         "has_heading": "".join("01"[known] for known in map(has_heading, covariance, statuses)),
         "position_error": column(_take(np.hypot(*position_error(record).T), rows)),
-        "heading_error": column(_take(np.degrees(heading_error(record)), rows), 1),
+        "heading_error": column(np.where(as_tag, np.nan, _take(np.degrees(heading_error(record)), rows)), 1),
         "status": "".join(STATUS_DIGITS[status] for status in statuses),
         "message_changes": message_changes,
         "candidates": {

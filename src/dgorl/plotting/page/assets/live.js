@@ -68,12 +68,13 @@ class LivePage {
     if (!view) return;
     const names = Object.keys(snapshot.egos);
     const links = Object.entries(view.losses).map(([from, fraction]) => ({ from, to: ego, state: lossState(fraction) }));
+    const hasTags = Object.values(view.peers).some((peer) => peer.is_tag);
     // Rebuilding the buttons for every snapshot would swallow clicks.
-    const layout = JSON.stringify([names, ego, darkMode.matches, view.is_body_frame, links.length > 0]);
+    const layout = JSON.stringify([names, ego, darkMode.matches, view.is_body_frame, links.length > 0, hasTags]);
     if (this.layout !== layout) {
       this.layout = layout;
       showChoices($("egos"), names, ego, (name) => this.select(name), snapshot.colors);
-      this.map.describe($("map-legend"), { ego, isBodyFrame: view.is_body_frame, linkStates: links.length ? LOSS_STATES : [] });
+      this.map.describe($("map-legend"), { ego, isBodyFrame: view.is_body_frame, hasTags, linkStates: links.length ? LOSS_STATES : [] });
     }
     $("frame").textContent = view.is_body_frame ? `body frame of ${ego}` : "world frame";
     $("clock").textContent = view.silence;

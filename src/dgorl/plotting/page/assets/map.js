@@ -4,10 +4,11 @@
 //   ego     the name of the ego
 //   pose    T_map_ego
 //   late    true if the ego has stopped reporting
-//   peers   name -> {pose, ellipse, status, has_heading, candidates, late}, in the ego's body frame
+//   peers   name -> {pose, ellipse, status, has_heading, is_tag, candidates, late}, in the ego's body frame
 //   truth   name -> true pose in the map frame
 //   trails  a list of {name, xs, ys, isTruth}
 //   links   a list of {from, to, state}, where state is a key of LINK_STYLES
+//   beacons    name -> position in the map frame, for those that are not peers
 //   obstacles  a list of rectangles [left, bottom, right, top] in the map frame
 // A candidate is {probability, pose, ellipse, has_heading}. An ellipse is [major semi-axis, minor semi-axis, direction].
 
@@ -50,7 +51,7 @@ class TeamMap {
     this.links = new Table("x0", "y0", "x1", "y1", "color", "dash");
     this.ellipses = new Table("xs", "ys", "color", "alpha", "fill");
     this.headings = new Table("x", "y", "angle", "color", "alpha");
-    this.robots = new Table("x", "y", "color", "inside", "alpha", "size", "name");
+    this.robots = new Table("x", "y", "color", "inside", "alpha", "size", "marker", "name");
     this.labels = new Table("x", "y", "text", "color", "halo");
     const stroke = { line_color: field("color"), line_alpha: field("alpha") };
     figure.quad(field("left"), field("right"), field("bottom"), field("top"), {
@@ -68,7 +69,7 @@ class TeamMap {
       source: this.headings.source, ...stroke, length_units: "screen", angle: field("angle"), line_width: 3.5, line_cap: "round",
     });
     figure.scatter(field("x"), field("y"), {
-      source: this.robots.source, ...stroke, size: field("size"), line_width: 2.5, fill_color: field("inside"), fill_alpha: field("alpha"),
+      source: this.robots.source, ...stroke, size: field("size"), marker: field("marker"), line_width: 2.5, fill_color: field("inside"), fill_alpha: field("alpha"),
       nonselection_line_alpha: field("alpha"), nonselection_fill_alpha: field("alpha"),
     });
     const label = {
@@ -91,7 +92,7 @@ class TeamMap {
   }
 
   /** Label the axes and fill the legend. `isBodyFrame` is true if the map moves with the ego. */
-  describe(legend, { ego, isBodyFrame, hasTruth, hasObstacles, linkStates }) {
+  describe(legend, { ego, isBodyFrame, hasTruth, hasObstacles, hasTags, hasBeacons, linkStates }) {
     this.figure.xaxes[0].axis_label = isBodyFrame ? `forward of ${ego} [m]` : "x [m]";
     this.figure.yaxes[0].axis_label = isBodyFrame ? `left of ${ego} [m]` : "y [m]";
     const color = cssColor("soft");
@@ -99,6 +100,8 @@ class TeamMap {
       { symbol: "disc", color, label: "located" },
       { symbol: "ring", color, label: "not located, or candidate pose" },
       { symbol: "heading", color, label: "heading, if known" },
+      ...(hasTags ? [{ symbol: "diamond", color, label: "tag" }] : []),
+      ...(hasBeacons ? [{ symbol: "square", color, label: "beacon" }] : []),
       { symbol: "ellipse", color, label: "95 % ellipse" },
       { symbol: "trail", color, label: isBodyFrame ? `trail relative to ${ego}` : "trail" },
       ...(hasTruth ? [{ symbol: "wide", color: cssColor("truth"), label: "ground truth" }] : []),
@@ -133,8 +136,8 @@ class TeamMap {
     const [card, truthColor] = [cssColor("card"), cssColor("truth")];
     const [robots, headings, labels, ellipses] = [[], [], [], []];
     const positions = new Map(); // The end points of links.
-    const addRobot = (name, [x, y, angle], { filled, hasHeading, alpha = 1, label = name, size = filled ? 12 : 10, color = themed(this.colors[name]) }) => {
-      robots.push({ x, y, color, inside: filled ? color : card, alpha, size, name });
+    const addRobot = (name, [x, y, angle], { filled, hasHeading, alpha = 1, label = name, marker = "circle", size = (filled ? 12 : 10) * (marker === "diamond" ? 1.7 : 1), color = themed(this.colors[name]) }) => {
+      robots.push({ x, y, color, inside: filled ? color : card, alpha, size, marker, name });
       if (hasHeading) headings.push({ x, y, angle, color, alpha });
       if (label) labels.push({ x, y, text: label, color, halo: card });
     };
@@ -145,23 +148,24 @@ class TeamMap {
     for (const [name, pose] of Object.entries(scene.truth ?? {})) {
       if (hasPosition(pose)) addRobot(name, pose, { filled: true, size: 7, label: "", color: truthColor });
     }
+    for (const [name, position] of Object.entries(scene.beacons ?? {})) addRobot(name, position, { filled: true, marker: "square", color: cssColor("soft") });
     for (const [name, peer] of Object.entries(scene.peers)) {
-      const opacity = peer.late ? 0.35 : 1;
+      const [opacity, marker] = [peer.late ? 0.35 : 1, peer.is_tag ? "diamond" : "circle"];
       for (const candidate of peer.candidates) {
         const pose = compose(scene.pose, candidate.pose);
         const alpha = opacity * (0.25 + 0.75 * candidate.probability);
         addEllipse(name, pose, candidate.ellipse, 0.7 * alpha);
-        addRobot(name, pose, { hasHeading: candidate.has_heading, alpha, label: `${name}? ${Math.round(100 * candidate.probability)} %` });
+        addRobot(name, pose, { hasHeading: candidate.has_heading, marker, alpha, label: `${name}? ${Math.round(100 * candidate.probability)} %` });
       }
       if (!hasPosition(peer.pose) || peer.candidates.length) continue;
       const pose = compose(scene.pose, peer.pose);
       const filled = isLocated(peer.status);
       positions.set(name, pose);
       addEllipse(name, pose, peer.ellipse, opacity);
-      addRobot(name, pose, { filled, hasHeading: peer.has_heading, alpha: opacity, label: filled ? name : `${name} ${peer.status}` });
+      addRobot(name, pose, { filled, hasHeading: peer.has_heading, marker, alpha: opacity, label: filled ? name : `${name} ${peer.status}` });
     }
     positions.set(scene.ego, scene.pose);
-    addRobot(scene.ego, scene.pose, { filled: true, hasHeading: true, size: 17, alpha: scene.late ? 0.35 : 1 });
+    if (scene.ego !== "world") addRobot(scene.ego, scene.pose, { filled: true, hasHeading: true, size: 17, alpha: scene.late ? 0.35 : 1 });
 
     this.obstacles.setRows((scene.obstacles ?? []).map(([left, bottom, right, top]) => ({ left, bottom, right, top, color: cssColor("line") })));
     this.trails.setRows(scene.trails.map(({ name, xs, ys, isTruth }) =>

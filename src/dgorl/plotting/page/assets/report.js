@@ -30,6 +30,7 @@ class Report {
     this.data = data;
     this.egos = Object.keys(data.pairs);
     this.statusColors = Object.values(data.statuses);
+    this.tags = new Set(Object.values(data.pairs).flatMap((peers) => Object.keys(peers).filter((name) => peers[name].is_tag)));
     this.end = data.t.at(-1);
     this.linkStates = [...new Set(data.checkpoints.flatMap(({ links }) => links.map((link) => link[2])))];
     this.parameters = Object.keys(data.calibration.parameters);
@@ -84,7 +85,9 @@ class Report {
     $("kind").textContent = `DGORL report${summary.traffic ? " · live team" : ""}${summary.smoothed ? " · smoothed" : ""}`;
     const duration = this.end >= 120 ? `${(this.end / 60).toFixed(1)} min` : `${this.end.toFixed(0)} s`;
     const sensors = (summary.measurements ?? []).join(" + ");
-    const team = summary.robots?.length === 0 ? "tags among beacons" : `${robots.length} robots`;
+    const counted = (count, noun) => (count ? `${count} ${noun}${count === 1 ? "" : "s"}` : "");
+    const team = summary.robots?.length === 0 ? "tags among beacons"
+      : [counted(robots.length - this.tags.size, "robot"), counted(this.tags.size, "tag")].filter(Boolean).join(" and ");
     $("about").textContent = [team, duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
     showFigures(summary);
     showFaults(summary.faults ?? []);
@@ -202,7 +205,11 @@ class Report {
     const hasTruth = Object.keys(data.truth).length > 0 && !isBodyFrame;
     this.obstacles = isBodyFrame ? [] : data.summary.obstacles ?? [];
     const hasObstacles = this.obstacles.length > 0;
-    this.map.describe($("map-legend"), { ego, isBodyFrame, hasTruth, hasObstacles, linkStates: [...this.linkStates, ...(data.losses.length ? LOSS_STATES : [])] });
+    // A robot has its beacons as peers, and the world has only tags.
+    this.beacons = Object.fromEntries(Object.entries(ego === "world" ? data.summary.configuration?.beacons ?? {} : {}).filter(([, position]) => position));
+    const [hasTags, hasBeacons] = [Object.values(data.pairs[ego]).some(({ as_tag }) => as_tag.includes("1")), Object.keys(this.beacons).length > 0];
+    const linkStates = [...this.linkStates, ...(data.losses.length ? LOSS_STATES : [])];
+    this.map.describe($("map-legend"), { ego, isBodyFrame, hasTruth, hasObstacles, hasTags, hasBeacons, linkStates });
     this.showsCandidates = null; // The next instant zooms the map again.
     this.drawInstant();
     this.drawStatuses();
@@ -253,18 +260,23 @@ class Report {
     const { t, pairs } = this.data;
     const pair = pairs[this.ego][this.peer];
     if (!pair) return;
+    $("heading-section").hidden = pair.is_tag;
     this.positionChart?.draw(t, pair.status, pair.position_error, pair.ellipse[0], this.statusColors);
     this.headingChart?.draw(t, pair.status, pair.heading_error, pair.heading_bound, this.statusColors);
     const hasTruth = pair.position_error.some((value) => value != null);
     const entries = [{ color: cssColor("bound"), label: hasTruth ? "estimated 95 % bound" : "estimated 95 % bound (the true error needs ground truth)" }];
     if (hasTruth) entries.unshift({ color: cssColor("ink"), label: "true error" });
     if (hasTruth && pair.status.includes(AMBIGUOUS)) entries.push({ symbol: "dotted", color: themed(this.statusColors[AMBIGUOUS]), label: "error of the best candidate" });
+    Object.entries(this.data.statuses).forEach(([status, color], k) => {
+      if (String(k) !== TRACKED && pair.status.includes(k)) entries.push({ symbol: "swatch", color: `${themed(color)}50`, label: `status ${status}` });
+    });
     for (const id of ["position-legend", "heading-legend"]) showLegend($(id), entries);
   }
 
   drawTiming() {
     const { t, colors, summary, update_ms } = this.data;
     this.timingChart?.draw([{ t, values: update_ms[this.ego], color: themed(colors[this.ego]), width: 1 }]);
+    showLegend($("timing-legend"), [{ color: themed(colors[this.ego]), label: `updates of ${this.ego}; the regular peaks are checkpoints` }]);
     const { median, p99 } = summary.egos[this.ego].tick_ms;
     $("timing-note").textContent = `Median ${fixed(median, 1)} ms, 99th percentile ${fixed(p99, 0)} ms.`;
   }
@@ -304,7 +316,11 @@ class Report {
       bands.push({ xs: [...t, ...t.toReversed()], ys: [...edge(1), ...edge(-1).reverse()], color });
       legend.push({ color, label });
     });
-    if (nominal !== null) lines.push({ t: [0, this.end], values: [nominal, nominal], color: cssColor("faint"), dash: "dotted" });
+    if (!isLabeled) legend.push({ color: cssColor("soft"), label: "one line for each robot or pair" });
+    if (nominal !== null) {
+      lines.push({ t: [0, this.end], values: [nominal, nominal], color: cssColor("faint"), dash: "dotted" });
+      legend.push({ symbol: "dotted", color: cssColor("faint"), label: "configured value" });
+    }
     this.calibrationChart.draw(lines, bands);
     this.calibrationChart.figure.yaxes[0].axis_label = unit;
     showLegend($("calibration-legend"), legend);
@@ -315,7 +331,7 @@ class Report {
     const { data, ego } = this;
     const view = data.views[ego];
     const truth = view.is_body_frame ? [] : Object.values(data.truth);
-    const points = [];
+    const points = Object.values(this.beacons);
     const stride = Math.max(Math.floor(data.t.length / 400), 1);
     for (let k = 0; k < data.t.length; k += stride) {
       const egoPose = rowAt(view.pose, k);
@@ -350,7 +366,7 @@ class Report {
       const [reason, advice] = data.messages[pair.message_changes.findLast(([row]) => row <= index)[1]];
       return [name, {
         pose: rowAt(pair.pose, index), ellipse: rowAt(pair.ellipse, index), heading_bound: pair.heading_bound[index],
-        has_heading: pair.has_heading[index] === "1", candidates: pair.candidates[index] ?? [], reason, advice,
+        has_heading: pair.has_heading[index] === "1", is_tag: pair.as_tag[index] === "1", candidates: pair.candidates[index] ?? [], reason, advice,
         status: Object.keys(data.statuses)[pair.status[index]],
       }];
     }));
@@ -363,7 +379,7 @@ class Report {
     const showsTruth = !view.is_body_frame && hasPose;
     const truth = showsTruth ? Object.fromEntries(Object.entries(data.truth).map(([name, columns]) => [name, rowAt(columns, index)])) : {};
     $("frame").textContent = hasPose ? view.note : `The pose of ${ego} in this frame is unknown at this time.`;
-    this.map.draw({ ego, pose, peers, truth, obstacles: this.obstacles, trails: this.trails(), links: this.linksAt(t) });
+    this.map.draw({ ego, pose, peers, truth, beacons: this.beacons, obstacles: this.obstacles, trails: this.trails(), links: this.linksAt(t) });
     this.list.draw(peers, this.peer);
     this.charts?.movePlayhead(t);
     $("slider").value = index;
