@@ -11,6 +11,7 @@ from dgorl.diagnostics.findings import Finding, note, ok, problem
 from dgorl.estimator.formation.connectivity import component_labels
 from dgorl.estimator.store.selection import second
 from dgorl.estimator.store.tuning import STORE
+from dgorl.io.text import counted
 from dgorl.logs.log import Log
 from dgorl.measurements import Movement, RelativePose, Scalar
 from dgorl.sensing.kinds import KINDS, kind_of, robots_of
@@ -46,7 +47,9 @@ def check_connectivity(log: Log, duration: float) -> Iterator[Finding]:
     for kind, pairs in counts.items():
         rate = median(pairs.values()) / (duration or 1.0)
         yield ok(
-            AREA, f"{kind}: {pairs.total()} measurements on {len(pairs)} directed links, median {rate:.2g} Hz each"
+            AREA,
+            f"{kind}: {counted(pairs.total(), 'measurement')} on {counted(len(pairs), 'directed link')}, "
+            f"median {rate:.2g} Hz each",
         )
     links: set[_Pair] = set().union(*counts.values())
     links |= {(b, a) for kind in _MUTUAL & counts.keys() for a, b in counts[kind]}

@@ -143,11 +143,10 @@ def describe_late_ranges(rows: Iterable[Mapping[str, Any]]) -> list[tuple[str, s
 
 
 def describe_odometry(types: Mapping[str, str]) -> list[str]:
-    """Return a sentence that names the odometry type that fits each robot's data best, if any is known."""
-    robots: dict[str, list[str]] = {}
-    for robot, name in sorted(types.items()):
-        robots.setdefault(name, []).append(robot)
-    if len(robots) == 1 and len(types) > 2:
-        robots = {name: [f"all {len(types)} robots"] for name in robots}
-    listed = "; ".join(f"{name} for {', '.join(members)}" for name, members in robots.items())
-    return [f"The odometry noise that fits best is {listed}. The estimator uses it."] if robots else []
+    """Return a sentence for each group of robots whose odometry was found to be poor or very poor."""
+    sentences = []
+    for grade in ("poor", "very_poor"):
+        if robots := sorted(robot for robot, name in types.items() if name == grade):
+            names = f"all {len(robots)} robots" if len(robots) == len(types) > 2 else ", ".join(robots)
+            sentences.append(f"The odometry of {names} is {grade.replace('_', ' ')}. The ellipses allow for that.")
+    return sentences

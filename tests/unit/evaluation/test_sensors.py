@@ -85,7 +85,9 @@ def test_a_scale_is_advised_on_top_of_the_odometry_type() -> None:
 
 
 def test_the_odometry_types_are_listed_by_robot() -> None:
-    (mixed,) = describe_odometry({"r1": "differential", "r2": "skid_steer", "r3": "differential"})
-    assert "differential for r1, r3; skid_steer for r2" in mixed
-    assert "poor for all 3 robots" in describe_odometry(dict.fromkeys("abc", "poor"))[0]
+    poor, worse = describe_odometry({"r1": "poor", "r2": "very_poor", "r3": "poor", "r4": "skid_steer"})
+    assert poor.startswith("The odometry of r1, r3 is poor.")
+    assert worse.startswith("The odometry of r2 is very poor.")
+    assert "all 3 robots is poor" in describe_odometry(dict.fromkeys("abc", "poor"))[0]
+    assert not describe_odometry({"r1": "generic", "r2": "differential"})
     assert not describe_odometry({})

@@ -117,7 +117,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ),
     ReasonCode.OBSERVERS_NOT_LOCATED: (
         "the robots or beacons that measure {robot} are not located in this frame yet, or too close together",
-        "keep moving within range, or enter the positions of the beacons",
+        "keep moving within range, and enter the positions of any beacons that have none",
     ),
 }
 
