@@ -3,7 +3,8 @@
     python -m tests.released.record tests/released/NAME
 
 Two agents exchange messages in memory. The folder receives the journal of r1, the messages that r2 sent after r1 had
-stopped, the team file, a simulated log, and the measurements that the release itself reads from them.
+stopped, the team file, a simulated log, one with a tag if the release has tags, and the measurements that the release
+itself reads from them.
 """
 
 from __future__ import annotations
@@ -97,8 +98,12 @@ def main(folder: Path) -> None:
     )
     log = find("simulate", "simulation.recording", "simulation")(scenario)
     find("write_folder", "logs.writer", "logs.folder")(log, folder / "log")
-    read = find("read", "logs", "logs.formats")
-    contents = {name: as_rows(read(folder / name)) for name in ("r1.journal", "log")}
+    read, names = find("read", "logs", "logs.formats"), ["r1.journal", "log"]
+    if hasattr(scenario, "people"):
+        log = find("simulate", "simulation.recording")(dataclasses.replace(scenario, people=1, sensors=("range",)))
+        find("write_folder", "logs.writer")(log, folder / "tags")
+        names.append("tags")
+    contents = {name: as_rows(read(folder / name)) for name in names}
     for leftover in ("r1.journal-wal", "r1.journal-shm"):
         (folder / leftover).unlink(missing_ok=True)
     (folder / "recorded.json").write_text(json.dumps({"messages": messages, "contents": contents}) + "\n")

@@ -32,7 +32,7 @@ from tests.released.record import STOP_S, as_rows, private_key
 from tests.released.record_pickles import UNPICKLABLE, instances, plain
 from tests.support.live.bench import Bench
 
-RELEASES = ("97bbdc4", "1fb5a3d", "30107c1", "bbb09ba", "928b5b6")
+RELEASES = ("97bbdc4", "1fb5a3d", "30107c1", "bbb09ba", "928b5b6", "54e75ec")
 PICKLES = sorted(Path(__file__).parent.glob("*/pickles.json"))
 
 DOCUMENTED = {
@@ -103,6 +103,13 @@ def test_a_moved_import_names_its_replacement() -> None:
 @pytest.mark.parametrize("name", ["r1.journal", "log"])
 def test_stored_data_opens_whole(release: Path, name: str) -> None:
     assert not missing_rows(release, name)
+
+
+def test_the_tags_of_0_5_open_although_their_folder_has_no_version() -> None:
+    release = Path(__file__).parent / "54e75ec"
+    assert "version" not in (release / "tags/team.yaml").read_text()
+    assert not missing_rows(release, "tags")
+    assert dgorl.open(release / "tags").settings().tags == {"p1"}
 
 
 def contains(new: object, old: object) -> bool:
