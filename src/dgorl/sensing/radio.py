@@ -55,12 +55,7 @@ def range_to_rssi(distance: ArrayLike, radio: Radio) -> Array:
 def distances(rssi_dbm: ArrayLike, rssi_at_1m_dbm: float, exponent: float) -> Array:
     """Return the distances in meters for RSSI values in dBm, given the RSSI at 1 m and the path-loss exponent.
 
-    With noisy RSSI, the result is on average too long by the factor exp(s² / 2), where s is :func:`relative_sigma`.
+    With noisy RSSI, the result is on average too long by the factor exp(s² / 2), where s = ln(10) σ_dB / (10 η).
     """
     decades = (rssi_at_1m_dbm - np.asarray(rssi_dbm, dtype=float)) / (10.0 * exponent)
     return np.asarray(10.0 ** np.clip(decades, -DECADES, DECADES))
-
-
-def relative_sigma(radio: Radio) -> float:
-    """Return the standard deviation of the logarithm of a distance from RSSI: ln(10) σ_dB / (10 η)."""
-    return float(np.log(10.0) * radio.sigma_db / (10.0 * radio.path_loss_exponent))
