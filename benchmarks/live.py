@@ -53,7 +53,7 @@ MEMORY_CASES = (
 """The description, the scenario, the update period in seconds, and the network polls per second of each run."""
 MEMORY_SHARES = (0.1, 0.25, 0.5, 0.75, 1.0)
 POLLS_PER_SECOND = 32
-FLEET_RECORDING, FLEET_RATE = "mrclam6", 6.0
+FLEET_RECORDING, FLEET_RATE = "mrclam6", 3.0
 EGO = "r1"
 
 

@@ -16,16 +16,32 @@ from math import inf
 from pathlib import Path
 
 import dgorl
-from benchmarks import active, faults, live, paper, population, reading, recordings, smoothing, speed, tags, teams
+from benchmarks import (
+    active,
+    every_update,
+    faults,
+    live,
+    paper,
+    population,
+    reading,
+    real_teams,
+    recordings,
+    smoothing,
+    speed,
+    tags,
+    teams,
+)
 from benchmarks.scoring import Options
 from dgorl.io.output_files import atomic_file
 
 PAGE = Path(__file__).parents[1] / "docs" / "results.md"
 SECTIONS: Mapping[str, Callable[[Options], str]] = {
+    "real": real_teams.measure,
     "recordings": recordings.measure,
     "teams": teams.measure,
     "population": population.measure,
     "smoothing": smoothing.measure,
+    "every_update": every_update.measure,
     "paper": paper.measure,
     "faults": faults.measure,
     "tags": tags.measure,
@@ -36,8 +52,8 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "fleet": live.measure_fleet,
     "reading": reading.measure,
 }
-NEEDS_DATA = {"recordings", "smoothing", "fleet", "reading"}
-TIMED = {"smoothing", "tags", "speed", "latency", "memory", "fleet", "reading"}
+NEEDS_DATA = {"real", "recordings", "smoothing", "every_update", "fleet", "reading"}
+TIMED = {"smoothing", "every_update", "tags", "speed", "latency", "memory", "fleet", "reading"}
 """The sections whose figures depend on the machine."""
 
 
@@ -54,8 +70,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
     given = parser.parse_args(arguments)
     if (given.seeds is not None and given.seeds < 1) or given.first_seed < 0 or not given.seconds >= 6:
         parser.error("--seeds must be at least 1, --first-seed at least 0, and --seconds at least 6")
-    if given.data is None and NEEDS_DATA.intersection(given.only or ()):
-        parser.error("the sections `recordings`, `smoothing`, `fleet` and `reading` need --data")
+    if given.data is None and (lacking := NEEDS_DATA.intersection(given.only or ())):
+        parser.error(f"--data is needed for the sections {', '.join(sorted(lacking))}")
     options = Options(given.data, given.seeds, given.first_seed, given.seconds, given.peer)
     try:
         for name in given.only or SECTIONS:

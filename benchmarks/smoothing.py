@@ -38,7 +38,8 @@ def measure(options: Options) -> str:
 
 def _recording_rows(options: Options) -> Iterator[list[str]]:
     for row in recordings.RECORDINGS:
-        if options.data is not None and (options.data / row.path).exists():
+        is_present = options.data is not None and (options.data / row.path).exists()
+        if is_present and row.initial == "unknown":
             cells = _cells([recordings.load(row, options)], row.initial, row.egos, row.peers)
             yield [row.title, row.sensors, row.initial, *cells]
 
