@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from dataclasses import dataclass
+from decimal import Decimal
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
@@ -14,7 +15,10 @@ BLOCK = re.compile(
     re.DOTALL | re.MULTILINE,
 )
 SHELL_LANGUAGES = ("", "sh", "bash", "shell")
-NUMBER = re.compile(r"[-+−]?\d+(?:\.\d*)?(?:e[-+]?\d+)?")
+NUMBER = re.compile(r"[-+−]?\d+(?:,\d{3}(?!\d))*(?:\.\d*)?(?:e[-+]?\d+)?")
+PLACEHOLDER = "\0"
+TOLERANCE = Decimal("0.1")
+"""Processors round differently, which can change an estimate by a part of its standard deviation."""
 
 
 @dataclass(frozen=True)
@@ -72,20 +76,35 @@ def split_command(line: str) -> tuple[list[str], str | None]:
 def missing_lines(sample: str, printed: str) -> list[str]:
     """Return the lines of a sample output that do not occur, in order, in what was printed.
 
-    Numbers, spacing and the length of table rules are ignored, so a sample stays valid when estimates change slightly.
-    ``...`` matches any text.
+    Spacing and the length of table rules are ignored, and ``...`` matches any text. Numbers must agree within the
+    relative ``TOLERANCE``, or within one unit of the sample's last decimal place.
     """
-    actual, position, missing = _normalize(printed), 0, []
+    actual, numbers, position, missing = _normalize(printed), NUMBER.findall(printed), 0, []
+
+    def find(part: str, start: int) -> int | None:
+        """Return the end of the first match from ``start`` on."""
+        expected, shown = _normalize(part), NUMBER.findall(part)
+        while (start := actual.find(expected, start)) >= 0:
+            found = numbers[actual.count(PLACEHOLDER, 0, start) :]
+            if all(_agree(a, b) for a, b in zip(shown, found, strict=False)):
+                return start + len(expected)
+            start += 1
+        return None
+
     for line in sample.splitlines():
         for part in re.split(r"\.\.\.|…", line):
-            expected = _normalize(part)
-            index = actual.find(expected, position)
-            if index < 0:
+            if (end := find(part, position)) is None:
                 missing.append(line)
                 break
-            position = index + len(expected)
+            position = end
     return missing
 
 
+def _agree(shown: str, found: str) -> bool:
+    expected, value = (Decimal(text.replace("−", "-").replace(",", "")) for text in (shown, found))
+    last_place = Decimal(10) ** expected.as_tuple().exponent if "." in shown else 0
+    return abs(value - expected) <= max(abs(expected) * TOLERANCE, last_place)
+
+
 def _normalize(text: str) -> str:
-    return re.sub(r"[\s─━]+", "", NUMBER.sub("#", text))
+    return re.sub(r"[\s─━]+", "", NUMBER.sub(PLACEHOLDER, text))

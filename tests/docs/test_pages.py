@@ -102,10 +102,19 @@ def test_relative_links_point_to_existing_files() -> None:
     assert not broken
 
 
-def test_sample_output_ignores_numbers_but_not_words() -> None:
-    printed = "3 robots\n ──────\n  r1   0.94  tracked\n  r2  -1.5e-3  ambiguous\n"
-    assert missing_lines("4 robots\n───\nr1 12.0 tracked\n... ambiguous", printed) == []
-    assert missing_lines("r1 0.94 isolated", printed) == ["r1 0.94 isolated"]
+def test_sample_output_must_have_the_words_and_roughly_the_numbers() -> None:
+    printed = "3 robots, 1,200 ranges\n ──────\n  r1   0.94  tracked\n  r2  -1.5e-3  ambiguous\n"
+    assert missing_lines("3 robots, 1,197 ranges\n───\nr1 0.9 tracked\nr2 0.0 ambiguous", printed) == []
+    assert missing_lines("... 1.0 tracked\n... ambiguous", printed) == []
+    for wrong in (
+        "r1 0.94 isolated",
+        "4 robots",
+        "r1 0.80 tracked",
+        "r1 -0.94 tracked",
+        "r2 0.94 tracked",
+        "2,200 ranges",
+    ):
+        assert missing_lines(wrong, printed) == [wrong]
     assert missing_lines("ambiguous\ntracked", printed) == ["tracked"]
 
 
