@@ -68,9 +68,9 @@ class Motion:
     position_per_second: float = 0.003
     """Position standard deviation after one second, moving or not, in m/√s."""
     maximum_speed: float = 1.0
-    """Top speed in m/s, which bounds unknown motion. Odometry that is over five times faster is a jump."""
+    """Top speed in m/s, which bounds unknown motion. Odometry over five times faster is rejected."""
     maximum_turn_rate: float = 2.0
-    """Top turn rate in rad/s, which bounds unknown motion. Odometry that is over five times faster is a jump."""
+    """Top turn rate in rad/s, which bounds unknown motion. Odometry over five times faster is rejected."""
     predicted_speed_sigma: float = 0.2
     """Least standard deviation of a robot's speed when its motion is predicted without recent data, in m/s."""
     predicted_turn_rate_sigma: float = 0.5
@@ -99,13 +99,13 @@ class Radio:
     path_loss_exponent: float = 3.0
     """Path-loss exponent η. It is 2 in free space, and about 1.5 to 6 indoors."""
     sigma_db: float = 2.0
-    """Standard deviation of the RSSI noise in dB. If neither it nor reciprocity is supplied, 5.8 dB is assumed."""
+    """Standard deviation of RSSI in dB. This default applies only if you set reciprocity. Otherwise it is 5.8."""
     reciprocity: float | None = None
     """Noise correlation of a link's two directions (0 to 1). Null estimates it, along with correlated shadowing."""
     kernel: Kernel = "none"
     """Robust kernel in factor graphs. The kernels ending in _negative down-weight only values that are too weak."""
     width: float = 2.0
-    """Width of the robust kernel in standard deviations. It applies in factor graphs, but not in the tracker."""
+    """Width of the robust kernel in standard deviations, in factor graphs only."""
     thinning: float = 0.0
     """Use one RSSI value per direction of a link in this many seconds. Zero uses all values."""
 
@@ -125,7 +125,7 @@ class Ranging:
     kernel: Kernel = "cauchy"
     """Robust kernel in factor graphs. The kernels ending in _negative down-weight only ranges that are too long."""
     width: float = 2.0
-    """Width of the robust kernel in standard deviations. It applies in factor graphs, but not in the tracker."""
+    """Width of the robust kernel in standard deviations, in factor graphs only."""
     thinning: float = 0.0
     """Use one range per pair of robots in this many seconds. Zero uses all ranges."""
     link_model: bool = True
@@ -179,11 +179,11 @@ class Bearings:
     kernel: Kernel = "cauchy"
     """Robust kernel in factor graphs, which down-weights outliers."""
     width: float = 2.0
-    """Width of the robust kernel in standard deviations. It applies in factor graphs, but not in the tracker."""
+    """Width of the robust kernel in standard deviations, in factor graphs only."""
     thinning: float = 0.0
     """Use one bearing per observer and target in this many seconds. Zero uses all bearings."""
     mirrored: bool | tuple[str, ...] = False
-    """The robots whose sensor reports a peer behind it as if in front, as radios with two antennas do. True is all."""
+    """The robots whose sensor cannot tell front from back, such as a radio with two antennas. `true` selects all."""
     starts_in_front: bool = False
     """Whether a tag is in front of such a mirrored sensor when it is first measured. Otherwise both sides are kept."""
 
@@ -225,7 +225,7 @@ class StatusLimits:
     heading: float = 20.0
     """Largest heading standard deviation of a tracked peer, in degrees."""
     age: float = 10.0
-    """A peer is isolated after this many seconds without odometry."""
+    """A peer is isolated after this many seconds without odometry, unless its ranges locate it as a tag."""
 
 
 Status = StatusLimits
@@ -275,7 +275,7 @@ class Configuration:
     """All settings of the estimator."""
 
     window: float | Literal["all"] = 30.0
-    """Greatest length of the sliding window in seconds, as a multiple of 5, or all."""
+    """Greatest length of the factor graph's sliding window in seconds, as a multiple of 5, or all."""
     history: float = 180.0
     """Measurements that arrive more than this many seconds late are rejected."""
     period: float = 0.5
@@ -302,14 +302,14 @@ class Configuration:
     status: StatusLimits = field(default_factory=StatusLimits)
     limits: Limits = field(default_factory=Limits)
     antennas: Mapping[str, Place | Mapping[str, Place]] = field(default_factory=lambda: MappingProxyType({}))
-    """Antenna position [x, y, z] of each robot in meters, or {name: [x, y, z]} for several, or a default."""
+    """Antenna position [x, y, z] in meters by robot name or as `default`. For several, give {name: [x, y, z]}."""
     beacons: Mapping[str, tuple[float, float] | None] = field(default_factory=lambda: MappingProxyType({}))
     """Fixed radios or landmarks by name: [x, y] or [x, y, z] in the world frame in meters, or null if unknown."""
     odometry: Mapping[str, DeclaredType] = field(default_factory=lambda: MappingProxyType({}))
-    """Odometry type of each robot, which selects its noise model, or of all others as `default`. `none` is a tag."""
+    """Odometry type by robot name, with `default` for all others. It selects the noise model. `none` is a tag."""
     maneuvers: Maneuvers = field(default_factory=Maneuvers)
     devices: Mapping[str, Mapping[str, float]] = field(default_factory=lambda: MappingProxyType({}))
-    """By name, a linear_scale, an angular_scale, a range_offset in meters, and a maximum_speed without odometry.
+    """Values for single devices: linear_scale, angular_scale, range_offset in meters, and a tag's maximum_speed.
 
     A name such as `r1:front` gives the range_offset of one antenna.
     """
@@ -318,7 +318,7 @@ class Configuration:
     corrections: tuple[Mapping[str, Any], ...] = ()
     """Corrections of timestamps, signs and names, as `dgorl doctor --write` writes them."""
     optimize: Literal["on_demand", "every_update"] = "on_demand"
-    """With every_update, the published pose is the optimum of the factor graph, as in the paper, not the tracker's."""
+    """The default publishes the tracker's poses. every_update publishes the graph's optimum, as in the paper."""
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
     """Dotted names of the settings that a file, a flag or the caller chose. The other settings are only defaults."""

@@ -340,7 +340,7 @@ class Localizer:
     def __init__(
         self, robot: str, config: Configuration | None = None, *, team: Team | None = None, robots: Iterable[str] = ()
     ) -> None:
-        expect(config, Configuration | None, "settings are a Configuration, as Configuration(window=20.0)")
+        expect(config, Configuration | None, "settings are a Configuration, as Configuration(period=0.2)")
         self.robot, self.robots = robot, frozenset([robots] if isinstance(robots, str) else robots)
         for name in (robot, *self.robots):
             expect(name, str, "a robot has a name, as Localizer('r1')")
