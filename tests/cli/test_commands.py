@@ -36,6 +36,16 @@ def test_help_has_an_example(help_of: Help, name: str) -> None:
     assert "--json" in done.stdout or name in ("agent", "ros2")  # These always print JSON.
 
 
+def test_research_commands_and_options_are_listed_last(help_of: Help) -> None:
+    for page, heading, usual, research in (
+        ("", "Research", ("  run ", "  agent "), ("  paper ", "  bench ")),
+        ("run", "research options", ("│ --config", "│ --smooth"), ("│ --window", "│ --solver", "│ --estimator")),
+    ):
+        before, after = help_of(page).stdout.split(heading, 1)
+        assert all(name in before for name in usual)
+        assert all(name in after and name not in before for name in research)
+
+
 def test_overview_and_version(dgorl: Dgorl, help_of: Help) -> None:
     overview = help_of("")
     assert overview.returncode == 0

@@ -193,3 +193,15 @@ def join_pair(continued, anchor):
 def test_invalid_arguments_are_refused(call):
     with pytest.raises(ValueError, match=r"must|out of range|has no pose"):
         call()
+
+
+def test_a_tracker_gives_the_same_bits_after_it_was_packed():
+    component = side_by_side([Range("a", "b", 1.0, 3.05, 0.1)])
+    root = np.random.default_rng(0).normal(size=(6, 6))
+    kept, packed = (start_tracker(component, 1e-3 * root @ root.T) for _ in range(2))
+    for now in (1.0, 2.0):
+        packed.forget()
+        packed.forget()
+        for read in (lambda each: each.start(), lambda each, now=now: each.run(component, now)):
+            for ours, theirs in zip(*(read(each).publish(component)[0] for each in (kept, packed)), strict=True):
+                np.testing.assert_array_equal(ours, theirs)

@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+from dgorl import Scenario, localize, simulate
 from dgorl.errors import MissingExtraError
 from dgorl.estimate import Edge, Estimate, OptimizedGraph, PeerEstimate, PeerHypothesis, Status
 from dgorl.evaluation.records import Records, collect
@@ -227,3 +228,14 @@ def test_only_the_end_of_a_long_run_is_drawn(monkeypatch: pytest.MonkeyPatch) ->
 
 def test_no_color_means_both_a_robot_and_a_status() -> None:
     assert not set(ROBOTS) & set(STATUSES.values())
+
+
+def test_a_tag_is_drawn_in_the_last_estimate_and_has_no_heading_error(tmp_path: Path) -> None:
+    log = simulate(Scenario(robots=3, people=1, route="warehouse", area=14.0, period=0.2, steps=40, sensors=("range",)))
+    found = collect(localize(log, initial="known", egos=["r1"]), log.truth)
+    assert [peer for peer, record in found.of("r1").items() if record.is_tag] == ["p1"]
+    view = team_view(found, "r1")
+    with picture(tmp_path / "graph.png", 5, 5) as figure:
+        draw_graph(figure, axes := figure.subplots(), found.last["r1"], view, colors_of(log.members))
+    assert "p1" in [text.get_text() for text in axes.texts]
+    assert not [line for line in notes("r1", found.last["r1"]) if "heading" in line]
