@@ -52,7 +52,7 @@ FORMATTED := $(shell find cpp -name '*.cpp' -o -name '*.hpp')
 demo: $(VENV)/.demo
 	$(VENV)/bin/dgorl demo $(if $(LOG),--log "$(LOG)")
 	@echo
-	@echo "Next, run '. $(VENV)/bin/activate' and then 'dgorl --help'."
+	@echo "Next, open the report in a browser. For more, run '. $(VENV)/bin/activate' and then 'dgorl --help'."
 
 test: $(VENV)/.dev
 	$(VENV)/bin/python $(PYTEST) $(PYTEST_ARGS)
@@ -97,7 +97,7 @@ sanitize: $(VENV)-sanitize/.dev
 $(VENV)/.wheel: $(SOURCES)
 	test -x $(VENV)/bin/python || $(PYTHON) -m venv $(VENV)
 	rm -rf $(VENV)/wheel && mkdir $(VENV)/wheel
-	$(if $(PACKAGE),,@echo "Compiling the C++ core, which takes a minute or two on a laptop. The log is $(VENV)/build.log.")
+	$(if $(PACKAGE),,@echo "Compiling the C++ core. Each of the first steps can take a minute. The log is $(VENV)/build.log.")
 	@$(VENV)/bin/python -m pip wheel --verbose --no-deps --wheel-dir $(VENV)/wheel "$(or $(PACKAGE),.)" 2>&1 | \
 	    tee $(VENV)/build.log | $(SHOW_PROGRESS)
 	@ls $(VENV)/wheel/*.whl > /dev/null 2>&1 || { tail -n 40 $(VENV)/build.log; exit 1; }

@@ -10,7 +10,8 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from dgorl.cli.terminal import plain_text, print_line
+from dgorl.cli.terminal import describe_team, plain_text, print_line
+from dgorl.configuration import tags_in
 from dgorl.evaluation.links import describe_outlier_links
 from dgorl.evaluation.sensors import (
     CALIBRATE,
@@ -35,7 +36,8 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
     if len(robots) < 2 and not any(scores["peers"] for scores in egos.values()):
         console.print(plain_text(f"{robots[0]} is alone in this log, so there is no peer to localize."))
         return
-    title = f"{len(robots)} robots" if len(robots) > 1 else "1 robot" if robots else "Tags among beacons"
+    tags = tags_in(summary.get("configuration", {}))
+    title = describe_team(len(robots), len(tags)) if robots else "Tags among beacons"
     title += f", {summary['ticks']} updates" + ", smoothed" * ("smoothed" in summary)
     padding = (0, 1) if console.width >= WIDE_TERMINAL else (0, 1, 0, 0)
     table = Table(box=box.SIMPLE_HEAD, title=title, title_justify="left", padding=padding)

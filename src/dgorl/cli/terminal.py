@@ -8,7 +8,7 @@ from rich.console import Console
 from rich.live import Live
 from rich.text import Text
 
-from dgorl.io.text import printable
+from dgorl.io.text import counted, printable
 
 
 def terminal(*, stderr: bool = False, width: int | None = None) -> Console:
@@ -38,3 +38,8 @@ def plain_text(text: str, style: str = "") -> Text:
 def print_line(console: Console, text: str) -> None:
     """Print untrusted text as one line. It is not wrapped, so that paths in it can be copied."""
     console.print(plain_text(text), soft_wrap=True)
+
+
+def describe_team(robots: int, tags: int) -> str:
+    """Return the size of a team in words."""
+    return counted(robots, "robot") + (f" and {counted(tags, 'tag')}" if tags else "")

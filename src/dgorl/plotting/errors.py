@@ -223,7 +223,7 @@ def _legend(figure: Figure, records: Sequence[PairRecord], footer: float) -> Non
         handles=handles,
         loc="lower center",
         bbox_to_anchor=(0.5, footer / figure.get_size_inches()[1]),
-        ncols=4 if len(records) < 3 else len(handles),
+        ncols=4 if len(records) < COLUMNS else len(handles),
         title=title,
         columnspacing=1.3,
     )

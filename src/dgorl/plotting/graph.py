@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from dgorl.estimate import Edge, Estimate, TeamFormation
+from dgorl.estimate import Edge, Estimate
 from dgorl.measurements import WORLD
 from dgorl.plotting.frames import TeamView, decorate
 from dgorl.plotting.hypotheses import candidate_label, draw_ellipse, draw_hypotheses
@@ -69,17 +69,6 @@ def draw_graph(figure: Figure, axes: Axes, estimate: Estimate, view: TeamView, c
         f"ellipses: 95 %, relative to {estimate.robot}", (1, 1), (0, 5), "axes fraction", "offset points",
         fontsize=8, color=GREY, ha="right",
     )  # fmt: skip
-    if estimate.formation is not None:
-        axes.annotate(
-            _describe_formation(estimate.formation), (0.02, 0.02), xycoords="axes fraction", fontsize=8, color=GREY
-        )
-
-
-def _describe_formation(formation: TeamFormation) -> str:
-    """Return a caption: how many robot pairs with measurements include a moving robot, and the observability rank."""
-    kept = sum(edge.kept for edge in formation.edges)
-    links = f"{kept} of {len(formation.edges)} links have a moving robot"
-    return f"{links}; observability rank {formation.rank} of {formation.needed_rank}"
 
 
 def _draw_robots(
@@ -101,7 +90,9 @@ def _draw_edges(figure: Figure, axes: Axes, edges: list[Edge], poses: dict[str, 
     from matplotlib.transforms import ScaledTranslation
 
     kinds = [kind for kind in EDGE_STYLES if any(edge.kind == kind for edge in edges)]
-    for edge in edges:
+    # Both directions of a link would fill each other's dashes, so only the one with the larger residual is drawn.
+    by_residual = sorted(edges, key=lambda edge: abs(edge.residual))
+    for edge in {(edge.kind, *sorted((edge.a, edge.b))): edge for edge in by_residual}.values():
         a, b = poses[edge.a][:2], poses[edge.b][:2]
         side = kinds.index(edge.kind) - (len(kinds) - 1) / 2
         across = np.array([a[1] - b[1], b[0] - a[0]]) / (float(np.hypot(*(b - a))) or 1.0)

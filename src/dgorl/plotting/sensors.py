@@ -25,6 +25,8 @@ PANELS: Mapping[str, tuple[str, str, float | None]] = {
     "turn_asymmetry": ("turn asymmetry", "extra fraction to the left", 0.0),
     "curvature": ("curvature", "reported − true [rad/m]", 0.0),
     "yaw_rate_bias": ("yaw-rate bias", "reported − true [rad/s]", 0.0),
+    "gyro_scale": ("gyro scale", "true / reported", 1.0),
+    "gyro_bias": ("gyro bias", "reported − true [rad/s]", 0.0),
     "gyro_start_bias": ("gyro bias before the first stop", "reported − true [rad/s]", 0.0),
     "lag": ("odometry delay", "[s]", 0.0),
     "lever_arm": ("sensor offset, forward", "[m]", 0.0),

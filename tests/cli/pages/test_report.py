@@ -171,7 +171,8 @@ def test_every_chart_has_a_legend(page: Page) -> None:
 def test_a_tag_has_a_marker_of_its_own_and_no_heading(browser: Browser, dgorl: Dgorl, tmp_path: Path) -> None:
     team = Scenario(robots=3, people=1, route="warehouse", area=14.0, period=0.2, steps=40, sensors=("range",))
     write_folder(simulate(team), tmp_path / "log")
-    assert dgorl("run", tmp_path / "log", "--initial", "known", "--ego", "r1", "-o", tmp_path / "out").returncode == 0
+    done = dgorl("run", tmp_path / "log", "--initial", "known", "--ego", "r1", "-o", tmp_path / "out")
+    assert done.stdout.startswith("3 robots and 1 tag, "), done.stderr
     with opened(browser, f"{(tmp_path / 'out/report.html').as_uri()}#peer=p1") as page:
         assert text(ready(page), "#about").startswith("3 robots and 1 tag")
         assert "diamond" in page.evaluate("report.map.robots.source.data.marker")

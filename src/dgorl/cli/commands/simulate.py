@@ -14,8 +14,8 @@ from typing import Annotated
 
 from tyro.conf import OmitArgPrefixes, arg
 
-from dgorl.cli.terminal import print_line, terminal
-from dgorl.io.text import counted, json_line, printable
+from dgorl.cli.terminal import describe_team, print_line, terminal
+from dgorl.io.text import json_line, printable
 from dgorl.logs.log import Log
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.saving import SIMULATED, check_replaceable, save_simulated
@@ -44,7 +44,8 @@ def main(options: Options) -> None:
     if options.json:
         print(json_line({"log": str(options.out), "robots": list(log.robots), "measurements": count}))
     else:
-        print(printable(f"{options.out}: {counted(len(log.robots), 'robot')}, {count} measurements"))
+        team = describe_team(len(log.robots), options.scenario.people)
+        print(printable(f"{options.out}: {team}, {count} measurements"))
 
 
 def write_simulated(log: Log, folder: Path) -> None:
