@@ -15,8 +15,8 @@ from dgorl.estimator.optimization.problem import Problem
 from dgorl.evaluation.bench import baseline, ticks
 from dgorl.evaluation.bench.baseline import COMMITTED, INSTRUCTIONS, Figures, changes, read, write
 from dgorl.evaluation.bench.cases import CASES, GRAPHS
-from dgorl.evaluation.bench.instructions import count_instructions, count_update_instructions
-from dgorl.evaluation.bench.measure import Effort, measure
+from dgorl.evaluation.bench.instructions import UpdateInstructions, count_instructions, count_update_instructions
+from dgorl.evaluation.bench.measure import Effort, measure, measure_instructions
 from dgorl.evaluation.records import collect
 from dgorl.evaluation.solvers.graphs import Shape, solver_graphs, team_graphs
 from dgorl.evaluation.solvers.reference import Figure
@@ -79,8 +79,18 @@ def test_updating_a_baseline_keeps_the_cases_that_were_not_measured(tmp_path: Pa
 
 
 def test_the_committed_baseline_has_every_case() -> None:
-    assert set(read(COMMITTED)) == {*CASES, *(f"{INSTRUCTIONS}{case}" for case in GRAPHS)}
+    assert set(read(COMMITTED)) == {*CASES, *(f"{INSTRUCTIONS}{case}" for case in CASES)}
     assert set(baseline.MIN_NOISE) == {change.unit for change in changes(read(COMMITTED), read(COMMITTED))}
+
+
+@pytest.mark.parametrize(("ratio", "worse"), [(1.1, False), (1.2, True)])
+def test_the_instructions_of_updates_are_gated(monkeypatch: pytest.MonkeyPatch, ratio: float, worse: bool) -> None:
+    stored = read(COMMITTED)[f"{INSTRUCTIONS}tick-5-range"]["0"].value
+    module, counted = "dgorl.evaluation.bench.measure", UpdateInstructions(1.0, 1.0, ratio * stored)
+    monkeypatch.setattr(f"{module}.count_instructions", lambda _: [])
+    monkeypatch.setattr(f"{module}.count_update_instructions", lambda _: counted)
+    (change,) = changes(read(COMMITTED), measure_instructions((("tick-5-range",), Effort(1, 0, ()))).figures)
+    assert (change.case, change.unit, change.worse) == ("tick-5-range", "instructions", worse)
 
 
 def test_graphs_have_the_connectivity_of_their_case() -> None:

@@ -22,6 +22,8 @@ UPDATE_REPEATS = 2
 """The largest number of times that a replay is timed. One replay already has hundreds of updates."""
 COUNTED = 2
 """Instructions are counted for at most this many graphs per case, because the counts are not noisy."""
+UPDATE_SPREAD = 0.035
+"""The relative σ that allows for other builds of Python and NumPy. An update's instructions may thus rise by 15 %."""
 
 
 @dataclass(frozen=True)
@@ -82,10 +84,7 @@ def measure(task: tuple[Case, Effort]) -> Outcome:
 
 
 def measure_instructions(task: tuple[tuple[Case, ...], Effort]) -> Outcome:
-    """Count the instructions of the given cases. Raises the same errors as :func:`count_instructions`.
-
-    Counts of whole updates are not stored in the baseline, because they depend on the Python and NumPy versions.
-    """
+    """Count the instructions of the given cases. Raises the same errors as :func:`count_instructions`."""
     cases, effort = task
     count = min(effort.graphs, COUNTED)
     shapes = [(case, GRAPHS[case]) for case in cases if case in GRAPHS]
@@ -95,6 +94,7 @@ def measure_instructions(task: tuple[tuple[Case, ...], Effort]) -> Outcome:
         name = f"{INSTRUCTIONS}{_name(case, effort)}"
         figures.setdefault(name, {})[str(graph.seed)] = Figure(float(counted), 0.0)
     ticks = {case: count_update_instructions(update_job(TEAMS[case])) for case in cases if case in TEAMS}
+    figures |= {f"{INSTRUCTIONS}{case}": {"0": Figure(each.second, UPDATE_SPREAD)} for case, each in ticks.items()}
     return Outcome((), (), figures=figures, instructions=ticks)
 
 
