@@ -232,7 +232,7 @@ def test_type_errors_name_the_expected_argument(log: dgorl.Log, ticks: list[dgor
         (dgorl.localize, "my_log", r"takes a log, such as `dgorl.open\(path\)`"),
         (dgorl.simulate, 5, "takes a Scenario, not int"),
         (Localizer("r1").add, log.measurements, "one measurement at a time, .* not tuple"),
-        (partial(Localizer, "r1"), {"window": 20}, r"Configuration\(window=20.0\), not dict"),
+        (partial(Localizer, "r1"), {"period": 0.2}, r"Configuration\(period=0.2\), not dict"),
         (Localizer, None, r"a robot has a name, as Localizer\('r1'\), not NoneType"),
         (Localizer("r1").update, "5", r"a time in seconds, as update\(12.5\), not str"),
     ]
