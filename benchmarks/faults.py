@@ -24,19 +24,21 @@ def kidnapped(scenario: Scenario) -> Log:
     return simulate(replace(scenario, teleport=f"{ROBOT}@{ONSET * scenario.duration}:{KIDNAPPING_M}"))
 
 
-def long_ranges(scenario: Scenario) -> Log:
+def long_ranges(scenario: Scenario, onset: float = ONSET) -> Log:
     """Simulate a log in which every range that one robot measures becomes too long."""
-    return _with_fault(scenario, lambda m, _: replace(m, range=m.range + RANGE_OFFSET_M) if isinstance(m, Range) else m)
+    return with_fault(
+        scenario, lambda m, _: replace(m, range=m.range + RANGE_OFFSET_M) if isinstance(m, Range) else m, onset
+    )
 
 
 def frozen_odometry(scenario: Scenario) -> Log:
     """Simulate a log in which one robot's odometry stops reporting motion while it keeps driving."""
-    return _with_fault(scenario, lambda m, _: replace(m, v=0.0, omega=0.0) if isinstance(m, Odometry) else m)
+    return with_fault(scenario, lambda m, _: replace(m, v=0.0, omega=0.0) if isinstance(m, Odometry) else m)
 
 
 def outage(scenario: Scenario) -> Log:
     """Simulate a log in which all of one robot's own measurements are missing for ``OUTAGE_S`` seconds."""
-    return _with_fault(scenario, lambda m, elapsed: m if elapsed > OUTAGE_S else None)
+    return with_fault(scenario, lambda m, elapsed: m if elapsed > OUTAGE_S else None)
 
 
 FAULTS: Mapping[str, Callable[[Scenario], Log]] = {
@@ -72,7 +74,9 @@ def reaction_times(pair: PairRecord, onset: float) -> tuple[float, float]:
     return detected - onset, relocalized - onset
 
 
-def _with_fault(scenario: Scenario, change: Callable[[Measurement, float], Measurement | None]) -> Log:
+def with_fault(
+    scenario: Scenario, change: Callable[[Measurement, float], Measurement | None], onset: float = ONSET
+) -> Log:
     """Simulate a log, and apply ``change`` to the faulty robot's odometry and ranges after the fault's onset.
 
     ``change`` also receives the seconds since the onset, and may return None to drop the measurement.
@@ -81,7 +85,7 @@ def _with_fault(scenario: Scenario, change: Callable[[Measurement, float], Measu
 
     def changed() -> Iterator[Measurement | None]:
         for m in log.measurements:
-            elapsed = known_at(m) - ONSET * scenario.duration
+            elapsed = known_at(m) - onset * scenario.duration
             yield change(m, elapsed) if isinstance(m, Odometry | Range) and m.robot == ROBOT and elapsed > 0 else m
 
     return replace(log, measurements=tuple(m for m in changed() if m is not None))

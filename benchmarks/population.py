@@ -10,7 +10,17 @@ from typing import TypeVar, get_args
 
 import numpy as np
 
-from benchmarks.scoring import Options, Score, is_wrong, number, run, score, squared_errors, table
+from benchmarks.scoring import (
+    Options,
+    Score,
+    has_wrong_distance,
+    is_wrong,
+    number,
+    run,
+    score,
+    squared_errors,
+    table,
+)
 from dgorl import Log, Range, ReasonCode, Scenario
 from dgorl.configuration import MeasuredOdometry
 from dgorl.evaluation.records import PairRecord
@@ -72,6 +82,8 @@ class Outcome:
     """The largest error of a wrong located position, or 0."""
     excluded_s: float
     """The longest total time for which one robot reports one peer as ``inconsistent``."""
+    wrong_distance_s: float
+    """The total time for which any published distance is wrong."""
     score: Score
 
 
@@ -136,7 +148,8 @@ def judge(pairs: Sequence[PairRecord]) -> Outcome:
     misled_updates = np.any([is_wrong(pair) for pair in pairs], axis=0).sum()
     excluded_updates = max((pair.reason_code or ()).count(ReasonCode.INCONSISTENT) for pair in pairs)
     wrong_m = max(sqrt(squared_errors(pair)[is_wrong(pair)].max(initial=0.0)) for pair in pairs)
-    return Outcome(period * int(misled_updates), wrong_m, period * excluded_updates, score(pairs))
+    wrong_distance_s = period * int(np.any([has_wrong_distance(pair) for pair in pairs], axis=0).sum())
+    return Outcome(period * int(misled_updates), wrong_m, period * excluded_updates, wrong_distance_s, score(pairs))
 
 
 def summarize(outcomes: dict[int, Outcome]) -> Summary:

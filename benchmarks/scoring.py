@@ -18,6 +18,8 @@ from dgorl.se2 import Array
 
 WRONG_SIGMAS, WRONG_M = 5.0, 2.0
 """A located position is wrong if its error exceeds both this Mahalanobis distance and this distance in meters."""
+WRONG_DISTANCE_M = 1.5
+"""A distance is wrong if its error exceeds both this and ``WRONG_SIGMAS`` standard deviations, whatever the status."""
 SCORE_COLUMNS = ("RMSE (m)", "Located (%)", "Wrong (%)", "Coverage (%)", "RMSE, all (m)")
 
 
@@ -91,6 +93,24 @@ def squared_errors(pair: PairRecord) -> Array:
 def is_wrong(pair: PairRecord) -> Array:
     """Return for each update whether the peer is reported as located at a wrong position."""
     return pair.located & (position_nees(pair) > WRONG_SIGMAS**2) & (squared_errors(pair) > WRONG_M**2)
+
+
+def has_wrong_distance(pair: PairRecord) -> Array:
+    """Return for each update whether the peer's published distance is wrong."""
+    if pair.polar is None:
+        return np.zeros(len(pair.t), bool)
+    distance, sigma = pair.polar[:, :2].T
+    return np.abs(distance - np.hypot(*pair.truth[:, :2].T)) > np.maximum(WRONG_SIGMAS * sigma, WRONG_DISTANCE_M)
+
+
+def typical_error(pairs: Sequence[PairRecord]) -> float:
+    """Return the median position error since each pair's first fix in meters, whatever the status, or NaN.
+
+    Unlike the RMSE of the located positions, it does not rise if more of them are located.
+    """
+    squared = np.concatenate([squared_errors(pair)[np.logical_or.accumulate(pair.located)] for pair in pairs])
+    squared = squared[np.isfinite(squared)]
+    return float(np.median(squared)) ** 0.5 if len(squared) else nan
 
 
 def median_first_fix(pairs: Sequence[PairRecord]) -> str:

@@ -1,0 +1,1 @@
+"""The gate for changes to the estimator: fixed teams, compared one by one with their stored results."""

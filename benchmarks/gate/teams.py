@@ -1,0 +1,169 @@
+"""The gate's teams, in families that each stress one part of the estimator."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from math import inf
+from typing import NamedTuple
+
+from benchmarks import faults, tag_population, teams
+from benchmarks.population import Team, draw_team
+from dgorl import Log, Measurement, Odometry, Range, Scenario, simulate
+
+DURATION_S, MOST_ROBOTS = 80.0, 4
+"""Most families are this short and small, so that more teams fit into the gate's time."""
+LARGE_TEAMS = (8, 12, 10, 20)
+
+
+class GateTeam(NamedTuple):
+    """One team of a family, with ``known`` or ``unknown`` initial poses."""
+
+    family: str
+    number: int
+    initial: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.family}/{self.number}/{self.initial}"
+
+    def simulate(self) -> Log:
+        """Return the team's log with ground truth."""
+        return FAMILIES[self.family](self.number)
+
+
+def _varied(number: int, **changes: object) -> Team:
+    """Return a short and small variant of a random team. It has a line of sight unless the changes say otherwise."""
+    team = draw_team(number)
+    clear = {name: getattr(Scenario, name) for name in ("racks", "nlos", "nlos_burst", "nlos_excess")}
+    route = team.scenario.route if team.scenario.route in ("none", "warehouse") else "warehouse"
+    period = max(team.scenario.period, 0.25)
+    size = {"robots": min(team.scenario.robots, MOST_ROBOTS), "period": period, "steps": round(DURATION_S / period)}
+    scenario = replace(team.scenario, **(clear | size | {"route": route, "parked": 3.0} | changes))
+    return replace(team, scenario=scenario, late_start_s=0.0)
+
+
+def _convoy(number: int) -> Log:
+    """Simulate a team without relative motion. Precise ranges must not find its rotation in the odometry's noise."""
+    route = ("convoy", "formation", "mowing")[number // 2 % 3]
+    return _varied(number, route=route, **{"range_sigma": 0.03} if number % 4 == 1 else {}).simulate()
+
+
+def _skid_steering(number: int) -> Log:
+    return _varied(number, odometry_type="skid_steer", gyro=number % 3 == 0).simulate()
+
+
+def _nlos(number: int) -> Log:
+    if number // 2 % 2:
+        return _varied(number, route="warehouse", racks=0.4).simulate()
+    return _varied(number, nlos=0.2, nlos_burst=2.5, nlos_excess=0.9).simulate()
+
+
+def _rssi(number: int) -> Log:
+    """Simulate the paper's experiment, or correlated shadowing that is not declared, alone or beside ranges."""
+    if number % 3 == 0:
+        return simulate(Scenario(seed=number, robots=4, area=20.0, steps=160))
+    beside_ranges = {"sensors": ("range", "rssi"), "racks": 0.4} if number % 3 == 1 else {}
+    return simulate(replace(teams.RSSI, seed=number, area=16.0, steps=160, gyro=number % 4 < 2, **beside_ranges))
+
+
+def _other_sensors(number: int) -> Log:
+    choices: tuple[dict[str, object], ...] = (
+        {"sensors": ("bearing",)},
+        {"sensors": ("range", "bearing")},
+        {"sensors": ("pose",), "nlos": 0.25},
+        {"antennas": 2, "robots": 3},
+        {"beacons": 3, "surveyed": True},
+        {"beacons": 2},
+        {"odometry_type": "visual_inertial", "drones": 2},
+    )
+    return _varied(number, **choices[number % len(choices)]).simulate()
+
+
+def _uncalibrated(number: int) -> Log:
+    """Simulate errors that no setting declares: of the wheels, or of the ranges' offset, scale, time or noise."""
+    of_wheels = ({"wheel_scale": 1.08}, {"wheel_lag": 0.3}, {"odometry_noise": 2.5})
+    of_ranges: tuple[Callable[[Range], Range], ...] = (
+        lambda m: replace(m, range=m.range + 0.75),
+        lambda m: replace(m, range=m.range * 1.05),
+        lambda m: replace(m, stamp=m.stamp + 0.5),
+        lambda m: replace(m, sigma=0.01),
+    )
+    kind = number % (len(of_wheels) + len(of_ranges))
+    if kind < len(of_wheels):
+        return _varied(number, **of_wheels[kind]).simulate()
+    log, change = _varied(number).simulate(), of_ranges[kind - len(of_wheels)]
+    return replace(log, measurements=tuple(change(m) if isinstance(m, Range) else m for m in log.measurements))
+
+
+def _faulty(number: int) -> Log:
+    scenario = replace(faults.TEAM, seed=number, robots=3 + number // 2 % 2, area=16.0, steps=180, gyro=number % 3 == 0)
+    kinds: tuple[Callable[[Scenario], Log], ...] = (
+        faults.long_ranges,
+        lambda each: faults.long_ranges(each, onset=0.0),
+        faults.frozen_odometry,
+        faults.outage,
+        lambda each: faults.with_fault(each, lambda m, elapsed: m if elapsed % 20.0 > 1.5 else None),
+        lambda each: faults.with_fault(each, _with_odometry(lambda m: replace(m, v=m.v + 0.8), 6.0)),
+        lambda each: faults.with_fault(each, _with_odometry(lambda m: replace(m, omega=m.omega + 0.2), 3.0)),
+        lambda each: faults.with_fault(each, _with_odometry(lambda m: replace(m, start=m.start + 4, end=m.end + 4))),
+    )
+    return kinds[number // 2 % len(kinds)](scenario)
+
+
+def _with_odometry(
+    change: Callable[[Odometry], Odometry], duration_s: float = inf
+) -> Callable[[Measurement, float], Measurement]:
+    """Return the fault that changes a robot's odometry for some time."""
+    return lambda m, elapsed: change(m) if isinstance(m, Odometry) and elapsed <= duration_s else m
+
+
+def _kidnapped(number: int) -> Log:
+    """Half of the teams are pairs with the paper's odometry noise, whose single link can hide the move."""
+    if number // 2 % 2:
+        return _varied(number, route="warehouse", teleport=f"r2@35:{3 + number % 5}").simulate()
+    log = simulate(Scenario(seed=number, robots=2, area=12.0, steps=240, sensors=("range",), teleport="r2@60:6"))
+    return replace(log, configuration={}) if number % 2 else log
+
+
+def _large(number: int) -> Log:
+    robots = LARGE_TEAMS[number % len(LARGE_TEAMS)]
+    scenario = replace(teams.UWB, seed=number, robots=robots, area=2.0 * robots + 12.0, period=0.5, steps=120)
+    return simulate(replace(scenario, gyro=number % 3 == 0))
+
+
+FAMILIES: Mapping[str, Callable[[int], Log]] = {
+    "random": lambda number: draw_team(number).simulate(),
+    "convoy": _convoy,
+    "skid": _skid_steering,
+    "nlos": _nlos,
+    "rssi": _rssi,
+    "sensors": _other_sensors,
+    "uncalibrated": _uncalibrated,
+    "tags": lambda number: tag_population.draw_case(number).simulate(),
+    "faulty": _faulty,
+    "kidnapped": _kidnapped,
+    "large": _large,
+}
+
+
+def _alternating(family: str, first: int, count: int) -> list[GateTeam]:
+    return [GateTeam(family, number, ("unknown", "known")[number % 2]) for number in range(first, first + count)]
+
+
+TEAMS = (
+    *_alternating("large", 0, 4),  # The slowest teams come first, so that all processes finish together.
+    *_alternating("random", 7, 8),
+    # These teams drive parallel lanes, which say little about the turn scale, or have misled a release.
+    *(GateTeam("random", number, "known") for number in (26, 40, 42, 47, 58, 65, 74)),
+    *(GateTeam("random", number, "unknown") for number in (49, 97)),
+    *_alternating("convoy", 1000, 12),
+    *_alternating("skid", 1100, 12),
+    *_alternating("nlos", 1200, 12),
+    *_alternating("rssi", 1300, 12),
+    *_alternating("sensors", 1400, 14),
+    *_alternating("uncalibrated", 1500, 14),
+    *(GateTeam("tags", number, "known") for number in range(20)),
+    *_alternating("faulty", 1600, 16),
+    *_alternating("kidnapped", 200, 16),
+)
