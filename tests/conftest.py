@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import os
 import signal
+from importlib import import_module
 from tempfile import TemporaryDirectory
 
 import pytest
@@ -31,6 +32,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # The test processes already use all cores.
     os.environ["DGORL_STRICT"] = "1"  # An internal error of the estimator must fail the test.
+    import_module("tests.support.reseeding").reseed()  # This loads NumPy, which reads the number of threads.
     folder = TemporaryDirectory(prefix="dgorl-state-")
     os.environ["XDG_STATE_HOME"] = folder.name
     config.add_cleanup(folder.cleanup)
@@ -56,7 +58,10 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_auto_num_workers() -> int:
-    """Use one more worker than there are cores, because tests of live agents mostly wait."""
-    return (os.cpu_count() or 1) + 1
+@pytest.fixture
+def without_replays(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Skip the doctor's search for repairs and its test of the initial poses, which take nearly all of its time."""
+    from dgorl.diagnostics.repairs.advice import FitReport  # NumPy must not be loaded before `pytest_configure`.
+
+    monkeypatch.setattr("dgorl.diagnostics.log.try_repairs", lambda *_: FitReport())
+    monkeypatch.setattr("dgorl.diagnostics.log.check_initial_poses", lambda *_: ())

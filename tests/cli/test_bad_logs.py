@@ -10,6 +10,7 @@ import pytest
 from tests.support.commandline import Dgorl, error_line
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("file", "row"),
     [

@@ -38,6 +38,7 @@ def bag(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return write_bag(tmp_path_factory.mktemp("bags") / "drive", types, messages)
 
 
+@pytest.mark.long
 def test_inspect_lists_topics(dgorl: Dgorl, bag: Path) -> None:
     done = dgorl("inspect", bag)
     assert done.returncode == 0, done.stderr
@@ -64,6 +65,7 @@ def test_a_written_map_gives_the_same_result_as_the_inferred_one(dgorl: Dgorl, b
     assert "already exists" in error_line(dgorl("inspect", bag, "--write", tmp_path / "map.yaml"))
 
 
+@pytest.mark.long
 def test_doctor_uses_a_map_and_calibrate_refuses_one_without_a_bag(
     dgorl: Dgorl, bag: Path, small: Path, tmp_path: Path
 ) -> None:
@@ -76,6 +78,7 @@ def test_doctor_uses_a_map_and_calibrate_refuses_one_without_a_bag(
     assert "not a ROS bag" in error_line(dgorl("calibrate", small, "--map", tmp_path / "map.yaml"))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("before", "after", "expected"),
     [
@@ -102,6 +105,7 @@ def test_errors_in_a_map_are_located(
     assert expected in error_line(dgorl("run", bag, "--map", tmp_path / "map.yaml", "--out", tmp_path / "out"))
 
 
+@pytest.mark.slow
 def test_unreadable_files_are_refused_by_name(dgorl: Dgorl, bag: Path, tmp_path: Path) -> None:
     complete = next(bag.glob("*.db3")).read_bytes()
     ros1_types = store(1)
@@ -120,6 +124,7 @@ def test_unreadable_files_are_refused_by_name(dgorl: Dgorl, bag: Path, tmp_path:
     assert "no such file" in error_line(dgorl("inspect", tmp_path / "none.bag"))
 
 
+@pytest.mark.long
 def test_undefined_types_need_msg_files(dgorl: Dgorl, tmp_path: Path) -> None:
     """SQLite bags of ROS 2 Humble store no message definitions."""
     kind = "radios/msg/Distance"
@@ -144,6 +149,7 @@ def test_undefined_types_need_msg_files(dgorl: Dgorl, tmp_path: Path) -> None:
     assert json.loads((tmp_path / "out/summary.json").read_text())["measurements"] == ["range"]
 
 
+@pytest.mark.long
 def test_without_rosbags_it_says_what_to_install(bag: Path) -> None:
     program = "import sys; sys.modules['rosbags'] = None; from dgorl.cli.main import main; sys.exit(main(sys.argv[1:]))"
     argv = [sys.executable, "-c", program, "inspect", str(bag)]

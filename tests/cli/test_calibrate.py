@@ -29,6 +29,7 @@ def lab(dgorl: Dgorl, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return log
 
 
+@pytest.mark.slow
 def test_written_settings_are_accepted_by_run(dgorl: Dgorl, lab: Path, tmp_path: Path) -> None:
     out = tmp_path / "new" / "lab.yaml"
     done = dgorl("calibrate", lab, "--out", out)
@@ -48,6 +49,7 @@ def test_written_settings_are_accepted_by_run(dgorl: Dgorl, lab: Path, tmp_path:
     assert summary["configuration"]["ranging"]["sigma"] == fitted["ranging"]["sigma"]
 
 
+@pytest.mark.slow
 def test_stdout_holds_only_the_settings(dgorl: Dgorl, lab: Path) -> None:
     done = dgorl("calibrate", lab, "--truth", lab / "groundtruth.csv")
     assert done.returncode == 0, done.stderr
@@ -63,6 +65,7 @@ def test_stdout_holds_only_the_settings(dgorl: Dgorl, lab: Path) -> None:
     assert "95 % interval" in done.stderr
 
 
+@pytest.mark.slow
 def test_json_has_every_interval(dgorl: Dgorl, lab: Path) -> None:
     done = dgorl("calibrate", lab, "--json")
     fitted = json.loads(done.stdout)
@@ -77,6 +80,7 @@ def test_json_has_every_interval(dgorl: Dgorl, lab: Path) -> None:
             )
 
 
+@pytest.mark.slow
 def test_a_range_offset_is_fitted_without_ground_truth(dgorl: Dgorl, lab: Path, tmp_path: Path) -> None:
     log, out = tmp_path / "field", tmp_path / "field.yaml"
     log.mkdir()
@@ -105,6 +109,7 @@ def test_a_range_offset_is_fitted_without_ground_truth(dgorl: Dgorl, lab: Path, 
     assert bias("--config", out) == pytest.approx(0.0, abs=0.1)
 
 
+@pytest.mark.slow
 def test_an_rssi_survey_table_is_fitted(dgorl: Dgorl, tmp_path: Path) -> None:
     table = tmp_path / "survey.csv"
     rows = [f"{site},{d},{-40 - 3 * d - (d * k) % 3}" for site, k in (("hall", 1), ("yard", 2)) for d in range(1, 15)]

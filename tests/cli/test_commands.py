@@ -28,6 +28,7 @@ COMMANDS = (
 )  # fmt: skip
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", COMMANDS)
 def test_help_has_an_example(help_of: Help, name: str) -> None:
     done = help_of(name)
@@ -53,6 +54,7 @@ def test_overview_and_version(dgorl: Dgorl, help_of: Help) -> None:
     assert dgorl("--version").stdout == f"dgorl {package.__version__}\n"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -82,6 +84,7 @@ def test_the_config_template_lists_and_explains_every_default(dgorl: Dgorl) -> N
     assert json.loads(dgorl("config", "--json").stdout) == as_dict(Configuration())
 
 
+@pytest.mark.long
 def test_simulate_takes_every_option_and_the_seed(dgorl: Dgorl, tmp_path: Path) -> None:
     options = [
         "--robots", 4, "--area", 30, "--steps", 8, "--period", 1.0, "--speed", 0.4,
@@ -111,7 +114,7 @@ def test_simulate_refuses_invalid_scenarios(dgorl: Dgorl, tmp_path: Path) -> Non
     assert "teleport" in error_line(dgorl("simulate", "--teleport", "r1", "--out", tmp_path / "a"))
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_demo_finds_five_robots_from_unknown_poses(dgorl: Dgorl, tmp_path: Path) -> None:
     done = dgorl("demo", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
@@ -126,6 +129,7 @@ def test_the_demo_finds_five_robots_from_unknown_poses(dgorl: Dgorl, tmp_path: P
     assert "out/demo/figures/trajectories.png" in done.stdout
 
 
+@pytest.mark.slow
 def test_the_demo_of_the_paper_has_rssi_and_known_poses(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     summary = json.loads(dgorl("demo", "--paper", "--json", "--no-report", cwd=tmp_path).stdout)
     assert (summary["ticks"], summary["initial"], summary["measurements"]) == (100, "known", ["rssi"])
@@ -171,6 +175,7 @@ runpy.run_module("dgorl", run_name="__main__", alter_sys=True)
     assert (done.returncode, done.stdout, done.stderr) == (130, "", "interrupted\n")
 
 
+@pytest.mark.long
 @pytest.mark.skipif(sys.platform == "win32", reason="no SIGINT for one process")
 @pytest.mark.parametrize(
     ("name", "code", "message"), [("SIGINT", 130, "interrupted\n"), ("SIGTERM", -signal.SIGTERM, "")]

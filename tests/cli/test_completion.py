@@ -29,6 +29,7 @@ def bash_offers(script: Path, words: str, folder: Path | None = None) -> list[st
     return result.stdout.splitlines()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", COMMANDS)
 def test_options_in_the_help_and_its_examples_are_completed(
     help_of: Help, scripts: dict[str, Path], command: str
@@ -42,6 +43,7 @@ def test_options_in_the_help_and_its_examples_are_completed(
     assert {word for example in examples for word in example.split() if word.startswith("-")} <= offered
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "offered"),
     [
@@ -75,6 +77,7 @@ def test_fish_offers_matching_words(scripts: dict[str, Path], tmp_path: Path) ->
     assert [line.partition("\t")[0] for line in result.stdout.splitlines()] == ["known", "simulate", "team.yaml"]
 
 
+@pytest.mark.long
 def test_install_replaces_only_its_own_script(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -10,7 +10,7 @@ import pytest
 from tests.support.commandline import Dgorl, error_line
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_an_mcap_file_gives_the_same_estimates(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     """The estimates are identical, and `--estimates` embeds those of an earlier run."""
     done = dgorl("convert", small, tmp_path / "small.mcap")
@@ -29,6 +29,7 @@ def test_an_mcap_file_gives_the_same_estimates(dgorl: Dgorl, small: Path, tmp_pa
     assert {one["use"] for one in listed[0]["series"] if one["name"].endswith("/range")} == {"range"}
 
 
+@pytest.mark.long
 def test_data_that_a_format_cannot_store_is_listed(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     """The message ends with the options that make the conversion succeed."""
     error = error_line(dgorl("convert", small, tmp_path / "small.pyfg"))
@@ -44,6 +45,7 @@ def test_data_that_a_format_cannot_store_is_listed(dgorl: Dgorl, small: Path, tm
     assert "already exists" in error_line(dgorl("convert", small, small))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [

@@ -55,6 +55,7 @@ def test_a_robot_without_links_is_a_problem(dgorl: Dgorl, log: Path, tmp_path: P
     assert done.stderr.count("\n") == 1
 
 
+@pytest.mark.long
 @pytest.mark.skipif(sys.platform == "win32", reason="no pseudoterminal")
 def test_a_problem_is_shown_once_on_a_terminal(tmp_path: Path) -> None:
     """The error repeats the problem only if standard output is not a terminal."""
@@ -63,6 +64,7 @@ def test_a_problem_is_shown_once_on_a_terminal(tmp_path: Path) -> None:
     assert "dgorl: 1 problem found: see above" in shown
 
 
+@pytest.mark.long
 def test_a_warning_is_reported_without_failing(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
     """An odometry gap of two seconds gives a warning and exit code 0."""
     modified = tmp_path / "log"
@@ -100,6 +102,7 @@ def test_unreadable_inputs_are_reported(dgorl: Dgorl, tmp_path: Path) -> None:
     assert "dgorl: 3 problems found" in done.stderr
 
 
+@pytest.mark.long
 def test_a_missing_network_is_reported(tmp_path: Path) -> None:
     """The command runs in a network namespace that has only a loopback interface."""
     (tmp_path / "team.yaml").write_text("team: lab\ninsecure: true\nrobots: [r1, r2]\ntransport: {multicast: true}\n")
@@ -115,7 +118,7 @@ def test_a_missing_network_is_reported(tmp_path: Path) -> None:
     assert "✗ network this machine has no network: no interface has an address" in result.stdout
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_poor_run_leads_to_the_doctor_whose_settings_correct_the_mistake(dgorl: Dgorl, tmp_path: Path) -> None:
     log, repairs, mine = tmp_path / "log", tmp_path / "repairs.yaml", tmp_path / "mine.yaml"
     write_folder(with_mistakes(wired_team(seconds=40.0), swapped_radios("r2", "r3")), log)

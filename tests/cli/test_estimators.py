@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from dgorl import Range
+from dgorl.logs.writer import write_folder
 from tests.support.commandline import Dgorl, error_line
+from tests.support.teams import simulated
 
 
 @pytest.fixture(scope="module")
@@ -32,6 +36,7 @@ def hilly(dgorl: Dgorl, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return log
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["dead-reckoning", "naive", "ci", "split-ci", "trn"])
 def test_baselines_run(dgorl: Dgorl, hilly: Path, tmp_path: Path, name: str) -> None:
     with_report = name == "trn"  # All baselines return the same kind of estimate, and drawing takes seconds.
@@ -49,6 +54,7 @@ def test_baselines_run(dgorl: Dgorl, hilly: Path, tmp_path: Path, name: str) -> 
     assert (tmp_path / "figures/trajectories.png").exists() == with_report
 
 
+@pytest.mark.long
 def test_the_summary_names_the_source_of_a_baselines_initial_poses(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     done = dgorl("run", small, "--estimator", "split-ci", "--out", tmp_path, "--json", "--no-report")
     assert done.returncode == 0, done.stderr
@@ -75,6 +81,7 @@ def summary(folder: Path) -> dict:
     return json.loads((folder / "summary.json").read_text(encoding="utf-8"))
 
 
+@pytest.mark.slow
 def test_belief_propagation_matches_the_centralized_estimate(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     """Both runs publish the optimum of the graph, whereas the default is the tracker's mean."""
     centralized, distributed = tmp_path / "alone", tmp_path / "together"
@@ -96,19 +103,24 @@ def test_belief_propagation_matches_the_centralized_estimate(dgorl: Dgorl, small
     assert "Assumptions" not in done.stdout
 
 
-def test_consensus_reports_violated_network_assumptions(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
+@pytest.mark.long
+def test_consensus_reports_violated_network_assumptions(dgorl: Dgorl, tmp_path: Path) -> None:
     """r1 is out of range, so the network is disconnected and only the known initial poses locate r1."""
-    done = dgorl("run", small, "--initial", "known", "--distribution", "consensus", "--out", tmp_path, "--no-report")
-    distribution = summary(tmp_path)["distribution"]
+    log, out = simulated(steps=4, sensors=("range",)), tmp_path / "out"
+    kept = tuple(m for m in log.measurements if not (isinstance(m, Range) and "r1" in (m.robot, m.peer)))
+    write_folder(replace(log, measurements=kept), tmp_path / "log")
+    done = dgorl("run", tmp_path / "log", "--initial", "known", "--distribution", "consensus", "-o", out, "--no-report")
+    distribution = summary(out)["distribution"]
     assert distribution["rounds"] == {"median": 100, "largest": 100}
     assert {number: counts["broken"] for number, counts in distribution["assumptions"].items()} == {
         "1": 0,
         "2": 0,
-        "3": 12,
+        "3": 4,
     }
-    assert "assumption 3 did not hold in 12 of 12" in done.stdout
+    assert "assumption 3 did not hold in 4 of 4" in done.stdout
 
 
+@pytest.mark.long
 def test_incompatible_options_are_refused(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     for other in (("--estimator", "ci"), ("--solver", "g2o")):
         error = error_line(dgorl("run", small, "--distribution", "gbp", *other, "--out", tmp_path))

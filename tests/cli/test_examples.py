@@ -42,6 +42,7 @@ def test_systemd_accepts_the_unit(tmp_path):
     assert not complaints, done.stderr
 
 
+@pytest.mark.long
 def test_the_feed_example_sends_measurements_and_receives_estimates(tmp_path):
     endpoint = f"tcp/127.0.0.1:{free_port()}"
     (tmp_path / "team.yaml").write_text(TEAM, encoding="utf-8")
@@ -71,18 +72,21 @@ def program(name: str, *arguments: object) -> str:
     return done.stdout
 
 
+@pytest.mark.long
 def test_the_log_example_prints_one_line_per_update(small):
     lines = program("log.py", small).splitlines()
     assert len(lines) == 12
-    assert lines[0].startswith("0.5 isolated None ")
+    assert lines[0].startswith(("0.5 isolated None ", "0.5 ambiguous None "))  # r2 may start out of range.
 
 
+@pytest.mark.long
 def test_the_live_loop_example_prints_a_suggestion_for_each_peer():
     lines = program("live_loop.py", "--seconds", 3, "--rate", 10).splitlines()
     assert lines[-1].startswith("  3.0 s  r2 is ")
     assert lines[-1].count("r1: circle left") == 2
 
 
+@pytest.mark.slow
 def test_the_formation_example_assembles_its_triangle():
     first, *_, last = program("formation.py", 3).splitlines()
     assert first.endswith("maneuvers: r1, r2, r3")
@@ -90,6 +94,7 @@ def test_the_formation_example_assembles_its_triangle():
     assert float(re.search(r"slot error +(\S+) m", last)[1]) < 1.0
 
 
+@pytest.mark.slow
 def test_the_follow_me_example_follows_and_stops():
     *following, lost = program("follow_me.py").splitlines()
     assert all(re.search(r"position \(tag\), [23]\.\d m away, the robot drives", line) for line in following)
@@ -97,6 +102,7 @@ def test_the_follow_me_example_follows_and_stops():
     assert lost.endswith("the robot stops")
 
 
+@pytest.mark.slow
 def test_the_notebook_shows_maps():
     nbformat, nbclient = pytest.importorskip("nbformat"), pytest.importorskip("nbclient")
     notebook = nbformat.read(EXAMPLES / "notebook.ipynb", as_version=4)

@@ -23,6 +23,7 @@ def test_comments_of_the_configuration_are_for_users(dgorl: Dgorl) -> None:
     assert INTERNAL.findall(dgorl("config").stdout) == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [

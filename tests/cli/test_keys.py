@@ -35,6 +35,7 @@ def test_the_line_for_the_team_file_is_printed(dgorl: Dgorl, tmp_path: Path) -> 
     assert first.stdout == shown.stdout
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["world", "a/b", "", "../r1"])
 def test_invalid_robot_names_are_refused(dgorl: Dgorl, tmp_path: Path, name: str) -> None:
     done = dgorl("keys", "--robot", name, "--out", str(tmp_path / "x.key"))
@@ -42,6 +43,7 @@ def test_invalid_robot_names_are_refused(dgorl: Dgorl, tmp_path: Path, name: str
     assert not (tmp_path / "x.key").exists()
 
 
+@pytest.mark.long
 def test_no_key_is_overwritten(dgorl: Dgorl, tmp_path: Path) -> None:
     path = tmp_path / "r1.key"
     dgorl("keys", "--robot", "r1", "--out", str(path))

@@ -67,6 +67,7 @@ def test_a_users_file_in_the_way_is_refused_by_name(
     assert contents(tmp_path) == user_files
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("has_manifest", [True, False], ids=["this release", "earlier release"])
 def test_a_second_run_replaces_only_the_first(small: Path, results: Path, tmp_path: Path, has_manifest: bool) -> None:
     out = Path(shutil.copytree(results, tmp_path / "out"))
@@ -120,6 +121,7 @@ def test_too_many_result_tables_are_refused(workdir: Path, small: Path, capsys: 
     assert "40,000 result tables" in capsys.readouterr().err
 
 
+@pytest.mark.long
 def test_logs_with_the_same_name_get_separate_folders(small: Path, workdir: Path) -> None:
     for day in ("monday", "tuesday"):
         shutil.copytree(small, workdir / day / "lab")
@@ -168,6 +170,7 @@ def long_log(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return log
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("number", "expected"),
     [

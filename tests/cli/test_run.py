@@ -71,6 +71,7 @@ def test_with_json_stdout_holds_only_the_summary(dgorl: Dgorl, small: Path, tmp_
     assert not (tmp_path / "relative/r1").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="no pseudoterminal")
 def test_progress_is_shown_only_on_a_terminal(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     shown = on_terminal("run", small, "--out", tmp_path / "a", "--no-report")
@@ -107,6 +108,7 @@ def test_the_unchanged_config_template_declares_nothing(
     assert supplied_settings(sessions[1].configuration()) == from_log | {"solver": "native", "period": 0.5}
 
 
+@pytest.mark.long
 def test_evo_reads_the_trajectories(results: Path) -> None:
     evo = Path(sys.executable).parent / "evo_traj"
     folder = results / "relative/r1"
@@ -168,6 +170,7 @@ def test_initial_poses_are_unknown_by_default(dgorl: Dgorl, small: Path, tmp_pat
     assert "No ground truth" not in done.stderr
 
 
+@pytest.mark.long
 def test_measurements_long_after_the_last_odometry_cause_no_updates(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     """This happens when ranges have timestamps in milliseconds. No robot can be located without odometry."""
     log = tmp_path / "log"
@@ -191,6 +194,7 @@ def test_measurements_are_chosen(dgorl: Dgorl, small: Path, tmp_path: Path) -> N
     assert json.loads(done.stdout)["measurements"] == ["rssi", "bearing"]
 
 
+@pytest.mark.slow
 def test_without_ground_truth_the_errors_are_null(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     log = tmp_path / "log"
     shutil.copytree(small, log)
@@ -210,6 +214,7 @@ def test_without_ground_truth_the_errors_are_null(dgorl: Dgorl, small: Path, tmp
     assert "Left out 1: " in scored.stderr
 
 
+@pytest.mark.slow
 def test_dead_reckoning_without_measurements(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     log = tmp_path / "log"
     shutil.copytree(small, log)
@@ -224,6 +229,7 @@ def test_dead_reckoning_without_measurements(dgorl: Dgorl, small: Path, tmp_path
     assert "no peer can be located" in unknown.stdout
 
 
+@pytest.mark.long
 def test_one_robot(dgorl: Dgorl, tmp_path: Path) -> None:
     log = tmp_path / "log"
     log.mkdir()
@@ -245,6 +251,7 @@ def test_empty_log(dgorl: Dgorl, tmp_path: Path) -> None:
     assert not (tmp_path / "o").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "message"),
     [

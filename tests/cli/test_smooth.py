@@ -23,6 +23,7 @@ def log(tmp_path: Path) -> Path:
     return tmp_path / "log"
 
 
+@pytest.mark.slow
 def test_one_robot_gets_its_score_its_trajectory_and_its_beacons(log: Path, capsys: pytest.CaptureFixture[str]) -> None:
     out = log.parent / "out"
     assert main(["run", str(log), "--smooth", "--no-report", "-o", str(out)]) == 0
@@ -44,6 +45,7 @@ def test_a_baseline_cannot_be_smoothed(log: Path, capsys: pytest.CaptureFixture[
     assert "--smooth works only with --estimator dgorl" in capsys.readouterr().err
 
 
+@pytest.mark.long
 def test_trajectories_continue_in_a_new_frame_after_a_gap(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     whole = dgorl.simulate(
         dgorl.Scenario(robots=2, area=12.0, route="warehouse", sensors=("range", "bearing"), steps=100)

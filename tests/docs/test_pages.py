@@ -15,6 +15,7 @@ import pytest
 from tests.docs.pages import ROOT, missing_lines, parse_blocks, read_blocks, runnable_pages, split_command
 from tests.docs.workspace import add_key_to_team_file, create_workspace
 from tests.support.commandline import INTERRUPTED, Dgorl, command, killed_afterward
+from tests.support.reseeding import is_reseeded
 
 SHORTENING_FLAGS = {
     "bench": ["--only", "5x10", "--quick", "--peers", "none"],
@@ -69,6 +70,7 @@ def run_command(dgorl: Dgorl, line: str, folder: Path, *, should_fail: bool) -> 
 
 
 @pytest.mark.long
+@pytest.mark.skipif(is_reseeded(), reason="the pages show the output of their own seeds")
 @pytest.mark.parametrize("page", runnable_pages())
 def test_page_runs(page: str, dgorl: Dgorl, workspace: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder = shutil.copytree(workspace, tmp_path / "reader")

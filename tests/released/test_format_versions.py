@@ -55,6 +55,7 @@ def test_the_version_of_a_log_folder(team: TeamYaml, first_line: str, tmp_path: 
     assert team_text(read_team(path)) == team_text(team)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("settings", "version"), [(OLD, 2), (TAG, 4), (TOP_SPEED, 4), ({"optimize": "on_demand"}, 4)])
 def test_the_version_of_an_mcap_file(
     settings: dict[str, Any], version: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -171,6 +171,7 @@ def test_a_resumed_journal_is_migrated_and_each_run_keeps_its_settings(release: 
     assert len(list(dgorl.localize(log))) == len(log.live.steps)
 
 
+@pytest.mark.long
 def test_an_agent_accepts_the_released_agent_and_names_it_if_that_is_not_mutual(release: Path) -> None:
     with Bench(release, STOP_S + 5.0) as bench:
         agent = bench.start("r1", TeamFile.read(release / "team.yaml"), Key(private_key("r1")))

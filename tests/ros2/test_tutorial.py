@@ -141,8 +141,9 @@ def tutorial_script(domains: list[int]) -> str:
     return f"domains=(0 {' '.join(map(str, domains))})\n{script}wait\n"
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(find_spec("tf2_msgs") is None, reason="tf2_msgs is not installed; `make test-ros2` builds it")
-@pytest.mark.parametrize("killed", ["r2", pytest.param("r1", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("killed", ["r2", "r1"])
 def test_followers_share_a_frame_also_after_a_restart(tmp_path: Path, killed: str) -> None:
     domains = [free_domain() for _ in ROBOTS]
     (tmp_path / "examples").symlink_to(ROOT / "examples")

@@ -23,16 +23,16 @@ FIRST = 10
 WINDOWS: tuple[Any, ...] = ("all", 20.0)
 
 
-def trial(seed: int, scenario: Scenario, calibrated: bool = True) -> Mapping[str, Mapping[str, float]]:
+def trial(seed: int, scenario: Scenario) -> Mapping[str, Mapping[str, float]]:
     """Return error statistics by window length, and those of the bound under the key "bound".
 
     "square" and "heading" are the mean squared position [m²] and heading [rad²] errors. "inside" is the coverage of the
-    95 % ellipse, and "nees" is the mean normalized estimation error squared. With ``calibrated``, the estimator
-    calibrates the sensors online, whereas the bound assumes known sensors.
+    95 % ellipse, and "nees" is the mean normalized estimation error squared. The bound assumes known sensors, so
+    the estimator does not calibrate them.
     """
     log = simulate(replace(scenario, seed=seed))
     base = merge(Configuration(), log.configuration, "the simulated log")
-    base = replace(base, calibration=calibrated)
+    base = replace(base, calibration=False)
     result: dict[str, Mapping[str, float]] = {}
     for window in WINDOWS:
         pairs = collect(replay(log, replace(base, window=window)), log.truth).between_robots()

@@ -13,6 +13,7 @@ import runpy
 import signal
 import sys
 from importlib import import_module
+from pathlib import Path
 from pkgutil import iter_modules
 
 COMMANDS = "dgorl.cli.commands"
@@ -33,6 +34,7 @@ def main() -> None:
         *LAZY_MODULES,
     ):
         import_module(name)
+    runpy.run_path(str(Path(__file__).with_name("reseeding.py")))["reseed"]()
     gc.collect()
     gc.freeze()  # Otherwise, each child would scan these objects on exit and so copy their memory pages.
     for line in sys.stdin:

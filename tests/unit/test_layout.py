@@ -7,8 +7,11 @@ import pickle
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import cache
 from graphlib import TopologicalSorter
 from pathlib import Path
+
+import pytest
 
 from dgorl import Scenario, simulate
 
@@ -41,8 +44,13 @@ def layer(module: str) -> int:
     return LAYERS.index(max(names, key=len, default=""))
 
 
-def imported(path: Path) -> Iterator[str]:
-    """Yield the DGORL modules that a file imports anywhere in its code, without the ``dgorl.`` prefix."""
+@cache
+def imported(path: Path) -> tuple[str, ...]:
+    """Return the DGORL modules that a file imports anywhere in its code, without the ``dgorl.`` prefix."""
+    return tuple(_find_imports(path))
+
+
+def _find_imports(path: Path) -> Iterator[str]:
     for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
         if isinstance(node, ast.Import):
             names = [alias.name for alias in node.names]
@@ -79,6 +87,7 @@ def test_modules_have_no_import_cycles() -> None:
     assert order.index("estimator.pipeline") < order.index("localizer")
 
 
+@pytest.mark.long
 def test_an_agent_loads_nothing_that_only_other_commands_need() -> None:
     program = (
         "import sys; import dgorl.cli.main, dgorl.cli.commands.agent, dgorl.live.agent.process;"
@@ -88,6 +97,7 @@ def test_an_agent_loads_nothing_that_only_other_commands_need() -> None:
     assert not [name for name in done.stdout.split() if name.startswith(NOT_IN_AN_AGENT)]
 
 
+@pytest.mark.long
 def test_localization_loads_no_large_numpy_submodules(tmp_path: Path) -> None:
     """The first call of `unique`, `median` or `default_rng` loads numpy.ma or numpy.random, 8 MB together."""
     log = simulate(Scenario(robots=3, area=10.0, steps=90, sensors=("range", "rssi")))

@@ -128,6 +128,7 @@ def test_overlapping_odometry_is_saved_as_the_estimator_uses_it(tmp_path: Path, 
     np.testing.assert_allclose(last.estimates["r1"]["world"].pose, live.update(2.0)["world"].pose, atol=1e-9)
 
 
+@pytest.mark.slow
 @settings(max_examples=40, deadline=None, derandomize=True)
 @given(
     st.lists(
@@ -157,6 +158,7 @@ def test_the_reference_of_the_team_frame_is_recorded(tmp_path: Path) -> None:
         dgorl.open(tmp_path / "log")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "last",
     [Odometry("r1", 0.0, 0.5, 0.5, 0.2), Odometry("r1", 9.9, 10.7, 0.1, 0.0), Displacement("r2", 0, 1, 0.1, 0.0, 0.0)],
@@ -250,6 +252,7 @@ NATIVE_HANDLER = "libc = ctypes.CDLL(None); libc.signal(signal.SIGTERM, libc.abs
 WAIT_FOR_BOTH = "while not (os.path.exists('log/ranges.csv') and os.path.exists('second/ranges.csv')): time.sleep(0.01)"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "inside", "exit_code"),
     [

@@ -28,6 +28,7 @@ def run(*arguments: object, cwd: Path, **environment: str) -> subprocess.Complet
     )  # fmt: skip
 
 
+@pytest.mark.slow
 def test_the_gate_fails_on_a_regression(dgorl: Dgorl, tmp_path: Path) -> None:
     path = tmp_path / "baseline.json"
     options = ("bench", *TINY, "--peers", "none", "--baseline", path)
@@ -50,6 +51,7 @@ def test_the_gate_fails_on_a_regression(dgorl: Dgorl, tmp_path: Path) -> None:
     assert dgorl(*options, "--gate").returncode == 0
 
 
+@pytest.mark.slow
 def test_an_unavailable_reference_solver_is_skipped(tmp_path: Path) -> None:
     done = run("--peers", "g2o", cwd=tmp_path, PATH="", CXX="")
     assert done.returncode == 0, done.stderr
@@ -57,6 +59,7 @@ def test_an_unavailable_reference_solver_is_skipped(tmp_path: Path) -> None:
     assert "5x10" in done.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [

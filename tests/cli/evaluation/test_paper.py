@@ -80,6 +80,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return out
 
 
+@pytest.mark.slow
 def test_everything_is_written(folder: Path) -> None:
     written = {str(p.relative_to(folder)) for p in folder.rglob("*") if p.is_file() and p.parent.name != "parts"}
     written.discard(".dgorl-files")
@@ -95,6 +96,7 @@ def test_everything_is_written(folder: Path) -> None:
     assert len(table["step"]) == sum(len(t.estimators) * 5 * t.scenario.steps for t in Paper(trials=1, steps=6).plan())
 
 
+@pytest.mark.slow
 def test_every_claim_has_its_row(folder: Path) -> None:
     page = (folder / "claims.md").read_text(encoding="utf-8")
     result = {
@@ -111,6 +113,7 @@ def test_every_claim_has_its_row(folder: Path) -> None:
     assert all(result[name]["met"] in (True, False) for name in with_target)
 
 
+@pytest.mark.slow
 def test_a_second_run_reuses_the_cache_and_gives_the_same_result(folder: Path, tmp_path: Path) -> None:
     folder = Path(shutil.copytree(folder, tmp_path / "out"))
     before = {p.name: (p.stat().st_mtime_ns, p.read_bytes()) for p in (folder / "parts").iterdir()}
@@ -123,6 +126,7 @@ def test_a_second_run_reuses_the_cache_and_gives_the_same_result(folder: Path, t
     assert {claim["claim"] for claim in json.loads(done.stdout)["claims"]} >= set(CLAIMS)
 
 
+@pytest.mark.slow
 def test_an_interrupted_run_keeps_finished_trials(folder: Path, tmp_path: Path) -> None:
     out = tmp_path / "out"
     process = subprocess.Popen(
@@ -170,6 +174,7 @@ def test_an_output_path_that_is_a_file_is_refused(dgorl: Dgorl, tmp_path: Path) 
     assert "a file, not a folder" in error_line(dgorl("paper", "--out", tmp_path / "out", *TINY))
 
 
+@pytest.mark.slow
 def test_an_unreachable_cluster_is_reported(dgorl: Dgorl, tmp_path: Path) -> None:
     done = dgorl("paper", "--out", tmp_path / "out", *TINY, "--cluster", "tcp://127.0.0.1:9")
     assert "no Dask scheduler answers" in error_line(done)

@@ -192,6 +192,7 @@ def test_two_agents_exchange_data_and_exit_cleanly(launch: Callable[..., Process
     assert again.estimates()[-1].final
 
 
+@pytest.mark.slow
 def test_agents_connect_over_a_custom_transport(launch: Callable[..., Process], folder: Path) -> None:
     """The agents and `monitor` use the example transport, which sends datagrams to a multicast group."""
     shutil.copy(EXAMPLES / "datagrams.py", folder)

@@ -33,6 +33,7 @@ def wait(path: Path, condition: Callable[[list[dict]], bool]) -> list[dict]:
     return entries
 
 
+@pytest.mark.slow
 def test_repeated_warnings_are_logged_once_and_then_counted(tmp_path: Path) -> None:
     """The causes are invalid lines, a peer with another team file, a suspended process and a clock set back."""
     log = tmp_path / "r1.log"

@@ -84,6 +84,7 @@ def assert_same_final_estimates(fleet: Path, replayed: Path, members: set[str]) 
             assert row["status"] == estimate["status"]
 
 
+@pytest.mark.slow
 def test_distributed_optimization_runs_over_the_network(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
     def has_converged(summary: dict[str, Any]) -> bool:
         return "distribution" in summary and summary["distribution"]["cost_gap"]["median"] < 0.05
@@ -123,6 +124,7 @@ def test_a_fleet_on_a_reliable_network_matches_a_replay(dgorl: Dgorl, log: Path,
     run(dgorl, log, "--rate", 10, "--duration", 2, "--settle", 0, "--out", fleet)  # Reading did not block replacing.
 
 
+@pytest.mark.slow
 def test_agents_agree_despite_network_faults_a_restart_and_a_late_join(dgorl: Dgorl, tmp_path: Path) -> None:
     size = ("--simulation.robots", 3, "--simulation.steps", 48, "--simulation.area", 20)
     team = ("--simulate", *size, "--simulation.sensors", "rssi,range")
@@ -138,6 +140,7 @@ def test_agents_agree_despite_network_faults_a_restart_and_a_late_join(dgorl: Dg
     assert [robot for robot, _ in holdings].count("r2") == 1  # The restarted agent continued its epoch.
 
 
+@pytest.mark.slow
 def test_both_sides_of_a_partition_keep_running_and_merge_again(dgorl: Dgorl, tmp_path: Path) -> None:
     size = ("--simulation.robots", 4, "--simulation.steps", 50, "--simulation.area", 20)
     team = ("--simulate", *size, "--simulation.odometry-noise", 0.2)
@@ -158,6 +161,7 @@ def test_both_sides_of_a_partition_keep_running_and_merge_again(dgorl: Dgorl, tm
     assert float(table(tmp_path, "r1", "r4")[-1]["age"]) < 2.0
 
 
+@pytest.mark.slow
 def test_no_bundle_is_lost_or_renamed_when_every_agent_is_killed(dgorl: Dgorl, log: Path, tmp_path: Path) -> None:
     kills = [(f"r{k % 3 + 1}", 1.13 + 1.31 * k) for k in range(6)]
     events = [word for robot, t in kills for word in ("--kill", f"{robot}@{t:.2f}", "--join", f"{robot}@{t + 0.7:.2f}")]
@@ -199,6 +203,7 @@ def earlier_results(dgorl: Dgorl, log: Path, tmp_path_factory: pytest.TempPathFa
     return out
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="the test reads /proc")
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_an_interrupted_fleet_stops_its_agents_and_keeps_earlier_results(
@@ -234,6 +239,7 @@ def processes_using(folder: Path) -> list[str]:
     return pids
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("argv", "message"),
     [

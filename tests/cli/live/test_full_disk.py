@@ -29,6 +29,7 @@ def until(condition: Callable[[], bool]) -> bool:
     return True
 
 
+@pytest.mark.slow
 def test_an_agent_started_on_a_full_disk_joins_once_there_is_space(dgorl: Dgorl, tmp_path: Path) -> None:
     disk = tmp_path / "disk"
     disk.mkdir()

@@ -98,6 +98,7 @@ def test_monitoring_sends_nothing_to_the_robots(dgorl: Dgorl, team: LiveTeam) ->
     assert present(text) == ["r2", "r3"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("terminal", [False, True], ids=["pipe", "terminal"])
 def test_the_table_updates_until_interrupted(team: LiveTeam, terminal: bool) -> None:
     read_end, write_end = pty.openpty() if terminal else os.pipe()

@@ -58,6 +58,7 @@ def exchange_data(robots: dict) -> bool:
     return len(ages) == 2 and all(age is not None and age < 3.0 for age in ages)
 
 
+@pytest.mark.slow
 def test_an_agent_with_an_outdated_journal_can_rejoin(dgorl: Dgorl, tmp_path: Path) -> None:
     first, other = tmp_path / "state", tmp_path / "other"
     with live_team(tmp_path) as team:

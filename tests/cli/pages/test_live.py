@@ -44,6 +44,7 @@ def example_snapshot(x: float = 3.0, title: str = "lab") -> dict[str, Any]:
     return snapshot(title, TEAM, {"r1": r1, "r2": r2}, "2 of 4 robots are reporting", ["r4: silent <b>"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("size", "scheme"), [(PHONE, "light"), *slow((DESKTOP, "dark"))], ids=["phone", "desktop"])
 def test_the_page_shows_each_new_snapshot(browser: Browser, size: tuple[int, int], scheme: str) -> None:
     with served() as page, opened(browser, page.url, size, scheme, offline=False) as tab:
@@ -107,6 +108,7 @@ def test_requests_without_the_token_are_refused() -> None:
         urllib.request.urlopen(page.url, timeout=5)
 
 
+@pytest.mark.slow
 def test_a_live_team(browser: Browser, tmp_path: Path) -> None:
     """The page shows the statuses that running agents report, and Ctrl-C stops the monitor."""
     with live_team(tmp_path) as team:

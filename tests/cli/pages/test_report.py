@@ -74,6 +74,7 @@ def test_playback_and_viewpoint_selection(browser: Browser, results: Path, size:
         )
 
 
+@pytest.mark.slow
 def test_the_map_and_its_legend_fit_the_first_screen_of_a_desktop(page: Page) -> None:
     page.evaluate("() => scrollTo(0, 0)")
     bar, chart, legend = (page.locator(part).bounding_box() for part in (".time", "#map", "#map-legend"))
@@ -82,6 +83,7 @@ def test_the_map_and_its_legend_fit_the_first_screen_of_a_desktop(page: Page) ->
     assert page.evaluate("() => document.documentElement.scrollWidth <= innerWidth")
 
 
+@pytest.mark.slow
 def test_the_url_selects_a_pair_and_a_time(page: Page) -> None:
     go_to(page, "#ego=r3&peer=r2&t=2.4", "2.5 s")
     assert text(page, ".selected-pair") == "r3 → r2"
@@ -102,6 +104,7 @@ requestAnimationFrame(look);
 """
 
 
+@pytest.mark.slow
 def test_it_can_be_used_before_all_figures_are_drawn(browser: Browser, results: Path) -> None:
     """A click that comes while the charts are being created is handled, and the charts reflect it."""
     with opened(browser, "about:blank") as page:
@@ -168,6 +171,7 @@ def test_every_chart_has_a_legend(page: Page) -> None:
     assert min(entries) > 0
 
 
+@pytest.mark.slow
 def test_a_tag_has_a_marker_of_its_own_and_no_heading(browser: Browser, dgorl: Dgorl, tmp_path: Path) -> None:
     team = Scenario(robots=3, people=1, route="warehouse", area=14.0, period=0.2, steps=40, sensors=("range",))
     write_folder(simulate(team), tmp_path / "log")
@@ -211,6 +215,7 @@ def unusual(browser: Browser, dgorl: Dgorl, tmp_path_factory: pytest.TempPathFac
         yield ready(shown)
 
 
+@pytest.mark.slow
 def test_a_shared_link_opens_at_its_pair_and_time(unusual: Page) -> None:
     assert (text(unusual, ".selected-pair"), text(unusual, "#now")) == ("r3 → r2", "2.5 s")
 
@@ -232,6 +237,7 @@ def test_sensor_faults_are_listed(unusual: Page) -> None:
     assert re.search(r"r1: since t = 0\.\d s, the gyro reports deg/s", text(unusual, "#faults"))
 
 
+@pytest.mark.slow
 def test_the_demo_shows_its_racks_and_every_candidate(browser: Browser, dgorl: Dgorl, tmp_path: Path) -> None:
     done = dgorl("demo", "--out", tmp_path)
     assert "stuck" not in done.stdout, "all robots of the demo are healthy"

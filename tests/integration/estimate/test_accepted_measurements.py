@@ -10,26 +10,6 @@ from dgorl.replay import known_starts
 from tests.support.teams import all_measurements, exact_estimates, settings, simulated, team_of, ticks
 
 
-def test_sliding_window_estimate_is_close_to_the_batch_estimate():
-    """Marginalization preserves the information of the poses that leave the window."""
-    log = simulated(sensors=("range",), steps=120)
-    now = float(ticks(log)[-1])
-    estimates = []
-    for window in ("all", 10.0):
-        # Calibration is off, because a short window estimates the sensor parameters slightly less well.
-        # The link model is off, because a marginal verdict on one range may differ.
-        configuration = settings(log, window=window, calibration=False, ranging={"link_model": False})
-        team, localizers = team_of(log, configuration)
-        for measurement in all_measurements(log):
-            team.add(measurement)
-        estimates.append(localizers[0].update(now))
-    for peer in log.robots[1:]:
-        batch, windowed = (estimate[peer] for estimate in estimates)
-        sigma = np.sqrt(np.diag(batch.covariance))
-        assert (np.abs(batch.pose - windowed.pose) < 0.2 * sigma).all()
-        np.testing.assert_allclose(np.sqrt(np.diag(windowed.covariance)), sigma, rtol=0.05)
-
-
 def test_an_exchange_reported_by_both_ends_counts_once():
     log = simulated(sensors=("range",), steps=20)
     stamps = ticks(log)

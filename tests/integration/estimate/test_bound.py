@@ -14,24 +14,18 @@ from dgorl.simulation.scenario import Scenario
 from tests.support.bound_trial import trial
 from tests.support.teams import settings, simulated
 
-pytestmark = pytest.mark.long
 
-
-@pytest.mark.parametrize(
-    ("trials", "calibrated", "max_ratio", "min_coverage"),
-    [(3, True, 1.2, 0.9), pytest.param(100, False, 1.05, 0.92, marks=pytest.mark.slow)],
-)
-def test_error_is_close_to_the_bound(trials, calibrated, max_ratio, min_coverage):
-    """The bound assumes known sensor parameters, so an estimate that calibrates them online stays above it."""
-    result = [trial(seed, Scenario(), calibrated) for seed in range(1000, 1000 + trials)]
+@pytest.mark.slow
+def test_error_is_close_to_the_bound():
+    result = [trial(seed, Scenario()) for seed in range(1000, 1100)]
     lower_bound = np.mean([t["bound"]["square"] for t in result])
     for window in ("all", "20.0"):
         square = np.mean([t[window]["square"] for t in result])
-        assert np.sqrt(square / lower_bound) <= max_ratio
-        assert np.mean([t[window]["inside"] for t in result]) >= min_coverage
+        assert np.sqrt(square / lower_bound) <= 1.05
+        assert np.mean([t[window]["inside"] for t in result]) >= 0.92
     windowed, batch = (np.mean([t[w]["square"] for t in result]) for w in ("20.0", "all"))
     # The window publishes the tracker's mean and the batch its optimum. The mean may well have the smaller error.
-    assert np.sqrt(windowed / batch) < (1.03 if calibrated else 1.01)
+    assert np.sqrt(windowed / batch) < 1.01
 
 
 def test_bound_with_known_initial_poses_starts_at_their_prior():
@@ -39,7 +33,8 @@ def test_bound_with_known_initial_poses_starts_at_their_prior():
     log = simulated(robots=2, steps=20)
     first = bound(log, settings(log), list(known_starts(log)), np.array([0.5]))
     (covariance,) = first["r1", "r2"]
-    distance = np.hypot(*(log.truth["r1"][1, 1:3] - log.truth["r2"][1, 1:3]))
+    # The initial heading of r1 acts on the distance from its initial position, which is a step further away at most.
+    distance = np.hypot(*(log.truth["r1"][1, 1:3] - log.truth["r2"][1, 1:3])) + 0.6
     sigma, turn = 2 * 0.05**2 + 2 * 0.1**2, np.radians(1) ** 2 + np.radians(0.5) ** 2
     # The upper limit is the priors plus one odometry step; the first RSSI measurement adds little.
     assert np.trace(covariance[:2, :2]) <= 2 * sigma + turn * distance**2 + 1e-9

@@ -90,6 +90,7 @@ event_times = st.sampled_from([5.0, 7.5, 8.25, 10.0, 11.3, 12.5, 15.0, 16.0])
 events = st.tuples(event_times, st.sampled_from(["epoch", "0.4", "1.0", "2.5", "6.0", "7.5"]))
 
 
+@pytest.mark.slow
 @settings(deadline=None, max_examples=6)
 @given(
     discontinuities=st.dictionaries(st.sampled_from(ROBOTS), st.lists(events, max_size=3, unique_by=lambda b: b[0])),
@@ -102,6 +103,7 @@ def test_estimate_does_not_depend_on_earlier_update_times(discontinuities, step,
     assert_independent_of_updates(discontinuities, step, times, shift, window)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("at", [10.0, 11.3, *slow(12.5)])
 @pytest.mark.parametrize("shift", [0.0, -CONTIGUOUS_S / 2])
 def test_measurement_at_the_start_of_an_epoch_belongs_to_the_new_epoch(at: float, shift: float) -> None:

@@ -60,6 +60,7 @@ def test_without_initial_poses_peers_are_ambiguous_with_candidates_or_isolated()
         assert estimate[peer].resolve_by
 
 
+@pytest.mark.long
 def test_without_ranges_a_peer_with_a_known_initial_pose_becomes_unobservable():
     starts = [start("r1", 0, 0, 0), start("r2", 3, 0, 0)]
     localizer = localizer_with("r1", [*starts, *drive("r1", 0, 900), *drive("r2", 0, 900)], history=1000)
@@ -68,6 +69,7 @@ def test_without_ranges_a_peer_with_a_known_initial_pose_becomes_unobservable():
     assert "exceeds" in localizer.update(900.0)["r2"].reason
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("window", [30.0, "all"])
 def test_silent_peer_ages_becomes_isolated_and_is_ambiguous_on_return(window):
     measurements = [start("r1", 0, 0, 0), start("r2", 3, 0, 0), *drive("r1", 0, 240)]

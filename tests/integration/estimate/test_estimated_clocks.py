@@ -162,6 +162,7 @@ def test_estimated_clocks_match_perfect_clocks_on_fast_links():
     assert max(ratios) < 1.2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("pairs", "seeds"), [(all_pairs, 1), *slow((all_pairs, 4), (chain_pairs, 4))])
 def test_estimated_clocks_work_on_slow_and_lossy_links(pairs, seeds):
     """Delays are 0 to 0.5 s and half of the messages are lost, in a fully connected network and in a chain."""
@@ -176,6 +177,7 @@ def test_estimated_clocks_work_on_slow_and_lossy_links(pairs, seeds):
     assert estimated < 1.15 * perfect
 
 
+@pytest.mark.slow
 def test_late_shuffled_and_duplicated_arrival_gives_the_same_estimate(log):
     """Half a minute after the last message, the estimate is independent of arrival times and order."""
     seed = 0

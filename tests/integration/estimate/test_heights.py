@@ -44,6 +44,7 @@ def crossing(solver: str = "native", heights: bool = True) -> Localizer:
     return localizer
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("solver", ["native", "g2o", "gtsam"])
 def test_drone_directly_overhead_is_located(solver: str) -> None:
     if solver != "native":

@@ -61,6 +61,7 @@ def build_measurement(description):
     return make(*robots, timing, *rest)
 
 
+@pytest.mark.long
 @hypothesis_settings(
     deadline=None,
     max_examples=15,
@@ -108,6 +109,7 @@ def test_large_clock_jump_does_not_slow_the_update(window):
     np.testing.assert_allclose(peer.pose[:2] ** 2 @ [1, 1], 9.0, rtol=0.05)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("window", "silence"), [("all", 22.0), (30.0, 380.0), *slow((30.0, 22.0), ("all", 380.0))])
 def test_skipping_a_silent_period_equals_computing_every_checkpoint(window, silence):
     measurements = [start("r1", 0, 0, 0), start("r2", 3, 0, 0), *drive("r1", 0, 20), *drive("r2", 0, 20)]
@@ -157,6 +159,7 @@ def test_update_rejects_an_invalid_time(now):
         Localizer("r1").update(now)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("exchange", [False, True])
 def test_high_rate_ranges_are_subsampled_independently_of_order(exchange):
     """Ranges at 1000 Hz are limited to 50 Hz, and any arrival order gives a bit-identical estimate."""

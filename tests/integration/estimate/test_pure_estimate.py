@@ -38,6 +38,7 @@ def test_all_at_once_and_shuffled_equals_in_order(log, configuration, expected):
         assert result == {key: value for key, value in expected.items() if key[0] == now}
 
 
+@pytest.mark.long
 def test_late_measurements_give_the_same_estimate(log, configuration, expected):
     seed = 0
     rng = random.Random(seed)
@@ -63,6 +64,7 @@ def test_estimate_does_not_depend_on_the_update_rate(log, configuration, expecte
     assert infrequent == {key: expected[key] for key in infrequent}
 
 
+@pytest.mark.slow
 def test_precomputing_checkpoints_incrementally_does_not_change_the_estimate(log, configuration):
     rng = random.Random(3)
     stamps = [float(now) for now in ticks(log)]
@@ -106,6 +108,7 @@ def estimates_after_updates(log, configuration, measurements, stamps, now, incre
     return exact_estimates(localizers, now)
 
 
+@pytest.mark.long
 def test_odometry_that_resumes_at_a_checkpoint_time_is_not_part_of_that_checkpoint():
     log = simulated(sensors=("range",), steps=94)
     configuration = settings(log, window="all")
@@ -116,6 +119,7 @@ def test_odometry_that_resumes_at_a_checkpoint_time_is_not_part_of_that_checkpoi
     ) == estimates_after_updates(log, configuration, measurements, (), now)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("incremental", [False, True])
 def test_pause_longer_than_history_gives_the_same_estimate_with_or_without_updates(incremental):
     log = simulated(sensors=("range",), steps=140)
@@ -126,6 +130,7 @@ def test_pause_longer_than_history_gives_the_same_estimate_with_or_without_updat
     assert estimates_after_updates(log, configuration, measurements, np.arange(1.0, 32.0), now, incremental) == expected
 
 
+@pytest.mark.slow
 def test_late_measurement_is_replayed_with_all_data_behind_the_hypotheses():
     """While a robot is ambiguous, a checkpoint that is ``history`` seconds old needs data that is twice as old."""
     log = simulated(robots=2, steps=170, motion="straight", area=60.0, comm_range=400.0)
@@ -140,6 +145,7 @@ def test_late_measurement_is_replayed_with_all_data_behind_the_hypotheses():
     assert estimates_after_updates(log, configuration, measurements, stamps, now) == expected
 
 
+@pytest.mark.long
 def test_every_robot_computes_the_same_team_estimate(log, configuration):
     """Robots that receive the same data in different orders agree bit for bit, and their poses compose."""
     measurements = all_measurements(log)
@@ -168,6 +174,7 @@ def test_every_robot_computes_the_same_team_estimate(log, configuration):
     np.testing.assert_allclose(se2.inverse(result[a][b].pose), result[b][a].pose, atol=1e-9)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("shift", [(100.0, -40.0, 2.5), (500e3, 5400e3, -1.0)], ids=["100 m", "map"])
 def test_estimate_is_invariant_to_the_frame_of_the_initial_poses(log, configuration, shift):
     """Gauge invariance: transforming all initial poses together changes no relative pose."""
@@ -203,6 +210,7 @@ def test_measurements_older_than_history_are_rejected_and_counted():
     assert estimate.rejected["too late"] >= 10
 
 
+@pytest.mark.long
 def test_repeatedly_late_data_is_deferred_to_the_next_checkpoint():
     """Data more than 10 s late is accepted immediately six times, as after a network partition, then deferred."""
     log = simulated(steps=80)
@@ -230,6 +238,7 @@ def test_repeatedly_late_data_is_deferred_to_the_next_checkpoint():
     assert later == causal_estimates(log, configuration, [41.5])
 
 
+@pytest.mark.long
 def test_ground_truth_does_not_leak_into_the_estimate(tmp_path):
     """Corrupting the ground truth after the initial poses leaves the estimates unchanged."""
     from dgorl.logs.formats import read

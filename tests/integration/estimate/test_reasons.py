@@ -80,6 +80,7 @@ def test_clock_offset_is_given_as_the_reason(offset: float, offset_robot: str) -
     assert last["a"]["b"].status == Status.ISOLATED
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("too_fast", ["v", "omega"])
 @pytest.mark.parametrize("since", [0.0, 30.0])
 def test_rejected_odometry_is_not_reported_as_missing(too_fast: str, since: float) -> None:
@@ -115,6 +116,7 @@ def test_initial_pose_alone_does_not_indicate_a_clock_offset() -> None:
     assert localizer.update(40.0)["b"].reason == "no odometry from b for 32 s"
 
 
+@pytest.mark.slow
 def test_robot_that_starts_later_is_not_reported_as_a_clock_offset() -> None:
     localizer = Localizer("a")
     add_odometry(localizer, "a", 0.0, 300)
@@ -125,6 +127,7 @@ def test_robot_that_starts_later_is_not_reported_as_a_clock_offset() -> None:
     assert "clocks" not in localizer.update(320.0)["b"].reason
 
 
+@pytest.mark.slow
 def test_uninformative_odometry_is_not_reported_as_straight_driving() -> None:
     """The robots drive curves, but their odometry has a standard deviation of 30 m."""
     log = simulate(Scenario(robots=3, area=15.0, sensors=("range",), steps=100, odometry_noise=0.2, seed=4))

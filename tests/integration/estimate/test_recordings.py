@@ -35,6 +35,7 @@ def mrclam() -> Log:
     return formats.read(recording("mrclam6"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kinds", "position", "heading"), [({"range", "bearing"}, 0.42, 10.5), ({"range"}, 0.70, 17.5)]
 )
@@ -47,6 +48,7 @@ def test_mrclam(mrclam, kinds, position, heading, seconds):
     assert team["coverage_95"] >= 0.8
 
 
+@pytest.mark.slow
 def test_tiers():
     log = formats.read(recording("tiers/tiers.pyfg"))
     truth = read_truth(recording("tiers/tiers_truth.csv"), log.robots)

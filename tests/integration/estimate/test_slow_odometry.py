@@ -63,6 +63,7 @@ def fed(log: Log, until: float = np.inf) -> Localizer:
     return localizer
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rate_hz", [1, 2])
 def test_an_update_is_dated_at_the_newest_step(rate_hz: int) -> None:
     log = slow_log(rate_hz)
@@ -89,6 +90,7 @@ def test_a_step_that_is_overdue_is_late() -> None:
     assert (estimate.stamp, estimate["r2"].reason_code) == (21.5, "own_odometry_late")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", ["shared", "estimated"])
 def test_an_agent_dates_its_reports_and_its_journal_repeats_them(tmp_path: Path, clock: str) -> None:
     log = slow_log(1)
@@ -105,7 +107,7 @@ def test_an_agent_dates_its_reports_and_its_journal_repeats_them(tmp_path: Path,
         assert main(["run", str(tmp_path / "r1.journal"), "--no-report", "--out", str(tmp_path / "out")]) == 0
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_real_robots_with_odometry_at_1_hz_are_located(tmp_path: Path) -> None:
     shutil.unpack_archive(recording("archives/4robots_data_01.tar.xz"), tmp_path, filter="data")
     ticks = dgorl.localize(dgorl.open(tmp_path / "4robots_data_01"), egos=["t1"])

@@ -28,6 +28,7 @@ def test_invariants_hold_for_random_event_sequences(sequences: int, steps: int) 
     )
 
 
+@pytest.mark.slow
 def test_hypothesis_variance_stays_positive_after_a_long_event_sequence() -> None:
     """Subtracting the last step's noise from a pose that the weak prior holds tighter gives a negative variance."""
     state = TeamMachine()

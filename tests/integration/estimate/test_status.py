@@ -51,7 +51,8 @@ def test_stationary_team_is_never_located(robots):
         assert command not in ("", "stand still")
 
 
-@pytest.mark.parametrize("seed", [0, *slow(1)])
+@pytest.mark.long
+@pytest.mark.parametrize("seed", [0])
 @pytest.mark.parametrize("robots", [2, 3])
 def test_a_team_that_drives_straight_is_never_located(robots, seed):
     """The robots drive straight in different directions, which leaves only the flip ambiguity."""
@@ -67,6 +68,7 @@ def test_a_team_that_drives_straight_is_never_located(robots, seed):
 FORMATION = np.array([[0.0, 0.0, 0.0], [0.0, 4.0, 0.0], [-3.0, 2.0, 0.0]])
 
 
+@pytest.mark.slow
 def test_a_symmetric_formation_stays_ambiguous():
     """All robots drive straight at one speed, so the mirror image about the line of travel always fits as well."""
     log = log_of(FORMATION, straight(75.0, 3))
@@ -79,6 +81,7 @@ ABREAST = np.array([[0.0, 0.0, 0.0], [0.0, 5.0, 0.0]])
 MIRRORED = np.array([[0.0, 0.0, 0.2], [0.0, 5.0, -0.2]])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("starts", [CROSSING, ABREAST, MIRRORED], ids=["crossing", "abreast", "mirror-symmetric"])
 def test_following_the_maneuvers_resolves_the_flip_ambiguity(starts):
     """Two robots drive straight for 16 s. Then they follow their maneuvers, and find each other on the correct side."""
@@ -94,6 +97,7 @@ def test_following_the_maneuvers_resolves_the_flip_ambiguity(starts):
     assert np.hypot(*(step.estimates["r1"]["r2"].pose - truth)[:2]) < 0.3 * np.hypot(*truth[:2])
 
 
+@pytest.mark.long
 def test_a_located_peers_status_follows_its_posterior():
     """A stationary robot reaches at most the status `position`, because ranges do not determine its heading."""
     circle = np.tile([0.5, 0.2], (steps(60.0), 1))

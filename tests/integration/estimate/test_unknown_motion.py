@@ -87,6 +87,7 @@ CASES: dict[str, Callable[[], Drive]] = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("case", CASES)
 def test_no_located_pose_is_wrong_and_the_team_recovers(case: str) -> None:
     drive = CASES[case]()
@@ -116,6 +117,7 @@ def test_ranges_correct_a_peer_whose_odometry_is_missing() -> None:
     assert drive.error(EVENT + 24, "r2", localizer.predict(22.4)["r2"])[1] < 3.0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("twist", [(-1.0, 0.0), (-0.9, 0.1), (1.0, 0.3), (0.0, 0.0)])
 def test_a_peer_that_leaves_its_prediction_far_behind_is_never_located_wrongly(twist: tuple[float, float]) -> None:
     drive = Drive("r2", twist, 100, delay=inf)

@@ -64,6 +64,7 @@ def test_gauss_newton_step_of_the_window_equals_that_of_the_full_problem(world, 
         )
 
 
+@pytest.mark.slow
 def test_updates_are_close_to_optimizing_the_whole_checkpoint_window(monkeypatch: pytest.MonkeyPatch) -> None:
     """An update that optimizes replaces all but the last 10 s by a prior, which costs almost no accuracy.
 

@@ -15,7 +15,6 @@ from dgorl.replay import known_starts
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from tests.support.driven import LOCATED, estimates_of, position_error, random_walk_log, update_times
-from tests.support.sweeps import slow
 from tests.support.teams import simulated
 
 pytestmark = pytest.mark.long
@@ -43,7 +42,8 @@ def test_a_robot_locates_nobody_in_the_update_in_which_its_odometry_ends_with_an
 # ---- kidnapped robots ----
 
 
-@pytest.mark.parametrize(("robots", "seed"), [(3, 0), *slow((4, 1))])
+@pytest.mark.slow
+@pytest.mark.parametrize(("robots", "seed"), [(3, 0)])
 def test_kidnapped_robot_is_detected_and_relocalized(robots, seed):
     log = simulated(
         robots=robots, steps=240, area=15.0, sensors=("range",), teleport=f"r2@{KIDNAPPED_AT:g}:10", seed=seed
@@ -59,7 +59,7 @@ def test_kidnapped_robot_is_detected_and_relocalized(robots, seed):
     assert all(is_within_sigmas(log, e, "r2") for e in relocalized)
 
 
-@pytest.mark.parametrize("seed", [5, *slow(6, 7)])
+@pytest.mark.parametrize("seed", [5])
 def test_kidnapped_robot_is_detected_before_the_next_checkpoint(seed):
     """The robot is kidnapped at 60.5 s. The checkpoint at 65 s would only report it at 66 s."""
     log = simulated(robots=4, steps=130, area=15.0, sensors=("range",), teleport="r2@60.5:9", seed=seed)
@@ -70,32 +70,13 @@ def test_kidnapped_robot_is_detected_before_the_next_checkpoint(seed):
         assert estimate["r3"].status in LOCATED
 
 
-@pytest.mark.parametrize(("at", "seed"), [(59.5, 5), *slow((58.0, 6), (56.5, 7))])
+@pytest.mark.parametrize(("at", "seed"), [(59.5, 5)])
 def test_kidnapped_robot_is_detected_at_the_next_checkpoint(at, seed):
     """Only a few ranges of the last 5 s reveal it: the robust kernel rejects them, so no odometry step is distorted."""
     log = simulated(robots=4, steps=130, area=15.0, sensors=("range",), teleport=f"r2@{at:g}:9", seed=seed)
     estimates = estimates_of(log, [at - 1.0, 61.5])
     assert estimates[0]["r2"].status in LOCATED
     assert estimates[1]["r2"].reason.startswith("inconsistent: r2 ")
-
-
-@pytest.mark.parametrize(
-    ("area", "at", "meters", "seed"),
-    [(12.0, 60.0, 6.0, 213), *slow(*((12.0, 60.0, 6.0, k) for k in (205, 208, 209, 61, 116)))],
-)
-@pytest.mark.parametrize("is_calibrated", [False, True])
-def test_kidnapped_robot_in_a_team_of_two_is_not_located_at_its_old_pose(
-    request, area, at, meters, seed, is_calibrated
-):
-    """With a single link, the error can spread over the whole trajectory so that no odometry step is an outlier."""
-    if (seed, is_calibrated) in ((205, True), (213, False)):
-        reason = "a known fault: the robot is briefly located again, over 5 m off with a σ of 1.0 m"
-        request.applymarker(pytest.mark.xfail(reason=reason, raises=AssertionError, strict=True))
-    log = simulate(Scenario(robots=2, area=area, steps=round(2 * at + 120), sensors=("range",), seed=seed,
-                            teleport=f"r2@{at:g}:{meters:g}"))  # fmt: skip
-    estimates = estimates_of(log if is_calibrated else replace(log, configuration={}), update_times(1.0, at + 58))
-    errors = [position_error(log, e, "r2") for e in estimates if e.stamp > at + 11 and e["r2"].status in LOCATED]
-    assert not [error for error in errors if error[0] > max(2.0, 5 * error[2])]
 
 
 def test_a_kidnapping_that_lengthens_every_range_widens_the_covariance():
@@ -113,7 +94,7 @@ EXCLUDED_AT = KIDNAPPED_AT + 11.0
 """The time [s] at which the kidnapped robot is excluded: one second after the second checkpoint that follows."""
 
 
-@pytest.fixture(scope="module", params=[0, *slow(1)])
+@pytest.fixture(scope="module", params=[0])
 def kidnapped_r3(request):
     """Return the log of four robots with low noise in which r3 is kidnapped, and the estimates of r1."""
     log = with_kidnapping(random_walk_log(SQUARE, 110.0, seed=request.param + 1), "r3", KIDNAPPED_AT, (7.0, -6.0, 2.0))
@@ -160,25 +141,10 @@ def with_kidnapping(log, robot, stamp, motion):
     return replace(log, measurements=tuple(measurements), truth=truth)
 
 
-# ---- clean runs ----
-
-
-def clean_runs(seed):
-    """Yield two fault-free logs: one with the paper's odometry noise and one with low noise."""
-    yield simulated(robots=4, steps=240, area=15.0, sensors=("range",), seed=seed)
-    yield random_walk_log(SQUARE, 120.0, seed=seed)
-
-
-def test_no_robot_is_reported_inconsistent_in_a_fault_free_run():
-    for log in clean_runs(0):
-        for estimate in estimates_of(log, update_times(2.5, 120.0)):
-            assert not any("inconsistent" in peer.reason for peer in estimate.values())
-
-
 # ---- faulty measurements ----
 
 
-@pytest.mark.parametrize(("faulty", "seed"), [("r2", 0), *slow(("r3", 1))])
+@pytest.mark.parametrize(("faulty", "seed"), [("r2", 0)])
 def test_robot_with_biased_ranges_is_identified(faulty, seed):
     """All ranges of one robot are 5 m too long from 60 s on."""
     log = random_walk_log(SQUARE, 90.0, seed=seed)

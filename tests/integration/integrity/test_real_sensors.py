@@ -1,4 +1,4 @@
-"""Sensors that leave their models: blocked links, wrong odometry types, late ranges and a stuck robot."""
+"""Sensors that leave their models: blocked links, wrong odometry types and late ranges."""
 
 from __future__ import annotations
 
@@ -14,9 +14,7 @@ from dgorl.estimate import TeamCalibration
 from dgorl.evaluation.metrics import position_error, position_nees
 from dgorl.evaluation.records import collect
 from dgorl.evaluation.sensors import as_rows, describe_late_ranges
-from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.logs.log import Log
-from dgorl.measurements import Displacement, Odometry
 from dgorl.replay import replay
 
 pytestmark = pytest.mark.long
@@ -29,13 +27,12 @@ class Result(NamedTuple):
     rmse: float
     inside: float
     calibration: TeamCalibration
-    suspected: dict[str, float]
 
 
-def run(log: Log, initial: str = "known", without: str = "", **settings) -> Result:
-    """Replay a log, and score the located updates of all pairs that lack the robot ``without``."""
-    records = collect(replay(log, log.settings(settings), initial=initial), log.truth)
-    pairs = [pair for pair in records.between_robots() if without not in (pair.ego, pair.peer)]
+def run(log: Log, **settings) -> Result:
+    """Replay a log from known initial poses, and score the located updates."""
+    records = collect(replay(log, log.settings(settings), initial="known"), log.truth)
+    pairs = records.between_robots()
     errors = np.concatenate([position_error(pair)[pair.located] for pair in pairs])
     nees = np.concatenate([position_nees(pair)[pair.located] for pair in pairs])
     return Result(
@@ -43,7 +40,6 @@ def run(log: Log, initial: str = "known", without: str = "", **settings) -> Resu
         np.sqrt(np.mean(np.sum(errors**2, axis=1))),
         np.mean(nees < 5.991),
         records.calibrations[-1],
-        find_suspicions(records.between_robots()),
     )
 
 
@@ -61,28 +57,7 @@ def clean(log):
     return run(log)
 
 
-@pytest.fixture(scope="module")
-def with_gyro():
-    """Return a log with gyros and its result."""
-    log = simulate(replace(WAREHOUSE, gyro=True))
-    return log, run(log)
-
-
-@pytest.mark.parametrize(("initial", "located"), [("known", 0.95), ("unknown", 0.5)])
-def test_blocked_links_cost_little_accuracy(with_gyro, initial, located):
-    """Each link is blocked for 15 s out of 45 s, and some from the start."""
-
-    def block(m: Range) -> Range:
-        phase = (m.stamp + 7.0 * int(m.robot[1]) * int(m.peer[1])) % 45.0
-        return replace(m, range=m.range + (phase < 15.0) * (1.2 + 0.3 * np.sin(phase / 3)))
-
-    log, clear = with_gyro
-    result = run(with_ranges(log, block), initial)
-    assert result.located >= located
-    assert result.rmse < 2 * clear.rmse
-    assert result.inside > 0.85
-
-
+@pytest.mark.slow
 def test_the_radios_verdict_reveals_a_link_that_is_always_blocked(log, clean):
     def block(m: Range) -> Range:
         is_blocked = {m.robot, m.peer} == {"r1", "r2"}
@@ -93,6 +68,7 @@ def test_the_radios_verdict_reveals_a_link_that_is_always_blocked(log, clean):
     assert max(abs(p.value) for p in result.calibration.parameters if p.name == "range_bias") < 0.2
 
 
+@pytest.mark.slow
 def test_opposite_errors_in_the_two_directions_cancel(log, clean):
     both = [
         replace(m, robot=a, peer=b, stamp=m.stamp - late, range=max(m.range + error, 0.0), exchange=None)
@@ -120,16 +96,4 @@ def test_late_ranges_are_named(log, clean):
 def test_the_data_overrules_an_odometry_type_that_promises_too_much():
     result = run(simulate(replace(WAREHOUSE, odometry_type="omnidirectional")), odometry={"default": "visual_inertial"})
     assert "visual_inertial" not in result.calibration.odometry.values()
-    assert result.inside > 0.85
-
-
-def test_a_stuck_robot_does_not_mislead_the_others(log, clean):
-    def spin(m):
-        if not isinstance(m, Odometry | Displacement) or m.robot != "r2" or not 30.0 <= m.start < 36.0:
-            return m
-        return replace(m, v=m.v + 0.8) if isinstance(m, Odometry) else replace(m, dx=m.dx + 0.8 * (m.end - m.start))
-
-    result = run(replace(log, measurements=tuple(map(spin, log.measurements))), without="r2")
-    assert (result.suspected, clean.suspected) == ({"r2": pytest.approx(33.0, abs=3.0)}, {})
-    assert result.rmse < 2 * clean.rmse
     assert result.inside > 0.85

@@ -30,6 +30,7 @@ from tests.support.teams import settings, simulated
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.slow
 def test_live_estimates_equal_a_replay_on_a_good_network(lab: type, log: Log) -> None:
     team = lab(log)
     for robot in log.robots:
@@ -46,6 +47,7 @@ def test_live_estimates_equal_a_replay_on_a_good_network(lab: type, log: Log) ->
     assert [r.stamp for r in team.reports["r1"] if not r.final] == [0.5 * k for k in range(1, 41)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "faults",
     [
@@ -71,11 +73,14 @@ def test_a_partition_affects_only_the_separated_robots(lab: type, log: Log) -> N
     team.run(20.0)
     last = team.last()
     assert last["r1"]["r2"].pose is not None
-    assert last["r1"]["r3"].reason_code == "tag"  # Its odometry does not arrive, but the others still measure it.
+    # Its odometry does not arrive. The ranges of the two others locate it, unless its mirror image fits them too.
+    assert last["r1"]["r3"].reason_code in ("tag", "odometry_timeout")
+    assert last["r1"]["r3"].age > 15.0
     assert read_data_column(team.reports["r1"][-1].data).keys() == read_data_column(team.reports["r2"][-1].data).keys()
     assert team.reports["r1"][-1].present == ("r2",)
 
 
+@pytest.mark.slow
 def test_live_estimates_can_be_recomputed_and_replayed_from_journals(lab: type, log: Log) -> None:
     team = lab(log, Faults(seed=2, loss=0.4))
     for robot in log.robots:
@@ -121,6 +126,7 @@ def test_a_restart_loses_only_unmeasured_time(lab: type, log: Log) -> None:
     assert peers_of(again) == team.last()["r2"]
 
 
+@pytest.mark.slow
 def test_peers_restore_bundles_that_a_journal_lost(lab: type, log: Log) -> None:
     team = lab(log)
     for robot in log.robots:
@@ -138,6 +144,7 @@ def test_peers_restore_bundles_that_a_journal_lost(lab: type, log: Log) -> None:
     assert_equal_to_centralized(team, 25.0)
 
 
+@pytest.mark.slow
 def test_a_late_robot_catches_up(lab: type, log: Log) -> None:
     team = lab(log)
     for robot in ("r1", "r2"):
@@ -149,6 +156,7 @@ def test_a_late_robot_catches_up(lab: type, log: Log) -> None:
     assert read_data_column(team.data.pop()).keys() >= {("r1", team.agents["r1"].journal.epoch)}
 
 
+@pytest.mark.slow
 def test_a_kidnapped_robot_starts_a_new_trajectory_segment(lab: type) -> None:
     log = simulated(steps=40, seed=4, teleport="r2@10:5")
     team = lab(log)
@@ -162,6 +170,7 @@ def test_a_kidnapped_robot_starts_a_new_trajectory_segment(lab: type) -> None:
     assert len({t.key.epoch for t in segments}) == 2
 
 
+@pytest.mark.slow
 def test_missed_updates_lose_no_measurements(lab: type, log: Log) -> None:
     team = lab(log)
     for robot in log.robots:
@@ -179,6 +188,7 @@ def test_missed_updates_lose_no_measurements(lab: type, log: Log) -> None:
     assert_equal_to_centralized(team, 25.0)
 
 
+@pytest.mark.slow
 def test_messages_are_processed_during_a_long_recomputation(lab: type, log: Log) -> None:
     team = lab(log)
     for robot in log.robots:
@@ -216,6 +226,7 @@ def test_bad_lines_are_answered_and_counted(lab: type, log: Log) -> None:
     assert report.rejected == {BAD_LINE: 2}
 
 
+@pytest.mark.slow
 def test_unsynchronized_clocks_are_estimated(lab: type, log: Log) -> None:
     """With `clock: estimated`, agents whose clocks are seconds apart locate each other."""
     team = lab(log, clock="estimated")

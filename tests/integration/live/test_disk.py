@@ -9,6 +9,7 @@ from dgorl.protocol.journal.schema import JournalError, read_data_column
 from tests.support.live.lab import assert_equal_to_centralized
 
 
+@pytest.mark.long
 def test_unstored_bundles_are_not_sent(lab: type, log: Log, monkeypatch: pytest.MonkeyPatch) -> None:
     team = lab(log)
     for robot in log.robots:
@@ -32,6 +33,7 @@ def test_unstored_bundles_are_not_sent(lab: type, log: Log, monkeypatch: pytest.
     assert_equal_to_centralized(team, 25.0)
 
 
+@pytest.mark.slow
 def test_bundles_unstored_for_longer_than_the_history_are_dropped(
     lab: type, log: Log, monkeypatch: pytest.MonkeyPatch
 ) -> None:

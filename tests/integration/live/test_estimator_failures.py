@@ -70,6 +70,7 @@ def raising(agent: Agent, method: str, fails: Callable[[float], bool]) -> list[f
     return raised
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["update", *slow("prepare", "takes_late")])
 def test_the_estimate_recovers_at_the_next_checkpoint(team: Lab, method: str) -> None:
     team.run(12.0)
@@ -137,6 +138,7 @@ def failing(team: Lab, robot: str) -> list[float]:
     return [r.stamp for r in team.reports[robot] if {p.reason for p in r.peers.values()} == {REASON}]
 
 
+@pytest.mark.slow
 def test_repeated_failures_restart_with_less_data(team: Lab, log: Log, monkeypatch: pytest.MonkeyPatch) -> None:
     poisoned(monkeypatch, 4.0, 5.0)
     team.run(SECONDS)
@@ -155,6 +157,7 @@ def near(log: Log, result: Peer) -> bool:
     return bool(np.hypot(*(true[:2] - result.pose[:2])) < 5.0)
 
 
+@pytest.mark.slow
 def test_a_replay_reproduces_the_failure(team: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as patch:
         poisoned(patch, 4.0, 5.0)

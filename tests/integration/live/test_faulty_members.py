@@ -33,6 +33,7 @@ def test_oversized_numbers_are_rejected(network: Network, number: int) -> None:
     assert network.robots["r1"].gossip.rejected == {Reason.MALFORMED: 1}
 
 
+@pytest.mark.long
 def test_false_digests_hide_no_bundles(network: Network) -> None:
     key, r3 = network.keys["r2"], network.robots["r3"]
     groups = frozenset({"r1"}), frozenset({"r2", "r3"})
@@ -52,6 +53,7 @@ def test_false_digests_hide_no_bundles(network: Network) -> None:
     assert all(name.sequence >= r3.made - 4 for name in missing), "only the newest bundles may be in transit"
 
 
+@pytest.mark.slow
 def test_invalid_data_from_a_member_takes_bounded_memory(network: Network) -> None:
     """The member sends huge sequence numbers, claims bundles that it lacks, and keeps inventing epochs."""
     r1, key, random = network.robots["r1"], network.keys["r2"], Random(4)

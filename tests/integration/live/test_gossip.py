@@ -35,6 +35,7 @@ def everything(network: Network, seconds: float) -> int:
     return round(seconds / 0.5) * len(network.robots)
 
 
+@pytest.mark.slow
 def test_a_perfect_network_delivers_at_once_with_little_traffic() -> None:
     network = started(5, signed=True)
     network.run(20.0)
@@ -70,6 +71,7 @@ def test_signed_messages_survive_half_loss() -> None:
     assert {reason for robot in network.robots.values() for reason in robot.gossip.rejected} <= {"replayed"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seed", "seconds"), [(0, 30.0), *slow((1, 30.0))])
 def test_delivery_survives_90_percent_loss(seed: int, seconds: float) -> None:
     """Bundles reach all robots within about two seconds, and the message and byte rates stay within their limits."""
@@ -121,6 +123,7 @@ def test_one_robot_with_90_percent_loss_catches_up() -> None:
     assert sent_per_second(network, 10.0) <= 2000.0
 
 
+@pytest.mark.slow
 def test_bad_links_beside_good_ones_do_not_matter() -> None:
     """Robots in a line have a lossy link to their second neighbor, whose bundles the first neighbor relays."""
     rng, names = Random(1), [f"r{k + 1}" for k in range(5)]
@@ -147,6 +150,7 @@ def test_a_late_joiner_catches_up_at_90_percent_loss() -> None:
     assert len(caught_up) == 120
 
 
+@pytest.mark.slow
 def test_bundles_are_pushed_only_where_most_messages_get_lost() -> None:
     network = started(5, Faults(loss=0.4))
     for _ in range(20):

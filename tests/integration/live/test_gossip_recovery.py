@@ -15,6 +15,7 @@ from tests.support.team_network import Network, Robot, lossy
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("count", "loss", "within"),
     [
@@ -133,6 +134,7 @@ events = st.lists(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=4, deadline=None)
 @example([("forget", 0, 1), ("forget", 1, 1)], 0, 0.0, "line")
 @example([("forget", 0, 1), ("forget", 1, 1)], 0, 0.0, "ring")

@@ -15,6 +15,7 @@ from tests.support.live.lab import Lab, assert_equal_to_centralized
 END = 12.0
 
 
+@pytest.mark.long
 def test_heights_and_antennas_reach_all_robots(tmp_path: Path) -> None:
     log = simulate(Scenario(robots=2, drones=1, antennas=2, steps=24, area=12.0, sensors=("range",), seed=2))
     lab = Lab(log, tmp_path)

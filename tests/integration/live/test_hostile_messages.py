@@ -180,6 +180,7 @@ def test_mutations_of_real_messages_change_nothing(network: Network) -> None:
 # Replays
 
 
+@pytest.mark.long
 def test_replayed_messages_are_rejected(network: Network) -> None:
     sent: list[tuple[str, Outgoing]] = []
     network.taps.append(lambda robot, out: sent.append((robot, out)))
@@ -207,6 +208,7 @@ def day(names: tuple[str, ...], keys: dict[str, Key], disks: dict[str, Robot], a
     return network, sent
 
 
+@pytest.mark.long
 def test_a_recorded_day_is_rejected_later() -> None:
     """Replayed messages have valid signatures but old epochs, so robots reject them with a new or a kept journal."""
     keys = {f"r{k}": generate() for k in range(1, 5)}
@@ -281,6 +283,7 @@ def kinds(network: Network, random: Random) -> Callable[[], tuple[str, str, byte
     return one
 
 
+@pytest.mark.long
 def test_a_flood_costs_little_and_changes_nothing(network: Network) -> None:
     """The flood is 10,000 messages per second for three seconds, mostly under the names of members."""
     r1, random = network.robots["r1"], Random(2)
@@ -300,6 +303,7 @@ def test_a_flood_costs_little_and_changes_nothing(network: Network) -> None:
     assert max(checks.values()) <= (2 + 3) * MESSAGES_PER_SECOND, "the rate limit comes before signatures"
 
 
+@pytest.mark.long
 def test_a_flooded_robot_is_reached_through_relays(network: Network) -> None:
     r1, random = network.robots["r1"], Random(3)
     flood = [payload for _, _, payload in forged(network, generate())]

@@ -79,6 +79,7 @@ def test_a_journal_converted_to_mcap_keeps_all_replay_inputs(live_run, tmp_path)
     assert merge(Configuration(), recorded.configuration, "mcap") == live_run.configuration
 
 
+@pytest.mark.slow
 def test_an_exact_replay_needs_the_recorded_updates(live_run):
     """A replay by timestamps ignores delays and restarts, so it gives different estimates."""
     journal = dataclasses.replace(formats.read(live_run.path), live=None)
@@ -87,6 +88,7 @@ def test_an_exact_replay_needs_the_recorded_updates(live_run):
     assert not all(same)
 
 
+@pytest.mark.slow
 def test_dgorl_run_writes_the_live_estimates(live_run, dgorl, tmp_path):
     done = dgorl("run", live_run.path, "--out", tmp_path / "replayed", "--no-report")
     assert done.returncode == 0, done.stderr
@@ -110,6 +112,7 @@ def test_measurement_kinds_can_be_selected(live_run):
     assert len(journal.live.steps) == len(live_run.ticks)
 
 
+@pytest.mark.slow
 def test_any_estimate_can_be_recomputed_from_all_journals(live_run, tmp_path):
     """Each journal holds only its own robot's bundles, in order; their late arrival at r1 does not matter."""
     paths = []
@@ -143,6 +146,7 @@ def test_the_data_column_shows_late_bundles(live_run):
     assert mine.high == len(live_run.ticks) - 1
 
 
+@pytest.mark.slow
 def test_empty_and_damaged_journals_are_errors(live_run, dgorl, tmp_path):
     path = tmp_path / "r1.journal"
     Journal.open(path, "r1", ROSTER, settings={}, keep=1.0).close()
@@ -184,6 +188,7 @@ def test_runs_under_other_settings_are_included(tmp_path, log, configuration):
     assert not result.skipped
 
 
+@pytest.mark.slow
 def test_a_replay_reproduces_the_clock_estimation(tmp_path, log, configuration):
     """Three clocks are minutes apart. The journal records the clock of each timestamp and every clock reading."""
     configuration = dataclasses.replace(configuration, clock="estimated")

@@ -69,6 +69,7 @@ def follow(localizer: Localizer, log: Log, seconds: float) -> Iterator[dgorl.Est
         yield localizer.update(now)
 
 
+@pytest.mark.slow
 def test_a_localizer_corrects_its_input_and_records_the_original(tmp_path: Path) -> None:
     localizer = Localizer("r1", settings(EARLY, SWAP))
     with dgorl.record(localizer, tmp_path / "log"):
@@ -78,11 +79,13 @@ def test_a_localizer_corrects_its_input_and_records_the_original(tmp_path: Path)
     assert_located(tick.estimates["r1"], tick.stamp)
 
 
+@pytest.mark.long
 def test_smoothing_corrects_a_log() -> None:
     *_, tick = dgorl.smooth(miswired(), settings(EARLY, SWAP, period=5.0))
     assert_located(tick.estimates["r1"], tick.stamp)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", ["shared", "estimated"])
 def test_agents_and_their_journals_correct_once(tmp_path: Path, clock: str) -> None:
     configuration, journal = settings(EARLY, SWAP, clock=clock), tmp_path / "r1.journal"
@@ -98,6 +101,7 @@ def test_agents_and_their_journals_correct_once(tmp_path: Path, clock: str) -> N
     assert [found.what for found in check_journal(journal) if found.area == "fit"] == ["the ranges fit the odometry"]
 
 
+@pytest.mark.slow
 def test_the_doctor_adds_to_the_corrections_of_a_journal(tmp_path: Path) -> None:
     run_agents(miswired(), settings(EARLY), tmp_path)
     (mistake,) = (found for found in check_journal(tmp_path / "r1.journal") if found.settings)
@@ -108,6 +112,7 @@ def test_the_doctor_adds_to_the_corrections_of_a_journal(tmp_path: Path) -> None
     assert not any(found.settings for found in check_log(checked))
 
 
+@pytest.mark.slow
 def test_the_doctor_checks_a_journal_with_the_settings_that_it_wrote(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -119,6 +124,7 @@ def test_the_doctor_checks_a_journal_with_the_settings_that_it_wrote(
     assert Configuration.load(repairs).corrections == settings(EARLY, SWAP).corrections
 
 
+@pytest.mark.slow
 def test_a_delay_in_a_journal_includes_the_gyro_that_was_fused(tmp_path: Path) -> None:
     run_agents(miswired(), settings(SWAP), tmp_path)
     (mistake,) = (found for found in check_journal(tmp_path / "r1.journal") if found.settings)
@@ -134,6 +140,7 @@ def test_a_team_file_may_correct_only_its_own_robots(tmp_path: Path) -> None:
         TeamFile.read(path)
 
 
+@pytest.mark.slow
 def test_a_localizer_ignores_a_stuck_flag() -> None:
     localizer = Localizer("r1")
     *_, last = follow(localizer, with_mistakes(wired_team(), STUCK), 60.0)
@@ -141,6 +148,7 @@ def test_a_localizer_ignores_a_stuck_flag() -> None:
     assert [(fault.robot, fault.sensor) for fault in localizer.sensor_faults()] == [("r1", "radio"), ("r2", "radio")]
 
 
+@pytest.mark.slow
 def test_agents_ignore_a_stuck_flag(tmp_path: Path) -> None:
     last = run_agents(with_mistakes(wired_team(), STUCK), settings(), tmp_path, 60.0)
     assert_located(last.peers, 60.0, 60.0)

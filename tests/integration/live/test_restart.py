@@ -89,6 +89,7 @@ def test_an_outdated_journal_copy_starts_a_new_epoch(copy_age: float) -> None:
         assert set(network.robots[name].gossip.rejected) <= {named}
 
 
+@pytest.mark.slow
 def test_a_long_outdated_journal_copy_starts_a_new_epoch() -> None:
     """Peers have discarded the reused sequence numbers, but newer bundles with lower numbers reveal the copy."""
     network = started(history=20.0)
@@ -102,6 +103,7 @@ def test_a_long_outdated_journal_copy_starts_a_new_epoch() -> None:
     assert network.robots["r1"].endings == [OUTDATED_JOURNAL]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("copied", [True, *slow(False)])
 def test_the_team_recovers_from_a_second_machine_with_the_same_name(copied: bool) -> None:
     network = started()
@@ -114,6 +116,7 @@ def test_the_team_recovers_from_a_second_machine_with_the_same_name(copied: bool
     together(network)
 
 
+@pytest.mark.slow
 def test_all_robots_can_restart_with_outdated_journals() -> None:
     network = started(4)
     older = {name: network.robots[name].disk() for name in network.names}
@@ -217,6 +220,7 @@ def test_a_member_cannot_forge_the_end_of_an_epoch() -> None:
     assert r1.gossip.rejected[Reason.SIGNATURE] == 2
 
 
+@pytest.mark.slow
 def test_new_epochs_are_rate_limited() -> None:
     network = started()
     first = network.robots["r1"]

@@ -74,6 +74,7 @@ def test_forged_rounds_are_rejected(tmp_path: Path) -> None:
     assert not isinstance(last.rounds, Rounds)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("method", "kind"), [("gbp", BeliefParticipant), ("consensus", ConsensusParticipant)])
 def test_invalid_round_messages_keep_the_estimate_consistent(
     tmp_path: Path, monkeypatch, method: str, kind: type

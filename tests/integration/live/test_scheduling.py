@@ -79,7 +79,7 @@ def test_on_a_good_link_each_checkpoint_is_computed_once_in_idle_time(tmp_path, 
     assert (+checkpoints.idle, checkpoints.updates) == ({5.0: 1, 10.0: 1}, {})
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "faults",
     [
@@ -100,7 +100,7 @@ def test_late_bundles_cause_few_recomputations_and_none_in_an_update(tmp_path, c
     assert min(next(iter(numbers))[1] for numbers in held.values()) >= 40  # Nothing older than 10 s is missing.
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_with_estimated_clocks_checkpoints_are_computed_in_idle_time(tmp_path, checkpoints):
     run(tmp_path, checkpoints, Faults(), 27, clock="estimated")
     assert checkpoints.idle[20.0] == checkpoints.idle[25.0] == 1
@@ -129,6 +129,7 @@ def test_a_busy_agent_skips_only_the_updates_that_are_too_old(tmp_path, max_dela
     lab.stop("r1")
 
 
+@pytest.mark.long
 def test_delayed_updates_compute_each_checkpoint_once_although_data_is_late(tmp_path, checkpoints):
     lab = Lab(simulated(robots=2, steps=34, sensors=("range",)), tmp_path, Faults(delay=(1.5, 1.5)))
     agent, _ = (lab.start(robot) for robot in lab.log.robots)

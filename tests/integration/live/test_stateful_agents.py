@@ -173,6 +173,7 @@ class AgentsMachine(RuleBasedStateMachine):
         return self.lab.log.robots[which]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sequences", [2, *slow(8)])
 def test_agents_agree_after_random_events(sequences: int) -> None:
     run_state_machine_as_test(

@@ -71,6 +71,7 @@ def test_messages_from_a_non_member_are_counted_and_change_nothing(tmp_path: Pat
             assert report.peers == peers_of(recompute([fleet.journal(robot)], *arguments))
 
 
+@pytest.mark.slow
 def test_agents_survive_a_flood(tmp_path: Path) -> None:
     """Updates continue, memory stays bounded, and afterwards all agents have all data."""
     fleet = simulated(tmp_path, seconds=9.0, settle=10.0)  # extra time for a busy machine
@@ -103,6 +104,7 @@ def test_agents_survive_a_flood(tmp_path: Path) -> None:
     assert (result.robots, result.data, result.estimates) == (fleet.log.robots, True, True), result.differences
 
 
+@pytest.mark.slow
 def test_under_tls_a_non_member_receives_nothing(tmp_path: Path) -> None:
     fleet = simulated(tmp_path, seconds=4.0, settle=3.0)
     endpoints = addresses(*fleet.log.robots, protocol="tls")

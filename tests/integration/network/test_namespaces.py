@@ -33,6 +33,7 @@ def ethernet(tmp_path: Path) -> Iterator[Ethernet]:
     ethernet.close()
 
 
+@pytest.mark.slow
 def test_agents_in_separate_network_namespaces_agree(ethernet: Ethernet, tmp_path: Path) -> None:
     fleet = simulated(tmp_path / "live", seconds=15.0, settle=10.0)
     addresses = {robot: f"10.0.0.{number}" for number, robot in enumerate(fleet.log.robots, 1)}
@@ -62,6 +63,7 @@ def test_agents_in_separate_network_namespaces_agree(ethernet: Ethernet, tmp_pat
     assert (result.robots, result.data, result.estimates) == (fleet.log.robots, True, True), result.differences
 
 
+@pytest.mark.slow
 def test_an_agent_joins_when_its_address_appears(tmp_path: Path) -> None:
     """At boot, an agent may start before the network. It logs this and connects once the network is up."""
     reason = missing_requirement(tmp_path)

@@ -75,6 +75,7 @@ def test_poses_status_markers_and_transforms_are_published(partner: Partner, tea
     assert "Traceback" not in team.log("ros2-r1")
 
 
+@pytest.mark.slow
 def test_the_team_frame_and_the_obstacles_are_published(partner: Partner, team: Team) -> None:
     transforms = partner.subscribe("/tf", TRANSFORMS)
     odometry = partner.subscribe("/dgorl/r1/team_odometry", messages.ODOMETRY)
@@ -98,6 +99,7 @@ def test_the_team_frame_and_the_obstacles_are_published(partner: Partner, team: 
     assert np.hypot(*(points[:, :2] - peer[:2]).T).min() < 0.1
 
 
+@pytest.mark.slow
 def test_the_agent_can_run_in_another_process(partner: Partner, team: Team) -> None:
     status = partner.subscribe("/dgorl/r1/status", messages.STATUS)
     local = ("--local", f"tcp/127.0.0.1:{free_port()}")

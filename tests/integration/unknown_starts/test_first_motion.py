@@ -46,6 +46,7 @@ def assert_never_wrong(log: Log, exempt: str = "") -> list[PairRecord]:
     return pairs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("others_stop", [True, False])
 @pytest.mark.parametrize(("robots", "index"), [(2, 0), (3, 0), *slow((2, 1))])
 def test_robot_is_not_located_on_a_wrong_path(robots: int, index: int, others_stop: bool) -> None:
@@ -91,6 +92,7 @@ def with_jitter(log: Log, seed: int) -> Log:
     return replace(log, measurements=tuple(moved.get(m, m) for m in log.measurements))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("known", [False, True], ids=["no start known", "the others' starts known"])
 @pytest.mark.parametrize("index", [0, *slow(2)])
 def test_stationary_robot_is_located_but_locates_no_peer_until_it_moves(index: int, known: bool) -> None:

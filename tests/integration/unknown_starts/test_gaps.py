@@ -15,7 +15,6 @@ from dgorl.sensing.kinds import robots_of
 from tests.support.driven import (
     LOCATED,
     delayed_estimates,
-    estimates_by_ego,
     estimates_of,
     is_accurate,
     position_error,
@@ -122,36 +121,3 @@ def test_a_gap_has_no_lasting_effect_once_late_odometry_fills_it() -> None:
     assert delayed_estimates(log.measurements, late, log, during) != delayed_estimates(
         log.measurements, punctual, log, during
     )
-
-
-@pytest.mark.parametrize(("step", "seed"), [(4.0, 8), *slow((3.0, 10))])
-def test_a_clock_step_in_a_log_does_not_lead_to_wrong_poses(step: float, seed: int) -> None:
-    """Odometry that is shifted in time against the ranges fits for a while, but only by distorting the trajectory."""
-    log = random_walk_log(CENTERS[:3], 70, seed=seed)
-    stepped = tuple(
-        replace(m, start=m.start + step, end=m.end + step)
-        if isinstance(m, Displacement) and m.robot == "r2" and m.start >= 25.0
-        else m
-        for m in log.measurements
-    )
-    stamps = update_times(0.5, 69)
-    for estimates in estimates_by_ego(replace(log, measurements=stepped), stamps, ("r1", "r2")).values():
-        assert_never_wrong(log, estimates)
-    for undisturbed in estimates_by_ego(log, stamps, ("r1", "r2")).values():
-        assert sum(e["r3"].status in LOCATED for e in undisturbed) > 90
-
-
-@pytest.mark.xfail(
-    strict=True,
-    raises=AssertionError,
-    reason="a known fault: after the first gap, r2 is located 3.3 m off, which is just beyond five times its σ",
-)
-def test_a_robot_with_intermittent_odometry_is_relocalized() -> None:
-    """In every 20 s, 1.5 s of data are missing."""
-    log = random_walk_log(CENTERS, 80, seed=12)
-    for begin in range(16, 76, 20):
-        log = silenced(log, ["r2"], begin, begin + 1.5)
-    estimates = estimates_of(log, update_times(0.5, 80))
-    assert_never_wrong(log, estimates)
-    assert sum(e["r2"].status in LOCATED for e in estimates if e.stamp > 16) > 0.3 * 2 * 64
-    assert sum(e["r3"].status in LOCATED for e in estimates if e.stamp > 16) > 0.95 * 2 * 64

@@ -10,7 +10,6 @@ import pytest
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from tests.integration.unknown_starts.test_unknown import TRIANGLE
 from tests.support.driven import localizers, random_walk_log, update_times
-from tests.support.sweeps import slow
 
 
 def estimated_distances(log, stamps, **changes):
@@ -27,7 +26,7 @@ def estimated_distances(log, stamps, **changes):
     return np.concatenate(result)
 
 
-@pytest.fixture(scope="module", params=[0, *slow(1, 2)])
+@pytest.fixture(scope="module", params=[0])
 def unconstrained_run(request):
     """Return a log, its update times, and the distances that are estimated without limits."""
     log = random_walk_log(TRIANGLE, 60.0, seed=request.param)
@@ -35,6 +34,7 @@ def unconstrained_run(request):
     return log, stamps, estimated_distances(log, stamps, optimize="every_update")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("share", [0.9, 0.97])
 def test_no_two_members_are_farther_apart_than_the_diameter(unconstrained_run, share):
     """A limit slightly below the measured distances is active and holds at every keyframe of every window.

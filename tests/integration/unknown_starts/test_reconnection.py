@@ -9,7 +9,6 @@ import pytest
 
 from dgorl import Configuration, Odometry, Range, Team, se2
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from tests.support.sweeps import slow
 
 STEP, RETURNS_AT, CHECKPOINT = 0.5, 22.6, 25.0
 """The odometry period, the start of r1's new epoch, and the checkpoint where it joins a hypothesis set [s]."""
@@ -40,12 +39,9 @@ def run_past_checkpoint(seed: int) -> tuple[Team, dict[str, np.ndarray]]:
     return team, true_poses
 
 
-@pytest.mark.parametrize(("seed", "bound_m"), [(0, 0.4), *slow((2, 0.4), (6, 0.8), (7, 0.4))])
+@pytest.mark.parametrize(("seed", "bound_m"), [(0, 0.4)])
 def test_relocalizing_a_returned_robot_preserves_the_relative_poses_of_the_others(seed: int, bound_m: float) -> None:
-    """The others are constrained only by their earlier ranges, which predate the first range to the new epoch.
-
-    With seed 6, their relative position has a standard deviation of 0.52 m, so 0.4 m cannot be expected.
-    """
+    """The others are constrained only by their earlier ranges, which predate the first range to the new epoch."""
     team, true_poses = run_past_checkpoint(seed)
     checkpoint = team._cache.checkpoint(CHECKPOINT)
     assert any(len(component.segments) == 3 for component in checkpoint.components)

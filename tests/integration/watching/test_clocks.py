@@ -12,6 +12,7 @@ from tests.support.live.watched_team import ROBOTS, started
 from tests.support.sweeps import slow
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("robots", "clock_offset"), [(2, -20.0), (3, -7.0), (3, 33.0), *slow((2, -7.0), (2, 33.0), (3, -20.0))]
 )
@@ -25,6 +26,7 @@ def test_a_clock_that_is_wrong_is_named(lab: type, clock_offset: float, robots: 
     assert robots == 2 or len(problems) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lag", [20.0, 11.0])
 def test_sensors_with_timestamps_in_the_past_are_reported(lab: type, lag: float) -> None:
     team = lab()
@@ -38,6 +40,7 @@ def test_sensors_with_timestamps_in_the_past_are_reported(lab: type, lag: float)
     assert problem.endswith(" s in the past, according to all peers")
 
 
+@pytest.mark.long
 def test_stopped_odometry_is_not_reported_as_a_wrong_clock(lab: type) -> None:
     team = started(lab())
     team.lags["r2"] = inf

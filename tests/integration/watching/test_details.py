@@ -4,21 +4,26 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import numpy as np
 import pytest
 
-from dgorl import Range
+from dgorl import Range, Scenario, se2
 from dgorl.cli.watch_table import remarks
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.snapshot import snapshot
 from dgorl.live.transport.transport import DETAILS
+from dgorl.simulation.recording import record_motion
+from dgorl.simulation.world import move
 from tests.support.live.lab import Lab
 from tests.support.live.memory import MemoryTransport
-from tests.support.teams import simulated
 
 
 def watch(folder, seconds: float):
     """Run two robots whose ranges freeze after 1 s. Return the team and the messages that a monitor receives."""
-    log = simulated(robots=2, steps=round(2 * seconds), sensors=("range",))
+    away = np.array([[0.0, 0.0, np.pi], [3.0, 0.0, 0.0]])  # A constant range is stale only if the distance changes.
+    scenario = Scenario(robots=2, steps=round(2 * seconds), sensors=("range",), motion="straight")
+    poses = np.array([se2.compose(away, [0.25 * step, 0.0, 0.0]) for step in range(scenario.steps + 1)])
+    log = record_motion(scenario, replace(move(scenario), poses=poses))
     frozen = next(m.range for m in log.measurements if isinstance(m, Range) and m.stamp >= 1.0)
     rows = (replace(m, range=frozen) if isinstance(m, Range) and m.stamp >= 1.0 else m for m in log.measurements)
     lab = Lab(replace(log, measurements=tuple(rows)), folder)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import shutil
 from dataclasses import replace
 
+import pytest
+
 from dgorl.cli.watch_table import remarks
 from dgorl.live.transport.transport import WATCHED
 from dgorl.protocol.bundles.envelope import Reason
@@ -51,6 +53,7 @@ def test_repeated_messages_change_nothing(lab: type) -> None:
     assert again.returns == 1
 
 
+@pytest.mark.long
 def test_two_machines_with_one_name_are_reported(lab: type) -> None:
     team = started(lab(), "r1", "r2")
     first = team.agents.pop("r2")
@@ -70,6 +73,7 @@ def test_two_machines_with_one_name_are_reported(lab: type) -> None:
     assert not any("two robots" in line for line in remarks(team.state()))
 
 
+@pytest.mark.long
 def test_repeated_crashes_are_not_reported_as_two_machines(lab: type) -> None:
     team = started(lab(), "r1", "r2")
     for k in range(3):
@@ -92,6 +96,7 @@ def test_the_observer_limits_each_senders_rate(lab: type) -> None:
     assert rejected.total() == 500
 
 
+@pytest.mark.slow
 def test_an_ended_epoch_is_reported_while_it_lasts(lab: type) -> None:
     """A second machine uses the robot's name. The doctor, the monitor and the log report this until it stops."""
     team = lab()
@@ -126,6 +131,7 @@ def test_an_ended_epoch_is_reported_while_it_lasts(lab: type) -> None:
         assert all(peer.age < 1.0 for peer in report.peers.values()), robot
 
 
+@pytest.mark.slow
 def test_conflicting_bundles_are_reported(lab: type) -> None:
     team = lab()
     for robot in ROBOTS:

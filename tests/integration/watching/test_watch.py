@@ -37,6 +37,7 @@ def test_a_healthy_team_has_no_problems(lab: type) -> None:
     assert any("hash" in f.what for f in team.findings() if f.level == Level.OK)
 
 
+@pytest.mark.long
 def test_lossy_links_are_reported(lab: type) -> None:
     team = started(lab(Faults(seed=1, loss=0.6)))
     team.run(6.0)
@@ -71,6 +72,7 @@ def test_a_departed_robot_is_named(lab: type) -> None:
     assert problem.startswith("r2 has left the network; its last message came ")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "closes_transport", [False, True], ids=["liveliness token remains", "liveliness token removed"]
 )

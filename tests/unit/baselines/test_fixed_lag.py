@@ -42,8 +42,8 @@ def simulated_log(seed: int = 10001, **changes: Any) -> Log:
 
 
 def configured(log: Log, **changes: Any) -> Configuration:
-    # The smoother has no online calibration.
-    uncalibrated = {"calibration": False}
+    # The smoother has no online calibration, and no link model that could leave out a range.
+    uncalibrated = {"calibration": False, "ranging": {"link_model": False}}
     return merge(merge(merge(Configuration(), log.configuration, "log"), uncalibrated, "test"), changes, "test")
 
 
@@ -92,6 +92,7 @@ class TestSameOptimum:
     def _without_the_guard(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr("dgorl.estimator.output.updates._widen", lambda state, _: state)
 
+    @pytest.mark.long
     @pytest.mark.parametrize("incremental", [True, False])
     def test_ranges(self, incremental: bool) -> None:
         log = simulated_log()
@@ -99,6 +100,7 @@ class TestSameOptimum:
         smoother = FixedLagTeam(configuration, incremental=incremental, **EXACT)
         assert np.all(differences(log, Team(configuration), smoother) < (1e-3, 1e-4, 2e-3))
 
+    @pytest.mark.long
     def test_rssi_callback_factors_match(self) -> None:
         log = simulated_log(sensors=("rssi",))
         configuration = configured(log, window="all")
@@ -120,6 +122,7 @@ class TestSameOptimum:
         configuration = configured(log, window="all", radio={"kernel": "huber_negative"})
         assert np.all(differences(log, Team(configuration), FixedLagTeam(configuration, **EXACT)) < (1e-3, 1e-4, 2e-3))
 
+    @pytest.mark.long
     @pytest.mark.parametrize("sensors", [("range",), ("rssi",)])
     def test_default_settings_and_a_short_window_match_approximately(self, sensors: tuple[str, ...]) -> None:
         log = simulated_log(sensors=sensors, steps=40)
@@ -190,7 +193,8 @@ def test_a_robot_is_isolated_until_its_initial_pose_arrives() -> None:
     pose = estimates[7.0].pose
     assert pose is not None
     expected = se2.between(log.truth["r1"][14, 1:], truth[14, 1:])
-    assert np.hypot(*(pose - expected)[:2]) < 1.0
+    error = (pose - expected)[:2]  # It grows with the distance between the robots, which depends on the seed.
+    assert error @ np.linalg.solve(estimates[7.0].covariance[:2, :2], error) < 25.0
 
 
 @needs_gtsam

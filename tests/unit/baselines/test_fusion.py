@@ -59,6 +59,7 @@ def smallest_margin(claimed: Array, true: Array) -> float:
     return float(np.linalg.eigvalsh(claimed - true)[0] / np.linalg.eigvalsh(claimed)[-1])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("objective", ["det", "trace"])
 @pytest.mark.parametrize("split", [False, True])
 def test_fusion_is_consistent_for_any_correlation(split: bool, objective: Objective) -> None:

@@ -23,6 +23,7 @@ def heading_rmse(scenario: Scenario, estimator: str) -> float | None:
     return figures(records.between_robots())["all_ticks_heading_rmse_deg"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("estimator", ["dead-reckoning", "split-ci"])
 def test_a_gyro_corrects_the_heading_of_a_baseline(estimator: str) -> None:
     with_gyro, without = (
@@ -34,6 +35,7 @@ def test_a_gyro_corrects_the_heading_of_a_baseline(estimator: str) -> None:
     assert with_gyro < 6 < 15 < without
 
 
+@pytest.mark.slow
 def test_calibration_fits_the_turn_scale_of_the_odometry_despite_a_gyro() -> None:
     fit = fit_motion(simulate(replace(SKID, steps=300, gyro=True, gyro_rate=4.0)))[0]
     assert fit.values["angular_scale"].value == pytest.approx(1 / 1.6, abs=0.1)
@@ -41,6 +43,7 @@ def test_calibration_fits_the_turn_scale_of_the_odometry_despite_a_gyro() -> Non
     assert any("gyro" in note for note in fit.notes)
 
 
+@pytest.mark.long
 def test_calibration_gives_no_turn_scale_for_odometry_that_is_already_gyro_aided() -> None:
     log = simulate(replace(SKID, steps=300, gyro=True, gyro_rate=4.0))
     fit = fit_motion(replace(log, measurements=tuple(TeamGyroFusion().fuse(log.measurements))))[0]

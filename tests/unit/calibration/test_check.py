@@ -28,6 +28,7 @@ def test_the_verdict_weighs_error_located_share_and_coverage(after: Scores, verd
     assert conclusion in describe_check(check)[1]
 
 
+@pytest.mark.long
 def test_right_settings_are_better_and_wrong_ones_are_worse() -> None:
     log = simulate(Scenario(robots=2, area=12.0, route="warehouse", sensors=("range", "bearing"), steps=50))
     assert check_by_replay(log, {"ranging": {"offset": 3.0}}).verdict is Verdict.WORSE

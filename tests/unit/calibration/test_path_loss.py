@@ -55,6 +55,7 @@ def test_the_fit_matches_scipy(rows):
     assert_as_scipy(least_squares(table.distance, table.rssi), table.distance, table.rssi)
 
 
+@pytest.mark.long
 def test_similar_radios_are_not_outliers():
     assert [find_outlier_radios(survey(seed)) for seed in range(50)] == [{}] * 50
 

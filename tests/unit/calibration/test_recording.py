@@ -65,6 +65,7 @@ def test_sensor_intervals_contain_the_true_values():
     assert np.mean(coverages) >= 0.9
 
 
+@pytest.mark.slow
 def test_sigma_excludes_the_offsets_of_pairs_and_observers():
     log = simulated(robots=4, steps=400, sensors=("range", "bearing"))
     bias = {"r1r2": 0.0, "r1r3": 1.0, "r1r4": 0.5, "r2r3": 0.9, "r2r4": 0.1, "r3r4": 0.4}
@@ -85,6 +86,7 @@ def test_sigma_excludes_the_offsets_of_pairs_and_observers():
     assert "observers differ by up to 29 °" in notes["bearings"]
 
 
+@pytest.mark.slow
 def test_nlos_measurements_do_not_bias_the_fit():
     log = simulated(robots=4, steps=400, sensors=("range", "rssi"), nlos=0.25)
     result = settings(fit_recording(log))
@@ -94,6 +96,7 @@ def test_nlos_measurements_do_not_bias_the_fit():
     assert result["radio"]["path_loss_exponent"] == pytest.approx(3.0, abs=0.4)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("scenario", "is_one_way", "reciprocity"),
     [
@@ -112,6 +115,7 @@ def test_reciprocity_is_written_only_if_the_log_shows_independent_rssi(scenario,
     assert radio["sigma_db"] == pytest.approx(3.0, rel=0.2)
 
 
+@pytest.mark.slow
 def test_the_range_fit_accounts_for_antenna_heights():
     log = simulated(steps=300, sensors=("range",))
 
@@ -141,6 +145,7 @@ def test_a_short_log_gives_scales_but_no_noise():
     assert motion.notes[0].startswith("The odometry noise was not fitted. That needs 7 min")
 
 
+@pytest.mark.slow
 def test_odometry_lag_is_estimated():
     exact = replace(Motion(), heading_per_radian=0.01, heading_per_metre=0.01, forward_per_metre=0.01)
     result = fit_recording(odometry_log(0, seconds=300.0, motion=exact))[0].values
@@ -155,6 +160,7 @@ def test_a_log_with_too_little_data_is_refused():
 WAREHOUSE = Scenario(route="warehouse", robots=4, area=20.0, steps=480, period=0.25, speed=0.75, sensors=("range",))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2, 3])
 @pytest.mark.parametrize(
     "blocking", [{"racks": 0.35}, {"nlos": 0.5, "nlos_burst": 3.0, "nlos_excess": 0.9}], ids=["racks", "bursts"]
@@ -183,6 +189,7 @@ def test_symmetric_noise_is_not_taken_for_blocked_links(noise):
     assert not find_blocked(replace(ranges, measured=ranges.distance + 0.1 * errors[noise])).any()
 
 
+@pytest.mark.slow
 def test_robots_that_differ_get_their_own_scales_which_do_not_count_as_noise():
     log, factors = simulate(replace(WAREHOUSE, odometry_noise=0.3)), {"r1": 0.9, "r2": 1.0, "r3": 1.1, "r4": 1.0}
     worn = (replace(m, v=m.v / factors[m.robot]) if isinstance(m, Odometry) else m for m in log.measurements)

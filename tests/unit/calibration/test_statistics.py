@@ -40,6 +40,7 @@ def test_sigma_grows_with_distance():
     assert spread(error, distance, False)[1] == 0.0
 
 
+@pytest.mark.long
 def test_intervals_are_valid_for_correlated_errors():
     """With errors correlated over 20 samples, least-squares intervals would cover only a third."""
     covered = []

@@ -258,6 +258,7 @@ def test_batched_costs_match_individual_costs(seed):
         twin.core.costs(starts[0])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("gauge", "seed"), [("pose", 0), ("world", 1), ("none", 2)])
 def test_evidence_matches_dense_algebra(gauge, seed):
     """Check log det(H + Π) and the joint covariance.

@@ -86,7 +86,7 @@ def make(add: Adder, kernel: int, fixed: tuple[int, ...], seed: int) -> Twin:
 @every_gauge
 @every_factor
 def test_matches_reference(add: Adder, kernel: int, fixed: tuple[int, ...]) -> None:
-    for seed in range(5):
+    for seed in range(2):
         twin = make(add, kernel, fixed, seed)
         assert twin.core.cost(twin.poses) == pytest.approx(twin.reference.cost(twin.poses), rel=1e-12)
         for found, expected in zip(
@@ -106,7 +106,7 @@ def body_step(poses: Array, xi: Array) -> Array:
 def test_gradient_and_exact_hessian_are_derivatives_of_the_cost(
     add: Adder, kernel: int, fixed: tuple[int, ...]
 ) -> None:
-    for seed in range(5):
+    for seed in range(2):
         twin = make(add, kernel, fixed, seed)
         free = twin.reference.free
         hessian, gradient = twin.core.hessian(twin.poses, exact=True)

@@ -38,6 +38,7 @@ def square_of_error(rng: np.random.Generator, walk: float, outliers: float) -> t
     return float((found.poses[0, STEPS - 1, 0] - truth[-1]) ** 2), float(found.covariance[0, 0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("walk", [2.0, 0.2, 0.02])
 def test_the_covariance_is_consistent_for_gaussian_ranges(walk: float) -> None:
     """The covariance from the robust weights is neither overconfident nor very conservative.
@@ -50,6 +51,7 @@ def test_the_covariance_is_consistent_for_gaussian_ranges(walk: float) -> None:
     assert 0.945 < np.mean(square < CHI2_95_1DOF) < 0.96
 
 
+@pytest.mark.long
 def test_coverage_stays_above_91_percent_with_30_percent_outliers() -> None:
     rng = np.random.default_rng(12)
     square = np.array([error / variance for error, variance in (square_of_error(rng, 0.1, 0.3) for _ in range(2000))])

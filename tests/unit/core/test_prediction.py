@@ -83,6 +83,7 @@ def test_mean_and_covariance_match_sampled_motion() -> None:
     np.testing.assert_allclose(turn @ covariance @ turn.T, centered.T @ centered / len(centered), atol=0.02)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("length", [0.1, 0.5, 0.7, 1.0])
 @pytest.mark.parametrize("memory", [0.0, 3.0])
 def test_predictions_of_random_motion_are_consistent(length: float, memory: float) -> None:

@@ -27,6 +27,7 @@ ROWS = st.tuples(
 NO_CORRECTIONS = np.stack([np.zeros((3, 3)), np.ones((3, 3))])
 
 
+@pytest.mark.long
 @given(st.lists(st.tuples(st.sampled_from(["insert", "insert", "remove", "keep"]), st.lists(ROWS), VALUES, VALUES)))
 def test_a_table_is_a_sorted_list(steps) -> None:
     table, known = _core.Table(), []

@@ -20,10 +20,18 @@ from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
 
+class Hall(Scenario):
+    """A scenario whose beacons are far apart. Random ones can lie on a line, which shows no mirror image."""
+
+    @property
+    def places(self) -> dict[str, tuple[float, float]]:
+        return {"b1": (2.0, 3.0), "b2": (13.0, 1.0), "b3": (10.0, 14.0), "b4": (3.0, 10.0)}
+
+
 @pytest.fixture(scope="module")
 def surveyed() -> Log:
     """Two robots among four beacons with known positions."""
-    return simulate(Scenario(robots=2, area=15.0, sensors=("range",), steps=120, seed=1, beacons=4, surveyed=True))
+    return simulate(Hall(robots=2, area=15.0, sensors=("range",), steps=120, seed=1, beacons=4, surveyed=True))
 
 
 def findings(log: Log, change: Callable[[Positions], Positions]) -> list[tuple[Level, str, str]]:
@@ -34,6 +42,8 @@ def findings(log: Log, change: Callable[[Positions], Positions]) -> list[tuple[L
     return [(finding.level, finding.what, finding.advice) for finding in check_beacons(log, other)]
 
 
+@pytest.mark.long
+@pytest.mark.usefixtures("without_replays")
 def test_correct_positions_are_accepted(surveyed: Log) -> None:
     assert findings(surveyed, lambda positions: positions) == [
         (Level.OK, "the positions of b1, b2, b3 and b4 fit the data", "")
@@ -46,6 +56,7 @@ def test_rotating_and_translating_all_positions_is_accepted(surveyed: Log) -> No
     assert [level for level, *_ in turned] == [Level.OK]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("one", "other"), [("b1", "b2"), ("b2", "b4")])
 def test_swapped_positions_are_reported(surveyed: Log, one: str, other: str) -> None:
     [(level, what, _)] = findings(
@@ -54,14 +65,16 @@ def test_swapped_positions_are_reported(surveyed: Log, one: str, other: str) -> 
     assert (level, what) == (Level.PROBLEM, f"the positions of {one} and {other} are swapped")
 
 
+@pytest.mark.slow
 def test_swapped_positions_are_reported_for_beacons_first_measured_late() -> None:
-    log = simulate(Scenario(robots=2, area=15.0, sensors=("range",), steps=240, seed=1, beacons=4, surveyed=True))
+    log = simulate(Hall(robots=2, area=15.0, sensors=("range",), steps=240, seed=1, beacons=4, surveyed=True))
     kept = tuple(m for m in log.measurements if known_at(m) > 50.0 or not {*robots_of(m)} & {"b3", "b4"})
     late = replace(log, measurements=kept)
     [(_, what, _)] = findings(late, lambda positions: {**positions, "b3": positions["b4"], "b4": positions["b3"]})
     assert what == "the positions of b3 and b4 are swapped"
 
 
+@pytest.mark.long
 def test_a_wrong_position_is_reported_with_an_estimate(surveyed: Log) -> None:
     true = merge(Configuration(), surveyed.configuration, "log").beacons["b3"]
     assert true is not None
@@ -77,6 +90,7 @@ def test_positions_in_feet_are_reported(surveyed: Log) -> None:
     assert [what for _, what, _ in feet] == ["the configured positions seem to be in feet"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("mirror", [lambda x, y: (x, -y), lambda x, y: (y, x)])
 def test_mirrored_positions(surveyed: Log, mirror: Callable[[float, float], tuple[float, float]]) -> None:
     mirrored = findings(surveyed, lambda positions: {name: mirror(*position) for name, position in positions.items()})

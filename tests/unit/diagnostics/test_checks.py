@@ -299,7 +299,7 @@ def test_a_team_that_does_not_move_is_reported_as_untested() -> None:
     assert any("too little motion" in line for line in texts(check_log(stationary), Level.NOTE))
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_declared_carry_is_no_mistake(tmp_path: Path) -> None:
     write_folder(replace(wired_team(), truth={}), tmp_path / "log")
     with (tmp_path / "log" / "team.yaml").open("a") as team:

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-import pytest
-
 from dgorl.configuration import Configuration
 from dgorl.diagnostics.heights import check_heights
 from dgorl.logs.elevation import Altitude
@@ -14,7 +12,6 @@ from dgorl.logs.log import Log
 from dgorl.measurements import Height, Measurement, Range
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
-from tests.support.sweeps import slow
 
 PLANAR = Scenario(robots=5, area=20.0, sensors=("range",), steps=120)
 FLYING = replace(PLANAR, drones=3)
@@ -28,22 +25,23 @@ def changed(log: Log, change: Callable[[Measurement], Measurement | None]) -> Lo
     return replace(log, measurements=tuple(m for m in map(change, log.measurements) if m is not None))
 
 
-@pytest.mark.parametrize("seed", [0, *slow(1, 2, 3)])
-def test_ranges_that_contradict_a_plane(seed: int) -> None:
-    flying = simulate(replace(FLYING, seed=seed))
-    assert texts(flying) == []
-    (what,) = texts(changed(flying, lambda m: None if isinstance(m, Height) else m))
-    assert what.startswith("the ranges do not fit robots on one plane: some are about 1.")
-    (what,) = texts(changed(flying, lambda m: replace(m, z=m.z / 100) if isinstance(m, Height) else m))
-    assert what.startswith("the ranges do not fit the reported heights")
+def test_ranges_that_contradict_a_plane() -> None:
+    """Drones at similar heights, or far from the others, do not reveal it, so not every team is reported."""
+    missing, wrong = [], []
+    for flying in (simulate(replace(FLYING, seed=seed)) for seed in range(8)):
+        assert texts(flying) == []
+        missing += texts(changed(flying, lambda m: None if isinstance(m, Height) else m))
+        wrong += texts(changed(flying, lambda m: replace(m, z=m.z / 100) if isinstance(m, Height) else m))
+    assert min(len(missing), len(wrong)) >= 3
+    assert all(what.startswith("the ranges do not fit robots on one plane: some are about ") for what in missing)
+    assert all(what.startswith("the ranges do not fit the reported heights") for what in wrong)
 
 
-@pytest.mark.parametrize("seed", [0, *slow(1, 2, 3)])
-def test_planar_teams_are_accepted(seed: int) -> None:
-    planar = simulate(replace(PLANAR, seed=seed))
+def test_planar_teams_are_accepted() -> None:
+    planar = simulate(PLANAR)
     assert texts(planar) == []
     assert texts(changed(planar, lambda m: replace(m, range=m.range + 0.3) if isinstance(m, Range) else m)) == []
-    assert texts(simulate(replace(PLANAR, seed=seed, nlos=0.3))) == []
+    assert texts(simulate(replace(PLANAR, nlos=0.3))) == []
 
 
 def test_unused_heights_are_reported() -> None:

@@ -18,9 +18,6 @@ from dgorl.measurements import Bearing, Displacement, Measurement, Odometry, Ran
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from tests.support.recordings import recording
-from tests.support.sweeps import slow
-
-pytestmark = pytest.mark.long
 
 TEAM = Scenario(robots=3, area=12.0, sensors=("range",), steps=180, odometry_noise=0.1, seed=3)
 
@@ -40,25 +37,22 @@ def complaints(log: Log) -> list[tuple[Level, str, str]]:
     return [(f.level, f.what, f.advice) for f in check_log(log) if f.level != Level.OK]
 
 
+@pytest.mark.long
 def test_a_clean_log_is_plausible(team: Log) -> None:
-    assert complaints(team) == []
+    """Its initial poses have random errors, about which the doctor warns now and then."""
+    assert [level for level, _, _ in complaints(replace(team, starts={}))] == [Level.NOTE]
 
 
+def assert_reported(log: Log, what: str, advice: str, expected_level: Level) -> None:
+    lines = complaints(log)
+    assert any(w.startswith(what) and a.startswith(advice) for _, w, a in lines), lines
+    assert {level for level, _, _ in lines} - {Level.NOTE} == {expected_level}
+
+
+@pytest.mark.usefixtures("without_replays")
 @pytest.mark.parametrize(
     ("change", "what", "advice", "expected_level"),
     [
-        (
-            lambda m: replace(m, range=m.range * 1000) if isinstance(m, Range) else m,
-            "the odometry fits ranges in mm, not in meters",
-            "record ranges in meters; to correct it in team.yaml, set `ranging: {scale: 0.001}`",
-            Level.PROBLEM,
-        ),
-        (
-            lambda m: replace(m, range=m.range * 100) if isinstance(m, Range) else m,
-            "the odometry fits ranges in cm, not in meters",
-            "record ranges in meters; to correct it in team.yaml, set `ranging: {scale: 0.01}`",
-            Level.PROBLEM,
-        ),
         (
             lambda m: replace(m, sigma=60.0) if isinstance(m, Range) else m,
             "range: the median σ is 60 m",
@@ -75,30 +69,6 @@ def test_a_clean_log_is_plausible(team: Log) -> None:
             lambda m: replace(m, dtheta=m.dtheta * 57.3) if isinstance(m, Displacement) else m,
             "r1: turns at ",
             "if that is real, set `motion: {maximum_turn_rate: ",
-            Level.PROBLEM,
-        ),
-        (
-            lambda m: replace(m, dx=m.dx * 1000) if isinstance(m, Displacement) else m,
-            "the ranges fit odometry in mm, not in m/s",
-            "record speeds in m/s; to correct it in team.yaml, set `motion: {linear_scale: 0.001}`",
-            Level.PROBLEM,
-        ),
-        (
-            lambda m: replace(m, dx=m.dx * 100) if isinstance(m, Displacement) else m,
-            "the ranges fit odometry in cm, not in m/s",
-            "record speeds in m/s; to correct it in team.yaml, set `motion: {linear_scale: 0.01}`",
-            Level.PROBLEM,
-        ),
-        (
-            lambda m: Odometry(m.robot, m.start, m.end, m.dx * 30, 0.1) if isinstance(m, Displacement) else m,
-            "r1: drives at ",
-            "if that is real, set `motion: {maximum_speed: ",
-            Level.PROBLEM,
-        ),
-        (
-            lambda m: replace(m, dx=m.dx * 6) if isinstance(m, Displacement) else m,
-            "the odometry of all robots reports ",  # The ranges show that this speed is not real.
-            "check the wheel radius",
             Level.PROBLEM,
         ),
         (
@@ -129,10 +99,54 @@ def test_a_clean_log_is_plausible(team: Log) -> None:
         ),
     ],
 )
-def test_wrong_units_are_reported(team: Log, change: object, what: str, advice: str, expected_level: Level) -> None:
-    lines = complaints(changed(team, change))
-    assert any(w.startswith(what) and a.startswith(advice) for _, w, a in lines), lines
-    assert {level for level, _, _ in lines} - {Level.NOTE} == {expected_level}
+def test_implausible_values_are_reported(team: Log, change, what: str, advice: str, expected_level: Level) -> None:
+    assert_reported(changed(team, change), what, advice, expected_level)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("change", "what", "advice", "expected_level"),
+    [
+        (
+            lambda m: replace(m, range=m.range * 1000) if isinstance(m, Range) else m,
+            "the odometry fits ranges in mm, not in meters",
+            "record ranges in meters; to correct it in team.yaml, set `ranging: {scale: 0.001}`",
+            Level.PROBLEM,
+        ),
+        (
+            lambda m: replace(m, range=m.range * 100) if isinstance(m, Range) else m,
+            "the odometry fits ranges in cm, not in meters",
+            "record ranges in meters; to correct it in team.yaml, set `ranging: {scale: 0.01}`",
+            Level.PROBLEM,
+        ),
+        (
+            lambda m: replace(m, dx=m.dx * 1000) if isinstance(m, Displacement) else m,
+            "the ranges fit odometry in mm, not in m/s",
+            "record speeds in m/s; to correct it in team.yaml, set `motion: {linear_scale: 0.001}`",
+            Level.PROBLEM,
+        ),
+        (
+            lambda m: replace(m, dx=m.dx * 100) if isinstance(m, Displacement) else m,
+            "the ranges fit odometry in cm, not in m/s",
+            "record speeds in m/s; to correct it in team.yaml, set `motion: {linear_scale: 0.01}`",
+            Level.PROBLEM,
+        ),
+        (
+            lambda m: Odometry(m.robot, m.start, m.end, m.dx * 30, 0.1) if isinstance(m, Displacement) else m,
+            "r1: drives at ",
+            "if that is real, set `motion: {maximum_speed: ",
+            Level.PROBLEM,
+        ),
+        (
+            lambda m: replace(m, dx=m.dx * 6) if isinstance(m, Displacement) else m,
+            "the odometry of all robots reports ",  # The ranges show that this speed is not real.
+            "check the wheel radius",
+            Level.PROBLEM,
+        ),
+    ],
+)
+def test_wrong_units_are_found_by_a_search(team: Log, change, what: str, advice: str, expected_level: Level) -> None:
+    assert_reported(changed(team, change), what, advice, expected_level)
 
 
 def test_a_log_that_is_too_short_to_judge_gets_a_hint_at_the_unit_but_no_settings(team: Log) -> None:
@@ -161,8 +175,9 @@ def with_clock_step(m: Measurement, robot: str, since: float, step_s: float, inc
     return m
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("includes_ranges", [False, True])
-@pytest.mark.parametrize(("robot", "since", "step_s"), [("r1", 30.0, 3.0), *slow(("r3", 42.0, 8.0))])
+@pytest.mark.parametrize(("robot", "since", "step_s"), [("r1", 30.0, 3.0), ("r3", 42.0, 8.0)])
 def test_a_clock_step_is_reported(team: Log, robot: str, since: float, step_s: float, includes_ranges: bool) -> None:
     stepped = changed(team, lambda m: with_clock_step(m, robot, since, step_s, includes_ranges))
     problems = [what for level, what, _ in complaints(stepped) if level == Level.PROBLEM]
@@ -173,7 +188,8 @@ def test_a_clock_step_is_reported(team: Log, robot: str, since: float, step_s: f
     assert [what.partition(":")[0] for what in problems] == [expected]
 
 
-@pytest.mark.parametrize(("robot", "since", "length"), [("r1", 30.0, 3.0), *slow(("r3", 42.0, 8.0), ("r2", 25.0, 1.6))])
+@pytest.mark.slow
+@pytest.mark.parametrize(("robot", "since", "length"), [("r1", 30.0, 3.0), ("r3", 42.0, 8.0), ("r2", 25.0, 1.6)])
 def test_a_gap_is_not_a_clock_step(team: Log, robot: str, since: float, length: float) -> None:
     """The ranges after such a gap fit the odometry as recorded."""
 

@@ -23,8 +23,6 @@ from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
-pytestmark = pytest.mark.long
-
 Change = Callable[[Any], Measurement]
 
 
@@ -61,21 +59,23 @@ def located_share(log: Log, settings: dict[str, Any]) -> float:
     return float(np.mean([record.located.mean() for record in records.between_robots()]))
 
 
+@pytest.mark.slow
 def test_a_clean_log_has_no_unit_error(team: Log) -> None:
     assert problems(team) == problems(without_bearings(team)) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "change"),
     [
         (Range, lambda m: replace(m, range=100 * m.range, sigma=10.0)),
         (Range, lambda m: replace(m, range=1000 * m.range, sigma=None)),
-        pytest.param(Range, lambda m: replace(m, range=m.range / 0.3048), marks=pytest.mark.slow),
+        (Range, lambda m: replace(m, range=m.range / 0.3048)),
         (Odometry, lambda m: replace(m, v=3.6 * m.v)),
-        pytest.param(Odometry, lambda m: replace(m, v=m.v / 0.44704), marks=pytest.mark.slow),
-        pytest.param(Odometry, lambda m: replace(m, v=1000 * m.v), marks=pytest.mark.slow),
+        (Odometry, lambda m: replace(m, v=m.v / 0.44704)),
+        (Odometry, lambda m: replace(m, v=1000 * m.v)),
         (Odometry, lambda m: replace(m, omega=degrees(m.omega))),
-        pytest.param(Odometry, lambda m: replace(m, omega=m.omega * 30 / pi), marks=pytest.mark.slow),
+        (Odometry, lambda m: replace(m, omega=m.omega * 30 / pi)),
         (Bearing, lambda m: replace(m, sigma=degrees(0.05))),
     ],
     ids=["cm", "mm", "feet", "km/h", "mph", "mm/s", "degrees", "rpm", "sigma in degrees"],
@@ -91,6 +91,7 @@ def test_the_suggested_settings_make_the_log_usable(team: Log, kind: type, chang
     assert located_share(faulty_log, settings) > (0.7 if kind is Bearing else 0.25)
 
 
+@pytest.mark.usefixtures("without_replays")
 @pytest.mark.parametrize(
     ("kind", "change", "what"),
     [
@@ -105,7 +106,7 @@ def test_the_suggested_settings_make_the_log_usable(team: Log, kind: type, chang
         (
             Odometry,
             lambda m: replace(m, omega=-m.omega if m.robot == "r2" else m.omega),
-            "r2 turns in the opposite direction",
+            "ground truth of r2: it turns in the opposite direction",
         ),
         (Odometry, lambda m: replace(m, v=-m.v), "its heading points against the direction of travel"),
     ],
@@ -114,6 +115,7 @@ def test_wrong_signs_units_and_swapped_robots_are_reported(team: Log, kind: type
     assert any(what in line for line, _ in problems(changed(team, kind, change)))
 
 
+@pytest.mark.usefixtures("without_replays")
 def test_compass_bearings_are_reported(team: Log) -> None:
     heading = {robot: (rows[:, 0], np.unwrap(rows[:, 3])) for robot, rows in team.truth.items()}
     compass = changed(
@@ -122,6 +124,7 @@ def test_compass_bearings_are_reported(team: Log) -> None:
     assert any("are measured from a fixed direction" in what for what, _ in problems(compass))
 
 
+@pytest.mark.usefixtures("without_replays")
 @pytest.mark.parametrize(
     ("change", "what"),
     [
@@ -139,12 +142,14 @@ def test_wrong_heading_conventions_in_ground_truth_are_reported(
     assert result[0] == f"ground truth of r1, r2, r3: {what}"
 
 
+@pytest.mark.usefixtures("without_replays")
 def test_ground_truth_in_millimeters_is_reported(team: Log) -> None:
     truth = {robot: rows * [1.0, 1000.0, 1000.0, 1.0] for robot, rows in team.truth.items()}
     ((_, advice),) = problems(replace(team, truth=truth))
     assert advice == "if it is in mm, divide x and y by 1000"
 
 
+@pytest.mark.slow
 def test_a_fast_robot_gets_advice_on_the_speed_limit(team: Log) -> None:
     """The whole scene is five times as large, so the ranges fit and the speed is real."""
     fast = changed(

@@ -46,6 +46,7 @@ def test_an_internal_error_is_reported_and_logged_once_and_the_team_recovers(fai
     assert [record.exc_info[0] for record in caplog.records] == [ZeroDivisionError]
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("failing")
 def test_a_run_counts_its_internal_errors_and_blames_no_tag(tmp_path, monkeypatch, capsys):
     monkeypatch.delenv(recovery.STRICT)

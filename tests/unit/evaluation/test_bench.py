@@ -93,6 +93,7 @@ def test_the_instructions_of_updates_are_gated(monkeypatch: pytest.MonkeyPatch, 
     assert (change.case, change.unit, change.worse) == ("tick-5-range", "instructions", worse)
 
 
+@pytest.mark.slow
 def test_graphs_have_the_connectivity_of_their_case() -> None:
     def adjacency(case: str) -> np.ndarray:
         ((graph, _),) = team_graphs(1, 0, "range", GRAPHS[case])
@@ -110,6 +111,7 @@ def test_graphs_have_the_connectivity_of_their_case() -> None:
     assert np.linalg.matrix_power(sparse + np.eye(50), 49).all()
 
 
+@pytest.mark.long
 def test_benchmark_errors_match_a_replay() -> None:
     scenario = Scenario(robots=3, steps=100, sensors=("range",), area=20.0)
     rows, missing = ticks.compare_updates(scenario, teams=1, repeats=1, smoother=False)

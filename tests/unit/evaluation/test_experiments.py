@@ -32,6 +32,7 @@ from dgorl.se2 import transform
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from tests.support.pictures import pixels
+from tests.support.reseeding import is_reseeded
 from tests.support.work import CpuClock
 
 SMALL = Scenario(robots=3, steps=12, area=20.0)
@@ -60,6 +61,7 @@ def filled_cache(tmp_path: Path, outcomes: list[Outcome]) -> FinishedTrials:
     return cache
 
 
+@pytest.mark.long
 def test_rows_match_an_independently_scored_replay(errors: Columns) -> None:
     log = simulate(TRIALS[0].scenario)
     records = collect(replay(log, merge(Configuration(), log.configuration, "")), log.truth)
@@ -106,6 +108,7 @@ def test_a_run_is_aligned_by_one_rigid_motion() -> None:
     assert np.isnan(align(nothing, truth[0, :2])).all()
 
 
+@pytest.mark.long
 def test_tables_round_trip_exactly(tmp_path: Path, outcomes: list[Outcome]) -> None:
     write(outcomes[3].errors, tmp_path / "t.parquet")
     back = read(tmp_path / "t.parquet")
@@ -146,6 +149,8 @@ def test_an_interrupted_write_leaves_no_file(tmp_path: Path) -> None:
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.slow
+@pytest.mark.skipif(is_reseeded(), reason="the workers would keep the original seeds")
 def test_the_table_is_independent_of_the_workers(tmp_path: Path, filled_cache: FinishedTrials) -> None:
     tables = []
     combine(TRIALS, filled_cache, tmp_path, "alone")
@@ -284,6 +289,7 @@ def test_a_missed_target_is_reported() -> None:
     assert page.rstrip().endswith("- c")
 
 
+@pytest.mark.slow
 def test_a_robot_process_is_measured_and_its_failure_is_reported() -> None:
     with processes([SMALL], "known", pace=1000.0) as running:
         result = cost(running[0])
@@ -308,6 +314,7 @@ def assert_drawn(path: Path) -> None:
     assert path.with_suffix(".pdf").read_bytes()[:5] == b"%PDF-"
 
 
+@pytest.mark.long
 def test_sweeps_are_drawn(tmp_path: Path) -> None:
     names = ["shadowing_db=2", "shadowing_db=4"]
     swept = [run(Trial(replace(SMALL, shadowing_db=float(n[-1])), name=n, bound_every=5)).errors for n in names]

@@ -53,9 +53,10 @@ def test_healthy_and_rarely_measured_links_are_not_reported() -> None:
     assert row["error"] is None
 
 
+@pytest.mark.long
 def test_link_statistics_match_the_simulated_errors() -> None:
     """NLOS makes 30 % of the ranges too long, so they are counted as such, or their reported error is positive."""
-    log = simulate(Scenario(robots=3, steps=160, sensors=("range",), nlos=0.3, seed=3))
+    log = simulate(Scenario(robots=3, area=25.0, steps=160, sensors=("range",), nlos=0.3, seed=3))
     configuration = merge(Configuration(), log.configuration, "the log")
     records = collect(replay(log, configuration, initial="known", egos=["r1"]), log.truth)
     rows = links(records.readings, records.left_out)

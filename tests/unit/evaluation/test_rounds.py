@@ -18,6 +18,7 @@ def curves() -> list[tuple[Setting, Curve]]:
     return [(setting, measure(setting)) for setting in settings(1) if setting.robots == 5]
 
 
+@pytest.mark.slow
 def test_a_ring_of_five_converges_within_the_target(curves: list[tuple[Setting, Curve]]) -> None:
     reached = {setting.way: (curve.reached(0.01), curve.reached(1e-4)) for setting, curve in curves}
     for method in ("gossip", "gbp"):
@@ -63,6 +64,7 @@ def test_lossless_gossip_takes_as_many_rounds_as_the_diameter_of_the_ring() -> N
     assert (team.sent > sizes).all()
 
 
+@pytest.mark.slow
 def test_curves_are_cached_and_plotted(
     tmp_path: Path, curves: list[tuple[Setting, Curve]], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -19,6 +19,7 @@ from dgorl.logs.team_yaml import read_team
 READERS = (load, read_team, TeamFile.read)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("reader", READERS)
 @pytest.mark.parametrize(
     ("text", "line", "message"),

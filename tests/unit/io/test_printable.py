@@ -46,6 +46,7 @@ def printed(act: Callable[[], object]) -> str:
     return out.getvalue()
 
 
+@pytest.mark.slow
 @given(TEXT)
 def test_escaping_is_idempotent_and_keeps_printable_text(text: str) -> None:
     escaped = printable(text)
@@ -90,6 +91,7 @@ def robot(name: str, text: str) -> dict[str, object]:
     }  # fmt: skip
 
 
+@pytest.mark.long
 @settings(deadline=None, max_examples=30)
 @given(TEXT)
 def test_monitor_tables_are_escaped(text: str) -> None:
@@ -102,6 +104,7 @@ def test_monitor_tables_are_escaped(text: str) -> None:
     assert_printable(printed(act))
 
 
+@pytest.mark.long
 @settings(deadline=None, max_examples=30)
 @given(TEXT)
 def test_the_run_summary_is_escaped(text: str) -> None:
@@ -148,6 +151,7 @@ FILES: dict[str, Callable[[str], str]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", FILES)
 @settings(deadline=None, max_examples=20)
 @given(text=TEXT, name=TEXT)

@@ -116,6 +116,7 @@ def outcome(folder: Path) -> object:
     return log, repr(log.measurements), log.notes, log.rows, log.unread, log.faults
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("write", [write_folder, write_mrclam])
 def test_both_parsers_give_the_same_log_or_error(
     write: Callable[[Path, random.Random], None], tmp_path: Path, monkeypatch: pytest.MonkeyPatch

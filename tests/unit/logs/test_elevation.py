@@ -45,6 +45,7 @@ def test_altimeters_measure_the_terrain_height_with_the_configured_noise() -> No
     assert abs(np.mean(noise)) < 0.03
 
 
+@pytest.mark.slow
 def test_the_landscape_is_a_smooth_random_field() -> None:
     """With the kernel exp(−d²/2ℓ²), heights have the standard deviation `relief` and slopes have relief/ℓ."""
     spreads, slopes = [], []

@@ -35,6 +35,7 @@ def gaps(log: Log, robot: str = "a") -> list[tuple[float, float]]:
     return [(end, start) for (_, end), (start, _) in pairwise(own) if start - end > MAX_ODOMETRY_GAP_S]
 
 
+@pytest.mark.long
 @settings(max_examples=25, deadline=None, derandomize=True)
 @given(
     period=st.sampled_from([0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0]),
@@ -76,6 +77,7 @@ def test_doctor_reports_the_whole_gap() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_doctor_detects_a_clock_step() -> None:
     """The gap must be exactly as long as the clock step, or the ranges would not fit after closing it."""
     log = simulate(Scenario(robots=2, area=12.0, sensors=("range",), steps=180, odometry_noise=0.1, seed=4))

@@ -24,6 +24,7 @@ def test_the_garbage_collector_is_left_alone(tmp_path: Path, monkeypatch: pytest
         assert dgorl.open(write_log(tmp_path, range(3))).robots == ("r1", "r2")
 
 
+@pytest.mark.long
 def test_too_many_days_of_twists_are_refused_before_they_fill_the_memory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -28,6 +28,7 @@ def tiers() -> Log:
     return formats.read(recording("tiers/tiers.pyfg"))
 
 
+@pytest.mark.slow
 def test_mrclam(mrclam: Log) -> None:
     counts = Counter(type(m) for m in mrclam.measurements)
     assert mrclam.robots == ("r1", "r2", "r3", "r4", "r5")
@@ -99,6 +100,7 @@ def test_a_recording_with_landmarks_at_unknown_positions() -> None:
     assert (count[Range], count[Bearing]) == (316 + 1127, 1127)
 
 
+@pytest.mark.slow
 def test_landmarks_of_mrclam_are_beacons() -> None:
     """Landmark sightings are thinned, and the user can still configure their noise."""
     log = formats.read(recording("mrclam6"), landmarks=True)
@@ -108,6 +110,7 @@ def test_landmarks_of_mrclam_are_beacons() -> None:
     assert log.settings({"ranging": {"sigma": 0.06}}).ranging.sigma == 0.06
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["mrclam6", "tiers/tiers.pyfg"])
 def test_ground_truth_does_not_leak_into_the_estimator_input(name: str, tmp_path: Path) -> None:
     """Corrupting the true poses after the start changes no measurement, initial pose or setting."""

@@ -98,12 +98,14 @@ def small_logs(draw: st.DrawFn) -> Log:
     return Log(Path("made"), tuple(robots), in_order(measurements), truth, starts, configuration, {})
 
 
+@pytest.mark.slow
 @given(small_logs())
 @settings(max_examples=40, deadline=None, derandomize=True)
 def test_small_logs(log: Log) -> None:
     assert_same(log, round_trip(log))
 
 
+@pytest.mark.long
 @given(small_logs(), st.randoms())
 @settings(max_examples=20, deadline=None, derandomize=True)
 def test_sorting_does_not_depend_on_the_input_order(log: Log, random: Any) -> None:

@@ -59,6 +59,7 @@ def test_inverting_an_axis_restores_the_steps_and_their_covariance() -> None:
     assert step.covariance == (1.0, -0.1, 0.2, 1.0, -0.3, 1.0)
 
 
+@pytest.mark.long
 def test_a_corrected_log_gives_the_estimates_of_the_clean_one() -> None:
     log = wired_team(seconds=20.0)
     faulty = with_mistakes(log, swapped_radios("r1", "r3"))

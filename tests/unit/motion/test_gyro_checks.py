@@ -140,6 +140,7 @@ def test_the_store_finds_the_same_in_any_order_of_arrival() -> None:
     assert ["upside down" in fault.what for fault in late.sensor_faults()] == [True]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("gyro", [np.negative, lambda rates: rates / 2])
 def test_the_path_before_a_late_correction_misleads_nobody(gyro: Change) -> None:
     localizer = Localizer("r1")
@@ -151,6 +152,7 @@ def test_the_path_before_a_late_correction_misleads_nobody(gyro: Change) -> None
         assert estimate[name].pose[:2] == pytest.approx(true[:2], abs=0.4)
 
 
+@pytest.mark.slow
 def test_an_agent_corrects_its_gyro_reports_it_and_remembers_it(tmp_path: Path) -> None:
     log = Log(Path("made"), ROBOTS, measurements(np.negative))
     team = VirtualTeam(log, Configuration(period=2.0), tmp_path, Faults())

@@ -124,6 +124,7 @@ def test_late_and_repeated_samples_are_skipped() -> None:
     assert ([step.dx for step in steps], skipped.total()) == ([1 / 32] * 3, 2)
 
 
+@pytest.mark.slow
 def test_twists_in_a_fixed_frame_are_not_taken_for_degrees() -> None:
     def steps(robot: str) -> list[Movement]:
         _, omega, poses = motion(robot)

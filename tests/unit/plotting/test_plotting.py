@@ -95,6 +95,7 @@ def unresolved(records: Records, peer: str, until: int = UPDATES) -> Records:
     return replace(records, pairs=pairs, last=last)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("world", "truth", "located"),
     [
@@ -114,6 +115,7 @@ def test_figures_are_not_blank(
         assert (pixels(path).min(axis=2) < 0.9).mean() > 0.005
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("until", "truth"), [(8, False), (UPDATES, True), *slow((8, True), (UPDATES, False))])
 def test_ambiguous_peers_are_drawn(tmp_path: Path, until: int, truth: bool) -> None:
     plain = records(2, world=False, truth=truth)
@@ -168,6 +170,7 @@ def test_footnotes_give_the_reason_and_the_suggestion() -> None:
     assert lines[-1] == f"… and {20 - MAX_LINES + 1} more"
 
 
+@pytest.mark.long
 def test_every_robot_is_drawn_in_its_color(tmp_path: Path) -> None:
     plot_trajectories(records(), tmp_path / "paths.png")
     trajectories = pixels(tmp_path / "paths.png")
@@ -176,6 +179,7 @@ def test_every_robot_is_drawn_in_its_color(tmp_path: Path) -> None:
         assert (np.abs(trajectories - expected).max(axis=2) < 0.02).sum() > 50
 
 
+@pytest.mark.slow
 def test_large_teams_and_single_robots(tmp_path: Path) -> None:
     large = records(MAX_PEERS + 3)
     plot_trajectories(large, tmp_path / "paths.png")

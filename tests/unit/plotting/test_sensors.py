@@ -23,6 +23,7 @@ def calibration_at(size: int, stamp: float) -> TeamCalibration:
     return TeamCalibration(stamp, (LearnedParameter("rssi_at_1m", (), -40.0, 1.0, True), *pairs, *scales), noise)
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("size", [2, 12])
 def test_teams_of_any_size_are_drawn(size: int, tmp_path: Path) -> None:

@@ -39,6 +39,7 @@ def range_errors(log: Log) -> list[float]:
     return [m.range - distance(log, m.robot, m.peer, m.stamp) for m in ranges]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("exponent", "sigma"), [(3.0, 2.0), (2.0, 5.0)])
 def test_rssi_follows_the_path_loss_model(exponent: float, sigma: float) -> None:
     log = simulate(Scenario(steps=600, path_loss_exponent=exponent, shadowing_db=sigma))
@@ -75,6 +76,7 @@ def test_the_robots_of_a_pair_measure_ranges_alternately() -> None:
     assert log.configuration == {"motion": {"linear_scale": 1.0, "angular_scale": 1.0}, "ranging": {"offset": 0.0}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reciprocity", [0.0, 0.6, 1.0])
 def test_reciprocity_is_the_correlation_of_the_two_directions(reciprocity: float) -> None:
     log = simulate(Scenario(steps=1000, reciprocity=reciprocity, comm_range=100.0))
@@ -89,6 +91,7 @@ def test_reciprocity_is_the_correlation_of_the_two_directions(reciprocity: float
     assert log.configuration["radio"]["reciprocity"] == reciprocity
 
 
+@pytest.mark.long
 def test_rssi_is_independent_in_time_by_default() -> None:
     errors = rssi_errors(simulate(Scenario(steps=1000, comm_range=100.0)))
     lagged = [np.corrcoef(list(link.values())[:-1], list(link.values())[1:])[0, 1] for link in errors.values()]
@@ -115,12 +118,14 @@ def test_shadowing_is_constant_between_stationary_robots() -> None:
     assert np.ptp(shadowing(Scenario(), "r1 r2", np.ones((50, 2, 2))), axis=0).min() > 1.0
 
 
+@pytest.mark.long
 def test_shadowing_in_a_whole_log_is_correlated() -> None:
     errors = rssi_errors(simulate(Scenario(steps=2000, shadowing_correlation=10.0, comm_range=100.0)))
     lagged = [np.corrcoef(list(link.values())[:-1], list(link.values())[1:])[0, 1] for link in errors.values()]
     assert 0.85 < np.mean(lagged) < 0.97
 
 
+@pytest.mark.slow
 def test_nlos_lengthens_ranges_and_weakens_rssi() -> None:
     scenario = Scenario(sensors=("rssi", "range"), steps=1000, comm_range=100.0)
     clear, some = simulate(scenario), simulate(dataclasses.replace(scenario, nlos=0.2))

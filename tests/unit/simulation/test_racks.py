@@ -34,6 +34,7 @@ def test_the_crossed_length_is_the_part_of_the_line_inside_the_rack(start: tuple
     assert rack.crossed_length(np.array([[start, end]], dtype=float)) == pytest.approx([length])
 
 
+@pytest.mark.long
 def test_only_links_through_a_rack_get_longer_and_weaker() -> None:
     clear, log = simulate(OPEN), simulate(RACKS)
     excesses = []

@@ -16,9 +16,15 @@ from dgorl.measurements import Bearing, Displacement, Range, Rssi
 from dgorl.se2 import Array
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.simulation.world import move
 
 STATIONARY_COVARIANCE = (1e-6, 0.0, 0.0, 1e-6, 0.0, 1e-6)
-LONG = Scenario(steps=4000, seed=1)
+
+
+@pytest.fixture(scope="module")
+def long_walk() -> Log:
+    """Five robots that walk for long, too far apart for any measurement."""
+    return simulate(Scenario(steps=4000, seed=1, comm_range=1e-3))
 
 
 def twists(log: Log, robot: str) -> Array:
@@ -56,30 +62,30 @@ def test_the_default_scenario_is_the_papers_experiment() -> None:
     }
 
 
-def test_motion_noise_matches_the_reported_covariance() -> None:
-    noise = motion_noise(simulate(LONG))
+def test_motion_noise_matches_the_reported_covariance(long_walk: Log) -> None:
+    noise = motion_noise(long_walk)
     sigma = np.array([0.1, 0.1, radians(0.5)])
     np.testing.assert_allclose(noise.mean(axis=0) / sigma, 0.0, atol=4 / np.sqrt(len(noise)))
     np.testing.assert_allclose(noise.std(axis=0) / sigma, 1.0, atol=0.02)
     np.testing.assert_allclose(np.corrcoef(noise.T), np.eye(3), atol=0.03)
 
 
-def test_turn_rates_are_uniform_except_at_the_border() -> None:
-    log = simulate(LONG)
-    rates = np.concatenate([twists(log, robot)[:, 1] for robot in log.robots]) / 0.5
+def test_turn_rates_are_uniform_except_at_the_border(long_walk: Log) -> None:
+    rates = np.concatenate([twists(long_walk, robot)[:, 1] for robot in long_walk.robots]) / 0.5
     inner = np.sort(rates[np.abs(rates) <= 1.0])
     assert 0.8 < len(inner) / len(rates) < 1.0
     expected = np.linspace(-1.0, 1.0, len(inner))
     assert np.max(np.abs(inner - expected)) < 0.05
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("motion", ["random-walk", "formation"])
 @pytest.mark.parametrize("lag", [0.0, 0.8])
 def test_the_team_stays_in_the_area(motion: Any, lag: float) -> None:
     area = 20.0
     for seed in range(3):
-        log = simulate(Scenario(steps=2000, seed=seed, motion=motion, wheel_lag=lag, area=area))
-        positions = np.concatenate([rows[:, 1:3] for rows in log.truth.values()])
+        scenario = Scenario(steps=2000, seed=seed, motion=motion, wheel_lag=lag, area=area)
+        positions = move(scenario).poses[:, :, :2].reshape(-1, 2)
         assert positions.min() >= 0.0
         assert positions.max() <= area
         assert np.ptp(positions, axis=0).min() > area / 3
@@ -125,6 +131,7 @@ def test_one_sensor_does_not_disturb_another() -> None:
     ]
 
 
+@pytest.mark.long
 def test_initial_pose_errors_match_their_prior() -> None:
     errors = []
     for seed in range(200):
@@ -224,6 +231,7 @@ def test_integers_are_accepted_as_lengths() -> None:
     assert simulate(Scenario(area=60, speed=1, steps=2)).robots
 
 
+@pytest.mark.long
 def test_bearings_are_in_the_observers_body_frame() -> None:
     log = simulate(Scenario(sensors=("bearing",), robots=3, steps=2000, bearing_sigma=0.05))
     bearings = [m for m in log.measurements if isinstance(m, Bearing)]

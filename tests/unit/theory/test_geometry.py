@@ -77,6 +77,15 @@ def in_column(rng: Rng) -> tuple[Array, Array]:
     return path, path + rng.uniform(2, 9) * along
 
 
+def crossing_lines(rng: Rng) -> tuple[Array, Array]:
+    """Return two straight paths. Robots on a collision course keep their bearing, which is a case of lower rank."""
+    while True:
+        a, b = line(rng), line(rng)
+        (x, y), (u, v) = (b - a)[[0, -1]]
+        if abs(x * v - y * u) > 0.2 * np.hypot(x, y) * np.hypot(u, v):
+            return a, b
+
+
 def each(a: Callable[[Rng], Array], b: Callable[[Rng], Array]) -> Callable[[Rng], tuple[Array, Array]]:
     return lambda rng: (a(rng), b(rng))
 
@@ -89,7 +98,7 @@ PAIRS = {
     "both static": (each(stationary, stationary), 1),
     "equal velocity along the line of sight": (in_column, 1),
     "random": (each(random_path, random_path), 3),
-    "crossing straight lines": (each(line, line), 3),
+    "crossing straight lines": (crossing_lines, 3),
     "circle and circle": (each(circle, circle), 3),
     "straight and circle": (each(line, circle), 3),
 }

@@ -115,7 +115,8 @@ def test_debiasing_subtracts_the_information_from_resampling() -> None:
     assert not result.excited
     i, j, delta, information = problem.odometry
     precise = replace(problem, odometry=(i, j, delta, 1e6 * information))
-    assert excited(precise, poses, current, names).smallest == pytest.approx(0.0, abs=1e-3)
+    # The false information is proportional to the odometry's variance, so a random millionth of it remains.
+    assert abs(excited(precise, poses, current, names).smallest) < 1e-5 * np.abs(expected).max()
 
 
 def test_resampled_trajectories_have_the_odometry_noise_and_keep_their_final_poses() -> None:
@@ -259,6 +260,7 @@ def areas(sensor: str, robots: int, steps: int, trials: int) -> tuple[float, flo
     return excitation.area_under_roc(*margin), excitation.area_under_roc(*smallest)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("sensor", "robots"), [("rssi", 2), ("range", 5)])
 def test_random_and_degenerate_motion_are_distinguished(sensor: str, robots: int) -> None:
     margin, _ = areas(sensor, robots, 20, 24)

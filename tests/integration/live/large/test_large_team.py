@@ -55,6 +55,7 @@ def held(robot: Robot) -> set[str]:
     return {name for name, _ in robot.gossip.holds()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("count", "faults", "settle"), [(20, Faults(), 3.0), (10, lossy(seed=1), 25.0)])
 def test_robots_hold_only_bundles_from_within_two_hops(count: int, faults: Faults, settle: float) -> None:
     road = Road(count, faults)
@@ -69,6 +70,7 @@ def test_robots_hold_only_bundles_from_within_two_hops(count: int, faults: Fault
         assert held(robot) == road.near(robot.name)
 
 
+@pytest.mark.long
 def test_a_large_team_survives_heavy_loss() -> None:
     """When no link is good, every robot that is received at all counts as a neighbor."""
     road = Road(6, Faults(loss=0.9, seed=2))
@@ -80,6 +82,7 @@ def test_a_large_team_survives_heavy_loss() -> None:
     road.assert_only_nearby_data_is_held(since)
 
 
+@pytest.mark.slow
 def test_a_moving_robot_keeps_only_nearby_data() -> None:
     road = Road(9)
     driver = road.robots["r1"]
@@ -97,6 +100,7 @@ def test_a_moving_robot_keeps_only_nearby_data() -> None:
     assert driver.gossip.rejected.keys() <= {"epoch not live"}, "only new neighbors relay data before they are accepted"
 
 
+@pytest.mark.slow
 def test_flapping_links_lose_no_data() -> None:
     road = Road(8)
     road.run(10.0)
@@ -112,6 +116,7 @@ def test_flapping_links_lose_no_data() -> None:
     road.assert_only_nearby_data_is_held()
 
 
+@pytest.mark.long
 def test_a_robot_can_restart_at_the_edge_of_radio_range() -> None:
     """Two hops away, a new epoch is accepted, an old one continues, and missed bundles arrive.
 
@@ -138,6 +143,7 @@ def test_a_robot_can_restart_at_the_edge_of_radio_range() -> None:
     assert road.robots["r3"].epoch == disk.epoch
 
 
+@pytest.mark.long
 def test_a_conflict_seen_two_hops_away_ends_the_epoch() -> None:
     """Robot r3 resumes an old journal out of range. Only r5, which never receives r3 directly, sees the conflict."""
     road = Road(5)
@@ -183,7 +189,7 @@ CONFLICT_BEHIND_A_RELAY = [
 ]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_every_robot_is_accepted_after_a_conflict_behind_a_relay() -> None:
     assert_team_recovers(CONFLICT_BEHIND_A_RELAY, 90249, 0.0)
 
@@ -240,6 +246,7 @@ def test_small_teams_ignore_the_neighborhood_setting() -> None:
     assert traffic_digest(4) == traffic_digest("all") != traffic_digest(3)
 
 
+@pytest.mark.slow
 def test_agents_estimate_and_journal_nearby_robots(lab: type) -> None:
     """Five agents in a line estimate from the data within two hops, also after a restart."""
     log = simulated(robots=5, steps=24, sensors=("range",), seed=3)

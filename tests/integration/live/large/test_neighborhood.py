@@ -12,6 +12,7 @@ from tests.support.sweeps import slow
 from tests.support.teams import simulated
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clock", ["shared", *slow("estimated")])
 def test_a_live_neighborhood_estimate_equals_its_replay(lab: type, clock: str) -> None:
     log = simulated(robots=5, steps=44, area=40.0, sensors=("range",), comm_range=25.0, seed=3)

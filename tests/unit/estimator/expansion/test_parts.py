@@ -55,6 +55,7 @@ def choose_parts(
     return list(parts.choose(previous, checkpoint, still_valid))
 
 
+@pytest.mark.long
 @settings(max_examples=200, deadline=None)
 @given(linked_components())
 def test_parts_are_small_connected_and_do_not_share_single_segments(case):

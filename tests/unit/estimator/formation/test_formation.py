@@ -38,6 +38,7 @@ def test_an_edge_is_kept_if_either_robot_moves() -> None:
     assert not form_graph({"r1": 0.0, "r2": 0.0, "r3": 0.0}, pairs).observable
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("edges", [[(0, 1), (1, 2)], [(0, 1), (2, 3)], [(0, 1), (1, 2), (2, 0), (3, 4)]])
 def test_the_rank_matches_the_spectral_matrix(edges: list[tuple[int, int]]) -> None:
     """Algorithm 2 needs rank C(G_E). If all robots move, it follows from the connected components alone."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import cache
+from itertools import combinations, count
 
 import numpy as np
 import pytest
@@ -25,10 +26,16 @@ NOW, WINDOW_START, CHECKPOINT = 39.0, 5.0, 35.0
 NO_KERNELS = {section: {"kernel": "none"} for section in ("ranging", "bearings", "radio")}
 
 
+def keeps_apart(log) -> bool:
+    """Return whether no robots come within a meter. The cost has a cusp where two meet, and no derivative there."""
+    return all(np.hypot(*(a - b)[:, 1:3].T).min() > 1.0 for a, b in combinations(log.truth.values(), 2))
+
+
 @cache
 def merged_team(sensors: tuple[str, ...]) -> tuple[Team, Component, Calibration]:
     """Return a team at 39 s, the component that contains all three robots, and the calibration."""
-    log = simulate(Scenario(seed=3, robots=3, area=10.0, sensors=sensors, steps=80))
+    logs = (simulate(Scenario(seed=seed, robots=3, area=10.0, sensors=sensors, steps=80)) for seed in count(3))
+    log = next(filter(keeps_apart, logs))
     team = Team(merge(merge(Configuration(), log.configuration, "log"), NO_KERNELS, "test"))
     for measurement in log.measurements:
         team.add(measurement)
@@ -53,6 +60,7 @@ def cost(team: Team, component: Component, calibration: Calibration) -> float:
     return optimize_window(store.configuration, window, np.zeros(0, np.int64), 1e-10).cost
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("sensors", [("range", "bearing"), ("rssi",)])
 def test_gradient_and_information_match_finite_differences(
     sensors: tuple[str, ...], monkeypatch: pytest.MonkeyPatch

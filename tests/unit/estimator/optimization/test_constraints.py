@@ -100,6 +100,7 @@ def solve_with_scipy(problem: Problem, bounds: Constraints, start: np.ndarray) -
     return poses(result.x)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("name", BOUNDS)
 def test_the_optimum_matches_scipy(name, seed):
@@ -158,6 +159,7 @@ def test_constraints_do_not_contribute_to_the_covariance_or_cost():
     assert result.cost == native.graph(team.problem).cost(result.poses)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("solver", ["g2o", "gtsam"])
 def test_g2o_and_gtsam_reach_the_same_constrained_optimum(solver):
     team = window(2)

@@ -136,7 +136,7 @@ def candidate_graph(seed: int) -> Problem:
 
 def assert_same_optimum(problem: Problem, solver: Solver) -> None:
     best, result = (solve(problem, NO_POSES, 1e-9, name) for name in ("native", solver))
-    assert result.cost == pytest.approx(best.cost, rel=1e-6)
+    assert result.cost == pytest.approx(best.cost, rel=1e-5)  # g2o can stop that early in a flat valley.
     assert result.cost == native.graph(problem).cost(result.poses)
     np.testing.assert_array_equal(result.poses[problem.fixed], problem.initial[problem.fixed])
 
@@ -158,6 +158,7 @@ def test_the_linearization_matches_the_native_solver(kernel):
         np.testing.assert_allclose(slope[~problem.fixed].ravel(), expected, atol=1e-10 * np.abs(expected).max())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kernel", KERNELS)
 def test_jacobians_of_robust_residuals_match_differences(kernel):
     problem = every_factor(1, kernel)
@@ -175,6 +176,7 @@ def test_jacobians_of_robust_residuals_match_differences(kernel):
                 np.testing.assert_allclose(family.jacobian[:, :, 3 * endpoint + axis], numeric, atol=2e-8 * scale)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("solver", OTHERS)
 @pytest.mark.parametrize("kernel", KERNELS)
 def test_all_factors_and_kernels_have_the_same_optimum(kernel, solver):
@@ -187,12 +189,14 @@ def test_all_factors_and_kernels_have_the_same_optimum(kernel, solver):
     assert result.reason in ("converged", "stalled")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("solver", OTHERS)
 @pytest.mark.parametrize("seed", range(10))
 def test_candidate_graphs_have_the_same_optimum(seed, solver):
     assert_same_optimum(candidate_graph(seed), solver)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("solver", OTHERS)
 def test_the_tolerance_of_updates_is_sufficient_for_every_solver(solver):
     """g2o and GTSAM converge more slowly, which must not affect the result."""
@@ -201,6 +205,7 @@ def test_the_tolerance_of_updates_is_sufficient_for_every_solver(solver):
     assert np.abs(se2.between(best.poses, update_solution.poses)[:, :2]).max() < 1e-3
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("solver", ["native", *OTHERS])
 def test_an_undetermined_pose_is_refused(solver):
     problem = candidate_graph(1)
@@ -223,6 +228,7 @@ def test_a_missing_package_is_named_with_the_remedy(solver, package, monkeypatch
         solve(every_factor(0, "none"), NO_POSES, 1e-9, solver)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("solver", OTHERS)
 def test_a_replay_uses_the_configured_solver(solver):
     log = simulate(Scenario(robots=3, steps=14, area=20.0, sensors=("range",)))

@@ -37,6 +37,7 @@ def coverage(correlation: float, sigma) -> float:
     return hits / TRIALS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("correlation", [-0.99, 0.0, 0.99])
 @pytest.mark.parametrize("sigma", [(0.3, 0.3, 0.02), (0.2, 0.2, 0.2)], ids=["positions", "headings"])
 def test_the_ellipse_covers_the_truth_for_any_correlation(correlation, sigma):

@@ -37,6 +37,7 @@ def estimates(team: str, known: bool, optimize: str) -> Iterator[Estimate]:
         yield localizer.view(localizer.team.update(now), now)  # `update` would go back to the newest odometry.
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("known", [True, False])
 @pytest.mark.parametrize("team", TEAMS)
 def test_the_tracker_is_close_to_the_optimum(team: str, known: bool) -> None:

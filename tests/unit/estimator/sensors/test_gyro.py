@@ -78,6 +78,7 @@ def skid_team():
     return simulate(Scenario(robots=3, steps=150, period=0.2, sensors=("range",), gyro=True, **route, **bursts))
 
 
+@pytest.mark.long
 def test_late_and_shuffled_samples_and_ranges_give_bit_identical_results(skid_team):
     measurements = [*start_priors(skid_team.starts), *skid_team.measurements]
     in_order, late = Localizer("r1"), Localizer("r1")

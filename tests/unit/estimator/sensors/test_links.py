@@ -87,6 +87,7 @@ def test_rssi_counts_once_per_correlation_distance(speed, correlated):
     assert state.window.problem.scalars[0].sigma[-1] ** 2 == pytest.approx(9 + 25 * correlated, rel=0.02)
 
 
+@pytest.mark.long
 def test_a_withdrawn_nlos_label_removes_no_range_from_the_checkpoint() -> None:
     """The link filter calls four ranges of this log a burst at first. Without them, the team merges wrongly at 75 s."""
     warehouse = Scenario(seed=4, robots=4, area=24.0, steps=480, period=0.25, speed=0.7, route="warehouse", parked=60.0)

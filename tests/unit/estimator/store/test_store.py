@@ -110,6 +110,7 @@ def test_equal_ranges_with_and_without_an_exchange_number_are_both_kept() -> Non
         assert len(filled_store(order, (0,), {}).tables["range"]) == 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("gaps", [(4.0, 4.0), (6.0,), (0.01, 6.0, 0.01), (4.0, 6.0, 4.0, 4.0, 6.0)], ids=str)
 def test_an_exchange_number_reused_later_is_a_new_exchange(gaps: tuple[float, ...]) -> None:
     stamps = np.cumsum([1.0, *gaps])

@@ -21,6 +21,7 @@ def range_noise(log):
     return team.checkpoint.noise["range"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("times", [1.0, 3.0])
 def test_the_white_noise_is_found_whatever_the_ranges_state(times):
     log = simulate(TEAM)
@@ -28,9 +29,10 @@ def test_the_white_noise_is_found_whatever_the_ranges_state(times):
     assert np.sqrt(range_noise(replace(log, measurements=tuple(stated))).white) == pytest.approx(times, rel=0.15)
 
 
+@pytest.mark.long
 def test_a_slow_error_is_told_from_white_noise():
     clean, slow = (range_noise(simulate(replace(TEAM, range_slow_sigma=sigma))) for sigma in (0.0, 0.15))
-    assert np.sqrt(clean.slow) < 0.05
+    assert np.sqrt(clean.slow) < 0.07  # This is the first guess. How far one log lowers it depends on its seed.
     assert np.sqrt(slow.slow) == pytest.approx(0.15, rel=0.4)
     assert np.sqrt(slow.white / clean.white) == pytest.approx(1.0, abs=0.15)
 

@@ -20,6 +20,7 @@ def team(**changes):
     return replace(simulate(replace(scenario, **changes)), configuration={"odometry": {"default": "differential"}})
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("meters", [4.0, 6.0])
 def test_range_offsets_do_not_explain_a_known_pose_that_is_too_far_away(meters):
     log = team()
@@ -33,6 +34,7 @@ def test_range_offsets_do_not_explain_a_known_pose_that_is_too_far_away(meters):
     assert max(errors) < 2.0
 
 
+@pytest.mark.long
 def test_offsets_that_no_radio_explains_are_not_taken_for_a_slow_error():
     log = team(robots=4, range_sigma=0.03, steps=240)
     offsets = {("r1", "r2"): 0.08, ("r3", "r4"): 0.08, ("r1", "r3"): -0.08, ("r2", "r4"): -0.08}
@@ -44,6 +46,7 @@ def test_offsets_that_no_radio_explains_are_not_taken_for_a_slow_error():
     assert np.sqrt(tracked.checkpoint.noise["range"].slow) < 0.04
 
 
+@pytest.mark.long
 def test_a_quick_relocalization_after_a_new_epoch_counts_as_a_jump():
     """The earlier segment is still in the sliding window then."""
     log = team(sensors=("range", "bearing"))
@@ -57,6 +60,7 @@ def test_a_quick_relocalization_after_a_new_epoch_counts_as_a_jump():
     assert after["r3"].jumps == before["r3"].jumps
 
 
+@pytest.mark.long
 def test_timely_data_computes_each_checkpoint_once_also_beyond_the_history(monkeypatch):
     advance, stamps = checkpoint_cache.advance, []
 

@@ -158,6 +158,7 @@ def test_lines_carry_the_velocity_and_predictions_follow_it(bench: Bench) -> Non
     assert prediction.peers["r2"].pose != pytest.approx(peer.pose, abs=1e-2)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("offset", [0.0, 100.0])
 def test_predictions_use_the_odometry_that_arrives_between_updates(bench: Bench, offset: float) -> None:
     clock = "estimated" if offset else "shared"

@@ -118,6 +118,7 @@ def test_a_known_initial_pose_has_no_line() -> None:
         line_of(RelativePose(WORLD, "r1", 0.0, 0.0, 0.0, 0.0, COVARIANCE, prior=True))
 
 
+@pytest.mark.long
 @settings(max_examples=50, deadline=None)
 @given(
     st.binary(max_size=200)

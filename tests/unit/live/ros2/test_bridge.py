@@ -232,6 +232,7 @@ def test_odometry_that_the_team_transform_cannot_reach_is_a_fault(
         assert [str(advice) in fault.advice for fault in inputs.faults()] == ([True] if team_tf and advice else [])
 
 
+@pytest.mark.long
 def test_the_team_transform_is_refused_for_odometry_without_poses(tmp_path: Path) -> None:
     live_map(tmp_path, {"r1": {"odometry": {"topic": "/odom", "v": "linear.x", "omega": "angular.z"}}})
     (tmp_path / "team.yaml").write_text("{team: lab, robots: [r1, r2], insecure: true}")
@@ -269,6 +270,7 @@ def test_simulated_robots_obey_a_command_until_it_is_old() -> None:
     assert len(node.published["/r1/uwb/r2"]) == len(node.published["/r2/uwb/r1"]) == 10
 
 
+@pytest.mark.long
 def test_the_simulated_leader_drives_its_maneuver_and_returns_to_its_course() -> None:
     def headings(maneuver_steps: int) -> list[float]:
         node, found = FakeNode({}), []
@@ -293,6 +295,7 @@ def test_bad_options_of_the_simulation_are_reported(arguments: str, tmp_path: Pa
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["--team-frame=/map", "--team-frame=r1/odom", "--team-frame=", "--peer-radius=30"])
 def test_bad_options_of_the_node_are_reported(option: str) -> None:
     arguments = command("ros2", "--robot", "r1", "--team", "team.yaml", "--map", "map.yaml", option)

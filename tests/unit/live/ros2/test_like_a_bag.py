@@ -103,6 +103,7 @@ CASES: dict[str, Callable[[], list[Recorded]]] = {
 }  # fmt: skip
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("case", CASES)
 def test_the_same_messages_give_the_same_measurements(tmp_path: Path, case: str) -> None:
     messages, map_file = CASES[case]() + odometry(ROBOTS[1:]) + team.ranges(), tmp_path / "map.yaml"

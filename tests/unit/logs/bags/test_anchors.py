@@ -13,6 +13,7 @@ from dgorl.logs import formats
 from tests.support.bags.team import COUNT, UWB, odometry, record, write
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "topic", "kind", "values"),
     [

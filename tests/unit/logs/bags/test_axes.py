@@ -19,6 +19,7 @@ OPENGL = [[0, 0, -1], [-1, 0, 0], [0, 1, 0]]
 PITCHED = Rotation.from_euler("y", 0.35).as_matrix()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("world", "body", "frames"),
     [

@@ -20,6 +20,7 @@ def restamped(messages: list[Recorded], header: Callable[[Recorded], float]) -> 
     return messages
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("delays", [(0.06, 0.06, 0.06), (0.0, 0.0, 0.3), (5000.0, 5000.0, 5000.0)])
 def test_late_recording_keeps_the_headers(tmp_path: Path, delays: tuple[float, ...]) -> None:
     random = np.random.default_rng(0)
@@ -30,6 +31,7 @@ def test_late_recording_keeps_the_headers(tmp_path: Path, delays: tuple[float, .
     assert_whole_team(read(tmp_path, late))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("offset", [0.4, -2.0, -1.6e9])
 def test_an_offset_clock_is_shifted_and_keeps_its_spacing(tmp_path: Path, offset: float) -> None:
     random = np.random.default_rng(0)

@@ -55,6 +55,7 @@ def test_a_missing_module_is_not_called_damage(
         formats.read(bag)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("bag_format", ["ros1", "mcap", "sqlite3"])
 def test_zeros_after_a_power_cut_are_like_a_cut(tmp_path: Path, bag_format: Format) -> None:
     types = store(1 if bag_format == "ros1" else 2)

@@ -36,6 +36,7 @@ def without_namespace(robot: str) -> list[Recorded]:
     return odometry([robot], topic="/odom", frames=("odom", "{robot}_base")) + ranges([robot], "/uwb")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "names", [("hall_4", "hall_5"), ("x_2026-01-01-10-00-00", "x_2026-01-01-10-00-03"), ("b", "a")]
 )
@@ -46,6 +47,7 @@ def test_consecutive_parts_form_one_recording(tmp_path: Path, names: tuple[str, 
     assert_whole_team(formats.read(tmp_path))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["{}.mcap", "{}_2026-01-01-10-00-00.mcap", "{}/bags/rosbag2_0.db3"])
 def test_bags_without_namespaces_are_named_after_their_paths(tmp_path: Path, name: str) -> None:
     for robot in ROBOTS:
@@ -87,6 +89,7 @@ def test_recordings_far_apart_need_a_time_offset(tmp_path: Path) -> None:
     assert_whole_team(formats.read(tmp_path, bag=BagOptions(map=tmp_path / "map.yaml")))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("metadata", [None, "", "not: [yaml"])
 def test_metadata_and_backups_do_not_matter(tmp_path: Path, metadata: str | None) -> None:
     folder = team.write(tmp_path / "hall", odometry() + ranges(), "sqlite3-messages")
@@ -130,6 +133,7 @@ def write_mcap(path: Path, **options: object) -> bytes:
     return path.read_bytes()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "options", [{}, {"use_chunking": False}, {"compression": CompressionType.LZ4, "index_types": IndexType.NONE}]
 )

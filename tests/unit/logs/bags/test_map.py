@@ -131,6 +131,7 @@ def test_relative_poses(tmp_path: Path) -> None:
     np.testing.assert_allclose(pose.covariance, (rotation.T @ covariance @ rotation)[np.triu_indices(3)], atol=1e-15)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rate", "late", "steps"), [(20, 0, 400), (100, 0, 2000), (200, 0, 400), (100, 80 * MS, 400)])
 def test_fast_odometry_is_summed(tmp_path: Path, rate: int, late: int, steps: int) -> None:
     """At 200 Hz, or with recording times, odometry is summed to 20 Hz and still ends at the same pose."""

@@ -89,6 +89,7 @@ def recorded(folder: Log, tmp_path_factory: pytest.TempPathFactory) -> Log:
     return bag(folder, tmp_path_factory.mktemp("bag"), "sqlite3")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("bag_format", ["ros1", "mcap", "sqlite3-messages", "sqlite3-file", "mcap-chunks"])
 def test_every_bag_format_gives_the_same_log(folder: Log, recorded: Log, tmp_path: Path, bag_format: Format) -> None:
     other = bag(folder, tmp_path, bag_format)
@@ -97,6 +98,7 @@ def test_every_bag_format_gives_the_same_log(folder: Log, recorded: Log, tmp_pat
     assert other.skipped == {}
 
 
+@pytest.mark.slow
 def test_estimates_are_those_of_the_folder(folder: Log, recorded: Log) -> None:
     assert sum(isinstance(m, Displacement) for m in recorded.measurements) > 3000
     recorded = dataclasses.replace(recorded, starts=folder.starts)

@@ -43,6 +43,7 @@ def px4(robot: str, reset_at: int = COUNT) -> list[Recorded]:
     return result
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "messages",
     [
@@ -92,6 +93,7 @@ def test_a_jump_to_any_pose_is_not_motion(tmp_path: Path) -> None:
     assert log.skipped == {"odometry step that is a jump or a reset": 1}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("every", [1, 4])
 def test_two_publishers_are_named_and_the_remedy_works(tmp_path: Path, every: int) -> None:
     def second(k: int) -> team.Values | None:

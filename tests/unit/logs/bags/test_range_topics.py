@@ -14,6 +14,7 @@ from tests.support.bags.team import COUNT, ROBOTS, assert_whole_team, odometry, 
 RANGE = "sensor_msgs/msg/Range"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "values"),
     [("sonar_{}", {}), ("s{}", {"field_of_view": 0.3}), ("s{}", {"radiation_type": 1}), ("range_{}", {})],
@@ -25,6 +26,7 @@ def test_obstacle_sensors_are_not_ranges(tmp_path: Path, name: str, values: team
     assert any("obstacle sensor" in note for note in log.notes)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "topic", ["/ugv{0}/ugv{1}", "/ugv{0}/dwm1001/tag_{1}", "/lab2/uwb/tof/n_{0}/n_{1}", "/ugv{0}/uwb"]
 )

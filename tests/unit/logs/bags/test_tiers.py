@@ -34,6 +34,7 @@ def odometry(log: Log, robot: str) -> np.ndarray:
     return np.array([(m.start, m.dx, m.dtheta) for m in steps])
 
 
+@pytest.mark.long
 def test_the_inferred_map_is_reported_and_nothing_is_lost(bag: Log) -> None:
     assert bag.robots == ("turtle01", "turtle03")
     assert "guessed: odometry of turtle01 from /turtle01/odom" in bag.notes
@@ -42,6 +43,7 @@ def test_the_inferred_map_is_reported_and_nothing_is_lost(bag: Log) -> None:
     assert sum(isinstance(m, Range) for m in bag.measurements) == 3357
 
 
+@pytest.mark.long
 def test_odometry_keeps_its_headers_unless_the_map_says_otherwise(
     bag: Log, folder: Log, tmp_path_factory: pytest.TempPathFactory
 ) -> None:

@@ -42,7 +42,7 @@ def records(path: Path) -> list[list[str | float]]:
     return sorted(result, key=lambda line: (str(line[0]), [line[1], *line[4:]] if line[0] == "EDGE_RANGE" else []))
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["tiers/tiers.pyfg", "plaza2/plaza2.pyfg"])
 def test_pyfg_round_trip_through_a_log_folder(tmp_path: Path, name: str) -> None:
     """Every record survives: timestamps, true poses, steps, covariances, and ranges with their vertices."""

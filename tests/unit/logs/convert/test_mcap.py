@@ -45,6 +45,7 @@ def assert_same(a: Log, b: Log) -> None:
         np.testing.assert_allclose(np.abs(heading_difference), 0.0, atol=1e-6)
 
 
+@pytest.mark.slow
 @given(small_logs())
 @settings(max_examples=12, deadline=None)
 def test_small_logs(log: Log) -> None:

@@ -78,6 +78,7 @@ def bits(value: object) -> object:
     return value if fields is None else (type(value), *(bits(getattr(value, name)) for name in fields))
 
 
+@pytest.mark.long
 @settings(max_examples=50, deadline=None)
 @given(bundles())
 def test_a_bundle_round_trips_exactly(bundle: Bundle) -> None:

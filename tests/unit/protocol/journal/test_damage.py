@@ -89,6 +89,7 @@ def test_normal_mode_continues_after_a_kill_but_not_after_a_power_cut(path, tmp_
     again.close()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("part", ["", "-wal", "-mark"])
 def test_files_may_be_truncated_anywhere(path, tmp_path, part):
     """After a power cut truncates one file, the journal opens and reuses no sequence number that was sent.
@@ -186,6 +187,7 @@ def kill_repeatedly(path: Path, times: int, seed: int) -> None:
     assert recorded == sorted(recorded)
 
 
+@pytest.mark.long
 def test_the_journal_survives_20_kills(tmp_path_factory):
     kill_repeatedly(tmp_path_factory.mktemp("on disk") / "r1.journal", 20, seed=1)
 

@@ -138,6 +138,7 @@ def test_bundles_older_than_the_history_are_refused():
     assert feed.data == ""
 
 
+@pytest.mark.slow
 @settings(max_examples=30, deadline=None)
 @given(st.lists(st.tuples(st.floats(0.0, 60.0), st.floats(0.0, 90.0)), max_size=25))
 def test_the_localizer_accepts_all_that_the_feed_passes_on_immediately(bundles):
@@ -162,6 +163,7 @@ def test_the_localizer_accepts_all_that_the_feed_passes_on_immediately(bundles):
     assert taken + feed.rejected["too late"] == len(bundles)
 
 
+@pytest.mark.long
 def test_future_bundles_take_bounded_memory(monkeypatch):
     """Bundles with timestamps far in the future are stored separately, and are accepted normally when due."""
 

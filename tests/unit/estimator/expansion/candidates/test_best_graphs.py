@@ -58,6 +58,7 @@ def geometry(rng: np.random.Generator, n: int = 12, k: int = 5, sigma: float = 0
     return [rng.normal(size=k) for _ in range(n)], pairs
 
 
+@pytest.mark.long
 def test_the_order_matches_brute_force():
     for seed in range(1000):
         unary, pairwise = tables(seed)
@@ -121,6 +122,7 @@ def integer_tables(seed: int):
     return unary, pairs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("limit", "width"), [(0, 1), (1, 2), (7, 3), (40, 1), (40, 20)])
 def test_beyond_the_expansion_limit_results_stay_sorted_distinct_and_correctly_scored(limit, width):
     reached = 0
@@ -160,6 +162,7 @@ def test_a_beam_that_drops_nothing_is_exact():
         assert list(best_graphs(unary, pairwise, seed % 9, 10**6)) == brute_force(unary, pairwise), seed
 
 
+@pytest.mark.slow
 def test_a_large_team_with_nearly_tied_scores_respects_the_expansion_limit():
     """NLOS ranges loosen the A* bound. Without a limit, 20 robots need half a million expansions."""
     rng = np.random.default_rng(4)

@@ -38,6 +38,7 @@ def optimum(problem: Problem) -> Array:
     return native.solve(problem, NO_POSES, 1e-10).poses
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kernel", KERNELS)
 def test_a_team_that_loses_a_third_of_its_messages_finds_the_central_optimum(kernel: Kernel) -> None:
     problem, one_way = every_factor(KERNELS.index(kernel), kernel), kernel.startswith("cauchy")
@@ -49,6 +50,7 @@ def test_a_team_that_loses_a_third_of_its_messages_finds_the_central_optimum(ker
     np.testing.assert_allclose(team.poses, optimum(problem), atol=1e-4)
 
 
+@pytest.mark.slow
 def test_late_duplicate_and_reordered_messages_do_no_harm() -> None:
     problem = every_factor(1, "none")
     own = [np.flatnonzero((robot == OWNER) & ~problem.fixed) for robot in range(ROBOTS)]

@@ -100,6 +100,7 @@ def test_robots_compute_the_metropolis_weights_locally(receives: Array) -> None:
     np.testing.assert_allclose([robot.value for robot in robots], weights @ values, atol=1e-14)
 
 
+@pytest.mark.long
 @settings(max_examples=10, deadline=None)
 @given(st.integers(2, 6), st.floats(0.0, 0.5), st.integers(0, 2**32 - 1))
 def test_the_average_is_found_while_links_drop_in_both_directions(n: int, loss: float, seed: int) -> None:
@@ -138,6 +139,7 @@ def test_strong_connectivity_requires_a_return_path() -> None:
     assert strongly_connected(path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(5))
 def test_one_way_loss_biases_plain_averaging_but_not_push_sum(seed: int) -> None:
     rng = np.random.default_rng(seed)
@@ -262,6 +264,7 @@ def test_slopes_and_gradients_match_differences_and_projection_keeps_bounds() ->
     np.testing.assert_allclose(cost.project(kept), kept, atol=1e-9)
 
 
+@pytest.mark.long
 def test_primal_dual_reaches_the_cores_constrained_optimum_as_fast_as_stated() -> None:
     """The cost gap and the violation shrink like K^−¼ or faster, with 30 % of the links down in every round."""
     problem, rounds = convergence.agreement(3, 0), (100, 400, 1600)

@@ -25,6 +25,7 @@ from tests.unit.estimator.optimization.test_solvers import ROBOTS, every_factor
 NO_POSES = np.zeros(0, np.int64)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("one_way", [False, True])
 def test_robots_agree_on_the_optimum(one_way: bool) -> None:
     problem = every_factor(0, "none")

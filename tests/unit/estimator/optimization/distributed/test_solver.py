@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import numpy as np
+import pytest
 
 from dgorl import Configuration
 from dgorl.configuration import merge
@@ -30,6 +31,7 @@ def exchanges(scenario: Scenario) -> list[Exchange]:
     return [exchange for _, tick in ticks for exchange in tick.exchanges]
 
 
+@pytest.mark.slow
 def test_precise_ranges_do_not_cause_oscillation() -> None:
     """With undamped steps, these robots would oscillate by meters and not converge in 60 rounds."""
     result = exchanges(Scenario(robots=3, steps=19, area=20.0, sensors=("range",), seed=2))
@@ -39,6 +41,7 @@ def test_precise_ranges_do_not_cause_oscillation() -> None:
     assert max(exchange.rounds for exchange in result) < 60
 
 
+@pytest.mark.long
 def test_beacons_take_part_with_one_pose() -> None:
     result = exchanges(Scenario(robots=2, beacons=2, surveyed=True, steps=8, area=20.0, sensors=("range",)))
     assert {exchange.robots for exchange in result} == {4}

@@ -1,0 +1,105 @@
+"""The gate fails for a loss that many teams share, and passes for changes that chance explains."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from math import nan
+
+import numpy as np
+import pytest
+from benchmarks.gate import results
+from benchmarks.gate.__main__ import main
+from benchmarks.gate.comparison import compare, most_changed, permutation_test
+from benchmarks.gate.results import Result
+from benchmarks.gate.teams import FAMILIES, TEAMS
+from benchmarks.scoring import has_wrong_distance, typical_error
+
+from dgorl import Status
+from tests.integration.benchmarks.test_population import pair_with
+
+USUAL = Result(0.3, 0.8, 0.9, 0.0, 0.0)
+BEFORE = {f"{family}/{number}/known": USUAL for family in ("convoy", "tags") for number in range(30)}
+TEAM = "tags/0/known"
+
+
+def losses(after):
+    return {(each.family, each.figure.field) for each in compare(BEFORE, BEFORE | after) if each.is_loss}
+
+
+def changed(count, **values):
+    return {f"tags/{number}/known": USUAL._replace(**values) for number in range(count)}
+
+
+@pytest.mark.parametrize(
+    ("field", "worse"),
+    [("error_m", 0.4), ("located", 0.7), ("coverage", 0.8), ("misled_s", 3.0), ("wrong_distance_s", 3.0)],
+)
+def test_a_loss_in_many_teams_is_significant_and_a_gain_is_not(field, worse):
+    after = changed(15, **{field: worse})
+    assert losses(after) == {("tags", field), ("all", field)}
+    assert not any(each.is_loss for each in compare(BEFORE | after, BEFORE))
+
+
+def test_a_few_teams_that_flip_are_no_loss():
+    assert not losses(changed(3, error_m=5.0, located=0.1, coverage=0.2, misled_s=40.0))
+
+
+def test_a_tiny_loss_in_every_team_does_not_matter():
+    assert not losses(changed(30, error_m=0.301, located=0.799))
+
+
+def test_coverage_beyond_95_percent_is_no_advantage():
+    assert not any(each.is_loss for each in compare(changed(30, coverage=1.0), changed(30, coverage=0.95)))
+
+
+def test_teams_that_are_never_located_count_as_a_loss_in_the_share_located():
+    assert losses(changed(30, error_m=nan, located=0.0, coverage=nan)) == {("tags", "located"), ("all", "located")}
+
+
+def test_the_permutation_test_gives_the_binomial_probability():
+    assert permutation_test(np.array([1.0, 1.0, 1.0, -1.0, 0.0])) == pytest.approx(5 / 16, abs=0.015)
+
+
+def test_teams_are_ranked_by_the_size_of_their_change():
+    after = {"tags/1/known": USUAL._replace(error_m=0.33), "convoy/2/known": USUAL._replace(error_m=0.1)}
+    assert most_changed(BEFORE, BEFORE | after) == ["convoy/2/known", "tags/1/known"]
+
+
+def test_the_error_counts_from_the_first_fix_whatever_the_status():
+    status = Status.AMBIGUOUS, Status.TRACKED, Status.UNOBSERVABLE, Status.UNOBSERVABLE
+    assert typical_error([replace(pair_with([9.0, 0.1, 2.0, 3.0]), status=status)]) == pytest.approx(2.0)
+
+
+def test_a_distance_is_wrong_beyond_both_limits():
+    polar = np.array([[1.4, 0.1, 0, 0], [1.6, 0.1, 0, 0], [4.0, 0.9, 0, 0], [nan] * 4])
+    assert has_wrong_distance(replace(pair_with([0.0] * 4), polar=polar)).tolist() == [False, True, False, False]
+
+
+def test_every_team_has_a_stored_result():
+    assert list(results.read(results.STORED)) == [team.name for team in TEAMS]
+    assert {team.family for team in TEAMS} == set(FAMILIES)
+
+
+@pytest.mark.long
+def test_renewed_results_pass_and_the_exit_code_follows_the_verdict(tmp_path, monkeypatch, capsys):
+    stored = tmp_path / "stored.csv"
+    options = ["--only", TEAM, "--stored", str(stored), "--jobs", "1"]
+    assert main([*options, "--renew"]) == 0
+    assert main(options) == 0
+    assert "0 of 1 teams have changed" in capsys.readouterr().out
+
+    results.write(stored, {TEAM: results.read(stored)[TEAM]._replace(located=2.0)})
+    monkeypatch.setattr("benchmarks.gate.comparison.LEVEL", 0.9)  # One team alone is never significant.
+    assert main(options) == 1
+    printed = capsys.readouterr().out
+    assert TEAM in printed
+    assert "Loss in all teams: located" in printed
+
+
+@pytest.mark.parametrize(
+    ("rows", "message"), [("", f"has no result of the team {TEAM}"), (f"{TEAM},0.3\n", "stored.csv:2: expected")]
+)
+def test_missing_or_damaged_results_are_reported(tmp_path, capsys, rows, message):
+    (stored := tmp_path / "stored.csv").write_text(f"team,{','.join(Result._fields)}\n{rows}")
+    assert main(["--only", TEAM, "--stored", str(stored)]) == 2
+    assert message in capsys.readouterr().err

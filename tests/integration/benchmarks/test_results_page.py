@@ -1,0 +1,93 @@
+"""``make results`` scores estimates correctly and rewrites only the sections that it measures."""
+
+from __future__ import annotations
+
+import shutil
+from math import inf
+from pathlib import Path
+
+import numpy as np
+import pytest
+from benchmarks import faults, results
+from benchmarks.scoring import score
+
+from dgorl import Scenario, Status, simulate
+from dgorl.evaluation.records import PairRecord
+from dgorl.logs.writer import write_folder
+
+
+@pytest.fixture
+def pair() -> PairRecord:
+    """A peer without a pose, then 0.3 m off, 4 m off, without a pose, and 0.1 m off. Its true position is (0, 0)."""
+    pose = np.outer([np.nan, 0.3, 4.0, np.nan, 0.1], [1.0, 0.0, 0.0])
+    status = tuple(Status.TRACKED if np.isfinite(x) else Status.ISOLATED for x in pose[:, 0])
+    covariance, zeros, texts = np.tile(0.04 * np.eye(3), (5, 1, 1)), np.zeros(5), ("",) * 5
+    return PairRecord(
+        "r1", "r2", np.arange(5.0), pose, covariance, status, zeros, zeros, texts, texts, np.zeros((5, 3))
+    )
+
+
+@pytest.fixture
+def page(tmp_path: Path) -> Path:
+    return Path(shutil.copy(results.PAGE, tmp_path))
+
+
+def test_scores_match_their_definitions(pair: PairRecord) -> None:
+    result = score([pair])
+    assert result.rmse_m == pytest.approx(np.sqrt(16.1 / 3))
+    assert (result.located, result.wrong, result.coverage) == pytest.approx((3 / 5, 1 / 3, 2 / 3))
+    assert result.all_rmse_m == pytest.approx(np.sqrt(32.1 / 4))
+    assert score([pair], since=4.0).cells() == ["0.10", "100.0", "0.0", "100.0", "0.10"]
+
+
+def test_reaction_times_count_from_the_onset(pair: PairRecord) -> None:
+    assert faults.reaction_times(pair, 1.5) == (1.5, 2.5)
+    assert faults.reaction_times(pair, 3.5) == (inf, inf)
+
+
+def test_only_the_measured_section_is_rewritten(page: Path, tmp_path: Path) -> None:
+    before = page.read_text()
+    write_folder(simulate(Scenario(robots=2, steps=12, area=20.0, sensors=("range",))), tmp_path / "murp16")
+    results.main(["--page", str(page), "--only", "recordings", "--data", str(tmp_path)])
+    after = page.read_text()
+    begin, end = "<!-- begin generated: recordings -->", "<!-- end generated: recordings -->"
+    assert (after.split(begin)[0], after.split(end)[1]) == (before.split(begin)[0], before.split(end)[1])
+    section = after.split(begin)[1].split(end)[0]
+    assert "| MURP 16 | UWB | unknown |" in section
+    assert "not measured: ble, labyrinth" in section
+    assert str(tmp_path) not in section
+
+
+def test_real_teams_are_summarized_by_platform(page: Path, tmp_path: Path) -> None:
+    for seed, name in enumerate(("carts/a", "carts/b", "mowers/a")):
+        log = simulate(Scenario(seed=seed, robots=2, steps=8, area=20.0, sensors=("range",)))
+        write_folder(log, tmp_path / "teams" / name)
+    results.main(["--page", str(page), "--only", "real", "--data", str(tmp_path)])
+    section = page.read_text().split("generated: real -->")[1]
+    rows = {
+        cells[1]: cells[2:] for cells in (line.split("|") for line in section.replace(" ", "").split("\n")) if cells[1:]
+    }
+    assert [rows[name][0] for name in ("carts", "mowers", "**All**")] == ["2", "1", "3"]
+    unknown, known = map(float, rows["**All**"][2].split("/"))
+    assert unknown == 0 < known  # Nobody is located within 4 s from unknown poses.
+
+
+def test_a_folder_without_recordings_leaves_the_page_unchanged(page: Path, tmp_path: Path) -> None:
+    for section, message in (("recordings", "contains none of"), ("real", "contains no log teams/PLATFORM/TEAM")):
+        with pytest.raises(SystemExit, match=message):
+            results.main(["--page", str(page), "--data", str(tmp_path), "--only", section])
+    assert page.read_text() == results.PAGE.read_text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("section", ["teams", "population", "paper", "faults", "tags"])
+def test_a_short_run_writes_the_section(page: Path, section: str) -> None:
+    results.main(["--page", str(page), "--only", section, "--seeds", "1", "--seconds", "6"])
+    assert f"--only {section} --seeds 1 --seconds 6" in page.read_text()
+
+
+@pytest.mark.long
+def test_a_short_run_compares_both_ways_to_optimize(page: Path, tmp_path: Path) -> None:
+    arguments = ["--only", "every_update", "--seeds", "1", "--seconds", "6", "--data", str(tmp_path)]
+    results.main(["--page", str(page), *arguments])
+    assert "| Simulated: warehouse, UWB | – / – | 0.0 / 0.0 |" in page.read_text()

@@ -1,0 +1,68 @@
+"""A fresh search replaces a solution that the recent data contradict, and leaves a right one alone."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from dgorl import Range, Scenario, se2, simulate
+from dgorl.estimator import challenges
+from dgorl.estimator.expansion.challenge import challenge
+from dgorl.estimator.graph.component import Component, PoseSequence, Step
+from dgorl.estimator.store.store import MeasurementStore
+from dgorl.evaluation.records import collect
+from dgorl.replay import replay
+
+NOW = 35.0
+
+
+def tracked_team():
+    log = simulate(Scenario(robots=4, area=15.0, steps=74, sensors=("range",), odometry_noise=0.3, seed=1))
+    ticks = replay(log, log.settings({}), initial="known", egos=["r1"])
+    checkpoint = [ticks.checkpoint for _ in ticks][-1]
+    assert checkpoint.stamp == NOW
+    store = MeasurementStore(log.settings({}))
+    store.extend(log.measurements)
+    store.accept(NOW, checkpoint_due=True)
+    (track,) = checkpoint.tracks
+    component = Component(track.paths, covariance=track.graph_state(store)[1])
+    return Step(store, {each.key: each for each in store.segments}, NOW), component
+
+
+def test_a_right_solution_stands_and_a_misplaced_robot_is_found():
+    step, right = tracked_team()
+    assert challenge(step, right, right.segments) is None
+
+    key = right.segments[2]
+    first, poses = right.sequences[key]
+    moved = PoseSequence(first, se2.compose(np.array([5.0, -4.0, 1.0]), poses))
+    found = challenge(step, replace(right, sequences={**right.sequences, key: moved}), right.segments)
+    assert found.displaced == {key}
+    best, other = found.hypothesis_set.hypotheses[0].component, right.segments[0]
+    new, true = (se2.between(c.sequences[other].poses[-1], c.sequences[key].poses[-1]) for c in (best, right))
+    assert np.hypot(*(new - true)[:2]) < 1.0
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("initial", "excess", "early", "late"),
+    [("known", 0.0, False, False), ("known", 2.0, False, True), ("unknown", 0.0, True, False)],
+)
+def test_only_a_search_or_a_doubt_of_the_tracker_calls_for_a_challenge(monkeypatch, initial, excess, early, late):
+    """Clean data can raise a doubt by chance. This log raises none."""
+    log = simulate(Scenario(robots=4, area=15.0, steps=380, sensors=("range",), odometry_noise=0.3, seed=3))
+    blocked = [m for m in log.measurements if isinstance(m, Range) and 80 < m.stamp < 83 and m.peer == "r2"]
+    changed = (replace(m, range=m.range + excess) if m in blocked else m for m in log.measurements)
+    stamps = []
+    monkeypatch.setattr(challenges, "challenge", lambda step, *_, **__: stamps.append(step.g))
+    list(replay(replace(log, measurements=tuple(changed)), log.settings({"period": 5.0}), initial=initial, egos=["r1"]))
+    assert (any(t <= 80 for t in stamps), any(t > 100 for t in stamps)) == (early, late)
+
+
+def test_a_team_recovers_from_initial_poses_that_are_all_wrong():
+    log = simulate(Scenario(robots=4, area=15.0, steps=200, sensors=("range",), odometry_noise=0.3, seed=1))
+    starts = dict(zip(log.robots, (log.starts[robot] for robot in ("r2", "r3", "r4", "r1")), strict=True))
+    ticks = replay(replace(log, starts=starts), log.settings({"period": 2.0}), initial="known", egos=["r1"])
+    for record in collect(ticks, log.truth).between_robots():
+        assert record.located[-5:].all()
+        assert np.hypot(*(record.pose - record.truth)[-5:, :2].T).max() < 1.0
