@@ -440,6 +440,15 @@ def tags_in(settings: Mapping[str, Any]) -> tuple[str, ...]:
     return tuple(name for name, kind in types.items() if kind == "none") if isinstance(types, Mapping) else ()
 
 
+def sole_tag_in(settings: Mapping[str, Any]) -> str | None:
+    """Return the tag that is meant if a log without odometry names none, or None if the settings leave that open.
+
+    It is the only declared tag, or else the only name under ``antennas`` that is no beacon.
+    """
+    names = tags_in(settings) or tuple({*settings.get("antennas", ())} - {"default", *settings.get("beacons", ())})
+    return names[0] if len(names) == 1 else None
+
+
 def has_surveyed_beacons(settings: Mapping[str, Any]) -> bool:
     """Return whether enough beacons have known positions to fix the world frame, in settings by name."""
     return sum(place is not None for place in settings.get("beacons", {}).values()) >= 2
@@ -507,6 +516,14 @@ def load(path: str | Path) -> Mapping[str, Any]:
         raise ConfigurationError(f"{path}: must be a mapping of settings, got {type(data).__name__}")
     settings: Mapping[str, Any] = coerced(data, Configuration)
     return settings
+
+
+def load_members(path: Path | None) -> dict[str, Any]:
+    """Return the sections of a YAML file that name beacons and tags, as they are written. Raises ConfigurationError."""
+    settings = {} if path is None else load(path)
+    sections = {key: settings[key] for key in ("beacons", "odometry", "antennas") if settings.get(key)}
+    merge(Configuration(), sections, str(path))
+    return sections
 
 
 def typed(kind: type, settings: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:

@@ -5,23 +5,26 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from itertools import chain, pairwise
 from pathlib import Path
+from types import MappingProxyType
+from typing import Any
 
-from dgorl.configuration import has_surveyed_beacons, tags_in
+from dgorl.configuration import has_surveyed_beacons, overlay, sole_tag_in, tags_in
 from dgorl.errors import LogError
 from dgorl.io.size_limits import LOG_DURATION_S
 from dgorl.io.text import brief
-from dgorl.logs import layouts, sensor_tables
+from dgorl.logs import layouts, sensor_tables, wide_tables
 from dgorl.logs.account import KIDNAPPED, ReadReport
-from dgorl.logs.columns import Layout
+from dgorl.logs.columns import Column, Layout
 from dgorl.logs.folder_files import TableFile, find_files
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.names import Roster, similar_name, with_robot_column
 from dgorl.logs.odometry import odometry_steps, read_odometry_table
 from dgorl.logs.stamps import LogStamps, Span, active_spans, check_within, odometry_span
-from dgorl.logs.table import HeaderError, Table, read_table
+from dgorl.logs.table import HeaderError, Table, possible_headers, read_table
 from dgorl.logs.team_yaml import TeamYaml, read_team
 from dgorl.logs.terrain import read_terrain
 from dgorl.logs.text import rounding
@@ -31,22 +34,25 @@ from dgorl.measurements import Measurement, Movement, Range, Start
 from dgorl.sensing.kinds import KINDS, Kind
 from dgorl.sensing.screening import screen
 
-_MOST_NAMES_IN_WIDE_TABLE = 30
 
+def read_folder(path: Path, members: Mapping[str, Any] = MappingProxyType({})) -> Log:
+    """Read a log folder. Raises LogError with the file and the line of anything that is corrupt or ambiguous.
 
-def read_folder(path: Path) -> Log:
-    """Read a log folder. Raises LogError with the file and the line of anything that is corrupt or ambiguous."""
-    return _FolderReader(path).read()
+    ``members`` are the user's settings, which may declare the beacons that team.yaml lacks.
+    """
+    return _FolderReader(path, members).read()
 
 
 class _FolderReader:
     """Reads one log folder, and holds what its tables share: the team, the time unit and the report of skipped rows."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, members: Mapping[str, Any]) -> None:
         self._path, self._report = path, ReadReport()
         self._files = find_files(path, self._report)
         self._team_path = self._files["team"][0].path if "team" in self._files else path / "team.yaml"
-        self._team = read_team(self._team_path) if "team" in self._files else TeamYaml(())
+        team = read_team(self._team_path) if "team" in self._files else TeamYaml(())
+        self._team = team.with_beacons(members.get("beacons", {}))
+        self._sole_tag = sole_tag_in(overlay(self._team.configuration, members))
         beacons = self._team.configuration.get("beacons", ())
         self._tags = tags_in(self._team.configuration)
         names = dict.fromkeys((*self._team.robots, *self._tags))
@@ -97,8 +103,8 @@ class _FolderReader:
         if "odometry" not in self._files and self._needs_odometry:
             unread = "".join(f"; {name} is not read ({why})" for name, why in list(self._report.unread.items())[:2])
             what = f"no such file; a log needs odometry.csv, or a file such as r1.tum for each robot{unread}"
-            anchors = "; tags among anchors need none, if team.yaml gives the anchors' positions under `beacons`"
-            raise LogError(self._path / "odometry.csv", None, what + anchors)
+            anchors = "if team.yaml or --config gives the anchors' positions under `beacons`"
+            raise LogError(self._path / "odometry.csv", None, f"{what}; tags among anchors need none, {anchors}")
         row_counts = Counter[str]()
         parts: dict[str, list[tuple[Path, Sequence[Movement]]]] = {}
         for file in self._files.get("odometry", ()):
@@ -202,15 +208,28 @@ class _FolderReader:
         try:
             header = layouts.TUM_HEADER if file.qualifier and wanted is layouts.POSES else ()
             return read_table(file.path, wanted, self._report, default_header=header)
-        except HeaderError as error:
-            members = [*self._roster.robots, *self._roster.beacons]
-            if kind is None or len(members) > _MOST_NAMES_IN_WIDE_TABLE:
-                raise
-            try:
-                wide = read_table(file.path, [layouts.wide_layout(wanted[0].required[2], members)], self._report)
-            except HeaderError:
-                raise error from None
-            return sensor_tables.long_form(wide, kind)
+        except HeaderError:
+            if kind is not None:
+                with suppress(HeaderError):
+                    return self._read_wide(file, wanted[0].required[2], kind)
+            raise
+
+    def _read_wide(self, file: TableFile, value: Column, kind: Kind) -> Table:
+        """Read a table with one column for each pair, and return it with a row for each measurement."""
+        robots, beacons = self._roster.robots, self._roster.beacons
+        wanted = wide_tables.layouts_of_pairs(value, [*robots, *beacons])
+        if kind.measurement is Range:
+            wanted += wide_tables.layouts_of_beacons(possible_headers(file.path), beacons)
+        table = wide_tables.long_form(read_table(file.path, wanted, self._report), kind)
+        if "from" in table or (file.qualifier and not file.qualifier.isdigit()):
+            return table
+        sole = robots[0] if len(robots) == 1 else None if self._needs_odometry or robots else self._sole_tag
+        if not (name := sole or file.qualifier):
+            remedy = (
+                f"name it in each column, as in `bob_{beacons[0]}`, or in team.yaml, as in `odometry: {{bob: none}}`"
+            )
+            raise LogError(file.path, None, f"the columns name anchors, but not the tag that ranges to them; {remedy}")
+        return with_robot_column(table, "from", name)
 
     def _check_not_versions(self, files: Sequence[TableFile]) -> None:
         """Raise LogError if several files could hold the same data, such as ``ranges.csv`` and ``ranges_old.csv``.

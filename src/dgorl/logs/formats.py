@@ -8,6 +8,7 @@ from enum import Enum, auto
 from os import PathLike
 from pathlib import Path
 
+from dgorl.configuration import load_members
 from dgorl.errors import LogError
 from dgorl.io.size_limits import ROBOTS
 from dgorl.logs.bags.bag import is_bag
@@ -38,7 +39,8 @@ def read(
         kinds: The kinds of measurements to keep, as in :func:`select`. None keeps all.
         bag: The options for reading a bag.
         landmarks: Whether to read the landmarks of an MRCLAM recording as beacons.
-        config: The file of settings with which the log will be used. The checks of the sensors take it into account.
+        config: The file of settings with which the log will be used. It may declare the anchors of a folder or a bag,
+            and the checks of the sensors take it into account.
 
     Raises:
         LogError: The recording cannot be read. The message gives the file and, where possible, the line.
@@ -118,7 +120,7 @@ def _detect_folder(path: Path) -> Format:
         return Format.BAG
     if any(name.endswith(".tum") for name in names) and not any(name.lower().endswith(".csv") for name in names):
         return Format.TUM
-    if any(name.lower().endswith((".csv", "team.yaml")) for name in names):
+    if any(name.lower().endswith((".csv", ".tsv", "team.yaml")) for name in names):
         return Format.FOLDER  # Its reader says which file is missing.
     what = "not a log" if names else "an empty folder"
     raise LogError(path, None, f"{what}; a log folder holds odometry.csv and a file such as ranges.csv, or ROS bags")
@@ -133,5 +135,7 @@ def _read(path: Path, found: Format, bag: BagOptions, landmarks: bool) -> Log:
         from dgorl.logs.journal import read_journal  # Other formats do not need the packages of a live team.
 
         return read_journal(path)
-    readers = {Format.FOLDER: read_folder, Format.PYFG: read_pyfg, Format.G2O: read_g2o, Format.TUM: read_tum}
+    if found is Format.FOLDER:
+        return read_folder(path, load_members(bag.config))
+    readers = {Format.PYFG: read_pyfg, Format.G2O: read_g2o, Format.TUM: read_tum}
     return readers[found](path)

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import permutations
-
-from dgorl.logs.columns import ANGLE, LENGTH, POWER, SPEED, TIME, TURN_RATE, Column, Layout, Units, normalized
+from dgorl.logs.columns import ANGLE, LENGTH, POWER, SPEED, TIME, TURN_RATE, Column, Layout, Units
 from dgorl.sensing.kinds import Kind
 
 T = Column(
@@ -134,20 +131,3 @@ def between_robots(kind: Kind) -> Layout:
         return _BETWEEN_ROBOTS[kind.name]
     optional = (NANOSECONDS, FROM, Column("sigma", ""))
     return Layout(f"t,from,to,{kind.name},sigma", (T, TO, Column(kind.name, "")), optional)
-
-
-def wide_layout(value: Column, names: Sequence[str]) -> Layout:
-    """Return the columns of a table that has one value column per ordered pair of robots, such as ``r1_r2``.
-
-    Internally, the column of the pair a and b is called ``"a b"``.
-    """
-    prefixes = ("", value.name, *value.aliases.split()[:2], "d")
-    pairs = tuple(
-        Column(
-            f"{a} {b}",
-            " ".join(normalized(f"{prefix}{a}{link}{b}") for prefix in prefixes for link in ("", "to")),
-            units=value.units,
-        )
-        for a, b in permutations(names, 2)
-    )
-    return Layout("t,r1_r2,r1_r3", (T,), pairs, least_optional=1)

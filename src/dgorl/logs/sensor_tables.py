@@ -20,7 +20,7 @@ from dgorl.logs.elevation import Altitude
 from dgorl.logs.log import attribute_to_robot
 from dgorl.logs.odometry import covariance_of
 from dgorl.logs.pose_tables import quaternion_yaw
-from dgorl.logs.table import Table, Texts
+from dgorl.logs.table import Table
 from dgorl.logs.text import Row
 from dgorl.measurements import BODY_ORIGIN, SMALLEST_SIGMA, Bearing, Height, Measurement, RelativePose, Scalar, YawRate
 from dgorl.sensing.kinds import Kind, relative_position
@@ -30,16 +30,6 @@ _DEFAULT_POSE_SIGMA = 0.1
 """The standard deviation, in meters and radians, of a relative pose that has no covariance."""
 _BEST_SIGMA = 2e-3
 """The smallest plausible standard deviation of a range or bearing sensor, in meters or radians."""
-
-
-def long_form(table: Table, kind: Kind) -> Table:
-    """Turn a table with one column per pair of robots into one with a row per measurement. Empty cells give no row."""
-    pairs = [name for name in table.numbers if name != "t"]
-    values = np.column_stack([table.numbers[pair] for pair in pairs])
-    rows, columns = np.nonzero(~np.isnan(values))
-    texts = {end: Texts.of(pair.split(" ")[k] for pair in pairs).take(columns) for k, end in enumerate(("from", "to"))}
-    numbers = {"t": table.numbers["t"][rows], kind.name: values[rows, columns]}
-    return replace(table, lines=table.lines[rows], numbers=numbers, texts=texts)
 
 
 def between_robots(kind: Kind, table: Table, settings: Mapping[str, Any], report: ReadReport) -> Iterator[Scalar]:

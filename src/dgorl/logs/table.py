@@ -214,6 +214,13 @@ def read_table(
         return reader.read(chain(head[header.line :], lines))
 
 
+def possible_headers(path: Path) -> Iterator[list[str]]:
+    """Yield the cells of each line that could be a file's header, for a reader whose layout depends on them."""
+    with closing(line_blocks(path)) as blocks:
+        head = list(islice(chain.from_iterable(blocks), _HEAD_LINES))
+    return (names for line in head for _, names in _splits_as_header(line))
+
+
 @dataclass(frozen=True)
 class _Header:
     """The header line of a CSV file, and the columns found in it. ``line`` is 0 if the file has no header."""
@@ -249,16 +256,21 @@ def _looks_like_data(line: str) -> bool:
     return any(_count_numbers(_split(line, separator)) > 1 for separator in SEPARATORS)
 
 
+def _splits_as_header(line: str) -> Iterator[tuple[str, list[str]]]:
+    """Yield each separator that splits a line into what may be the names of columns, with these names."""
+    for separator in (each for each in SEPARATORS if each in line or each == " "):
+        names = _header_names(line, separator)
+        if len(names) >= 2 and 2 * _count_numbers(names) <= len(names) + 1:
+            yield separator, names
+
+
 def _find_header(path: Path, head: Sequence[str], layouts: Sequence[Layout], default: Sequence[str]) -> _Header:
     closest: tuple[int, _Header] | None = None
     commented: _Header | None = None
     for number, line in enumerate(head, start=1):
         if commented is not None and not _COMMENT.match(line) and _looks_like_data(line):
             break  # The data begin, so the comment was the header.
-        for separator in (each for each in SEPARATORS if each in line or each == " "):
-            names = _header_names(line, separator)
-            if len(names) < 2 or 2 * _count_numbers(names) > len(names) + 1:
-                continue
+        for separator, names in _splits_as_header(line):
             keys = [split_unit(name) for name in names]
             headers = [_Header(number, separator, names, layout, match_header(layout, keys)) for layout in layouts]
             if found := next((header for header in headers if is_complete(header.layout, header.matches)), None):

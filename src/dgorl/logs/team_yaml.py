@@ -6,7 +6,7 @@ import re
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -52,6 +52,12 @@ class TeamYaml:
     carried: Mapping[str, tuple[tuple[float, float], ...]] = field(default_factory=dict)
     has_positions: bool = field(default=False, compare=False)
     """Whether a range of the log names the antenna ``body_origin``, which needs version 2."""
+
+    def with_beacons(self, beacons: Mapping[str, Any]) -> TeamYaml:
+        """Return the team with those of some beacons that it does not place itself, and that are not its robots."""
+        own = self.configuration.get("beacons", {})
+        new = {name: at for name, at in beacons.items() if own.get(name) is None and name not in self.robots}
+        return replace(self, configuration={**self.configuration, "beacons": {**own, **new}}) if new else self
 
     def epoch(self, robot: str, start: float) -> int:
         """Return how many times the robot was kidnapped up to the time ``start``.

@@ -53,7 +53,7 @@ class Options:
     more_logs: Positional[Annotated[tuple[Path, ...], arg(metavar="[LOG ...]", help_behavior_hint="")]] = ()
     """Further ROS bags of the same recording, such as one bag per robot."""
     config: File = None
-    """YAML file of settings whose `beacons` name the anchors of a bag, as for `dgorl run`."""
+    """YAML file of settings whose `beacons` name the anchors of the log, as for `dgorl run`."""
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,7 @@ def main(options: Options) -> None:
     elif options.write is not None:
         raise DgorlError(f"{not_bags[0]}: this is not a ROS bag, so it needs no topic map; omit --write")
     else:
-        log = formats.read(paths)
+        log = formats.read(paths, config=options.config)
         found = _Contents(contents(log), log.notes, log.unread)
     if options.write is not None and found.guess is not None:
         with new_path(options.write, remedy=NEW_FILE) as file:
