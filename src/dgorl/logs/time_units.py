@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 import numpy as np
 
 from dgorl.errors import LogError
 from dgorl.logs.account import ReadReport
-from dgorl.logs.stamps import TOO_FEW_TIMESTAMPS, Span, typical_spacing
+from dgorl.logs.clock_digits import DAY_S, find_scale, past_midnight, seconds_of_day
+from dgorl.logs.stamps import PAUSE, TOO_FEW_TIMESTAMPS, Span, typical_spacing
 from dgorl.logs.table import Table
 from dgorl.measurements import LONGEST
 from dgorl.se2 import Array
@@ -30,7 +31,14 @@ _GOOD_OVERLAP = 0.3
 
 The fraction is relative to the time from the earlier start to the later end.
 """
-_DAY_S = 86_400.0
+_SLOW_LINK_S = 8.0
+"""If the ranges of a link are this far apart, a smaller unit is plausible too: it gives a rate of at most 125 Hz."""
+_FASTEST_TAG = 10.0
+"""A time unit in which a tag's ranges change faster than this, in m/s, is too small."""
+_RANGE_NOISE_M, _RANGE_BIAS_M = 0.3, 1.0
+"""The changes that noise causes between two ranges, and that a blocked path causes, without any motion."""
+_LONGEST_RANGE_M = 300.0
+"""Longer ranges are probably not in meters, so they say nothing about speed."""
 
 
 class Timebase:
@@ -43,6 +51,7 @@ class Timebase:
         self._report = report
         self._ticks_per_second = 1
         self._odometry_has_local_dates = False
+        self._clock_scale: int | None = None
         self.span = span
         """The first and the last timestamp of the odometry, in seconds."""
 
@@ -52,10 +61,33 @@ class Timebase:
 
     def convert_ranges(self, table: Table) -> Table:
         """Convert the first table of a log without odometry, which then sets the unit for the others."""
-        return self._convert_leading(table, lambda each: unit_of_stamps(_stamps(each))[0])
+        return self._convert_leading(table, self._ranges_unit)
+
+    def _ranges_unit(self, table: Table) -> int:
+        """Return the units per second of ranges. Their spacing decides, unless the tags' motion contradicts it."""
+        stamps = _stamps(table)
+        ticks, links = unit_of_stamps(stamps)[0], _links(table)
+        if not links:
+            return ticks
+        period_s = float(np.median([typical_spacing(link[:, 0]) for link in links])) / ticks
+        links = [link for link in links if np.median(link[:, 1]) < _LONGEST_RANGE_M]
+        is_unix = _unix_unit(stamps) == ticks
+        if period_s < _SLOW_LINK_S or 1000 * ticks not in _NAMES or (is_unix and period_s <= LONGEST):
+            may_be_slower = ticks > 1 and not is_unix and 1000 * period_s <= LONGEST
+            return ticks // 1000 if may_be_slower and _is_too_fast(links, ticks) else ticks
+        is_too_sparse = period_s > LONGEST and not is_unix and typical_spacing(stamps) >= ticks
+        if not _is_too_fast(links, 1000 * ticks):
+            if is_too_sparse or _moves_smoothly(links, 1000 * ticks):
+                return 1000 * ticks
+            if ticks == 1 and not is_unix:
+                self._report.note(
+                    f"{table.path.name}: the timestamps are read as seconds, which gives one range per "
+                    f"{period_s:.3g} s. If they are milliseconds, give the unit in the header, as in `t [ms]`."
+                )
+        return ticks
 
     def _convert_leading(self, table: Table, find_unit: Callable[[Table], int]) -> Table:
-        table = _prepared(table)
+        table = self._without_clock_digits(_prepared(table))
         if not len(table):
             return table
         self._ticks_per_second = _declared(table) or find_unit(table)
@@ -70,19 +102,49 @@ class Timebase:
 
         An undeclared unit is the one that makes it overlap the odometry.
         """
-        table = _prepared(table)
+        table = self._without_clock_digits(_prepared(table))
         if not len(table):
             return table
         table = self._converted(table, _declared(table) or self._matching_unit(_stamps(table)))
         if self.span and ("local" in table.dates) != self._odometry_has_local_dates:
             offset = float(_stamps(table).min()) - self.span[0]
             whole_zones = round(offset / 1800) * 1800
-            if whole_zones and abs(offset - whole_zones) < LONGEST and abs(offset) < _DAY_S:
+            if whole_zones and abs(offset - whole_zones) < LONGEST and abs(offset) < DAY_S:
                 raise table.row(0).error(
                     f"this file is {offset / 3600:+.1f} hours off from the odometry, and only one of them has dates "
                     "without a time zone; add the zone to those dates, as in 2024-01-31T12:00:00+01:00"
                 )
         return table
+
+    def _without_clock_digits(self, table: Table) -> Table:
+        """Return a table whose timestamps are HHMMSS in seconds since midnight, and any other table as it is."""
+        if not len(table) or _declared(table):
+            return table
+        names = [name for name in ("t", "start", "end") if name in table]
+        found = find_scale(_stamps(table))
+        scale = found or self._clock_scale  # A short table shows nothing by itself.
+        if (
+            scale is None
+            or (seconds := seconds_of_day(np.concatenate([table.numbers[n] for n in names]), scale)) is None
+        ):
+            return table
+        if self.span is not None and not (
+            seconds.min() <= self.span[1] + PAUSE and seconds.max() >= self.span[0] - PAUSE
+        ):
+            if not found:
+                return table
+            if self._clock_scale is None:
+                raise table.row(0).error(
+                    "these timestamps look like times of day (HHMMSS), but those of the other files do not; "
+                    f"write all of them as in 10:20:30.123, or give the unit in the header, as in `{names[0]} [ms]`"
+                )
+        self._clock_scale = scale
+        self._report.note(
+            f"{table.path.name}: the timestamps are read as times of day (HHMMSS), in seconds since midnight. "
+            f"If that is wrong, give the unit in the header, as in `{names[0]} [s]`."
+        )
+        numbers = dict(zip(names, np.split(seconds, len(names)), strict=True))
+        return replace(table, numbers={**table.numbers, **numbers}, units={**table.units, **dict.fromkeys(names, 1.0)})
 
     def _matching_unit(self, stamps: Array) -> int:
         unix = _unix_unit(stamps)
@@ -131,8 +193,8 @@ def _prepared(table: Table) -> Table:
     nanoseconds = numbers.pop("nanosec", None)
     if nanoseconds is not None and np.all(stamps == np.rint(stamps)) and np.all(nanoseconds < 1e9):
         numbers["t"], units = (stamps * 1e6 + np.rint(nanoseconds / 1e3)) / 1e6, {**units, "t": 1.0}
-    elif "time of day" in table.dates and np.diff(np.sort(stamps)).max(initial=0.0) > _DAY_S / 2:
-        numbers["t"] = np.where(stamps < _DAY_S / 2, stamps + _DAY_S, stamps)
+    elif "time of day" in table.dates:
+        numbers["t"] = past_midnight(stamps)
     if len(table) > 5 * TOO_FEW_TIMESTAMPS and np.ptp(numbers["t"]) == 0:
         raise LogError(
             table.path,
@@ -155,6 +217,34 @@ def unit_of_stamps(stamps: Array) -> tuple[int, str]:
     fitting = (ticks for ticks in _NAMES if spacing / ticks < _SLOWEST_TWISTS_S)
     ticks = (unix or 1) if spacing / (unix or 1) <= LONGEST else next(fitting, 1)
     return ticks, _NAMES[ticks]
+
+
+def _links(table: Table) -> list[Array]:
+    """Return the timestamps and ranges (N, 2) of each pair that has enough valid ranges, in the order of time."""
+    table = table.take(np.isfinite(table.numbers["range"]) & (table.numbers["range"] > 0))
+    pairs = table.texts["from"].codes * len(table.texts["to"].distinct) + table.texts["to"].codes
+    order = np.lexsort([table.numbers["t"], pairs])
+    rows = np.column_stack([table.numbers["t"], table.numbers["range"]])[order]
+    return [link for link in np.split(rows, np.flatnonzero(np.diff(pairs[order])) + 1) if typical_spacing(link[:, 0])]
+
+
+def _excess_changes(link: Array, ticks: int) -> Array:
+    """Return by how many meters each change of a link's range exceeds what the fastest tag can travel."""
+    durations, changes = np.abs(np.diff(link, axis=0)).T
+    return np.asarray(changes - _FASTEST_TAG * durations / ticks)
+
+
+def _is_too_fast(links: Sequence[Array], ticks: int) -> bool:
+    """Return whether most ranges would change impossibly fast with ``ticks`` units per second."""
+    return 2 * sum(np.median(_excess_changes(link, ticks)) > _RANGE_NOISE_M for link in links) > len(links)
+
+
+def _moves_smoothly(links: Sequence[Array], ticks: int) -> bool:
+    """Return whether most links show motion, and none that is impossibly fast with ``ticks`` units per second."""
+    # Medians remove the outliers. A tag that reports rarely and mostly rests shows its motion as a jump.
+    filtered = (np.median(link[: len(link) // 5 * 5].reshape(-1, 5, 2), axis=1) for link in links)
+    smooth = (np.ptp(link[:, 1]) > _RANGE_BIAS_M > _excess_changes(link, ticks).max() for link in filtered)
+    return 2 * sum(map(bool, smooth)) > len(links)
 
 
 def _odometry_unit(table: Table) -> int:
