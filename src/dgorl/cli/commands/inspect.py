@@ -21,6 +21,7 @@ from tyro.conf import Positional, arg
 from dgorl.cli.parsing import File, Folder, LogArgument
 from dgorl.cli.reading import bag_options, with_progress
 from dgorl.cli.terminal import plain_text, print_line, terminal
+from dgorl.configuration import load_members
 from dgorl.errors import DgorlError, LogError
 from dgorl.io.output_files import check_new, new_path
 from dgorl.io.text import json_line, printable
@@ -28,7 +29,7 @@ from dgorl.logs import formats
 from dgorl.logs.bags.bag import Bag, open_bag
 from dgorl.logs.bags.guess import Guess, guess
 from dgorl.logs.bags.mapping import map_text, uses
-from dgorl.logs.bags.read import apply_map, beacons_in
+from dgorl.logs.bags.read import apply_map
 from dgorl.logs.bags.robot_motion import Account
 from dgorl.logs.contents import Series, contents
 from dgorl.logs.convert.recorded import is_exported_log, topic_uses
@@ -100,7 +101,7 @@ def main(options: Options) -> None:
 def _bag(options: Options) -> _Contents:
     """Count the messages of each topic of a bag, and detect which topics hold which measurements."""
     with open_bag(options.log, options.msgs, options.more_logs) as bag:
-        guessed = guess(bag, beacons_in(options.config))
+        guessed = guess(bag, load_members(options.config))
         taken = uses(guessed.map, bag.topics)
         if is_exported_log(bag):
             guessed, taken = dataclasses.replace(guessed, open=(), passed_over={}), topic_uses(bag)

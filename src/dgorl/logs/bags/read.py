@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from dgorl.configuration import Configuration, has_surveyed_beacons, load, merge
+from dgorl.configuration import Configuration, has_surveyed_beacons, load_members
 from dgorl.errors import LogError
 from dgorl.io import size_limits
 from dgorl.logs.bags import message_types
@@ -42,7 +42,7 @@ class BagOptions:
 
     ``map`` is a topic map file; without it, the map is inferred. ``msgs`` is a folder of ``.msg`` files. ``more`` lists
     further bags of the same experiment, such as those of the other robots. ``config`` is a file of settings, which may
-    declare anchors as beacons.
+    declare anchors as beacons, and tags.
     """
 
     map: Path | None = None
@@ -65,9 +65,10 @@ def read_bag(path: Path, options: BagOptions = GUESSED) -> Log:
         if bag_map is None and is_exported_log(bag):
             return read_exported_log(bag, options.watch)
         account = Account(unread=dict(bag.unread), notes=list(bag.notes))
-        beacons = beacons_in(options.config)
+        members = load_members(options.config)
+        beacons = members.get("beacons", {})
         if bag_map is None:
-            guessed = guess(bag, beacons)
+            guessed = guess(bag, members)
             if guessed.open:
                 raise LogError(path, None, f"{guessed.open[0]}. {WRITE_A_MAP}")
             bag_map = guessed.map
@@ -77,13 +78,6 @@ def read_bag(path: Path, options: BagOptions = GUESSED) -> Log:
         if options.config is not None:
             bag_map = with_configured_antennas(bag_map, Configuration.load(options.config))
         return apply_map(bag, replace(bag_map, beacons={**bag_map.beacons, **beacons}), account, options)[0]
-
-
-def beacons_in(config: Path | None) -> Mapping[str, Any]:
-    """Return the beacons of a file of settings as they are written there. Raises ConfigurationError."""
-    settings = {} if config is None else {"beacons": load(config).get("beacons") or {}}
-    merge(Configuration(), settings, str(config))
-    return dict(settings.get("beacons", {}))
 
 
 def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) -> tuple[Log, BagMap]:
@@ -195,6 +189,8 @@ def _settings(bag_map: BagMap) -> dict[str, Any]:
 def _inferences(bag: Bag, bag_map: BagMap) -> list[str]:
     """Return notes that tell the user which topics and radio IDs an inferred topic map uses."""
     notes = [f"guessed: {what} from {topic}" for topic, what in uses(bag_map, bag.topics).items()]
+    if tags := [name for name, robot in bag_map.robots.items() if robot.is_tag]:
+        notes.append(f"guessed: tags without odometry: {', '.join(tags)}")
     tags = [f"{name} has {', '.join(robot.tags)}" for name, robot in bag_map.robots.items() if robot.tags]
     return [*notes, f"guessed: radio IDs: {'; '.join(tags)}"] if tags else notes
 

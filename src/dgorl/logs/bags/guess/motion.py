@@ -35,6 +35,8 @@ FUSED = re.compile(
     re.IGNORECASE,
 )
 """Words in the names of odometry topics whose heading is already better than a raw gyro's."""
+OWN_OUTPUT = re.compile(r"/dgorl/[^/]+/(?:team_odometry|maneuver|[^/]+/(?:pose|predicted_pose|velocity))$")
+"""The topics on which ``dgorl ros2`` publishes poses and twists. They are estimates, and no robot's measurements."""
 CAMERA_OR_LIDAR = re.compile(r"cam|zed|oak|t265|realsense|lidar|livox|ouster|gimbal", re.IGNORECASE)
 
 
@@ -62,7 +64,7 @@ def guess_robots(
     def named(kinds: Collection[str]) -> list[str]:
         return [t.name for t in topics if t.type in kinds and not COMMAND.search(t.name.rpartition("/")[2])]
 
-    truths = [name for name in named({types.ODOMETRY, *types.POSES}) if TRUTH.search(name)]
+    truths = truth_topics(topics)
     poses = [name for name in named(types.POSES) if name not in truths and not COMMAND.search(name)]
     poses = [name for name in poses if "/dgorl/" not in name]  # These topics hold DGORL's own estimates of peers.
     px4 = [t for t in topics if types.is_px4_odometry(t.type, t.name) and not TRUTH.search(t.name)]
@@ -87,8 +89,6 @@ def guess_robots(
                 and (is_surely_odometry or re.sub(r"\d+", "", name) in stems)
             )
         }
-    if not odometry:
-        questions.append("no topic holds odometry (nav_msgs/Odometry, PX4 odometry, TF from `odom`, poses or twists)")
     used = {source.topic for sources in odometry.values() for source in sources}
     shared_truth = _by_robot(bag, truths)
     robots = {}
@@ -104,6 +104,12 @@ def guess_robots(
             imu = None
         robots[name] = Robot(sources[0], own[0] if len(own) == 1 else None, imu=imu)
     return robots
+
+
+def truth_topics(topics: Sequence[Topic]) -> list[str]:
+    """Return the names of the topics that hold ground truth."""
+    poses = (t.name for t in topics if t.type == types.ODOMETRY or t.type in types.POSES)
+    return [name for name in poses if TRUTH.search(name) and not COMMAND.search(name.rpartition("/")[2])]
 
 
 def _is_further_robot(bag: Bag, name: str, source: PoseSource, known: _Sources) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -13,6 +14,7 @@ from dgorl.logs.bags.mapping import MeasurementRule
 from dgorl.logs.bags.message_types import RANGE
 from dgorl.logs.bags.naming import robot_in_topic, robots_by_number
 from dgorl.logs.bags.readings import ANCHOR, beacon_ids, plain_id
+from dgorl.sensing.screening import invalid_value
 
 RADIO = re.compile(r"uwb|dwm|decawave|qorvo|nooploop|linktrack|pozyx|anchor|(?<![a-z])tag", re.IGNORECASE)
 OBSTACLE = re.compile(
@@ -20,7 +22,9 @@ OBSTACLE = re.compile(
     r"(?<![a-z])(ir|us|ps|ds|tof)(?![a-z])",
     re.IGNORECASE,
 )
-_CHIP = re.compile(r"dwm?[-_]?\d{4}", re.IGNORECASE)
+CHIP = re.compile(r"dwm?[-_]?\d{4}", re.IGNORECASE)
+ANCHOR_STEM = r"(?:a|an|anc|anch|anchors?|beacons?|bs|base|station)"
+"""What precedes the number of an anchor in a topic's name."""
 _INFRARED = 1
 WIDEST_OBSTACLE_CONE_RAD = 2.0
 LONGEST_OBSTACLE_RANGE_M = 8.0
@@ -55,7 +59,7 @@ def guess_ranges(
                 passed_over[topic] = "it is unclear which two robots its ranges connect; give `from` and `to` in a map"
         else:
             rules[topic] = rule
-    rules = _with_anchor_roles(bag, _without_sensor_arrays(rules, robots), beacons)
+    rules = with_anchor_roles(bag, _without_sensor_arrays(rules, robots), beacons, robots)
     tags = assign_tags(bag, rules, robots, beacons)
     if tags.strangers and tags.robots_without_id:
         questions.append(
@@ -89,15 +93,19 @@ def _is_obstacle_sensor(topic: str, message: Any, robots: Collection[str]) -> bo
     )
 
 
+def whole_names(names: Collection[str]) -> list[str]:
+    """Return a regular expression for each name as a whole word of a topic, with the longest names first."""
+    return [rf"(?<![A-Za-z0-9]){re.escape(name)}(?![A-Za-z0-9])" for name in sorted(names, key=len, reverse=True)]
+
+
 def _id_spans(topic: str, robots: Collection[str]) -> list[tuple[int, int]]:
     """Return the character spans of the IDs of the measuring and the measured radio in a topic name.
 
     These are the last two robot names if the topic names different robots, and otherwise its last two robot names or
     numbers.
     """
-    names = [rf"(?<![A-Za-z0-9]){re.escape(robot)}(?![A-Za-z0-9])" for robot in sorted(robots, key=len, reverse=True)]
-    masked = _CHIP.sub(lambda chip: "_" * len(chip[0]), topic)
-    matches = list(re.finditer("|".join([*names, r"0x[0-9A-Fa-f]+|\d+"]), masked))
+    masked = CHIP.sub(lambda chip: "_" * len(chip[0]), topic)
+    matches = list(re.finditer("|".join([*whole_names(robots), r"0x[0-9A-Fa-f]+|\d+"]), masked))
     named = [match for match in matches if match[0] in robots]
     return [match.span() for match in (named if len({match[0] for match in named}) > 1 else matches)[-2:]]
 
@@ -130,27 +138,44 @@ def _without_sensor_arrays(rules: Mapping[str, MeasurementRule], robots: Collect
     return {topic: rule for topic, rule in rules.items() if rule.topic not in arrays}
 
 
-def _with_anchor_roles(
-    bag: Bag, rules: Mapping[str, MeasurementRule], beacons: Collection[str]
+def with_anchor_roles(
+    bag: Bag, rules: Mapping[str, MeasurementRule], beacons: Collection[str], robots: Collection[str]
 ) -> dict[str, MeasurementRule]:
     """Mark which radio is a UWB anchor in each rule for reading ranges, if anchors and mobile radios share ID numbers.
 
-    A range from an ID to the same ID shows that they do, and so does a beacon with a name such as ``anchor_1``.
+    A range from an ID to the same ID shows that they do. So does a beacon with a name such as ``anchor_1``, and a radio
+    that measures more anchors than there are other robots.
     """
-
-    def is_numbered_separately(topic: str, rule: MeasurementRule) -> bool:
-        return any(a == b or [b] == list(robots_by_number([a])) for a, b in id_pairs(bag, topic, rule))
+    pairs = {topic: id_pairs(bag, topic, rule) for topic, rule in rules.items() if rule.to_role is None}
+    to_itself = {topic for topic, own in pairs.items() if any(_is_same_number(*pair) for pair in own)}
+    # Some drivers publish a topic for the radio itself too, but it holds no ranges.
+    numbered = {
+        rules[topic].topic
+        for topic in to_itself
+        if bag.topics[topic].type == RANGE
+        and not re.search(r"tag[_/]?\{to\}", rules[topic].topic, re.IGNORECASE)
+        and not all(invalid_value("range", sample.message.range) for sample in bag.sample([topic])[topic])
+    }
 
     def role(field: str | None, placeholder: str, rule: MeasurementRule) -> str | None:
         is_named = ANCHOR in (field or "").rpartition(".")[2].lower()
-        return ANCHOR if is_named or re.search(rf"anc(hor)?s?[_/]?{placeholder}", rule.topic, re.IGNORECASE) else None
+        stem = rf"(?:(?<![a-z]){ANCHOR_STEM}|anc(?:hor)?s?)[_/]?{placeholder}"
+        return ANCHOR if is_named or re.search(stem, rule.topic, re.IGNORECASE) else None
 
-    marked = {
-        topic: replace(rule, from_role=role(rule.of, "{from}", rule), to_role=role(rule.to, "{to}", rule))
-        for topic, rule in rules.items()
-        if rule.to_role is None
-    }
-    marked = {topic: rule for topic, rule in marked.items() if rule != rules[topic]}
-    has_roles = any(name.startswith(f"{ANCHOR}_") for name in beacons)
-    has_roles = has_roles or any(is_numbered_separately(topic, rules[topic]) for topic in marked)
+    marked, anchors_of = {}, defaultdict[str, set[str]](set)
+    for topic, rule in ((topic, rules[topic]) for topic in pairs):
+        of, to = role(rule.of, "{from}", rule), role(rule.to, "{to}", rule)
+        if of is None and rule.topic in numbered and all(b.isdigit() for _, b in pairs[topic]):
+            to = ANCHOR
+        if (new := replace(rule, from_role=of, to_role=to)) != rule:
+            marked[topic] = new
+        for a, b in pairs[topic] if "{to}" in rule.topic else ():
+            anchors_of[a] |= {b} if to or b in beacons else set()
+    has_roles = any(name.startswith(f"{ANCHOR}_") for name in beacons) or not to_itself.isdisjoint(marked)
+    has_roles = has_roles or any(len(own) >= max(len(robots), 2) for own in anchors_of.values())
     return {**rules, **(marked if has_roles else {})}
+
+
+def _is_same_number(a: str, b: str) -> bool:
+    """Return whether two radio IDs are equal, or one is the number in the other, as with ``r1`` and ``1``."""
+    return a == b or [b] == list(robots_by_number([a])) or [a] == list(robots_by_number([b]))

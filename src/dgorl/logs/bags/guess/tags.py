@@ -26,18 +26,22 @@ def assign_tags(
 ) -> Tags:
     """Assign the radio IDs in each topic's measurements to robots, where the bag shows which robot owns an ID."""
     senders: dict[str, set[str]] = defaultdict(set)
+    linked: dict[str, set[str]] = defaultdict(set)
     for topic, rule in rules.items():
         sender = robot_in_topic(topic, robots)
         for of, to in id_pairs(bag, topic, rule):
-            senders[of] |= {sender} if sender else set()
+            senders[of] |= {sender} if sender and plain_id(sender) != to else set()
             senders[to] |= set()
+            linked[of] |= {to} - {of}
+            linked[to] |= {of} - {to}
     ids = sorted(set(senders) - set(map(plain_id, (*robots, *beacons))) - {""}, key=lambda i: (len(i), i))
     owner = {i: next(iter(senders[i])) for i in ids if len(senders[i]) == 1}
     numbers = robots_by_number(robots)
     owner |= {i: numbers[i] for i in ids if i not in owner and i in numbers and numbers[i] not in owner.values()}
     without_id = [robot for robot in robots if robot not in owner.values()]
     rest = [i for i in ids if i not in owner and i not in beacon_ids(beacons)]
-    if len(robots) == len(ids) == 2 and not beacons and len(rest) == len(without_id):
+    is_one_pair = len(robots) == len(ids) == 2 and not beacons and not any(own >= {*ids} for own in linked.values())
+    if is_one_pair and len(rest) == len(without_id):
         owner |= dict(zip(rest, without_id, strict=True))  # A range between two robots is the same either way.
         rest, without_id = [], []
     by_robot = {robot: tuple(i for i in ids if owner.get(i) == robot) for robot in robots}
