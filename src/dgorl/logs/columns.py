@@ -34,6 +34,8 @@ _NO_UNIT = frozenset({"", "1", "utc", "unix", "epoch", "iso", "iso8601", "ros", 
 """Words in the brackets of a column header, as in ``time (UTC)``, that do not specify a unit."""
 
 _BRACKETS = re.compile(r"[\[(]([^\[\]()]*)[\])]\s*$")
+_ARRAY_ITEM = re.compile(r"(?:position|q)\[\d\]")
+"""PX4's names for the items of an array, whose brackets hold no unit."""
 
 
 def normalized(text: str) -> str:
@@ -86,8 +88,9 @@ class Column:
 class Layout:
     """One set of columns that a CSV file may have.
 
-    ``short_header`` is the documented header line. ``trailing`` are optional columns that a row may omit as a group,
-    or may add although the file has only the short header.
+    ``short_header`` is the documented header line, or empty if error messages must not suggest this layout.
+    ``trailing`` are optional columns that a row may omit as a group, or may add although the file has only the short
+    header.
     ``least_optional`` is the number of optional columns that must be present.
     """
 
@@ -118,7 +121,7 @@ class Match(NamedTuple):
 def split_unit(name: str) -> tuple[str, str]:
     """Split a header name such as ``Range [mm]`` into its normalized name and unit."""
     brackets = _BRACKETS.search(name)
-    if brackets is None:
+    if brackets is None or _ARRAY_ITEM.fullmatch(name):
         return normalized(name), ""
     return normalized(name[: brackets.start()]), unit_of(brackets[1])
 

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import cached_property
 from itertools import chain, pairwise
 from pathlib import Path
 from types import MappingProxyType
@@ -16,7 +17,7 @@ from dgorl.configuration import has_surveyed_beacons, overlay, sole_tag_in, tags
 from dgorl.errors import LogError
 from dgorl.io.size_limits import LOG_DURATION_S
 from dgorl.io.text import brief
-from dgorl.logs import layouts, sensor_tables, wide_tables
+from dgorl.logs import layouts, px4, sensor_tables, ulog, wide_tables
 from dgorl.logs.account import KIDNAPPED, ReadReport
 from dgorl.logs.columns import Column, Layout
 from dgorl.logs.folder_files import TableFile, find_files
@@ -28,11 +29,13 @@ from dgorl.logs.table import HeaderError, Table, possible_headers, read_table
 from dgorl.logs.team_yaml import TeamYaml, read_team
 from dgorl.logs.terrain import read_terrain
 from dgorl.logs.text import rounding
-from dgorl.logs.time_units import Timebase
+from dgorl.logs.time_units import Timebase, is_in_unix_time
 from dgorl.logs.truth import first_odometry, starts_from, truth_of
 from dgorl.measurements import Measurement, Movement, Range, Start
 from dgorl.sensing.kinds import KINDS, Kind
 from dgorl.sensing.screening import screen
+
+_BETWEEN_ROBOTS = (*(kind.plural for kind in KINDS), "relative_poses")
 
 
 def read_folder(path: Path, members: Mapping[str, Any] = MappingProxyType({})) -> Log:
@@ -58,6 +61,7 @@ class _FolderReader:
         names = dict.fromkeys((*self._team.robots, *self._tags))
         self._roster = Roster(names, beacons, self._report, is_open=not self._team.robots)
         self._timebase, self._stamps = Timebase(self._report), LogStamps()
+        self._px4_tables: dict[str, list[Table]] = {"heights": [], "imu": []}
         types = self._team.configuration.get("odometry", {})
         expects_odometry = isinstance(types, str) or len(types) > len(self._tags)
         self._needs_odometry = expects_odometry or not has_surveyed_beacons(self._team.configuration)
@@ -108,14 +112,14 @@ class _FolderReader:
         row_counts = Counter[str]()
         parts: dict[str, list[tuple[Path, Sequence[Movement]]]] = {}
         for file in self._files.get("odometry", ()):
-            table = read_odometry_table(file.path, self._report, may_be_tum=bool(file.qualifier))
-            table = self._timebase.convert_odometry(self._cleaned(table, file, ["robot"]))
+            table = self._timebase.convert_odometry(self._cleaned(self._read_odometry(file), file, ["robot"]))
             self._stamps.add_table(table, "odometry")
             if table.layout is layouts.HELD_TWISTS:  # Each row becomes up to ten steps, which could exhaust the memory.
                 active_s = sum(last - first for first, last in active_spans(table.numbers["t"]))
                 LOG_DURATION_S.check(active_s, file.path, "check that the timestamps are in seconds, or split the log")
             for robot, rows in table.groups("robot").items():
                 row_counts[robot] += len(rows)
+                self._px4_tables["heights"] += [px4.heights_in(rows)] if px4.is_converted(rows) and "z" in rows else []
                 if steps := odometry_steps(robot, rows, self._report):
                     parts.setdefault(robot, []).append((file.path, steps))
                 elif len(rows) == 1:
@@ -126,6 +130,26 @@ class _FolderReader:
             what = "holds no odometry; each robot needs at least two rows with different timestamps"
             raise LogError(self._files["odometry"][0].path, None, what)
         return odometry, row_counts
+
+    def _read_odometry(self, file: TableFile) -> Table:
+        if file.path.suffix.lower() != ulog.SUFFIX:
+            return read_odometry_table(file.path, self._report, may_be_tum=bool(file.qualifier))
+        poses, gyro = ulog.read_ulog(file.path, self._report, in_unix_time=self._is_in_unix_time)
+        self._px4_tables["imu"] += [] if gyro is None else [self._cleaned(gyro, file, ["robot"])]
+        if not self._is_in_unix_time and len(self._files["odometry"]) > 1:
+            self._report.note(
+                "The timestamps of each ULog file count from the start of its autopilot. Unless all started together, "
+                "give the ranges in Unix time, so that GNSS time is used, or export the files and align their clocks."
+            )
+        return poses
+
+    @cached_property
+    def _is_in_unix_time(self) -> bool:
+        """Whether the measurements between robots are in Unix time. ULog files then use that clock too."""
+        for file in (file for role in _BETWEEN_ROBOTS for file in self._files.get(role, ())):
+            with suppress(HeaderError):
+                return is_in_unix_time(read_table(file.path, [layouts.STAMPS]))
+        return False
 
     def _declare_tags(self, measurements: Sequence[Measurement]) -> None:
         """Declare all names but the beacons as tags, in a log without odometry. Raises LogError if it has no range."""
@@ -163,20 +187,34 @@ class _FolderReader:
 
     def _sensor_measurements(self) -> Iterator[Measurement]:
         report = self._report
-        roles = [*(kind.plural for kind in KINDS), "relative_poses"]
         for kind in KINDS:
             for table in self._tables(kind.plural, [layouts.between_robots(kind)], ["from", "to"], kind):
                 yield from sensor_tables.between_robots(kind, table, self._team.configuration, report)
         for table in self._tables("relative_poses", [layouts.RELATIVE_POSES], ["from", "to"]):
             yield from sensor_tables.relative_poses(table, report)
-        if not any(self._files.get(role) for role in roles):
+        if not any(self._files.get(role) for role in _BETWEEN_ROBOTS):
             unread = "".join(f"; {name} is not read ({why})" for name, why in list(report.unread.items())[:2])
-            needed = ", ".join(f"{role}.csv" for role in roles)
+            needed = ", ".join(f"{role}.csv" for role in _BETWEEN_ROBOTS)
             raise LogError(self._path, None, f"the log has no measurements between robots; add one of {needed}{unread}")
-        for table in self._tables("heights", [layouts.HEIGHTS], ["robot"]):
+        for table in self._own_sensor_tables("heights", layouts.HEIGHTS):
             yield from sensor_tables.heights(table, report)
-        for table in self._tables("imu", [layouts.GYRO], ["robot"]):
+        for table in self._own_sensor_tables("imu", layouts.GYRO):
             yield from sensor_tables.yaw_rates(table, report)
+
+    def _own_sensor_tables(self, role: str, layout: Layout) -> Iterator[Table]:
+        """Yield the tables of heights or gyro samples, and those from PX4's files for the robots that have none."""
+        robots = set[str]()
+        for table in self._tables(role, [layout], ["robot"]):
+            robots |= table.texts["robot"].first_rows().keys()
+            yield table
+        for table in self._px4_tables[role]:
+            if len(table) and (robot := table.texts["robot"][0]) not in robots:
+                if role == "heights":
+                    self._report.note(
+                        f"{table.path.name}: the heights of {robot} count from where PX4 started. "
+                        "If the robots started at different heights, give theirs in heights.csv."
+                    )
+                yield table
 
     def _tables(
         self, role: str, wanted: Sequence[Layout], names: Sequence[str], kind: Kind | None = None
@@ -207,7 +245,8 @@ class _FolderReader:
     def _read(self, file: TableFile, wanted: Sequence[Layout], kind: Kind | None) -> Table:
         try:
             header = layouts.TUM_HEADER if file.qualifier and wanted is layouts.POSES else ()
-            return read_table(file.path, wanted, self._report, default_header=header)
+            has_axes = wanted[0] in (*layouts.POSES, layouts.HEIGHTS)
+            return (px4.read_poses if has_axes else read_table)(file.path, wanted, self._report, default_header=header)
         except HeaderError:
             if kind is not None:
                 with suppress(HeaderError):

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from dgorl.errors import LogError
+from dgorl.logs import px4, ulog
 from dgorl.logs.account import ReadReport
 from dgorl.logs.columns import normalized
 from dgorl.sensing.kinds import KINDS
@@ -34,7 +35,9 @@ _PATTERNS = [
     for rank, stem in enumerate(stems.split())
 ]
 
-_TABLE_SUFFIXES = (".csv", ".tsv", ".tum", ".txt", ".dat")
+_TABLE_SUFFIXES = (".csv", ".tsv", ".tum", ".txt", ".dat", ulog.SUFFIX)
+_LAST_RESORT = 100
+"""The rank of a file of PX4 whose name does not say that it is the odometry. It is read only if no other file does."""
 _SINGLE_FILES = {"team.yaml": "team", "team.yml": "team", "team.yaml.txt": "team", "terrain.npz": "terrain"}
 _OTHER_DATA = {
     **dict.fromkeys((".xlsx", ".xls", ".ods"), "a spreadsheet; export it as CSV"),
@@ -61,8 +64,9 @@ class TableFile(NamedTuple):
 def has_odometry_tables(folder: Path) -> bool:
     """Return whether a folder has odometry tables. TUM files count only if other tables or a team.yaml are present."""
     roles = _candidates(folder, ReadReport())
-    is_all_tum = all(file.path.suffix.lower() == ".tum" for files in roles.values() for file in files)
-    return "odometry" in roles and not is_all_tum
+    named = [(role, file) for role, files in roles.items() for file in files if file.rank != _LAST_RESORT]
+    is_all_tum = all(file.path.suffix.lower() == ".tum" for _, file in named)
+    return any(role == "odometry" for role, _ in named) and not is_all_tum
 
 
 def find_files(folder: Path, report: ReadReport) -> dict[str, list[TableFile]]:
@@ -83,6 +87,8 @@ def find_files(folder: Path, report: ReadReport) -> dict[str, list[TableFile]]:
 def _preference(file: TableFile) -> tuple[bool, int, int, bool]:
     suffix = file.path.suffix.lower()
     suffix_rank = _TABLE_SUFFIXES.index(suffix) if suffix in _TABLE_SUFFIXES else 0
+    if file.rank == _LAST_RESORT:
+        return True, file.rank, suffix == ulog.SUFFIX, False
     if file.qualifier:  # Robots may differ in how they name and save their files.
         return True, 0, 0, False
     return False, file.rank, suffix_rank, not file.path.name.islower()
@@ -133,7 +139,12 @@ def _visible(folder: Path) -> list[Path]:
 
 def _table_role(path: Path, subfolder: str) -> tuple[str, TableFile] | None:
     stem = re.sub(r"\.csv$", "", path.stem.strip(), flags=re.IGNORECASE)  # Windows hides a doubled extension.
+    is_ulog, export = path.suffix.lower() == ulog.SUFFIX, px4.EXPORT_NAME.fullmatch(stem)
+    stem = "_".join(filter(None, export.groups())) if export else stem
     matches = [(role, rank, found) for role, rank, pattern in _PATTERNS if (found := pattern.fullmatch(stem))]
+    matches = [match for match in matches if match[0] == "odometry" or not is_ulog]
+    if not matches and (is_ulog or export):
+        return "odometry", TableFile(path, subfolder or stem, _LAST_RESORT)
     if matches:
         role, rank, found = next((match for match in matches if not any(match[2].groups())), matches[0])
         return role, TableFile(path, subfolder or "_".join(filter(None, found.groups())), rank)

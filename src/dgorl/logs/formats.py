@@ -11,6 +11,7 @@ from pathlib import Path
 from dgorl.configuration import load_members
 from dgorl.errors import LogError
 from dgorl.io.size_limits import ROBOTS
+from dgorl.logs import ulog
 from dgorl.logs.bags.bag import is_bag
 from dgorl.logs.bags.read import GUESSED, BagOptions, read_bag
 from dgorl.logs.checks import with_checked_sensors
@@ -106,6 +107,9 @@ def detect(path: Path) -> Format:
         return Format.JOURNAL
     if path.suffix.lower() in (".csv", ".tsv") or path.name.lower() == "team.yaml":
         raise LogError(path, None, f"not a log by itself; give the folder that holds the CSV files: {path.parent}")
+    if path.suffix.lower() == ulog.SUFFIX:
+        what = "a ULog file holds only one vehicle's motion; give a folder with ranges.csv and files such as uav1.ulg"
+        raise LogError(path, None, what)
     known = "a folder of CSV files, an MRCLAM folder, a .pyfg, .g2o or .tum file, a ROS bag or a journal"
     raise LogError(path, None, f"not a log; give {known}")
 
@@ -120,7 +124,7 @@ def _detect_folder(path: Path) -> Format:
         return Format.BAG
     if any(name.endswith(".tum") for name in names) and not any(name.lower().endswith(".csv") for name in names):
         return Format.TUM
-    if any(name.lower().endswith((".csv", ".tsv", "team.yaml")) for name in names):
+    if any(name.lower().endswith((".csv", ".tsv", ulog.SUFFIX, "team.yaml")) for name in names):
         return Format.FOLDER  # Its reader says which file is missing.
     what = "not a log" if names else "an empty folder"
     raise LogError(path, None, f"{what}; a log folder holds odometry.csv and a file such as ranges.csv, or ROS bags")

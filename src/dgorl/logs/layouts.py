@@ -90,6 +90,7 @@ def _sigma(quantity: str, units: Units) -> Column:
 # A robot column is optional in all layouts, because the name of a file or a frame can give the robot instead.
 _STAMPED = (NANOSECONDS, ROBOT, FRAME)
 
+STAMPS = Layout("t", (T,))
 HELD_TWISTS = Layout("t,robot,v,omega", (T, V, OMEGA), (*_STAMPED, VY, GYRO_AIDED))
 TWIST_INTERVALS = Layout("start,end,robot,v,omega", (START, END, V, OMEGA), (ROBOT, VY, GYRO_AIDED))
 DISPLACEMENTS = Layout("start,end,robot,dx,dy,dtheta", (START, END, DX, DY, DTHETA), (ROBOT, GYRO_AIDED), COVARIANCE)

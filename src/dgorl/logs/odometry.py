@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import repeat
 from math import isfinite
 from pathlib import Path
 
@@ -12,7 +13,7 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.errors import LogError, MeasurementError
-from dgorl.logs import layouts
+from dgorl.logs import layouts, px4
 from dgorl.logs.account import ReadReport
 from dgorl.logs.pose_tables import planar_poses, with_checked_headings
 from dgorl.logs.table import HeaderError, Table, read_table
@@ -48,8 +49,10 @@ def read_odometry_table(path: Path, report: ReadReport, *, may_be_tum: bool) -> 
     """
     header = layouts.TUM_HEADER if may_be_tum else ()
     trial = ReadReport()
-    table = read_table(path, layouts.ODOMETRY, trial, default_header=header)
-    if "t" in table and not _shows_motion(table):
+    table = px4.read_poses(path, layouts.ODOMETRY, trial, default_header=header)
+    if px4.is_converted(table):
+        pass  # Its other columns have NED axes too.
+    elif "t" in table and not _shows_motion(table):
         with suppress(HeaderError):
             others = [layout for layout in layouts.ODOMETRY if layout is not table.layout]
             if _shows_motion(other := read_table(path, others, second_trial := ReadReport())):
@@ -196,8 +199,11 @@ def steps_from_samples(robot: str, table: Table, report: ReadReport) -> Sequence
     """
     form = Form.POSES if table.layout in layouts.POSES else Form.TWISTS
     stamps, poses = table.numbers["t"], None
-    with suppress(*[LogError] * (form is Form.TWISTS)):  # Poses that only serve as a check may be unusable.
-        poses = with_checked_headings(table, planar_poses(table), report) if "x" in table else None
+    if px4.is_converted(table):  # Its axes are known, and a drone that flies sideways could fail their check.
+        poses = planar_poses(table)
+    elif "x" in table:
+        with suppress(*[LogError] * (form is Form.TWISTS)):  # Poses that only serve as a check may be unusable.
+            poses = with_checked_headings(table, planar_poses(table), report)
     twists = _twists(table) if "v" in table else None
     if form is Form.TWISTS and twists is not None:
         with np.errstate(over="ignore"):
@@ -208,7 +214,8 @@ def steps_from_samples(robot: str, table: Table, report: ReadReport) -> Sequence
         if poses is None and twists.shape[1] == 2:
             return table.row(0).make(held_twists, robot, stamps, *twists.T)
     columns = ([None] * len(table) if rows is None else map(_finite, rows.tolist()) for rows in (poses, twists))
-    samples = list(map(Sample, stamps.tolist(), *columns))
+    resets = table.numbers["resets"].tolist() if px4.is_converted(table) else repeat(0.0)
+    samples = list(map(Sample, stamps.tolist(), *columns, repeat(0.0), resets))
     has_both = any(sample.pose for sample in samples) and any(sample.twist for sample in samples)
 
     def leave_out(index: int, reason: str, count: int) -> None:

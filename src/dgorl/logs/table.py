@@ -280,7 +280,7 @@ def _find_header(path: Path, head: Sequence[str], layouts: Sequence[Layout], def
                 break
             for header in headers:
                 score = sum(2 if column in header.matches else -1 for column in header.layout.required)
-                if header.matches and (closest is None or score > closest[0]):
+                if header.matches and header.layout.short_header and (closest is None or score > closest[0]):
                     closest = score, header
     if commented is not None:
         return commented
@@ -301,7 +301,8 @@ def _header_error(path: Path, head: Sequence[str], layouts: Sequence[Layout], cl
             f"the header {quoted(head[closest.line - 1].strip())} has no column for {missing or 'the values'}; "
             f"name the columns `{closest.layout.short_header}`, and give each measurement its own row",
         )
-    wanted = " or ".join(f"`{header}`" for header in sorted((layout.short_header for layout in layouts), key=len)[:2])
+    headers = sorted((layout.short_header for layout in layouts if layout.short_header), key=len)
+    wanted = " or ".join(f"`{header}`" for header in headers[:2])
     first = next((line.strip() for line in head if line.strip()), "")
     found = f"the file has no header and begins with {quoted(first)}" if first else "the file is empty"
     return HeaderError(path, 1, f"{found}; its first line must name the columns, such as {wanted}")

@@ -211,6 +211,12 @@ def _unix_unit(stamps: Array) -> int | None:
     return next((ticks for ticks in _NAMES if _UNIX_TIME_S[0] < middle / ticks < _UNIX_TIME_S[1]), None)
 
 
+def is_in_unix_time(table: Table) -> bool:
+    """Return whether the timestamps of a table are Unix times, in any unit."""
+    stamps = _stamps(table)[np.isfinite(_stamps(table))]
+    return len(stamps) > 0 and _unix_unit(stamps) == (_declared(table) or unit_of_stamps(stamps)[0])
+
+
 def unit_of_stamps(stamps: Array) -> tuple[int, str]:
     """Return the number of units per second of one robot's odometry timestamps, and the name of that unit."""
     unix, spacing = _unix_unit(stamps), typical_spacing(stamps)

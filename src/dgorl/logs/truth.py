@@ -8,13 +8,13 @@ from pathlib import Path
 import numpy as np
 
 from dgorl.errors import LogError
-from dgorl.logs import layouts
+from dgorl.logs import layouts, px4
 from dgorl.logs.account import ReadReport
 from dgorl.logs.log import Log
 from dgorl.logs.names import Roster, with_robot_column
 from dgorl.logs.pose_tables import planar_poses
 from dgorl.logs.stamps import Span, active_spans, check_overlap, odometry_span
-from dgorl.logs.table import Table, read_table
+from dgorl.logs.table import Table
 from dgorl.logs.time_units import Timebase
 from dgorl.measurements import Measurement, Movement, Start
 from dgorl.se2 import Array
@@ -45,7 +45,7 @@ def read_truth(
     """
     path, report = Path(path), ReadReport() if report is None else report
     wanted = layouts.POSES if needs_headings else layouts.POSES_OR_POSITIONS
-    table = with_robot_column(read_table(path, wanted, report), "robot", "")
+    table = with_robot_column(px4.read_poses(path, wanted, report), "robot", "")
     table = Roster(robots, (), report, is_open=False).resolve(table, "robot").complete(["t", "robot"], report)
     truth = truth_of([Timebase(report, span).convert(table)], span, report)
     if not truth:

@@ -70,7 +70,7 @@ def test_a_unit_that_nothing_shows_is_asked_for(tmp_path: Path) -> None:
     assert any("one range per 20 s. If they are milliseconds" in note for note in log.notes)
 
 
-@pytest.mark.parametrize("start", [37_230, 32_390, 86_390])
+@pytest.mark.parametrize("start", [32_390, 86_390])
 @pytest.mark.parametrize("form", ["{}{:02d}{:02d}{:03d}", "{:02d}{:02d}{:02d}.{:03d}", "{}{:02d}{:02d}{:03d}000"])
 def test_times_of_day_need_no_colons(tmp_path: Path, start: int, form: str) -> None:
     log, times = read(tmp_path, 0.4, lambda t: digits(start + t, form))

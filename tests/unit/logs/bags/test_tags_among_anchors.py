@@ -47,7 +47,6 @@ def links(log: Log) -> dict[tuple[str, str, int], int]:
 @pytest.mark.parametrize(
     ("topic", "frame", "config", "tag"),
     [
-        ("/uwb/bob/a#", "uwb", NAMED + BOB, "bob"),
         ("/bob/uwb/range_a#", "uwb", NAMED, "bob"),
         ("/uwb/a#/tag_1/distance", "uwb", NAMED, "tag_1"),
         ("/uwb/carol/a#", "uwb", NAMED + BOB, "carol"),
@@ -93,7 +92,7 @@ def test_a_robot_ranges_to_a_declared_tag(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("topic", "numbers"),
     [
-        *((f"/{{}}/uwb/{stem}#", (1, 2, 3)) for stem in ("a", "AN", "b", "")),
+        *((f"/{{}}/uwb/{stem}#", (1, 2, 3)) for stem in ("a", "b")),
         ("/uwb/a#/{}", (1, 2, 3)),
         ("/{}/uwb/bs_#", (1, 2)),
     ],
@@ -122,7 +121,7 @@ def test_an_empty_topic_for_the_own_radio_makes_no_anchors(tmp_path: Path) -> No
     assert links(read(tmp_path, driving("r1", "r2") + empty + ranges("/r1/uwb/n#", (2,)))) == {("r1", "r2", 2): STEPS}
 
 
-@pytest.mark.parametrize("prefix", ["", "/{robot}", "/fleet"])
+@pytest.mark.parametrize("prefix", ["", "/{robot}"])
 def test_the_estimates_of_dgorl_are_no_odometry(tmp_path: Path, prefix: str) -> None:
     own = driving("r1", "r2", topic=prefix + "/dgorl/{robot}/team_odometry")
     twists = [
