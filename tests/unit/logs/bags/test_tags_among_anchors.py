@@ -12,8 +12,8 @@ from dgorl.cli.commands import inspect
 from dgorl.errors import LogError
 from dgorl.logs import formats
 from dgorl.logs.log import Log
-from tests.support.bags.recorder import Recorded
-from tests.support.bags.team import UWB, odometry, pose, record, spatial, write
+from tests.support.bags.recorder import Recorded, message
+from tests.support.bags.team import NODE, NOOPLOOP, START, UWB, odometry, pose, record, spatial, types, write
 
 RANGE, STEPS = "sensor_msgs/msg/Range", 5
 NAMED, NUMBERED = "beacons: {a1: [0, 0], a2: [9, 0]}\n", "beacons: {'1': [0, 0], '2': [9, 0]}\n"
@@ -66,6 +66,12 @@ def test_the_ids_of_a_driver_are_tags(tmp_path: Path, ids: tuple[int, ...], conf
     values = [{"range": n + 0.5, "from_id": radio, "to_id": n} for radio in ids for n in (1, 2)]
     log = read(tmp_path, [record("/uwb", UWB, k, each) for k, each in enumerate(values)], NUMBERED + config)
     assert links(log) == {(tag, str(n), n): 1 for tag in tags for n in (1, 2)}
+
+
+def test_a_tag_may_have_the_number_of_an_anchor(tmp_path: Path) -> None:
+    nodes = [message(types(), NODE, {"role": 1, "id": n, "dis": n + 0.5}) for n in (1, 2)]
+    frame = Recorded("/nlink", START, message(types(), NOOPLOOP, {"role": 2, "id": 1, "nodes": nodes}))
+    assert links(read(tmp_path, [frame], NUMBERED)) == {("tag_1", "1", 1): 1, ("tag_1", "2", 2): 1}
 
 
 def test_the_map_of_a_tag_can_be_written_with_its_ground_truth(tmp_path: Path) -> None:

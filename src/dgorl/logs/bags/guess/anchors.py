@@ -15,7 +15,7 @@ from dgorl.logs.bags.guess.tags import id_pairs
 from dgorl.logs.bags.mapping import MeasurementRule, Robot
 from dgorl.logs.bags.message_types import RANGE
 from dgorl.logs.bags.naming import robot_in_topic, robot_name
-from dgorl.logs.bags.readings import beacon_ids, plain_id
+from dgorl.logs.bags.readings import ANCHOR, beacon_ids, plain_id
 
 _SENSOR_WORD = re.compile(
     rf"uwb|rang(?:es?|ing)|dist(?:ances?)?|tof|twr|to|from|raw|data|sensors?|decawave|pozyx|{CHIP.pattern}|{ANCHOR_STEM}",
@@ -50,16 +50,24 @@ def guess_tags(
     rules, anchors = with_anchor_roles(bag, rules, beacons, ()), beacon_ids(beacons)
     senders: dict[str, str | None] = {}
     for topic, rule in rules.items():
-        own = {a if b in anchors else b for a, b in id_pairs(bag, topic, rule) if (a in anchors) != (b in anchors)}
-        senders |= dict.fromkeys(sorted(own - {""}), robot_in_topic(topic, named) if len(own) == 1 else None)
+        own = {_other_end(pair, anchors) for pair in id_pairs(bag, topic, rule)} - {""}
+        senders |= dict.fromkeys(sorted(own), robot_in_topic(topic, named) if len(own) == 1 else None)
     if not senders:
         questions.append(f"no topic holds odometry, or ranges from a tag to the `beacons` {brief(', '.join(beacons))}")
     spelled, ids = {plain_id(name): name for name in named}, dict[str, list[str]]()
     for radio, sender in senders.items():
         is_only_number = len(senders) == 1 and radio.isdigit()
-        name = spelled.get(radio) or sender or (sole if is_only_number else None) or robot_name(radio)
+        name = spelled.get(radio) or sender or (sole if is_only_number else None)
+        name = name or robot_name(f"{_UNNAMED_TAG}_{radio}" if radio in anchors else radio)
         ids.setdefault(name, []).extend([radio] if radio != plain_id(name) else [])
     return {name: Robot(tags=dict.fromkeys(own), is_tag=True) for name, own in ids.items()}, list(rules.values())
+
+
+def _other_end(pair: tuple[str, str], anchors: Collection[str]) -> str:
+    """Return the radio ID that a pair links to one of the ``anchors``, or an empty string."""
+    # A tag may have the number of an anchor if the anchors are marked as such.
+    ends = [end for end in pair if end.startswith(f"{ANCHOR}_")] or [end for end in pair if end in anchors]
+    return pair[pair[0] == ends[0]] if len(ends) == 1 and ends[0] in anchors else ""
 
 
 def _beacon_in(bag: Bag, topic: str, beacons: Collection[str], tags: Collection[str]) -> tuple[str, str] | None:

@@ -167,6 +167,8 @@ def with_anchor_roles(
         of, to = role(rule.of, "{from}", rule), role(rule.to, "{to}", rule)
         if of is None and rule.topic in numbered and all(b.isdigit() for _, b in pairs[topic]):
             to = ANCHOR
+        if any(b in robots for _, b in pairs[topic]):
+            to = None
         if (new := replace(rule, from_role=of, to_role=to)) != rule:
             marked[topic] = new
         for a, b in pairs[topic] if "{to}" in rule.topic else ():
