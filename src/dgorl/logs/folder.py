@@ -262,13 +262,18 @@ class _FolderReader:
         table = wide_tables.long_form(read_table(file.path, wanted, self._report), kind)
         if "from" in table or (file.qualifier and not file.qualifier.isdigit()):
             return table
-        sole = robots[0] if len(robots) == 1 else None if self._needs_odometry or robots else self._sole_tag
-        if not (name := sole or file.qualifier):
-            remedy = (
-                f"name it in each column, as in `bob_{beacons[0]}`, or in team.yaml, as in `odometry: {{bob: none}}`"
-            )
+        if not (name := self._sole_radio or file.qualifier):
+            remedy = f"name it in each column, as in `bob_{beacons[0]}`, or in the file's name, as in ranges_bob.csv"
+            remedy += ", or declare it in team.yaml, as in `odometry: {bob: none}`"
             raise LogError(file.path, None, f"the columns name anchors, but not the tag that ranges to them; {remedy}")
         return with_robot_column(table, "from", name)
+
+    @cached_property
+    def _sole_radio(self) -> str | None:
+        """The only robot or tag of the log, as far as that is known before a table fails to name it."""
+        if robots := self._roster.robots:
+            return robots[0] if len(robots) == 1 else None
+        return self._sole_tag
 
     def _check_not_versions(self, files: Sequence[TableFile]) -> None:
         """Raise LogError if several files could hold the same data, such as ``ranges.csv`` and ``ranges_old.csv``.

@@ -242,7 +242,8 @@ def _excess_changes(link: Array, ticks: int) -> Array:
 
 def _is_too_fast(links: Sequence[Array], ticks: int) -> bool:
     """Return whether most ranges would change impossibly fast with ``ticks`` units per second."""
-    return 2 * sum(np.median(_excess_changes(link, ticks)) > _RANGE_NOISE_M for link in links) > len(links)
+    excesses = [float(np.median(_excess_changes(link, ticks))) for link in links]
+    return 2 * sum(excess > _RANGE_NOISE_M for excess in excesses) > len(links)
 
 
 def _moves_smoothly(links: Sequence[Array], ticks: int) -> bool:

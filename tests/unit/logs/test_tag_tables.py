@@ -67,6 +67,11 @@ def test_a_wide_table_may_have_several_tags_and_many_anchors(tmp_path: Path) -> 
     assert ranges(log) == [("t2", "1", 1, 4), ("tag_1", "2", 1, 3), ("tag_1", "39", 2, 5)]
 
 
+def test_numbered_wide_tables_of_undeclared_tags_stay_apart(tmp_path: Path) -> None:
+    log = read(tmp_path, {"ranges_7.csv": "t,a1\n1,3\n", "ranges_8.csv": "t,a1\n1,4\n"}, BEACONS)
+    assert ranges(log) == [("7", "a1", 1, 3), ("8", "a1", 1, 4)]
+
+
 def test_a_wide_table_without_a_tag_asks_for_it(tmp_path: Path) -> None:
     with pytest.raises(LogError, match=r"ranges.csv: the columns name anchors, but not the tag.*`bob_a1`"):
         read(tmp_path, {"ranges.csv": "t,a1,a2\n1,3.5,6.25\n", "team.yaml": BEACONS})
