@@ -4,6 +4,7 @@
 #include <nanobind/stl/vector.h>
 
 #include <algorithm>
+#include <map>
 #include <optional>
 
 #include "arguments.hpp"
@@ -71,6 +72,22 @@ nb::set partners(const Table& table, nb::handle robot, double low, double high) 
   nb::set out;
   for (std::size_t k = 0; k < names.size(); ++k)
     if (is_partner[k]) out.add(name_of(names[k]));
+  return out;
+}
+
+nb::dict newest(const Table& table, nb::handle robot, double low, double high, std::size_t count) {
+  const std::vector<std::string>& names = table.names();
+  const auto own = std::find(names.begin(), names.end(), bytes_of(robot)) - names.begin();
+  std::map<int, nb::list> by_partner;
+  for (auto [first, r] = table.between(low, high); r != first;) {
+    const bool is_first = (--r)->a.robot == own;
+    if (!is_first && r->b.robot != own) continue;
+    const End &near = is_first ? r->a : r->b, &far = is_first ? r->b : r->a;
+    if (nb::list& rows = by_partner[far.robot]; rows.size() < count)
+      rows.append(nb::make_tuple(r->stamp, r->value, r->sigma, near.antenna, far.antenna));
+  }
+  nb::dict out;
+  for (const auto& [partner, rows] : by_partner) out[name_of(names[partner])] = rows;
   return out;
 }
 
@@ -172,6 +189,7 @@ void bind_store(nb::module_& m) {
       .def("tuples", &tuples, "low"_a, "high"_a)
       .def("max_counts", &max_counts, "low"_a, "high"_a)
       .def("partners", &partners, "robot"_a, "low"_a, "high"_a)
+      .def("newest", &newest, "robot"_a, "low"_a, "high"_a, "count"_a)
       .def("between", &rows_between, "low"_a, "high"_a, "numbers"_a.none(), "ends"_a);
 }
 

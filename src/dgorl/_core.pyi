@@ -427,6 +427,13 @@ class Table:
 
         Measurements count even if no odometry covers their time.
         """
+    def newest(
+        self, robot: str, low: float, high: float, count: int
+    ) -> dict[str, list[tuple[float, float, float, int, int]]]:
+        """Return for each partner of ``robot`` their last ``count`` measurements from ``low`` to ``high`` (seconds).
+
+        The newest comes first. Each has its timestamp, value and σ, and the antennas of the robot and of the partner.
+        """
     def between(self, low: float, high: float, numbers: ArrayLike | None, ends: bool) -> tuple[Any, ...]:
         """Return the measurements from ``low`` to ``high`` (seconds) as the columns of ``store.tables.Rows``.
 

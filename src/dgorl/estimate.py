@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from dgorl.polar import Polar, to_polar
+from dgorl.polar import Polar, check_against_ranges, to_polar
 from dgorl.runtime.deferred import Deferring, changed, deferrable
 from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
@@ -161,16 +161,24 @@ class PeerEstimate(Deferring):
     """
     measurement_age: float | None = None
     """The seconds since a tag, or a robot that is located as one, was last measured. It is None for all other peers."""
+    range_bounds: tuple[float, float] | None = None
+    """The shortest and the longest horizontal distance in meters that the newest ranges allow on a clear link.
+
+    They depend on no pose. They are None if the peer has no pose, or no range to the ego in the last 2 s.
+    """
     __eq__ = same
 
     @property
     def distance(self) -> float | None:
-        """The horizontal distance of ``pose`` in meters, or None if there is no pose or the data contradict it."""
+        """The horizontal distance in meters, or None if there is no pose or a fault test has rejected it.
+
+        It is that of ``pose``, unless the newest ranges are too short for that pose. It then follows these ranges.
+        """
         return polar_of(self).distance
 
     @property
     def distance_sigma(self) -> float | None:
-        """The standard deviation of ``distance`` over all hypotheses, in meters."""
+        """The standard deviation of ``distance`` in meters. It covers all hypotheses and the newest ranges."""
         return polar_of(self).distance_sigma
 
     @property
@@ -192,7 +200,8 @@ def polar_of(peer: PeerEstimate) -> Polar:
     if peer.pose is None or peer.covariance is None or peer.reason_code in _CONTRADICTED:
         return Polar()
     modes = peer.hypotheses or (PeerHypothesis(1.0, peer.pose, peer.covariance, peer.tangent_covariance),)
-    return to_polar(peer.pose, [(h.probability, h.pose, h.covariance, h.tangent_covariance) for h in modes])
+    polar = to_polar(peer.pose, [(h.probability, h.pose, h.covariance, h.tangent_covariance) for h in modes])
+    return check_against_ranges(polar, peer.range_bounds, is_located=peer.status in (Status.POSITION, Status.TRACKED))
 
 
 def data_age(peer: PeerEstimate) -> float:

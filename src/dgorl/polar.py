@@ -12,6 +12,21 @@ _ANY_DIRECTION = pi**2 / 3
 """The variance of a uniform angle, in rad²."""
 
 
+class _Doubts(NamedTuple):
+    """How often the pose rather than the radio was wrong if they differed by over 1.5 m, in the gate's teams."""
+
+    shorter_ranges: float
+    within_bounds: float
+    longer_ranges: float
+    without_ranges: float
+    """The RMS error of the distances of such poses, as a share of the distance. It applies if no range can show it."""
+
+
+# A located pose was too far in only two updates, so its first value is chosen. Its second and its last are negligible.
+_OF_LOCATED = _Doubts(shorter_ranges=0.5, within_bounds=0.0, longer_ranges=0.16, without_ranges=0.0)
+_OF_OTHERS = _Doubts(shorter_ranges=0.99, within_bounds=0.04, longer_ranges=0.67, without_ranges=0.14)
+
+
 class Polar(NamedTuple):
     """A distance in meters and a bearing in radians, with their standard deviations. An unknown value is None."""
 
@@ -45,3 +60,28 @@ def to_polar(pose: Array, modes: Iterable[tuple[float, Array, Array, Array | Non
         return Polar()
     of_bearing += max(1.0 - total, 0.0) * _ANY_DIRECTION
     return Polar(distance, sqrt(of_distance / total), *((bearing, sqrt(of_bearing)) if distance else (None, None)))
+
+
+def check_against_ranges(polar: Polar, bounds: tuple[float, float] | None, *, is_located: bool) -> Polar:
+    """Return a pose's distance and bearing, allowing for the chance that all hypotheses are wrong.
+
+    ``bounds`` are the shortest and the longest distance that the newest ranges allow on a clear link. An obstacle
+    lengthens a range but never shortens it. Ranges that are too short for the pose therefore replace its distance,
+    whereas longer ones only widen its standard deviation.
+    """
+    distance, sigma, bearing, bearing_sigma = polar
+    if distance is None or sigma is None:
+        return polar
+    doubts = _OF_LOCATED if is_located else _OF_OTHERS
+    if bounds is None:
+        return Polar(distance, hypot(sigma, doubts.without_ranges * distance), bearing, bearing_sigma)
+    shortest, longest = bounds
+    measured = (shortest + longest) / 2
+    gap = distance - measured
+    if distance <= longest:
+        doubt = doubts.longer_ranges if distance < shortest else doubts.within_bounds
+        return Polar(distance, hypot(sigma, sqrt(doubt) * gap), bearing, bearing_sigma)
+    variance = (longest - shortest) ** 2 / 12 + (1.0 - doubts.shorter_ranges) * gap**2
+    if bearing_sigma is not None:  # A wrong pose says nothing about the direction.
+        bearing_sigma = sqrt((1.0 - doubts.shorter_ranges) * bearing_sigma**2 + doubts.shorter_ranges * _ANY_DIRECTION)
+    return Polar(measured, sqrt(variance), bearing, bearing_sigma)

@@ -1,7 +1,8 @@
-"""The distance and the bearing of a peer cover all of its hypotheses."""
+"""The distance and the bearing of a peer cover all of its hypotheses, and yield to its ranges."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from math import pi, sqrt
 
 import numpy as np
@@ -32,3 +33,34 @@ def test_there_is_no_bearing_at_the_origin_and_nothing_of_a_contradicted_pose():
     assert (peer(0.0, 0.0).distance, peer(0.0, 0.0).bearing) == (0.0, None)
     contradicted = peer(3.0, 0.0, reason_code=ReasonCode.PREDICTION_CONTRADICTED)
     assert (contradicted.distance, contradicted.bearing_sigma) == (None, None)
+
+
+def test_shorter_ranges_overrule_all_hypotheses():
+    wrong = replace(peer(5.46, 0.0, range_bounds=(0.9, 1.9)), status=Status.AMBIGUOUS)
+    assert wrong.distance == pytest.approx(1.4)
+    assert 0.3 < wrong.distance_sigma < 0.6
+    assert wrong.bearing_sigma == pytest.approx(pi / sqrt(3), rel=0.01)
+
+
+def test_a_single_short_range_leaves_the_distance_of_a_located_pose_within_two_sigma():
+    located = peer(5.46, 0.0, range_bounds=(0.9, 1.9))
+    assert located.distance == pytest.approx(1.4)
+    assert located.distance + 2 * located.distance_sigma > 5.46
+
+
+@pytest.mark.parametrize(("status", "sigmas"), [(Status.TRACKED, 2.5), (Status.AMBIGUOUS, 1.22)])
+def test_longer_ranges_may_be_blocked_and_only_widen_the_distance(status, sigmas):
+    near = replace(peer(2.0, 0.0, range_bounds=(9.5, 10.5)), status=status)
+    assert near.distance == 2.0
+    assert (10.0 - near.distance) / near.distance_sigma == pytest.approx(sigmas, abs=0.02)
+
+
+@pytest.mark.parametrize("bounds", [None, (2.2, 3.4)])
+def test_a_located_pose_that_no_range_contradicts_keeps_its_distance(bounds):
+    located = peer(0.0, 3.0, range_bounds=bounds)
+    assert (located.distance, located.distance_sigma) == pytest.approx((3.0, 0.1))
+
+
+def test_without_a_fresh_range_the_distance_of_hypotheses_is_widened():
+    unchecked = replace(peer(0.0, 10.0), status=Status.AMBIGUOUS)
+    assert (unchecked.distance, unchecked.distance_sigma) == pytest.approx((10.0, 1.4), abs=0.01)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
-from math import cos, sin
+from math import cos, hypot, sin
 from typing import NamedTuple
 
 import numpy as np
@@ -73,7 +73,7 @@ class Predictor(NamedTuple):
             if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
                 peers[name] = changed(peer, age=age)
                 continue
-            twist = _twist_of(peer.pose, peer.velocity, estimate.twist)
+            twist = twist_of(peer.pose, peer.velocity, estimate.twist)
             step: Step | None = _AT_REST
             if is_tag := peer.reason_code is ReasonCode.TAG or configuration.odometry.get(name) == "none":
                 step = _step_of_tag(twist, elapsed, top_speed(configuration, name))
@@ -161,7 +161,7 @@ def _moved_team_pose(known: TeamPose | None, own: Step | None, configuration: Co
     return replace(known, pose=pose, covariance=first_order(pose, tangent) + second_order, tangent_covariance=tangent)
 
 
-def _twist_of(pose: Array, velocity: Array, own: Twist) -> Twist:
+def twist_of(pose: Array, velocity: Array, own: Twist) -> Twist:
     """Return a peer's twist in its own frame, from its relative pose (3,), its rate (3,) and the ego's twist."""
     (x, y, theta), (dx, dy, dtheta) = pose.tolist(), velocity.tolist()
     c, s = cos(theta), sin(theta)
@@ -196,6 +196,9 @@ def _moved_peer(
     """Return a peer with its predicted pose ``seen`` and those of its hypotheses."""
     pose, covariance, tangent = seen
     probabilities = (h.probability for h in peer.hypotheses if h.tangent_covariance is not None)
+    if (bounds := peer.range_bounds) is not None:
+        travel = hypot(*own.motion[:2].tolist()) + hypot(*moving.step.motion[:2].tolist())
+        bounds = max(bounds[0] - travel, 0.0), bounds[1] + travel
     return changed(
         peer,
         pose=pose,
@@ -204,4 +207,5 @@ def _moved_peer(
         hypotheses=tuple(PeerHypothesis(p, *each) for p, each in zip(probabilities, hypotheses, strict=True)),
         velocity=relative_velocity(pose, own.twist, moving.step.twist),
         age=moving.age,
+        range_bounds=bounds,
     )

@@ -30,6 +30,14 @@ class OutputTuning:
 
     In simulation, that held for up to 0.6% of updates.
     """
+    fresh_range_s: float = 2.0
+    """An older range does not bound the distance. Robots at walking speed have then moved by meters."""
+    bounding_ranges: int = 4
+    bounding_span_s: float = 0.6
+    """The bounds use this many ranges within this time. They outvote an outlier, and cover both directions."""
+    range_margin_sigmas: float = 3.0
+    range_margin_m: float = 0.3
+    """A clear range errs by at most this many of its σ, plus this much for its slow error and its unknown offset."""
     reported_widening: float = 2.0
     """A peer's reason names a covariance that the innovations have widened by more than this factor."""
     edge_age_s: float = 5.0

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
-from math import inf, radians, sqrt
+from math import hypot, inf, radians, sqrt
 
 import numpy as np
 
@@ -18,7 +18,8 @@ from dgorl.estimator.maneuvers.text import describe
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.data_faults import clock_mismatch, last_discontinuity, rejected_odometry
 from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
-from dgorl.estimator.output.prediction import Twist, calibrated_twist, relative_velocity
+from dgorl.estimator.output.prediction import Twist, calibrated_twist, relative_velocity, twist_of
+from dgorl.estimator.output.range_bounds import RecentRanges
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
 from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unfound_tags
@@ -99,6 +100,7 @@ class View:
             peers[WORLD] = self._with_pose(None, seen, *self._classify(seen), 0.0)
         if store.heights:
             peers = {name: self._with_height(name, peer) for name, peer in peers.items()}
+        peers |= self._with_range_bounds(peers)
         graph = partial(optimized_graph, self._robot, self._own, self._state, self._relative)
         estimate = Estimate(
             self._robot, self._now, peers, dict(store.rejected), graph, team.clocks, team.formation, twist=self._twist
@@ -168,6 +170,16 @@ class View:
         known = [(sign, *heights[robot].at(now, self._now)) for robot, sign in signs.items()]
         z, variance = sum(sign * float(z[0]) for sign, z, _ in known), sum(float(v[0]) for _, _, v in known)
         return changed(peer, z=z, z_sigma=sqrt(variance))
+
+    def _with_range_bounds(self, peers: Mapping[str, PeerEstimate]) -> dict[str, PeerEstimate]:
+        """Return the peers that have a pose and fresh ranges, with the bounds that these put on their distance."""
+        ranges, found = RecentRanges(self._store, self._team.parameters, self._robot, self._now), {}
+        for name, peer in peers.items():
+            if name in ranges and peer.pose is not None and peer.velocity is not None:
+                # The pose may be wrong, so only the speeds count, and not their directions.
+                speed = hypot(*self._twist[:2]) + hypot(*twist_of(peer.pose, peer.velocity, self._twist)[:2])
+                found[name] = changed(peer, range_bounds=ranges.bounds(name, speed, peer.z or 0.0))
+        return found
 
     def _peer(self, segment: Segment) -> PeerEstimate:
         store, own, name = self._store, self._own, segment.key.robot

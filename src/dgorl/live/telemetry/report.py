@@ -66,6 +66,7 @@ class Peer(msgspec.Struct, frozen=True):
     distance_sigma: float | None = None
     bearing: float | None = None
     bearing_sigma: float | None = None
+    range_bounds: tuple[float, float] | None = None
 
 
 class OwnPose(msgspec.Struct, frozen=True):
@@ -290,6 +291,7 @@ def estimates_of(peers: Mapping[str, Peer]) -> dict[str, PeerEstimate]:
             reason_code=p.reason_code,
             jumps=p.jumps,
             measurement_age=p.measurement_age,
+            range_bounds=p.range_bounds,
         )
         for name, p in peers.items()
     }
@@ -313,6 +315,7 @@ def _peer(peer: PeerEstimate) -> Peer:
         peer.jumps,
         None if peer.measurement_age is None else float(peer.measurement_age),
         *polar_of(peer),
+        peer.range_bounds,
     )
 
 

@@ -1,0 +1,54 @@
+"""Bounds on the distance between two robots that follow from their newest ranges alone, without any pose."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import exp, hypot, sqrt
+
+from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.sensors.models import Calibration
+from dgorl.estimator.sensors.range import OFFSET, RANGE_SCALE
+from dgorl.estimator.store.store import MeasurementStore
+
+_ORIGIN = (0.0, 0.0, 0.0)
+
+
+class RecentRanges:
+    """The newest ranges between the robot ``ego`` and each of its peers at the time ``now``."""
+
+    def __init__(self, store: MeasurementStore, calibration: Calibration, ego: str, now: float) -> None:
+        self._store, self._calibration, self._ego, self._now = store, calibration, ego, now
+        self._rows = store.tables["range"].core.newest(ego, now - OUTPUT.fresh_range_s, now, OUTPUT.bounding_ranges)
+
+    def __contains__(self, peer: str) -> bool:
+        return peer in self._rows
+
+    def bounds(self, peer: str, speed: float, height: float) -> tuple[float, float]:
+        """Return the shortest and the longest horizontal distance in meters that a clear link to a peer allows.
+
+        ``speed`` limits how fast the distance changes, in m/s, and ``height`` is the peer's height above the ego. Most
+        of the ranges must agree on a bound, so that a single outlier only widens them.
+        """
+        rows, calibration = self._rows[peer], self._calibration
+        offset = calibration.value(OFFSET.name, *sorted((self._ego, peer)))
+        scale, oldest = exp(calibration.value(RANGE_SCALE.name)), rows[0][0] - OUTPUT.bounding_span_s
+        own, other = (list(self._store.mounted(name).values()) for name in (self._ego, peer))
+        lows, highs = [], []
+        for stamp, value, sigma, near, far in rows:
+            if stamp < oldest:
+                break
+            (ax, ay, az), (bx, by, bz) = _antenna(own, near), _antenna(other, far)
+            slant, rise = scale * (value - offset), height + bz - az
+            noise = OUTPUT.range_margin_sigmas * sigma + OUTPUT.range_margin_m
+            slack = hypot(ax, ay) + hypot(bx, by) + speed * (self._now - stamp)
+            lows.append(_horizontal(slant - noise, rise) - slack)
+            highs.append(_horizontal(slant + noise, rise) + slack)
+        return max(sorted(lows)[(len(lows) - 1) // 2], 0.0), sorted(highs)[len(highs) // 2]
+
+
+def _antenna(positions: Sequence[tuple[float, float, float]], index: int) -> tuple[float, float, float]:
+    return positions[index] if index < len(positions) else _ORIGIN
+
+
+def _horizontal(slant: float, rise: float) -> float:
+    return sqrt(slant * slant - rise * rise) if slant > abs(rise) else 0.0
