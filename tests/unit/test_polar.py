@@ -64,3 +64,8 @@ def test_a_located_pose_that_no_range_contradicts_keeps_its_distance(bounds):
 def test_without_a_fresh_range_the_distance_of_hypotheses_is_widened():
     unchecked = replace(peer(0.0, 10.0), status=Status.AMBIGUOUS)
     assert (unchecked.distance, unchecked.distance_sigma) == pytest.approx((10.0, 1.4), abs=0.01)
+
+
+def test_hypotheses_at_different_distances_widen_the_distance():
+    modes = tuple(PeerHypothesis(0.5, np.array([0.0, y, 0.0]), COVARIANCE) for y in (3.0, 5.0))
+    assert peer(0.0, 3.0, hypotheses=modes).distance_sigma == pytest.approx(sqrt(0.01 + 2.0**2 / 2))

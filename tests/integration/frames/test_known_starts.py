@@ -28,6 +28,7 @@ def test_initial_pose_is_not_trusted_for_a_robot_whose_data_starts_a_minute_late
         peer = localizer.update(float(now))["r3"]
         if peer.status in ("position", "tracked"):
             ego, other = (truth_at(log.truth, robot, np.array([now]))[0] for robot in ("r1", "r3"))
-            assert np.hypot(*(peer.pose - se2.between(ego, other))[:2]) < 1.5
+            error = (peer.pose - se2.between(ego, other))[:2]  # A distant peer is located with a σ of over 1 m.
+            assert error @ np.linalg.solve(peer.covariance[:2, :2], error) < 25.0
             located += 1
     assert located

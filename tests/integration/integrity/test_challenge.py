@@ -66,3 +66,18 @@ def test_a_team_recovers_from_initial_poses_that_are_all_wrong():
     for record in collect(ticks, log.truth).between_robots():
         assert record.located[-5:].all()
         assert np.hypot(*(record.pose - record.truth)[-5:, :2].T).max() < 1.0
+
+
+def test_a_solution_that_loses_its_challenge_is_replaced(monkeypatch):
+    """Each challenge is shown a solution in which r3 is misplaced."""
+
+    def of_a_wrong_solution(step, component, chosen, **options):
+        key = component.segments[-1]
+        first, poses = component.sequences[key]
+        moved = PoseSequence(first, se2.compose(np.array([5.0, -4.0, 1.0]), poses))
+        return challenge(step, replace(component, sequences={**component.sequences, key: moved}), chosen, **options)
+
+    monkeypatch.setattr(challenges, "challenge", of_a_wrong_solution)
+    log = simulate(Scenario(robots=3, area=12.0, steps=52, sensors=("range", "bearing"), odometry_noise=0.3))
+    ticks = replay(log, log.settings({"period": 1.0}), initial="unknown", egos=["r1"])
+    assert "r3" in {key.robot for _ in ticks for key in ticks.checkpoint.displaced}

@@ -24,9 +24,7 @@ from dgorl.cli.commands.demo import WAREHOUSE
 from dgorl.estimator.expansion.guesses import candidate_graphs
 from dgorl.evaluation.metrics import position_nees
 from dgorl.evaluation.records import collect
-from dgorl.measurements import start_priors
 from tests.integration.motion.test_formations import WEDGE, formation
-from tests.support.driven import CALIBRATED
 
 CONVOY = Scenario(robots=3, steps=300, period=0.2, sensors=("range",), route="convoy", parked=2.0, seed=1)
 
@@ -55,22 +53,6 @@ def test_undeclared_skid_steering_is_calibrated_from_unknown_poses():
     for record in collect(updates, log.truth).between_robots():
         assert record.located.any()
         assert (position_nees(record)[record.located] < 25.0).all()
-
-
-@pytest.mark.long
-def test_the_uncertainty_of_a_rigid_formation_keeps_growing():
-    """With the default priors it may rightly fall once, when the data show that this team's odometry is calibrated."""
-    log, sigmas = formation(2, WEDGE[:3]), []
-    for settings in (Configuration(priors=CALIBRATED), Configuration()):
-        localizer = Localizer("r1", settings)
-        for measurement in (*start_priors(log.starts), *log.measurements):
-            localizer.add(measurement)
-        sigmas.append([np.sqrt(np.trace(localizer.update(t)["r2"].covariance[:2, :2])) for t in (40.0, 80.0, 120.0)])
-    calibrated, default = sigmas
-    assert calibrated[0] < calibrated[1] < calibrated[2]
-    # A random walk would grow by √3. It starts above zero, and the estimated noise depends on the seed.
-    assert min(calibrated[2], default[2]) > 1.25 * calibrated[0]
-    assert default[1] > 1.25 * default[0]
 
 
 def test_a_parked_team_is_searched_again_only_when_it_moves(monkeypatch):

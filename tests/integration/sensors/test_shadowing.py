@@ -7,9 +7,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl import Configuration, ReasonCode, Team, localize, simulate
+from dgorl import Configuration, ReasonCode, Rssi, Team, localize, simulate
 from dgorl.cli.commands.demo import WAREHOUSE
-from dgorl.logs.log import select
 from dgorl.replay import known_starts, replay
 from tests.support.teams import simulated
 
@@ -47,10 +46,13 @@ def test_the_variance_of_correlated_shadowing_is_estimated(
 
 def test_the_search_ignores_the_rssi_of_pairs_with_ranges() -> None:
     """Behind a rack, both sensors report too long a distance, so RSSI would confirm a wrong hypothesis."""
-    log = simulate(replace(WAREHOUSE, seed=2, steps=64))
+    log = simulate(replace(WAREHOUSE, seed=2, steps=48))
 
-    def best_poses(kinds):
-        *_, last = localize(select(log, kinds), {"period": 4.0, "calibration": False}, egos=["r1"])
-        return np.array([peer.hypotheses[0].pose for peer in last.estimates["r1"].values()])
+    def best_poses(loss_db):
+        weaker = (replace(m, dbm=m.dbm - loss_db) if isinstance(m, Rssi) else m for m in log.measurements)
+        *_, last = localize(
+            replace(log, measurements=tuple(weaker)), {"period": 4.0, "calibration": False}, egos=["r1"]
+        )
+        return np.array([peer.pose for peer in last.estimates["r1"].values()])
 
-    np.testing.assert_allclose(best_poses(["range", "rssi"]), best_poses(["range"]), atol=0.05)
+    np.testing.assert_allclose(best_poses(10.0), best_poses(0.0), atol=0.05)

@@ -31,6 +31,8 @@ needs_gtsam = pytest.mark.skipif(importlib.util.find_spec("gtsam") is None, reas
 
 EXACT: Mapping[str, Any] = {"relinearize": 1e-6, "steps": 8}
 """Options that make iSAM2 converge at every update."""
+SAME = (5e-3, 1e-4, 2e-3)
+"""The largest differences of one optimum. A heading of 1e-4 rad moves a peer at 40 m by 4 mm."""
 ANTENNAS = {"default": [0.2, 0.1, 0.3], "r2": [-0.3, 0.1, 0.6]}
 
 State = SmootherState | TeamNow
@@ -98,7 +100,7 @@ class TestSameOptimum:
         log = simulated_log()
         configuration = configured(log, window="all")
         smoother = FixedLagTeam(configuration, incremental=incremental, **EXACT)
-        assert np.all(differences(log, Team(configuration), smoother) < (1e-3, 1e-4, 2e-3))
+        assert np.all(differences(log, Team(configuration), smoother) < SAME)
 
     @pytest.mark.long
     def test_rssi_callback_factors_match(self) -> None:
@@ -115,12 +117,12 @@ class TestSameOptimum:
     def test_measurements_between_keyframes_and_antenna_offsets_match(self) -> None:
         log = simulated_log(sensors=("range", "bearing"), period=0.3)
         configuration = configured(log, window="all", antennas=ANTENNAS)
-        assert np.all(differences(log, Team(configuration), FixedLagTeam(configuration, **EXACT)) < (1e-3, 1e-4, 2e-3))
+        assert np.all(differences(log, Team(configuration), FixedLagTeam(configuration, **EXACT)) < SAME)
 
     def test_a_kernel_that_gtsam_does_not_have(self) -> None:
         log = simulated_log(sensors=("rssi",), period=0.3)
         configuration = configured(log, window="all", radio={"kernel": "huber_negative"})
-        assert np.all(differences(log, Team(configuration), FixedLagTeam(configuration, **EXACT)) < (1e-3, 1e-4, 2e-3))
+        assert np.all(differences(log, Team(configuration), FixedLagTeam(configuration, **EXACT)) < SAME)
 
     @pytest.mark.long
     @pytest.mark.parametrize("sensors", [("range",), ("rssi",)])

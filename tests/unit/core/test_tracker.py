@@ -205,3 +205,28 @@ def test_a_tracker_gives_the_same_bits_after_it_was_packed():
         for read in (lambda each: each.start(), lambda each, now=now: each.run(component, now)):
             for ours, theirs in zip(*(read(each).publish(component)[0] for each in (kept, packed)), strict=True):
                 np.testing.assert_array_equal(ours, theirs)
+
+
+def test_a_resumed_tracker_notices_that_a_range_was_replaced():
+    resumed = start_tracker(side_by_side())
+    for value in (3.2, 2.9):
+        component = side_by_side([Range("a", "b", 0.7, value, 0.01)])
+        found, fresh = (each.run(component, 1.5).graph_state(component) for each in (resumed, start_tracker(component)))
+        np.testing.assert_array_equal(found[0], fresh[0])
+
+
+def test_the_noise_of_a_step_follows_the_heading():
+    """Robot b faces 45° to the left, and only its forward motion is uncertain."""
+    forward = (0.04, 0.0, 0.0, 1e-10, 0.0, 1e-10)
+    steps = [Displacement("a", 0.0, 0.5, 0.0, 0.0, 0.0, EXACT), Displacement("b", 0.0, 0.5, 0.2, 0.0, 0.0, forward)]
+    component = component_of(steps)
+    tracker = _core.Tracker(model_of(), component, [NO_PARAMETERS] * 2, [0, 0, 0, 0, 3, np.pi / 4], np.zeros((6, 6)), 0)
+    _, covariance = relative_covariance(*tracker.run(component, 0.5).graph_state(component), 0, [1])
+    np.testing.assert_allclose(covariance[:2, :2], np.diag([0.04, 0.0]), atol=1e-4)
+
+
+@pytest.mark.parametrize(("distance", "left_out"), [(3.0, 0), (4.0, 1)])
+def test_a_blocked_range_is_left_out_of_the_factor_graph(distance, left_out):
+    component = standing_pair(distance, 0.05)
+    tracker = start_tracker(component, np.zeros((6, 6)), model_of(can_be_blocked=True))
+    assert len(tracker.run(component, 0.5).left_out()) == left_out

@@ -87,3 +87,12 @@ def test_small_inverses_match_numpy_even_if_nearly_singular(variances: tuple[flo
     left, right = np.linalg.qr(np.random.default_rng(0).normal(size=(2, 4, 5, 3, 3)))[0]
     matrices = left * variances @ right
     np.testing.assert_allclose(_core.invert_3x3(matrices), np.linalg.inv(matrices), atol=1e-4 / min(variances))
+
+
+def test_the_onset_of_a_fault_is_dated_before_its_first_bad_measurement():
+    """From 10 s on, all ranges of member 2 are 3 m too short."""
+    links = [(a, b) for a in range(4) for b in range(a + 1, 4)]
+    rows = [(0, a, b, 0, k / 2, -30.0 * (2 in (a, b) and k >= 20), 10.0, 0.1) for k in range(40) for a, b in links]
+    onsets = _core.find_faults(np.array(rows), 4)
+    assert np.isfinite(onsets).tolist() == [False, False, True, False]
+    assert 8.0 <= onsets[2] < 10.0

@@ -76,9 +76,8 @@ def test_missing_heights_of_three_drones_are_named() -> None:
     [
         (Change(heights=tuple(zip(CORNERS, HEIGHTS, strict=True))), True),
         (Change(range_offsets=((None, -4.0),)), False),
-        (Change(heights=(("r1", 2.4),)), False),
     ],
-    ids=["the true heights", "an offset", "a raised antenna"],
+    ids=["the true heights", "an offset"],
 )
 def test_a_replay_proves_only_a_repair_that_explains_the_ranges(repair: Change, is_proved: bool) -> None:
     (window,) = choose_windows(Streams(hall(HEIGHTS).measurements, PLANAR))

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import datetime, timedelta
+from math import pi
 from pathlib import Path
 
 import pytest
@@ -109,3 +111,19 @@ def test_impossible_positions_are_refused(tmp_path: Path, file: str, line: int, 
         formats.read(log)
     assert f"{file}:{line}: " in str(caught.value)
     assert message in str(caught.value)
+
+
+@pytest.mark.parametrize(("unit", "value"), [("rpm", 30.0), ("deg/s", 180.0), ("rad/s", pi)])
+def test_the_header_gives_the_unit_of_a_turn_rate(tmp_path: Path, unit: str, value: float) -> None:
+    log = folder(tmp_path / "log", repr, repr, held=True)
+    rows = (f"{t},{robot},0.3,{value / 10}\n" for t in TIMES for robot in "ab")
+    (log / "odometry.csv").write_text(f"t,robot,v,omega [{unit}]\n" + "".join(rows))
+    assert {round(m.omega / pi, 6) for m in formats.read(log).measurements if isinstance(m, Odometry)} == {0.1}
+
+
+def test_times_of_day_continue_past_midnight(tmp_path: Path) -> None:
+    def clock(t: float) -> str:
+        return (datetime(2024, 1, 31, 23, 59, 50) + timedelta(seconds=round(t, 3))).strftime("%H:%M:%S.%f")
+
+    log = formats.read(folder(tmp_path / "log", clock, clock, held=True))
+    assert [m.stamp - 86_390 for m in log.measurements if isinstance(m, Range)] == pytest.approx(TIMES)

@@ -153,7 +153,8 @@ def test_an_excerpt_keeps_the_relative_poses_and_their_covariance(kept):
             back = se2.adjoint(se2.between(poses[k], poses[order[0]]))
             jacobian[rows, 3 * order[0] - 3 : 3 * order[0]] -= back
     covariance = jacobian @ np.linalg.inv(information) @ jacobian.T
-    np.testing.assert_allclose(np.linalg.inv(prior.information), covariance, rtol=1e-8, atol=1e-10)
+    # A random information matrix can be so ill-conditioned that two inversions leave only seven digits.
+    np.testing.assert_allclose(np.linalg.inv(prior.information), covariance, atol=1e-6 * np.abs(covariance).max())
 
 
 def test_an_excerpt_keeps_the_optimum_of_a_prior_with_a_nonzero_gradient():

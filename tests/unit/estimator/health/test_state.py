@@ -4,9 +4,14 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+from dgorl import Configuration
+from dgorl.estimator import pipeline
+from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.graph.component import Step
 from dgorl.estimator.health.state import Condition, Health, HealthState
 from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.store import MeasurementStore
 
 R1, R2 = SegmentKey("r1", 0, 0.0), SegmentKey("r2", 0, 0.0)
 TEAM = {R1, R2}
@@ -42,3 +47,12 @@ def test_no_exclusion_is_final():
     assert excluded.after_search(search(blamed=1), (), 25.0).valid_from == {R2: 20.0}
     assert not excluded.after_search(search(fits=True), (), 25.0).inconsistent
     assert not excluded.after_search([], (), 15.0 + HEALTH.lookback_s).inconsistent
+
+
+def test_hypotheses_that_rest_on_data_from_before_a_fault_are_dropped():
+    faulty, healthy = SegmentKey(False, "faulty", 0, 0.0), SegmentKey(False, "healthy", 0, 0.0)
+    sets = tuple(SimpleNamespace(segments={key}) for key in (faulty, healthy))
+    health = Health({faulty: Condition(HealthState.RELOCALIZING, 45.0)})
+    step = Step(MeasurementStore(Configuration()), dict.fromkeys((faulty, healthy)), 50.0)
+    concluded, _ = pipeline._conclude(Checkpoint(50.0, hypothesis_sets=sets, health=health), [], step)
+    assert concluded.hypothesis_sets == sets[1:]

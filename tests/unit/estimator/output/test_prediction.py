@@ -114,7 +114,7 @@ def test_a_prediction_applies_the_estimated_calibration():
     predicted, updated = localizer.predict(64.5), localizer.update(64.5)
     # A prediction uses the likeliest class of odometry, and an update all of them. The raw odometry is 0.3 m off.
     for name in updated:
-        assert (abs(predicted[name].pose - updated[name].pose) < 0.1 * np.sqrt(np.diag(updated[name].covariance))).all()
+        assert (abs(predicted[name].pose - updated[name].pose) < (0.08, 0.08, 0.02)).all()
 
 
 def test_predictions_do_not_change_later_updates():

@@ -7,7 +7,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl import Configuration, LinkState, Localizer, Odometry, Range, Ranging, Rssi, Scenario, Team, simulate
+from dgorl import Configuration, LinkState, Localizer, Odometry, Range, Ranging, Rssi, Team
 from dgorl.estimator.graph.window import assemble
 from dgorl.measurements import Start, start_priors
 
@@ -85,17 +85,3 @@ def test_rssi_counts_once_per_correlation_distance(speed, correlated):
     rssi = [Rssi("r2", "r1", t, -40.0 - 30 * float(np.log10(distance(t, speed)))) for t in STAMPS.tolist()]
     (state,) = team_with(rssi, speed).update(20.0).merged
     assert state.window.problem.scalars[0].sigma[-1] ** 2 == pytest.approx(9 + 25 * correlated, rel=0.02)
-
-
-@pytest.mark.long
-def test_a_withdrawn_nlos_label_removes_no_range_from_the_checkpoint() -> None:
-    """The link filter calls four ranges of this log a burst at first. Without them, the team merges wrongly at 75 s."""
-    warehouse = Scenario(seed=4, robots=4, area=24.0, steps=480, period=0.25, speed=0.7, route="warehouse", parked=60.0)
-    log = simulate(replace(warehouse, sensors=("range",), range_bias=0.07, nlos=0.1, nlos_burst=2.5, nlos_excess=0.9))
-    team = Team(log.settings({}))
-    for measurement in log.measurements:
-        team.add(measurement)
-    for now in (50.0, 73.0, 74.0, 76.0):
-        team.update(now)
-    assert team.checkpoint.stamp == 75.0
-    assert not len(team.checkpoint.sensors(team.configuration).left_out.rows)

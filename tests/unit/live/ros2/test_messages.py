@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from math import cos, pi, sin
 
+import msgspec
 import numpy as np
 import pytest
 from hypothesis import given
@@ -73,3 +74,9 @@ def test_robot_names_become_valid_and_distinct_ros_names() -> None:
     assert [ros_name(robot) for robot in ("r1", "r-2", "3.a")] == ["r1", "r_2", "_3_a"]
     with pytest.raises(ConfigurationError, match="r-2 and r_2"):
         check_ros_names(["r-2", "r_2"])
+
+
+@pytest.mark.parametrize("status", Status)
+def test_only_a_located_peer_has_a_velocity(status: Status) -> None:
+    peer = msgspec.structs.replace(report(status).peers["r2"], velocity=(0.5, 0.0, 0.1))
+    assert (messages.peer_velocity(HEADER, peer) is not None) == (status in ("tracked", "position"))

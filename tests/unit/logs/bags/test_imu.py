@@ -76,3 +76,11 @@ def test_averaging_a_fast_gyro_preserves_the_integrated_angle() -> None:
     assert len(samples) == 51
     durations = np.diff([*(m.stamp for m in samples), 1.0025])
     assert durations @ [m.yaw_rate for m in samples] == pytest.approx(np.arange(401).sum() / 400**2)
+
+
+@pytest.mark.parametrize(("keys", "rate"), [("unit: deg", degrees(TURN_RATE)), ("scale: 1.1", TURN_RATE / 1.1)])
+def test_the_map_gives_the_unit_and_the_scale(tmp_path: Path, keys: str, rate: float) -> None:
+    robot = f"{{odometry: /ugv1/odom, imu: {{topic: /ugv1/imu/data, up: z, {keys}}}}}"
+    log = read(tmp_path, imu("z", rate), f"robots: {{ugv1: {robot}}}")
+    assert_true_rates(log)
+    assert not log.faults

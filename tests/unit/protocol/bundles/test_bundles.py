@@ -21,7 +21,7 @@ from dgorl.measurements import (
     Rssi,
 )
 from dgorl.protocol.bundles.bundle import Bundle, Name, segment_epoch
-from dgorl.protocol.bundles.envelope import Reason, Rejected
+from dgorl.protocol.bundles.envelope import Reason, Rejected, unwrap, verify, wrap
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster, generate
 from dgorl.protocol.bundles.wire import LIMITS, NUMBERS, SizeLimits, encode, open_sealed, seal, size
 from dgorl.protocol.journal.schema import read_data_column
@@ -190,3 +190,10 @@ def test_a_name_is_formatted_as_in_the_data_column(epoch: int, number: int) -> N
     assert f"{Name('r2', epoch, number)}" == text
     ((key, numbers),) = read_data_column(f"{text}-{number}").items()
     assert (key, list(numbers)) == (("r2", epoch), [(number, number)])
+
+
+def test_a_signature_holds_only_for_its_kind_of_message():
+    signature, body = unwrap(wrap("digest", b"body", KEYS["r1"]), 1000)
+    verify("digest", "r1", signature, body, ROSTER)
+    with pytest.raises(Rejected, match="not signed by r1"):
+        verify("bundle", "r1", signature, body, ROSTER)

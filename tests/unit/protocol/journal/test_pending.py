@@ -16,6 +16,7 @@ from dgorl.protocol.bundles.keys import UNSIGNED, Roster
 from dgorl.protocol.bundles.wire import seal
 from dgorl.protocol.journal import journal as journal_module
 from dgorl.protocol.journal.journal import Journal
+from dgorl.protocol.journal.pending import Base, PendingFile, PendingUpdate
 from dgorl.protocol.journal.read import contents
 
 ROSTER = Roster("lab", {"r1": None}, insecure=True)
@@ -105,3 +106,12 @@ def test_a_reader_in_another_process_does_not_detach_the_write_ahead_log(path: P
         subprocess.run([sys.executable, "-I", "-S", "-c", program, path], check=True)
         write(journal, 2)
         assert accepted(crash_copy(path)) == [0, 1, 2, 3]
+
+
+def test_a_record_with_a_flipped_bit_is_not_read(path: Path) -> None:
+    file, intact = PendingFile(path), PendingUpdate(1.0, ())
+    file.append([intact, PendingUpdate(2.0, ())], Base(7, 0))
+    data = bytearray(file.path.read_bytes())
+    data[-3] ^= 1  # This is a digit of the second time, so the record still decodes.
+    file.path.write_bytes(data)
+    assert file.read() == (Base(7, 0), [intact])

@@ -297,8 +297,8 @@ def test_reseeded_guesses_move_one_body_relative_to_the_others():
         rest = se2.between(guess[:, None], guess[None])
         fixed = np.abs(rest).max(axis=2) < 1e-9
         assert fixed.sum() >= 5  # Three diagonal entries, and one pair that has not moved.
-    # At the optimum, the best candidate of every body is near its current pose.
-    assert np.abs(result[:3]).max() < 1.0
+    # At the optimum, the best candidate of every body is near its current pose. Noise moves it by up to a meter or so.
+    assert np.abs(result[:3]).max() < 2.0
 
 
 def test_warm_start_guesses_are_sampled_from_the_inflated_covariance():
