@@ -138,3 +138,20 @@ def test_the_work_grows_linearly_with_the_number_of_tags():
 def test_the_number_of_tags_is_limited():
     with pytest.raises(ConfigurationError, match="at most 2,000 tags"):
         Configuration(odometry={f"t{k}": "none" for k in range(TAGS.maximum + 1)})
+
+
+@pytest.mark.parametrize("names", [["a1"], ["a1", "a2"], []])
+def test_the_advice_for_a_tag_names_anchors_and_no_motion(names):
+    localizer = Localizer(WORLD, Configuration(beacons=CORNERS, odometry={"badge": "none"}))
+    for m in ranges(8.0):
+        if m.peer in names:
+            localizer.add(m)
+    advice = localizer.update(8.0)["badge"].resolve_by
+    assert advice.startswith("let three anchors that are not on one line measure badge")
+
+
+def test_a_robot_without_odometry_asks_for_its_own_and_not_for_that_of_the_anchors():
+    localizer = Localizer("badge", Configuration(beacons=CORNERS))
+    for m in ranges(2.0):
+        localizer.add(m)
+    assert {peer.resolve_by for peer in localizer.update(2.0).values()} == {"send the odometry of badge"}

@@ -74,6 +74,13 @@ def advise_on_tag(reason: Reason) -> str:
     return reason.remedy or ("" if reason.code is ReasonCode.TAG else "come closer, or add antennas or robots")
 
 
+def advise_among_anchors(name: str, reason: Reason) -> str:
+    """Return the advice for a tag in the world frame, where no robot could drive or add antennas."""
+    if reason.code in (ReasonCode.TAG, ReasonCode.NO_RANGES, ReasonCode.INTERNAL_ERROR):
+        return reason.remedy
+    return f"let three anchors that are not on one line measure {name}, and check their entries under `beacons`"
+
+
 def explain_unfound_tags(
     store: MeasurementStore, names: Set[str], ego: str, now: float
 ) -> dict[str, tuple[Status, Reason, float]]:

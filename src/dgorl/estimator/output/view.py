@@ -92,7 +92,7 @@ class View:
             known &= team.members
             peers = dict(sorted((self._outside(team.members) | peers).items()))
         for name in sorted(known - peers.keys() - {self._robot}):
-            peers[name] = _isolated(rejected_odometry(store, name) or because(ReasonCode.NO_ODOMETRY, robot=name), inf)
+            peers[name] = _isolated(rejected_odometry(store, name) or self._lacking_odometry(name), inf)
         if team.tags or store.configuration.odometry:
             peers |= self._tags(peers)
         if WORLD_KEY in self._relative:
@@ -106,6 +106,12 @@ class View:
             self._robot, self._now, peers, dict(store.rejected), graph, team.clocks, team.formation, twist=self._twist
         )
         return defer(estimate, calibration=lambda: team.calibration, maneuvers=lambda: dict(team.maneuvers))
+
+    def _lacking_odometry(self, name: str) -> Reason:
+        """Return why a peer has no trajectory. That of a beacon begins with the odometry of any robot."""
+        if name in self._store.configuration.beacons:
+            return because(ReasonCode.NO_OWN_ODOMETRY, robot=self._robot)
+        return because(ReasonCode.NO_ODOMETRY, robot=name)
 
     def _tags(self, peers: Mapping[str, PeerEstimate]) -> dict[str, PeerEstimate]:
         """Return the estimates of the declared tags, and of the robots that only their radios locate."""

@@ -7,7 +7,7 @@ from math import inf
 
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
 from dgorl.estimator.output.reasons import Reason
-from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unfound_tags
+from dgorl.estimator.output.tags import advise_among_anchors, estimate_tag, explain_unfound_tags
 from dgorl.estimator.output.team_frame import count_relocalizations
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.store.segments import WORLD_KEY
@@ -29,6 +29,6 @@ def view_from_world(store: MeasurementStore, team: TeamNow, now: float) -> Estim
             if any(key.beacon for key in team.failed):
                 status, reason = Status.ISOLATED, Reason(ReasonCode.INTERNAL_ERROR)
             peer = PeerEstimate(None, None, status, 0.0, age, measurement_age=age if age < inf else None)
-        texts = {"reason": reason.text, "resolve_by": advise_on_tag(reason), "reason_code": reason.code}
+        texts = {"reason": reason.text, "resolve_by": advise_among_anchors(name, reason), "reason_code": reason.code}
         peers[name] = changed(peer, jumps=count_relocalizations(team.jumps, WORLD, name), **texts)
     return Estimate(WORLD, now, peers, dict(store.rejected), partial(optimized_graph, WORLD, None, None, {}))
