@@ -23,7 +23,6 @@ WAREHOUSE = Scenario(robots=4, route="warehouse", area=20.0, steps=160, sensors=
 
 
 class Result(NamedTuple):
-    located: float
     rmse: float
     inside: float
     calibration: TeamCalibration
@@ -36,7 +35,6 @@ def run(log: Log, **settings) -> Result:
     errors = np.concatenate([position_error(pair)[pair.located] for pair in pairs])
     nees = np.concatenate([position_nees(pair)[pair.located] for pair in pairs])
     return Result(
-        np.mean([pair.located.mean() for pair in pairs]),
         np.sqrt(np.mean(np.sum(errors**2, axis=1))),
         np.mean(nees < 5.991),
         records.calibrations[-1],

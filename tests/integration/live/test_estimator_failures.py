@@ -105,7 +105,7 @@ def test_bundles_are_still_sent_while_the_estimator_fails(team: Lab) -> None:
     raising(team.agents["r2"], "update", lambda now: True)
     team.run(10.5)
     assert {p.reason for p in team.reports["r2"][-1].peers.values()} == {REASON}
-    assert team.reports["r1"][-1].peers["r2"].status in LOCATED
+    assert team.reports["r1"][-1].peers["r2"].age < 1.0
     held = read_data_column(team.reports["r1"][-1].data)["r2", team.agents["r2"].journal.epoch]
     assert held.high >= 19
 

@@ -19,36 +19,33 @@ from dgorl.replay import replay
 pytestmark = pytest.mark.long
 
 ABREAST, COLUMN, WEDGE = ((0, 0), (0, 2), (0, 4)), ((0, 0), (3, 0), (6, 0)), ((0, 0), (8, 5), (0, 10), (-5, 4))
-STEP, SPEED = 0.1, 0.5
+STEP, SPEED, RANGE_SIGMA = 0.1, 0.5, 0.1
 
 
 def formation(
     seed: int,
     positions: Sequence[tuple[float, float]],
     noise: float = 0.35,
-    sway: float = 0.0,
     until: float = np.inf,
     seconds: float = 120.0,
-    range_sigma: float = 0.1,
 ) -> Log:
     """Return the log of a formation.
 
-    ``noise`` is the odometry noise as a share of the default, ``sway`` is the amplitude of the common turn rate
-    [rad/s], and ``until`` is the time [s] at which the robots scatter.
+    ``noise`` is the odometry noise as a share of the default. The robots scatter at the time ``until`` [s].
     """
     rng, stamps = np.random.default_rng(seed), np.arange(round(seconds / STEP) + 1) * STEP
     measurements: list[Odometry | Range] = []
     truth = {}
     for k, position in enumerate(positions):
         name, t = f"r{k + 1}", stamps[:-1]
-        turn = np.where(t < until, sway * np.sin(t / 5), 0.4 * np.sin(t / (3 + k) + 2 * k))
+        turn = np.where(t < until, 0.0, 0.4 * np.sin(t / (3 + k) + 2 * k))
         twists = np.column_stack([np.full(len(t), SPEED), np.zeros(len(t)), turn])
         truth[name] = np.column_stack([stamps, _core.chain([*position, 0.0], se2.exp(twists * STEP))])
         reported = twists[:, ::2] + noise * rng.normal(0.0, (0.06, 0.04), (len(t), 2)) * (SPEED / STEP) ** 0.5
         measurements += [Odometry(name, *row) for row in np.column_stack([t, stamps[1:], reported]).tolist()]
     for a, b in combinations(truth, 2):
-        ranges = np.abs(np.hypot(*(truth[a] - truth[b])[:, 1:3].T) + rng.normal(0.0, range_sigma, len(stamps)))
-        measurements += [Range(a, b, t, r, range_sigma) for t, r in np.column_stack([stamps, ranges])[::2].tolist()]
+        ranges = np.abs(np.hypot(*(truth[a] - truth[b])[:, 1:3].T) + rng.normal(0.0, RANGE_SIGMA, len(stamps)))
+        measurements += [Range(a, b, t, r, RANGE_SIGMA) for t, r in np.column_stack([stamps, ranges])[::2].tolist()]
     starts = {name: Start(0.0, tuple(trajectory[0, 1:].tolist())) for name, trajectory in truth.items()}
     return Log(Path(f"formation-{seed}"), tuple(truth), in_order(measurements), truth, starts=starts)
 

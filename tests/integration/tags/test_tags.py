@@ -207,9 +207,10 @@ def test_one_robot_with_three_antennas_does_not_drift_away_from_a_tag():
     loop = ClosedLoop({"r1": (0.0, 0.0, 0.165)}, settings, range_sigma=0.04, execution_noise=0.0, people={"p": person})
     steps = [step for step in loop.run(lambda _: (0.5, 0.0), seconds=60.0) if step.is_update and step.stamp > 10]
     tags = [step.estimates["r1"]["p"] for step in steps]
-    errors = [dist(tag.pose[:2], se2.between(*step.truth.values())[:2]) for tag, step in zip(tags, steps, strict=True)]
     assert {tag.status for tag in tags} == {Status.POSITION}
-    assert np.sqrt(np.mean(np.square(errors))) < 0.35
+    # The error in meters depends on the antennas' random offsets, but a drift leaves the ellipse.
+    errors = [(tag.pose - se2.between(*step.truth.values()))[:2] for tag, step in zip(tags, steps, strict=True)]
+    assert np.mean([e @ np.linalg.solve(tag.covariance[:2, :2], e) for e, tag in zip(errors, tags, strict=True)]) < 9.0
 
 
 @pytest.mark.parametrize("speed", [1.6, 1.9])

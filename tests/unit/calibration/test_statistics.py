@@ -36,7 +36,8 @@ def test_sigma_grows_with_distance():
     distance = rng.uniform(0, 20, 5000)
     error = rng.normal(0, 0.1 + 0.02 * distance)
     error[::20] += 10.0
-    np.testing.assert_allclose(spread(error, distance, True), (0.1, 0.02), atol=(0.01))
+    # The outliers add 6 % to a robust estimate, and the sampling about 7 % to its value at zero.
+    np.testing.assert_allclose(spread(error, distance, True), (0.1, 0.02), rtol=0.3)
     assert spread(error, distance, False)[1] == 0.0
 
 

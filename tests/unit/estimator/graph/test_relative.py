@@ -75,8 +75,8 @@ def test_ellipses_have_their_nominal_coverage(distance: float, heading: float, p
     relative = relative_to(*_joint(pair), 0)[1]
     error = (sampled(pair, 7) - relative.pose)[:, :2]
     square = np.einsum("ni,ij,nj->n", error, np.linalg.inv(relative.covariance[:2, :2]), error)
-    # The inflated second-order term gives up to 97 %, depending on the random shape of the covariance.
-    assert 0.945 < np.mean(square <= CHI2_95_2DOF) < 0.98
+    # The errors lie on an arc, so the share is 93.5 to 97 %, depending on the random shape of the covariance.
+    assert 0.925 < np.mean(square <= CHI2_95_2DOF) < 0.98
     assert np.mean(square > 25.0) < 1.2e-3
 
 

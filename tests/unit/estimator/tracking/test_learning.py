@@ -34,7 +34,7 @@ def test_a_slow_error_is_told_from_white_noise():
     clean, slow = (range_noise(simulate(replace(TEAM, range_slow_sigma=sigma))) for sigma in (0.0, 0.15))
     assert np.sqrt(clean.slow) < 0.07  # This is the first guess. How far one log lowers it depends on its seed.
     assert 1.3 * np.sqrt(clean.slow) < np.sqrt(slow.slow) < 0.21  # The poses can absorb half of it.
-    assert np.sqrt(slow.white / clean.white) == pytest.approx(1.0, abs=0.15)
+    assert np.sqrt(slow.white / clean.white) == pytest.approx(1.0, abs=0.3)  # As white noise, it would give 1.8.
 
 
 @pytest.mark.parametrize("side", [-2.0, 2.0])

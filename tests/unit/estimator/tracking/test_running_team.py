@@ -41,7 +41,7 @@ def test_offsets_that_no_radio_explains_are_not_taken_for_a_slow_error():
     tracked, _ = localizers(log)
     for m in (*known_starts(log), *log.measurements):
         offset = offsets.get(tuple(sorted(robots_of(m))), 0.0)
-        tracked.add(replace(m, range=m.range + offset) if isinstance(m, Range) else m)
+        tracked.add(replace(m, range=abs(m.range + offset)) if isinstance(m, Range) else m)
     tracked.update(117.0)
     assert np.sqrt(tracked.checkpoint.noise["range"].slow) < 0.04
 

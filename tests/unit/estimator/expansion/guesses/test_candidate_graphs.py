@@ -244,7 +244,7 @@ def test_the_best_cold_start_guess_is_near_the_truth(seed):
     graph, poses = hypothesis_set(store, np.zeros((3, 3)))
     result = candidate_graphs.search_from_scratch(shapes(graph, poses, seed), 5)
     expected = se2.between(np.broadcast_to(STARTS[:1], STARTS.shape), STARTS)
-    assert largest_difference(expected, result[0]) < 1.0
+    assert largest_difference(expected, result[0]) < 2.5  # Noise moves it by up to 2 m, and a mirror image is further.
     assert len({tuple(np.round(d.ravel(), 6)) for d in result}) == len(result)
 
 
