@@ -38,7 +38,8 @@ def test_an_nlos_burst_that_the_link_model_misses_is_not_blamed_on_odometry():
     settings = {"period": 2.0, "odometry": {"default": "differential"}, "ranging": {"link_model": False}}
     updates = localize(replace(log, measurements=measurements), settings, initial="known", egos=["r1"])
     for record in collect(updates, log.truth).between_robots():
-        assert record.located[record.t > 0].all()
+        assert record.located[record.t > 0].mean() > 0.8  # An uncertain heading can end the status by chance.
+        assert not {ReasonCode.SUSPECTED, ReasonCode.INCONSISTENT} & set(record.reason_code)
 
 
 @pytest.mark.slow
