@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import sys
+import time
 
 import zenoh
 
@@ -20,6 +21,7 @@ def main() -> None:
         measurements = session.declare_publisher(f"local/{robot}/measurements")
         for line in sys.stdin:
             measurements.put(line)
+        time.sleep(1.0)  # Closing the session drops the lines that a busy machine has not delivered yet.
 
 
 if __name__ == "__main__":
