@@ -4,22 +4,14 @@
 #include <algorithm>
 #include <utility>
 
-#include "dgorl/links/nlos.hpp"
 #include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/ring.hpp"
 #include "dgorl/tracking/splitting.hpp"
+#include "dgorl/tracking/tag_states.hpp"
 #include "dgorl/tracking/trials.hpp"
 
 namespace dgorl {
 namespace {
-
-// The mixture has two members: the tag, and the members' frame, which is exact and carries their sensors.
-constexpr int kTag = 0, kFrame = 1;
-// Its parameters are the tag's velocity, its range offset, and the shift of the present sighting by a shared
-// error or a mirror. Their states follow those of the two poses.
-constexpr int kOffset = 2, kShift = 3;
-constexpr int kVelocityState = 6, kOffsetState = kVelocityState + kOffset,
-              kShiftState = kVelocityState + kShift;
 
 constexpr double kTopSpeedSigmas = 2.0;  // The top speed is this many standard deviations of the velocity.
 // The accelerations of a tag that curves are up to 2^level times as large, as in Choices::levels. If the
@@ -27,12 +19,8 @@ constexpr double kTopSpeedSigmas = 2.0;  // The top speed is this many standard 
 constexpr int kHighestLevel = 1;
 constexpr std::size_t kBudget = 8;
 constexpr double kPruning = 15.0;  // This must exceed the cost of a rebirth [nats].
-constexpr double kRecent = 1.0;    // Sightings count as simultaneous within this time [s].
 // A sensor further from a line [m] soon resolves the flip. On one robot, a smaller distance does.
 constexpr double kNearLine = 1.0, kNearOwnLine = 0.05;
-constexpr double kJumpSigmas = 2.0;  // A smaller innovation gives no reason to branch on a shared error.
-constexpr double kAnyAngle = 2.5;    // A Gaussian with this sigma [rad] has the density of a uniform angle.
-constexpr double kLeastCosine = 1.0 / 3.0;  // limits the noise of a mirrored bearing at the sensor's sides
 // Within this squared Mahalanobis distance, a hypothesis covers a candidate.
 constexpr double kSameCandidate = 4.0;
 // A hypothesis is lost if its standard deviation exceeds both of these: a length [m], and a share of its
@@ -60,10 +48,6 @@ std::shared_ptr<const TrackerModel> model_of_tag(const TrackerModel& members, do
   }
   return std::make_shared<const TrackerModel>(std::move(model));
 }
-
-// The error that all of a member's sightings of one kind share has a link of its own.
-LinkKey shared_link(const Observation& z) { return {z.source, kTag, kFrame, -1 - z.link[3] / (256 * 256)}; }
-bool is_shared(const TrackedLink& link) { return link.key[3] < 0; }
 
 Vector2 velocity_of(const Hypothesis& h) {
   return {h.gaussian[kVelocityState], h.gaussian[kVelocityState + 1]};
@@ -149,52 +133,6 @@ void bend_correction(const Mixture& mixture, Hypothesis& h, const Vector2& posit
 }
 
 }  // namespace
-
-Sighting SensorLocator::locate(Sighting out) {
-  const Observation& z = out.z;
-  const Hypothesis& best = members_.best();
-  const Gaussian& g = best.gaussian;
-  const int member = z.a.member;
-  const SourceModel& source = members_.model->sources[z.source];
-  const SensorPose sensor = locate_sensor(members_, best, z.a, source.delay, true);
-  Doubt& doubt = doubts_[member];
-  if (std::isnan(doubt.position)) {
-    doubt = {0.5 * (g.variance(sensor.rows[0]) + g.variance(sensor.rows[1])), g.variance(sensor.rows[2])};
-    const std::vector<double> shares = members_.shares();
-    for (std::size_t k = 1; k < shares.size(); ++k) {
-      const Hypothesis& h = members_.hypotheses[k];
-      doubt.position += 0.5 * shares[k] * (h.position(member) - best.position(member)).squaredNorm();
-      doubt.heading += shares[k] * square(wrap(h.gaussian[3 * member + 2] - g[3 * member + 2]));
-    }
-  }
-  const int offset = members_.members[member].offsets[z.source];
-  const double bias = g.value(members_.state_of(source.shift)) + g.value(members_.state_of(offset));
-  out.sensor = sensor.pose;
-  out.z.value -= bias;
-  if (z.type == FactorType::kBearing) {
-    out.boresight -= bias;
-    // Two antennas measure the sine of the angle.
-    if (out.is_mirrored()) out.z.sigma /= std::max(std::abs(std::cos(z.value - out.boresight)), kLeastCosine);
-    out.z.added_slow_variance += doubt.heading;
-    if (offset != kNoParameter)
-      out.z.added_slow_variance += g.variance(LinearForm().add(members_.state_of(offset), 1.0));
-    return out;
-  }
-  if (members_.state_of(offset) != kNoState) {
-    // The tag's radio is taken to be like those of the members.
-    const ParameterModel& parameter = members_.model->parameters[offset];
-    const int common = members_.state_of(parameter.parent);
-    out.z.value -= g.value(common);
-    out.offset_variance = best.prior_of(parameter).variance +
-                          g.variance(LinearForm().add(members_.state_of(offset), 1.0).add(common, 1.0));
-  }
-  out.z.value *= std::exp(g.value(members_.state_of(source.gain)));
-  // The antennas of one robot share the error of its position, so that does not blur their direction.
-  out.z.added_slow_variance +=
-      out.has_several_antennas ? z.a.antenna.squaredNorm() * doubt.heading : doubt.position;
-  out.z.added_variance += sensor.rest;
-  return out;
-}
 
 Tag::Tag(const TrackerModel& members, std::string name_, double top_speed, double stamp)
     : name(std::move(name_)), speed_variance_(square(top_speed / kTopSpeedSigmas)), stamp_(stamp) {
@@ -310,71 +248,6 @@ void Tag::observe(Sighting sighting) {
     h.left_out.clear();
     h.paths.clear();
   }
-}
-
-// A body lengthens the ranges of all antennas of a robot together. A reflection, or a phase that wraps, turns
-// its bearings by any angle.
-void Tag::branch_on_shared_error(const Sighting& sighting) {
-  const Observation& z = sighting.z;
-  const TrackerModel& model = *mixture_.model;
-  const FilterStatistics& statistics = models_[0]->statistics;
-  const bool is_bearing = z.type == FactorType::kBearing;
-  if (!is_bearing && !(sighting.has_several_antennas && model.sources[z.source].can_be_blocked)) return;
-  const TrackedLink own = mixture_.links[mixture_.find_link(z.link)];
-  const int number = mixture_.find_link(shared_link(z));
-  const int state = mixture_.links[number].state;
-  if (state == kNoState) return;
-  const double elapsed = std::min(z.stamp - std::exchange(mixture_.links[number].stamp, z.stamp), kRecent);
-  const double gap = std::clamp(z.stamp - own.stamp, 1e-3, kRecent);
-  const double walk = is_bearing ? statistics.tag_bearing_walk_rad : kExcessWalk;
-  const double sigma = is_bearing ? kAnyAngle : statistics.tag_body_sigma_m;
-  for (std::size_t k = 0, count = mixture_.hypotheses.size(); k < count; ++k) {
-    Hypothesis& h = mixture_.hypotheses[k];
-    const bool has_error = h.links[number].is_blocked;
-    const double lasts = has_error ? statistics.blocked_time_s : statistics.clear_time_s;
-    if (has_error) h.gaussian.add_covariance(state, state, square(walk) * elapsed);
-    h.weight -= elapsed / lasts;
-    Expectation e = expect(mixture_, h, z);
-    for (const int each : {state, own.state, own.offset}) {
-      e.row.add(each, 1.0);
-      e.residual -= h.gaussian.value(each);
-    }
-    if (is_bearing) e.residual = wrap(e.residual + sighting.mirror_angle(h.position(kTag)));
-    const double variance = h.gaussian.variance(e.row) + square(z.sigma) * white_noise(model, h, z.source);
-    if (square(e.residual) < square(kJumpSigmas) * variance) continue;
-    Hypothesis changed = h;
-    changed.weight += std::log(gap / lasts);
-    if (!is_bearing && !has_error && e.residual < 0.0) {
-      // An excess that began unnoticed has ended, so the tag has been closer all along.
-      const Vector2 outward = (h.position(kTag) - sighting.sensor.position()).normalized();
-      for (int i = 0; i < 2; ++i) {
-        changed.gaussian[i] -= statistics.tag_body_excess_m * outward[i];
-        for (int j = i; j < 2; ++j)
-          changed.gaussian.add_covariance(i, j, square(sigma) * outward[i] * outward[j]);
-      }
-    } else {
-      changed.links[number].is_blocked = !has_error;
-      changed.gaussian.fade(state, 0.0, has_error ? 0.0 : square(sigma));
-      if (!has_error) changed.gaussian[state] = is_bearing ? e.residual : statistics.tag_body_excess_m;
-    }
-    mixture_.hypotheses.push_back(std::move(changed));
-  }
-  std::vector<LinearForm> rows(kShiftState + 1);
-  for (int k = 0; k <= kShiftState; ++k) rows[k].add(k < kShiftState ? k : state, 1.0);
-  for (Hypothesis& h : mixture_.hypotheses) {
-    if (!h.links[number].is_blocked) continue;
-    h.gaussian.transform(rows);
-    h.gaussian[kShiftState] = h.gaussian[state];
-  }
-}
-
-bool Tag::is_contradicted() const {
-  for (const Sighting& each : newest_) {
-    if (each.z.type != FactorType::kBearing || !is_found() || !has_one_observer()) continue;
-    const auto link = mixture_.link_numbers.find(shared_link(each.z));
-    if (link != mixture_.link_numbers.end() && mixture_.best().links[link->second].is_blocked) return true;
-  }
-  return misfits_ > 0.5 * sightings_;
 }
 
 bool Tag::has_one_observer() const {

@@ -10,23 +10,6 @@
 
 namespace dgorl {
 
-// Returns where the members' sensors were, according to the best hypothesis.
-class SensorLocator {
- public:
-  explicit SensorLocator(const Mixture& members) : members_(members), doubts_(members.size()) {}
-
-  // Also removes the errors that the members' calibration explains.
-  Sighting locate(Sighting sighting);
-
- private:
-  struct Doubt {
-    double position = NAN, heading = NAN;  // variances, over all hypotheses
-  };
-
-  const Mixture& members_;
-  std::vector<Doubt> doubts_;
-};
-
 // One mode of the position and velocity of a tag.
 struct TagMode {
   double share;

@@ -7,6 +7,71 @@
 namespace dgorl {
 namespace {
 
+constexpr double kLeastCosine = 1.0 / 3.0;  // limits the noise of a mirrored bearing at the sensor's sides
+
+// Returns where the members' sensors were, according to the best hypothesis.
+class SensorLocator {
+ public:
+  explicit SensorLocator(const Mixture& members) : members_(members), doubts_(members.size()) {}
+
+  // Also removes the errors that the members' calibration explains.
+  Sighting locate(Sighting sighting);
+
+ private:
+  struct Doubt {
+    double position = NAN, heading = NAN;  // variances, over all hypotheses
+  };
+
+  const Mixture& members_;
+  std::vector<Doubt> doubts_;
+};
+
+Sighting SensorLocator::locate(Sighting out) {
+  const Observation& z = out.z;
+  const Hypothesis& best = members_.best();
+  const Gaussian& g = best.gaussian;
+  const int member = z.a.member;
+  const SourceModel& source = members_.model->sources[z.source];
+  const SensorPose sensor = locate_sensor(members_, best, z.a, source.delay, true);
+  Doubt& doubt = doubts_[member];
+  if (std::isnan(doubt.position)) {
+    doubt = {0.5 * (g.variance(sensor.rows[0]) + g.variance(sensor.rows[1])), g.variance(sensor.rows[2])};
+    const std::vector<double> shares = members_.shares();
+    for (std::size_t k = 1; k < shares.size(); ++k) {
+      const Hypothesis& h = members_.hypotheses[k];
+      doubt.position += 0.5 * shares[k] * (h.position(member) - best.position(member)).squaredNorm();
+      doubt.heading += shares[k] * square(wrap(h.gaussian[3 * member + 2] - g[3 * member + 2]));
+    }
+  }
+  const int offset = members_.members[member].offsets[z.source];
+  const double bias = g.value(members_.state_of(source.shift)) + g.value(members_.state_of(offset));
+  out.sensor = sensor.pose;
+  out.z.value -= bias;
+  if (z.type == FactorType::kBearing) {
+    out.boresight -= bias;
+    // Two antennas measure the sine of the angle.
+    if (out.is_mirrored()) out.z.sigma /= std::max(std::abs(std::cos(z.value - out.boresight)), kLeastCosine);
+    out.z.added_slow_variance += doubt.heading;
+    if (offset != kNoParameter)
+      out.z.added_slow_variance += g.variance(LinearForm().add(members_.state_of(offset), 1.0));
+    return out;
+  }
+  if (members_.state_of(offset) != kNoState) {
+    // The tag's radio is taken to be like those of the members.
+    const ParameterModel& parameter = members_.model->parameters[offset];
+    const int common = members_.state_of(parameter.parent);
+    out.z.value -= g.value(common);
+    out.offset_variance = best.prior_of(parameter).variance +
+                          g.variance(LinearForm().add(members_.state_of(offset), 1.0).add(common, 1.0));
+  }
+  out.z.value *= std::exp(g.value(members_.state_of(source.gain)));
+  // The antennas of one robot share the error of its position, so that does not blur their direction.
+  out.z.added_slow_variance +=
+      out.has_several_antennas ? z.a.antenna.squaredNorm() * doubt.heading : doubt.position;
+  out.z.added_variance += sensor.rest;
+  return out;
+}
+
 // A longer gap is never bridged, so the member's segment has ended unless its odometry is merely delayed.
 bool lacks_odometry(const Track& track, const Radio& radio) {
   return radio.member < 0 || track.stamp - track.mixture.members[radio.member].stamp > kMaxBridgedGap;
