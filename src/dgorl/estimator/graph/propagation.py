@@ -83,6 +83,8 @@ class TagState(NamedTuple):
     is_contradicted: bool
     can_flip: bool
     modes: Sequence[tuple[float, float, float]]
+    is_too_fast: bool = False
+    has_anchor_misfit: bool = False
 
 
 class Tags(NamedTuple):
