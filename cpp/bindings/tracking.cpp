@@ -172,7 +172,8 @@ nb::tuple publish_run(const Run& run, const Builder& builder) {
     for (const TagMode& mode : found.tags[k])
       modes_of_tag.push_back({mode.share, mode.velocity.x(), mode.velocity.y()});
     tags.append(nb::make_tuple(name_of(tag.name), tag.measured, tag.count_observers(), tag.is_confirmed(),
-                               tag.is_contradicted(), tag.can_flip(), modes_of_tag));
+                               tag.is_contradicted(), tag.can_flip(), modes_of_tag, tag.checks.is_too_fast(),
+                               tag.checks.has_anchor_misfit()));
   }
   const auto with_tags =
       nb::make_tuple(to_numpy(found.with_tags.poses), to_numpy(found.with_tags.covariances));

@@ -72,6 +72,8 @@ class ReasonCode(StrEnum):
     NOT_MEASURED = "not_measured"
     OBSERVERS_NOT_LOCATED = "observers_not_located"
     NO_RANGES = "no_ranges"
+    TAG_TOO_FAST = "tag_too_fast"
+    ANCHOR_MISMATCH = "anchor_mismatch"
 
 
 class TeamFrameStatus(StrEnum):

@@ -135,7 +135,10 @@ void bend_correction(const Mixture& mixture, Hypothesis& h, const Vector2& posit
 }  // namespace
 
 Tag::Tag(const TrackerModel& members, std::string name_, double top_speed, double stamp)
-    : name(std::move(name_)), speed_variance_(square(top_speed / kTopSpeedSigmas)), stamp_(stamp) {
+    : name(std::move(name_)),
+      checks(top_speed),
+      speed_variance_(square(top_speed / kTopSpeedSigmas)),
+      stamp_(stamp) {
   TrackedMember member{true, false, {}, std::vector<int>(members.sources.size(), kNoParameter), stamp};
   member.odometry.fill(kNoParameter);
   models_ = {model_of_tag(members, speed_variance_, false), model_of_tag(members, speed_variance_, true)};
@@ -216,7 +219,7 @@ void Tag::predict(double stamp) {
   }
 }
 
-void Tag::observe(Sighting sighting) {
+void Tag::observe(Sighting sighting, bool is_of_anchor) {
   Observation& z = sighting.z;
   z.link[1] = kTag;
   z.link[2] = kFrame;
@@ -228,9 +231,18 @@ void Tag::observe(Sighting sighting) {
       std::find_if(newest_.begin(), newest_.end(), [&](const Sighting& s) { return s.z.link == z.link; });
   (known == newest_.end() ? newest_.emplace_back(sighting) : *known) = sighting;
   mixture_.model = models_[sighting.has_several_antennas];
-  if (!is_found()) return;
-  // One robot cannot tell the tag's offset from its distance, and would move it to where it seems slowest.
-  z.is_polar = mixture_.holds_offsets = has_one_observer();
+  if (is_found()) {
+    // One robot cannot tell the tag's offset from its distance, and would move it to where it seems slowest.
+    z.is_polar = mixture_.holds_offsets = has_one_observer();
+    correct_with(sighting);
+  }
+  if (z.type != FactorType::kRange) return;
+  const Vector2 position = is_of_anchor && is_found() ? mixture_.best().position(kTag) : Vector2(NAN, NAN);
+  checks.add(sighting, z.value - std::hypot((position - sighting.sensor.position()).norm(), z.height));
+}
+
+void Tag::correct_with(const Sighting& sighting) {
+  const Observation& z = sighting.z;
   branch_on_shared_error(sighting);
   for (Hypothesis& h : mixture_.hypotheses) {
     // A branch inherits the path of its parent, which so carries the position and the velocity from before.
@@ -388,6 +400,7 @@ void Tag::search() {
 }
 
 void Tag::forget_links(double before) {
+  checks.forget(before);
   std::vector<char> is_kept;
   for (const TrackedLink& link : mixture_.links) is_kept.push_back(link.stamp >= before);
   if (is_found()) mixture_ = mixture_.marginal({1, 1}, is_kept, {1, 1, 1, 1});

@@ -7,6 +7,7 @@
 
 #include "dgorl/tracking/moments.hpp"
 #include "dgorl/tracking/reader.hpp"
+#include "dgorl/tracking/tag_checks.hpp"
 
 namespace dgorl {
 
@@ -24,8 +25,8 @@ class Tag {
 
   // Starts the tag from a known state, as for a robot whose odometry has just ended.
   void start_from(const TagMode& known);
-  // Applies a sighting. They must come in time order.
-  void observe(Sighting sighting);
+  // Applies a sighting. They must come in time order. An anchor is a sensor that never moves.
+  void observe(Sighting sighting, bool is_of_anchor);
   // Moves the tag to a time [s], which ends a keyframe interval or an update.
   void conclude(double stamp);
   // Splits the hypotheses that are too wide, and adds the other positions that fit the newest sightings.
@@ -48,6 +49,7 @@ class Tag {
   std::string name;
   double measured = -INFINITY;  // the time of the last sighting [s]
   int jumps = 0;  // how often it has been found or its position has jumped since the last checkpoint
+  TagChecks checks;
 
  private:
   void add_hypothesis(const TagMode& at, double weight);
@@ -61,6 +63,7 @@ class Tag {
   // and its member, and shifts the sighting by that error.
   void branch_on_shared_error(const Sighting& sighting);
   void predict(double stamp);
+  void correct_with(const Sighting& sighting);
   void reflect();
   void split();
   void search();

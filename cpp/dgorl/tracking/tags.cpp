@@ -122,7 +122,7 @@ void follow_tags(Track& track, const Component& component, const Reader& reader,
   for (const Sighting& each : reader.sightings(mixture, first, track.stamp)) {
     if (each.z.stamp <= used_after[each.radio] || track.aside[each.member].holds_at(each.z.stamp)) continue;
     Tag& tag = tag_of[each.radio] < 0 ? add_tag(each.radio, from) : track.tags[tag_of[each.radio]];
-    tag.observe(locator.locate(each));
+    tag.observe(locator.locate(each), mixture.members[each.member].is_beacon);
   }
 }
 

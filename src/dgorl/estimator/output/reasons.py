@@ -115,6 +115,14 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "{robot} is measured, but without ranges, and its bearings or RSSI alone do not locate a tag",
         "measure ranges to {robot} too",
     ),
+    ReasonCode.TAG_TOO_FAST: (
+        "the ranges of {robot} change faster than its `maximum_speed` of {speed:g} m/s allows",
+        "raise `devices.{robot}.maximum_speed` to its top speed, and check that the ranges are in meters",
+    ),
+    ReasonCode.ANCHOR_MISMATCH: (
+        "the ranges of {robot} contradict the positions of the anchors",
+        "check `beacons`, and the tag's height and `maximum_speed`; `dgorl doctor` looks for the wrong anchor",
+    ),
     ReasonCode.OBSERVERS_NOT_LOCATED: (
         "the robots or beacons that measure {robot} are not located in this frame yet, or too close together",
         "keep moving within range, and enter the positions of any beacons that have none",

@@ -18,11 +18,19 @@ from dgorl.estimator.output.prediction import relative_velocity
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import classify
 from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.estimator.store.store import MeasurementStore
 
 _ANY_HEADING = np.diag([0.0, 0.0, UNIFORM_ANGLE_VARIANCE])
 _POSITION = np.array([1.0, 1.0, 0.0])
 _POSITIONS = np.outer(_POSITION, _POSITION)
+_WITH_OWN_ADVICE = (
+    ReasonCode.TAG,
+    ReasonCode.NO_RANGES,
+    ReasonCode.INTERNAL_ERROR,
+    ReasonCode.TAG_TOO_FAST,
+    ReasonCode.ANCHOR_MISMATCH,
+)
 
 
 def estimate_tag(
@@ -37,7 +45,12 @@ def estimate_tag(
     status, reason = classify(ego, whole.pose, whole.covariance, configuration, whole.covariance * _POSITIONS)
     hypotheses: tuple[PeerHypothesis, ...] = ()
     index, probability = 0, 1.0
-    if tag.is_contradicted:
+    if tag.is_too_fast and configuration.odometry.get(tag.name) == "none":
+        speed = top_speed(configuration, tag.name)
+        status, reason = Status.UNOBSERVABLE, because(ReasonCode.TAG_TOO_FAST, robot=tag.name, speed=speed)
+    elif tag.has_anchor_misfit:
+        status, reason = Status.UNOBSERVABLE, because(ReasonCode.ANCHOR_MISMATCH, robot=tag.name)
+    elif tag.is_contradicted:
         status, reason = Status.UNOBSERVABLE, because(ReasonCode.PREDICTION_CONTRADICTED, robot=tag.name)
     elif status is not Status.UNOBSERVABLE:
         status, reason = Status.POSITION, because(ReasonCode.TAG, robot=tag.name)
@@ -76,7 +89,7 @@ def advise_on_tag(reason: Reason) -> str:
 
 def advise_among_anchors(name: str, reason: Reason) -> str:
     """Return the advice for a tag in the world frame, where no robot could drive or add antennas."""
-    if reason.code in (ReasonCode.TAG, ReasonCode.NO_RANGES, ReasonCode.INTERNAL_ERROR):
+    if reason.code in _WITH_OWN_ADVICE:
         return reason.remedy
     return f"let three anchors that are not on one line measure {name}, and check their entries under `beacons`"
 
