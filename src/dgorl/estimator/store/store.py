@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import replace
 from functools import partial
-from itertools import chain, filterfalse, islice
+from itertools import chain, filterfalse, islice, starmap
 from math import inf, nextafter
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
@@ -28,7 +28,7 @@ from dgorl.estimator.store.pending import Batch, PendingQueue
 from dgorl.estimator.store.segments import Segment, SegmentKey, Trajectory, find_pose_segments, motion_values
 from dgorl.estimator.store.selection import UNREPORTED, ScalarMeasurement
 from dgorl.estimator.store.tables import Rows, Table
-from dgorl.estimator.store.tags import explain_unused, find_beacon_times, sight_tag
+from dgorl.estimator.store.tags import explain_unused, find_beacon_times, find_named_antennas, sight_tag
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import (
     BODY_ORIGIN,
@@ -382,6 +382,9 @@ class MeasurementStore:
         changed, beacons = self.tables[kind.name].add(scalars), self.configuration.beacons
         if self._tags:
             self.rejected.update(explain_unused(kind.name, scalars, self._tags, beacons))
+            if kind.name == "range":
+                named = find_named_antennas(scalars, self._tags, beacons)
+                changed = min([changed, *starmap(self.tables["bearing"].name_antenna, named)])
             if self._beacons and kind.name == "range":  # Beacons can locate a tag without any robot.
                 covering = self._beacons.cover(find_beacon_times(scalars, self._tags, beacons))
                 changed = min(changed, self._extend_trajectories(covering))

@@ -8,11 +8,11 @@ right, so that no bin spans a multiple of 5 s.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from copy import copy
 from math import ceil, exp, inf, nextafter
 from operator import attrgetter, itemgetter
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -72,6 +72,8 @@ class Table:
         self._author = 1 + kind.author  # This is the index of the measuring robot in a sort key.
         self._best: dict[tuple[object, ...], tuple[tuple[object, ...], ScalarMeasurement]] = {}
         self._exchanges = Exchanges()
+        self._ranges: dict[tuple[float, str, str], tuple[Order, int]] = {}
+        """For a timestamp, an observer and a tag, their first range and the observer's antenna that it names."""
         self.core = _core.Table(link_model)
         self.newest = -inf
         """An upper bound on the timestamps of the rows, in seconds."""
@@ -92,7 +94,7 @@ class Table:
         """
         if self._thinning > 0 or measurement.exchange is not None:
             return False
-        same = self.core.count(measurement.order)
+        same = self.core.count(*self._at_antennas([measurement]))
         return same > 0 and same > self._exchanges.counts(measurement.order)
 
     def add(self, measurements: Sequence[ScalarMeasurement]) -> float:
@@ -110,7 +112,7 @@ class Table:
             measurements = sample(list(measurements), lambda measurement: measurement.order, self._author)
             stamps = set(map(_STAMP, measurements))
         if set(map(_EXCHANGE, measurements)) == {None}:
-            self.core.insert(set(measurements))
+            self.core.insert(self._at_antennas(set(measurements)))
             earliest_change = min(stamps)
         else:
             earliest_change = self._take(measurements)
@@ -134,9 +136,32 @@ class Table:
             if wins:
                 fresh[measurement.order, slot] = measurement
                 earliest_change = min(earliest_change, measurement.stamp)
-        self.core.remove(removed)
-        self.core.insert(fresh.values())
+        self.core.remove(self._at_antennas(removed))
+        self.core.insert(self._at_antennas(fresh.values()))
         return earliest_change
+
+    def name_antenna(self, observer: str, tag: str, antenna: int, of_range: Order) -> float:
+        """Let an observer's bearings of a tag start at the antenna of a range with the same timestamp.
+
+        An angle radio measures both at once, but only the range names its antenna. Either may arrive first, and the
+        range may be thinned out. Returns the timestamp in seconds if rows changed, or else infinity.
+        """
+        stamp = of_range[0]
+        if (known := self._ranges.get((stamp, observer, tag))) is not None and known[0] <= of_range:
+            return inf
+        self._ranges[stamp, observer, tag] = of_range, antenna
+        rows = self.core.tuples(stamp, stamp) if stamp <= self.newest else ()
+        if not (moved := [row for row in rows if row[1:3] == (observer, tag) and row[5] != antenna]):
+            return inf
+        self.core.remove(moved)
+        self.core.insert(self._at_antennas(moved))
+        return stamp
+
+    def _at_antennas(self, rows: Iterable[tuple[Any, ...]]) -> Iterable[tuple[Any, ...]]:
+        """Return measurements as the core holds them, which is with the antennas that ranges have named."""
+        if not (ranges := self._ranges):
+            return rows
+        return [(*row[:5], ranges[row[:3]][1], *row[6:]) if row[:3] in ranges else row for row in rows]
 
     def between(self, low: float, high: float, *, ends: bool = True) -> Rows:
         """Return the rows with timestamps from ``low`` to ``high`` seconds, inclusive.
@@ -158,6 +183,7 @@ class Table:
         """Keep only the rows with timestamps from ``low`` to ``high`` seconds, inclusive."""
         before = len(self)
         self.core.keep(low, high)
+        self._ranges = {key: known for key, known in self._ranges.items() if low <= key[0] <= high}
         if len(self) < before or high < inf:
             self._best = {slot: best for slot, best in self._best.items() if low <= best[1].stamp <= high}
             self._exchanges.keep(lambda stamp: low <= stamp <= high)

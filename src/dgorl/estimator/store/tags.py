@@ -43,6 +43,16 @@ def sight_tag(pose: RelativePose, tags: Set[str], beacons: Collection[str]) -> t
         return "pose of a tag that gives no direction"
 
 
+def find_named_antennas(
+    ranges: Iterable[ScalarMeasurement], tags: Set[str], beacons: Collection[str]
+) -> Iterator[tuple[str, str, int, Order]]:
+    """Yield the robot, the tag, the robot's antenna and the sort key of each range that names that antenna."""
+    for row in ranges:
+        robot, tag, antenna = (row.a, row.b, row.antenna_a) if row.b in tags else (row.b, row.a, row.antenna_b)
+        if antenna and tag in tags and robot not in tags and robot not in beacons:
+            yield robot, tag, antenna, row.order
+
+
 def find_beacon_times(rows: Iterable[Order | ScalarMeasurement], tags: Set[str], beacons: Collection[str]) -> Array:
     """Return the times of the ranges between a tag and a beacon, as spans (N, 2) in seconds."""
     stamps = [t for t, a, b, *_ in rows if (a in tags and b in beacons) or (b in tags and a in beacons)]
