@@ -210,19 +210,16 @@ std::vector<PoseObservation> Reader::poses(const Mixture& mixture, double from, 
 
 std::vector<Sighting> Reader::sightings(const Mixture& mixture, double from, double to) const {
   std::vector<Sighting> out;
-  std::map<std::tuple<double, int, int>, Vector2> ranged;  // the antenna of each range
   for_each_sighting(from, to, [&](int source, const Measurement& row, int member, int radio) {
     if (row.stamp > mixture.members[member].stamp) return;
     const Member& observer = component_.members[member];
     Sighting s{observe(source, row, observer, component_.radios[radio], to), radio, member};
     if (s.z.type == FactorType::kRange) {
       s.has_several_antennas = observer.antennas.size() > 2 && row.a.antenna != kOrigin;
-      ranged.try_emplace({row.stamp, member, radio}, s.z.a.antenna);
     } else if (const int own = radios_[source][row.a.robot]; own >= 0 && component_.radios[radio].is_tag) {
-      // An angle radio measures a range with the same timestamp, which names its antenna.
-      const auto range = ranged.find({row.stamp, member, radio});
-      if (!observer.antennas.empty())
-        s.z.a.antenna = range != ranged.end() ? range->second : Vector2(observer.antennas[0].head<2>());
+      // The store has given the bearing the antenna of the range with the same timestamp.
+      if (!observer.antennas.empty() && row.a.antenna != kOrigin)
+        s.z.a.antenna = observer.antennas.at(row.a.antenna).head<2>();
       s.boresight = component_.radios[own].boresight;
       s.starts_in_front = component_.radios[own].starts_in_front;
     }
