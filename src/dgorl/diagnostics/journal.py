@@ -13,10 +13,12 @@ from dataclasses import replace
 from itertools import pairwise, takewhile
 from pathlib import Path
 
+from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.findings import Finding, finding_of, note, ok, problem, warning
 from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.errors import LogError
 from dgorl.io.text import counted
+from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.journal import journal_as_log
 from dgorl.protocol.bundles.bundle import Ranges
 from dgorl.protocol.journal.journal import LIMIT
@@ -60,8 +62,10 @@ def check_journal(path: Path, config: Path | None = None) -> Iterator[Finding]:
         # Earlier settings may have had a mistake that the user has corrected since.
         latest = list(takewhile(lambda story: story.run.settings == runs[-1].run.settings, reversed(runs)))
         log = journal_as_log(path, replace(found, runs=tuple(reversed(latest))))
-        report = try_repairs(log, log.settings(config))
+        settings = log.settings(config)
+        report = try_repairs(log, settings)
         yield from (*report.mistakes, *report.remarks, *report.untested)
+        yield from check_anchors(*apply_corrections(log, settings)) if settings.clock == "shared" else ()
     if not path.with_name(path.name + "-mark").is_file():
         what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"
         yield warning(AREA, what, "copy it along with the journal")

@@ -9,6 +9,7 @@ from itertools import pairwise
 import numpy as np
 
 from dgorl.configuration import Configuration, merge
+from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.beacons import check_beacons, coincident_beacons
 from dgorl.diagnostics.connectivity import check_connectivity
 from dgorl.diagnostics.conventions import Axis, check_bearings, check_truth
@@ -92,6 +93,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     yield from check_heights(log, configuration) if is_shared and not report.mistakes else ()
     yield from conventions
     yield from check_tags(log, configuration)
+    yield from check_anchors(log, repaired) if is_shared else ()
 
 
 def _account(log: Log) -> Iterator[Finding]:

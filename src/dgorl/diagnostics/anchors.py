@@ -1,0 +1,282 @@
+"""Tests the ranges of tags against the surveyed positions of the anchors, and against the tags' top speeds.
+
+A repair is written only if no other one fits as well, and if the estimator locates the tags with it.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from enum import Enum, auto
+from itertools import combinations
+from math import ceil, dist
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+
+from dgorl.configuration import Configuration, merge
+from dgorl.diagnostics.findings import Finding, Level, note, ok, problem, warning
+from dgorl.diagnostics.multilateration import Fit, Mask, Rounds, collect_rounds
+from dgorl.diagnostics.repairs.streams import Link, height_gap, split_into_links
+from dgorl.errors import ConfigurationError
+from dgorl.estimate import ReasonCode, Status
+from dgorl.estimator.sensors.height import Heights, heights_of
+from dgorl.estimator.sensors.odometry import top_speed
+from dgorl.io.text import brief
+from dgorl.io.yaml_files import yaml_line
+from dgorl.logs.log import Log
+from dgorl.measurements import WORLD, Height, Range
+from dgorl.replay import replay
+from dgorl.runtime.blas import one_blas_thread
+from dgorl.se2 import Array
+from dgorl.sensing.kinds import robots_of
+from dgorl.sensing.radio import antennas_of
+
+AREA = "beacons"
+_UNITS = {0.3048: "feet", 0.0254: "inches", 0.01: "centimeters", 0.001: "millimeters"}
+"""The units that positions or ranges may have by mistake, by their length in meters."""
+_HIGHEST_M = 10.0
+"""Among positions in centimeters or millimeters, a smaller height is taken to be in meters."""
+_LEAST_ROUNDS = 8
+"""Fewer rounds say nothing about an anchor."""
+_MOST_SUSPECTS = 6
+"""Only this many anchors, whose rounds fit worst, are swapped and moved."""
+_LEAST_GAIN = 1.0
+"""A repair must gain this many nats in each round that it changes. A body that blocks anchors in turn gains less."""
+_RIVAL_COST, _RIVAL_SHARE = 0.1, 0.25
+"""A rival of the best repair costs at most this many more nats in each round, plus this share of the best's cost."""
+_CLEAN_COST = 0.4
+"""A new place is written only if most rounds then cost less. One anchor can partly make up for two wrong ones."""
+_LEAST_SHIFT_M, _LOCATED_ANCHOR_M = 0.5, 2.0
+"""A smaller shift of an anchor is no mistake. Its new place is known if one round's σ is below the second length."""
+_USUAL_EXCESS_M = 1.2
+"""A body or a wall lengthens a range by up to this much."""
+_FIT_SIGMAS, _MOST_MISFITS = 3.0, 0.4
+"""A range fits within this many σ. The survey is doubted if a larger share of the rounds has no three that fit."""
+_PROOF_S, _PROOF_TAGS, _SETTLING_S, _LEAST_LOCATED = 60.0, 4, 7.0, 0.7
+"""The proof replays this time of this many tags. After the first seconds, this share must be located."""
+_SPEED_STEP_S, _SPEED_STEPS, _SPEED_MARGIN, _FAST_PERCENTILE = 0.35, 3, 0.3, 98.0
+"""A tag is too fast if its ranges often exceed its top speed by this many m/s, in several steps in a row."""
+
+
+class _Mistake(Enum):
+    POSITION_UNIT = auto()
+    RANGE_UNIT = auto()
+    SWAP = auto()
+    EXCESS = auto()
+    PLACE = auto()
+
+
+class _Repair(NamedTuple):
+    """A possible mistake of some ``anchors``, or of all if there are none, and the fit after its correction."""
+
+    mistake: _Mistake
+    anchors: tuple[str, ...]
+    what: str
+    settings: Mapping[str, Any]
+    fit: Fit
+
+
+@one_blas_thread
+def check_anchors(log: Log, configuration: Configuration, *, proves: bool = True) -> list[Finding]:
+    """Report anchors whose positions contradict the ranges of tags, and tags that exceed their top speed.
+
+    The log's corrections must have been applied. Without ``proves``, nothing is replayed and no finding has settings.
+    """
+    tags = configuration.tags
+    ranges = (m for m in log.measurements if isinstance(m, Range) and (m.robot in tags) != (m.peer in tags))
+    if not tags or not (links := split_into_links(ranges, configuration)):
+        return []
+    heights = heights_of(log.measurements)
+    rounds, findings = collect_rounds(links, heights, configuration), []
+    if rounds is not None and len(rounds.stamps) >= _LEAST_ROUNDS:
+        finding, repair = _judge_survey(rounds, configuration)
+        if repair is not None and finding.settings:
+            changed = _rounds_of(rounds, repair.anchors)
+            since = float(rounds.stamps[changed].min())
+            used = [
+                tag
+                for tag, is_used in zip(rounds.tags, changed & (rounds.stamps < since + _PROOF_S), strict=True)
+                if is_used
+            ]
+            finding = _with_proof(finding, log if proves else None, configuration, used, since)
+        findings.append(finding)
+        if repair is not None and repair.mistake is _Mistake.RANGE_UNIT:
+            return findings
+    for tag, since, finding in _find_fast_tags(links, heights, configuration):
+        findings.append(_with_proof(finding, log if proves else None, configuration, [tag], since))
+    return findings
+
+
+def _judge_survey(rounds: Rounds, configuration: Configuration) -> tuple[Finding, _Repair | None]:
+    """Return the verdict on the anchors' positions, and the repair that it names, if any."""
+    given = rounds.fit()
+    counts = {name: int(rounds.of(name).sum()) for name in rounds.names}
+    costs = {name: given.costs[_rounds_of(rounds, [name])].mean() for name in counts if counts[name] >= _LEAST_ROUNDS}
+    suspects = sorted((name for name in costs if costs[name] > _LEAST_GAIN), key=lambda name: -costs[name])
+    helpful = []
+    if suspects or given.costs.mean() > _LEAST_GAIN:
+        for repair in _propose(rounds, configuration, sorted(suspects[:_MOST_SUSPECTS])):
+            changed = _rounds_of(rounds, repair.anchors)
+            gain = float((given.costs - repair.fit.costs)[changed].mean())
+            if gain > _LEAST_GAIN and _misfits(rounds, repair.fit)[changed].mean() <= _MOST_MISFITS:
+                helpful.append(repair)
+    if helpful:
+        best = min(helpful, key=lambda repair: repair.fit.costs.sum())
+        limit = (
+            best.fit.costs.sum() + (_RIVAL_COST + _RIVAL_SHARE * best.fit.costs[_rounds_of(rounds, best.anchors)]).sum()
+        )
+        rivals = sorted(
+            (each for each in helpful if each.fit.costs.sum() <= limit), key=lambda each: each.mistake.value
+        )
+        # A mistake without a free value fits by more than chance, and an obstacle is likelier than a wrong place.
+        rivals = [each for each in rivals if each.mistake is rivals[0].mistake]
+        return _describe(rivals, rounds), rivals[0]
+    misfits = _misfits(rounds, given)
+    if doubted := [name for name in sorted(costs) if misfits[_rounds_of(rounds, [name])].mean() > _MOST_MISFITS]:
+        what = f"the ranges of the tags do not fit the positions of the anchors {brief(', '.join(doubted))}"
+        advice = "no single mistake explains that; check their names, positions and heights, and look for obstacles"
+        return warning(AREA, what, advice), None
+    return ok(AREA, "the ranges of the tags fit the positions of the anchors"), None
+
+
+def _rounds_of(rounds: Rounds, anchors: Collection[str]) -> Mask:
+    """Return which rounds have a range of any of some anchors. Without anchors, these are all rounds."""
+    return np.asarray(np.any([rounds.of(name) for name in anchors] or [rounds.is_measured], axis=(0, 2)))
+
+
+def _misfits(rounds: Rounds, fit: Fit) -> Mask:
+    """Return which rounds are unexplained: a range is too short, or several are too long and no three fit."""
+    count, fitting = (
+        rounds.is_measured.sum(axis=1),
+        (rounds.is_measured & (np.abs(fit.residuals) <= _FIT_SIGMAS)).sum(axis=1),
+    )
+    return np.asarray((fit.residuals < -_FIT_SIGMAS).any(axis=1) | (fitting < np.minimum(count - 1, 3)))
+
+
+def _propose(rounds: Rounds, configuration: Configuration, suspects: Sequence[str]) -> Iterator[_Repair]:
+    """Yield the repairs of the units, and those that swap, lengthen or move the suspected anchors."""
+    stated = {name: (*at, antennas_of(configuration, name)[""][2]) for name, at in configuration.beacons.items() if at}
+    size = 3 if any(place[2] for place in stated.values()) else 2
+
+    def placing(places: Mapping[str, Sequence[float]]) -> dict[str, Any]:
+        return {"beacons": {name: [round(value, 6) for value in at[:size]] for name, at in places.items()}}
+
+    def trying(mistake: _Mistake, anchors: tuple[str, ...], what: str, settings: dict[str, Any]) -> Iterator[_Repair]:
+        try:
+            repaired = merge(configuration, settings, "the repair")
+        except ConfigurationError:
+            return
+        yield _Repair(mistake, anchors, what, settings, rounds.surveyed_as(repaired).fit())
+
+    for factor, unit in _UNITS.items():
+        is_small, highest = factor * _HIGHEST_M < 1.0 / 3.0, max(abs(place[2]) for place in stated.values())
+        up = 1.0 if is_small and highest < _HIGHEST_M else factor
+        settings = placing({name: (factor * x, factor * y, up * z) for name, (x, y, z) in stated.items()})
+        carried = {tag: antennas_of(configuration, tag) for tag in sorted(set(rounds.tags))}
+        if high := {tag: own[""] for tag, own in carried.items() if len(own) == 1 and own[""][2] > _HIGHEST_M}:
+            settings["antennas"] = {tag: [round(factor * value, 6) for value in at] for tag, at in high.items()}
+        yield from trying(_Mistake.POSITION_UNIT, (), f"the positions of the anchors are in {unit}", settings)
+        ranging = configuration.ranging
+        scaled = replace(rounds, meters=factor * (rounds.meters - ranging.offset) + ranging.offset)
+        what = f"the ranges are in {unit}, whereas the positions of the anchors are in meters"
+        yield _Repair(_Mistake.RANGE_UNIT, (), what, {"ranging": {"scale": factor * ranging.scale}}, scaled.fit())
+    for a, b in combinations(suspects, 2):
+        what = f"the positions of the anchors {a} and {b} are swapped"
+        yield from trying(_Mistake.SWAP, (a, b), what, placing({a: stated[b], b: stated[a]}))
+    for name in suspects:
+        if abs((fit := rounds.fit_excess(name)).excess) >= _LEAST_SHIFT_M:
+            what = f"all ranges of {name} are about {abs(fit.excess):.1f} m too {'long' if fit.excess > 0 else 'short'}"
+            yield _Repair(_Mistake.EXCESS, (name,), what, {}, fit)
+        x, y = (fit := rounds.fit_place(name)).place.round(2).tolist()
+        if dist((x, y), stated[name][:2]) >= _LEAST_SHIFT_M:
+            what = f"the anchor {name} is not at its configured position"
+            yield _Repair(_Mistake.PLACE, (name,), what, placing({name: (x + 0.0, y + 0.0, stated[name][2])}), fit)
+
+
+def _describe(rivals: Sequence[_Repair], rounds: Rounds) -> Finding:
+    """Return the finding for the repairs that fit best. It has settings only if the ranges determine them."""
+    best, what = rivals[0], "; or ".join(each.what for each in rivals)
+    if best.mistake is _Mistake.EXCESS:
+        report = note if all(0.0 < each.fit.excess <= _USUAL_EXCESS_M for each in rivals) else warning
+        obstacle = ", and look for an obstacle" if best.fit.excess > 0.0 else ""
+        return report(AREA, what, f"check that anchor's position and antenna delay{obstacle}")
+    if len(rivals) > 1:
+        advice = "the ranges fit each alike, so see which anchor is where"
+        if best.mistake is _Mistake.SWAP:
+            advice += ", and set " + " or ".join(f"`{yaml_line(dict(each.settings))}`" for each in rivals)
+        return problem(AREA, what, advice)
+    if best.mistake is _Mistake.PLACE:
+        if best.fit.place_sigma > _LOCATED_ANCHOR_M:
+            return problem(AREA, what, "measure its position again, or record a tag that moves around the whole site")
+        if np.median(best.fit.costs[_rounds_of(rounds, best.anchors)]) > _CLEAN_COST:
+            what = f"the ranges do not fit the positions of the anchors, and least that of {best.anchors[0]}"
+            return problem(AREA, what, "no single mistake explains all of that, so measure every anchor again")
+        x, y = best.fit.place.tolist()
+        advice = f"measure its position again; the ranges put it at [{x:z.1f}, {y:z.1f}]"
+        if len(rounds.names) < 4:
+            return problem(AREA, what, f"{advice}, or at its mirror image beyond the other two")
+        return Finding(AREA, Level.PROBLEM, what, advice, best.settings)
+    is_unit = best.mistake is _Mistake.POSITION_UNIT
+    advice = "give them in meters under `beacons`" if is_unit else f"set `{yaml_line(dict(best.settings))}`"
+    return Finding(AREA, Level.PROBLEM, what, advice, best.settings)
+
+
+def _find_fast_tags(
+    links: Sequence[Link], heights: Mapping[str, Heights], configuration: Configuration
+) -> Iterator[tuple[str, float, Finding]]:
+    """Yield each tag whose ranges change faster than its top speed, the time at which that begins, and the finding."""
+    tags, by_tag = configuration.tags, defaultdict[str, list[Array]](list)
+    for link in links:
+        tag, other = link.ends if link.ends[0] in tags else link.ends[::-1]
+        kept = np.unique(np.floor(link.stamp / _SPEED_STEP_S), return_index=True)[1]
+        if len(kept) > _SPEED_STEPS:
+            stamps, steps = link.stamp[kept], np.diff(link.meters[kept])
+            climbs = np.abs(np.diff(height_gap(configuration, heights, link.ends, stamps)))
+            rates = (
+                np.sign(steps) * np.maximum(np.abs(steps) - climbs, 0.0) / np.maximum(np.diff(stamps), _SPEED_STEP_S)
+            )
+            runs = sliding_window_view(rates, _SPEED_STEPS)
+            own = 0.0 if other in configuration.beacons else configuration.motion.maximum_speed
+            by_tag[tag].append(np.array([stamps[: len(runs)], np.maximum(runs.min(axis=1), -runs.max(axis=1)) - own]))
+    for tag, tables in sorted(by_tag.items()):
+        (stamps, speeds), limit = np.hstack(tables), top_speed(configuration, tag)
+        if (speed := float(np.percentile(speeds, _FAST_PERCENTILE))) > limit + _SPEED_MARGIN:
+            what = f"the tag {tag} moves at {speed:.1f} m/s or more, but its `maximum_speed` is {limit:g} m/s"
+            # A range shows only the part of the velocity along its line.
+            settings = {"devices": {tag: {"maximum_speed": float(ceil(1.5 * speed))}}}
+            advice = f"it is not located meanwhile; if the ranges are in meters, set `{yaml_line(settings)}`"
+            since = float(stamps[speeds > limit + _SPEED_MARGIN].min())
+            yield tag, since, Finding("log", Level.WARNING, what, advice, settings)
+
+
+def _with_proof(
+    finding: Finding, log: Log | None, configuration: Configuration, tags: Sequence[str], since: float
+) -> Finding:
+    """Return the finding with its settings only if they locate some tags from ``since`` seconds on."""
+    if log is None:
+        return replace(finding, settings={})
+    chosen = list(dict.fromkeys(tags))[:_PROOF_TAGS]
+    names = {*chosen, *configuration.beacons}
+    measurements = tuple(
+        m
+        for m in log.measurements
+        if isinstance(m, Range | Height) and since <= m.stamp <= since + _PROOF_S and names.issuperset(robots_of(m))
+    )
+    located = []
+    if any(isinstance(m, Range) for m in measurements):
+        roles = {"reference": None, "maneuvers": {"leader": None}, "clock": "shared", "period": 1.0}
+        repaired = merge(configuration, {**finding.settings, **roles}, "the repair")
+        for tick in replay(Log(Path("repairs"), (), measurements), repaired, initial="unknown", egos=[WORLD]):
+            peers = (tick.estimates[WORLD][tag] for tag in chosen if tick.stamp >= since + _SETTLING_S)
+            located += [
+                each.status is Status.POSITION for each in peers if each.reason_code is not ReasonCode.NOT_MEASURED
+            ]
+    if located and np.mean(located) >= _LEAST_LOCATED:
+        return finding
+    return replace(
+        finding, advice=f"{finding.advice}; a replay has not confirmed that, so it is not written", settings={}
+    )

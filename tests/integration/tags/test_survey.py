@@ -1,0 +1,130 @@
+"""A wrong survey or a wrong top speed lowers a tag's status, and the doctor names the mistake."""
+
+from __future__ import annotations
+
+from math import atan2, cos, dist, sin
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import dgorl
+from dgorl import WORLD, Bearing, Configuration, Localizer, Odometry, Range, Ranging, ReasonCode, Status
+from dgorl.cli.main import main
+from dgorl.configuration import merge
+from dgorl.diagnostics.anchors import check_anchors
+from dgorl.diagnostics.findings import Level
+from dgorl.logs.log import Log
+
+SITE = {"a1": (0.0, 0.0, 2.4), "a2": (12.0, 1.0, 2.4), "a3": (10.0, 9.0, 2.0), "a4": (-1.0, 6.0, 2.4)}
+RECTANGLE = {"a1": (0.0, 0.0, 2.4), "a2": (12.0, 0.0, 2.4), "a3": (12.0, 8.0, 2.4), "a4": (0.0, 8.0, 2.4)}
+HALL = {name: (4 * x - 18, 4 * y - 12, z) for name, (x, y, z) in RECTANGLE.items()}
+SWAPPED = {"a2": SITE["a3"], "a3": SITE["a2"]}
+
+
+def stroll(t):
+    return 5.0 + 4.0 * sin(0.21 * t + 1.0), 4.0 + 2.0 * sin(0.42 * t + 2.0), 1.2
+
+
+def race(t):
+    return 6.0 + 10.0 * cos(0.6 * t), 4.0 + 10.0 * sin(0.6 * t), 1.2
+
+
+def log_of(anchors=SITE, route=stroll, excess=lambda t, number: 0.0, seconds=30):
+    rng, ranges = np.random.default_rng(0), []
+    for t in (np.arange(1, 4 * seconds + 1) / 4).tolist():
+        for number, (name, at) in enumerate(anchors.items()):
+            ranges.append(Range("badge", name, t, dist(at, route(t)) + excess(t, number) + rng.normal(0, 0.05)))
+    return Log(Path("log"), (), tuple(ranges))
+
+
+def settings(anchors, height=1.2):
+    return Configuration(beacons=anchors, antennas={"badge": (0.0, 0.0, height)}, odometry={"badge": "none"})
+
+
+def estimates(log, configuration, after=12.0):
+    return [tick.estimates[WORLD]["badge"] for tick in dgorl.localize(log, configuration) if tick.stamp > after]
+
+
+@pytest.mark.parametrize("stated", [SWAPPED, {"a3": (12.0, 10.5, 2.0)}])
+def test_a_wrong_survey_lowers_the_status(stated):
+    found = estimates(log_of(), settings(SITE | stated))
+    assert not any(each.status is Status.POSITION for each in found)
+    assert "`beacons`" in next(each for each in found if each.reason_code is ReasonCode.ANCHOR_MISMATCH).resolve_by
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("stated", "words"),
+    [
+        (SWAPPED, "a2 and a3 are swapped"),
+        ({"a3": (10.0, 12.0, 2.0)}, "a3 is not at its configured position"),
+        ({name: tuple(1000 * value for value in at) for name, at in SITE.items()}, "in millimeters"),
+    ],
+)
+def test_the_doctor_names_the_mistake_and_writes_the_true_positions(stated, words):
+    (finding,) = check_anchors(log_of(), given := settings(SITE | stated))
+    assert (finding.level, words in finding.what) == (Level.PROBLEM, True)
+    repaired = merge(given, finding.settings, "")
+    assert max(dist((*repaired.beacons[name], repaired.antennas[name][2]), at) for name, at in SITE.items()) < 0.25
+
+
+@pytest.mark.long
+def test_a_swap_in_a_rectangle_is_not_written_because_its_mirror_image_fits_too():
+    stated = RECTANGLE | {"a3": RECTANGLE["a4"], "a4": RECTANGLE["a3"]}
+    (finding,) = check_anchors(log_of(RECTANGLE, seconds=15), settings(stated))
+    assert "a1 and a2 are swapped; or the positions of the anchors a3 and a4" in finding.what
+    assert not finding.settings
+
+
+@pytest.mark.long
+def test_a_body_that_blocks_one_anchor_at_a_time_is_no_wrong_survey():
+    log = log_of(excess=lambda t, number: 1.0 * (int(t / 7.5 + 0.5) % 4 == number and t > 4.0))
+    assert {each.status for each in estimates(log, settings(SITE))} == {Status.POSITION}
+    assert [finding.level for finding in check_anchors(log, settings(SITE))] == [Level.OK]
+
+
+def test_a_wrong_height_of_the_tag_is_not_blamed_on_an_anchor():
+    assert [finding.level for finding in check_anchors(log_of(), settings(SITE, height=0.0))] == [Level.OK]
+
+
+@pytest.mark.long
+def test_a_run_warns_of_a_wrong_survey(tmp_path, capsys):
+    (tmp_path / "log").mkdir()
+    rows = (f"{m.stamp},{m.robot},{m.peer},{m.range}\n" for m in log_of(seconds=15).measurements)
+    (tmp_path / "log/ranges.csv").write_text("t,from,to,range\n" + "".join(rows))
+    stated = {name: list(at) for name, at in (SITE | SWAPPED).items()}
+    (tmp_path / "log/team.yaml").write_text(f"beacons: {stated}\nantennas: {{badge: [0, 0, 1.2]}}\n")
+    assert main(["run", str(tmp_path / "log"), "-o", str(tmp_path / "out"), "--no-report"]) == 0
+    assert "a2 and a3 are swapped" in " ".join(capsys.readouterr().out.split())
+
+
+def test_a_tag_above_its_top_speed_loses_its_status_until_that_is_raised():
+    log, given = log_of(HALL, race, seconds=16), settings(HALL)
+    found = estimates(log, given, after=4.0)
+    assert {(each.status, each.reason_code) for each in found} == {(Status.UNOBSERVABLE, ReasonCode.TAG_TOO_FAST)}
+    assert "devices.badge.maximum_speed" in found[0].resolve_by
+    _, finding = check_anchors(log, given)
+    assert finding.settings["devices"]["badge"]["maximum_speed"] >= 6.0
+    assert {each.status for each in estimates(log, merge(given, finding.settings, ""))} == {Status.POSITION}
+
+
+@pytest.mark.parametrize("bearing_thinning", [0.0, 0.2])
+def test_a_bearing_keeps_the_antenna_of_a_range_that_is_thinned_out(bearing_thinning):
+    antennas = {"cart": {"front": (0.8, 0.0, 0.0), "rear": (-0.8, 0.0, 0.0)}}
+    base = Configuration(antennas=antennas, odometry={"bob": "none"}, ranging=Ranging(thinning=0.5))
+    configuration, place = merge(base, {"bearings": {"thinning": bearing_thinning}}, ""), (1.5, 1.5)
+    poses = []
+    for ranges_are_late in (False, True):
+        localizer, ranges = Localizer("cart", configuration), []
+        for k in range(1, 101):
+            localizer.add(Odometry("cart", (k - 1) / 10, k / 10, 0.0, 0.0))
+            localizer.add(Bearing("cart", "bob", k / 10, atan2(1.5, 0.7), 0.05))
+            ranges.append(Range("cart", "bob", k / 10, dist(place, (0.8, 0.0)), 0.05, from_antenna="front"))
+        if ranges_are_late:
+            localizer.update(10.0)
+        for m in ranges:
+            localizer.add(m)
+        poses.append(localizer.update(10.0)["bob"].pose)
+    assert dist(poses[0][:2], place) < 0.1
+    assert poses[0].tolist() == poses[1].tolist()
