@@ -88,7 +88,7 @@ def main() -> None:
     crtp.init_drivers()
     try:
         with SyncCrazyflie(options.source, Crazyflie()) as drone, SyncLogger(drone, log_blocks(list(peers))) as samples:
-            send(measurements(samples, peers, METERS_PER_UNIT[options.unit]), options.antenna)
+            send(measurements(samples, peers, METERS_PER_UNIT[options.unit]), options.antenna, options.sender)
     except KeyError as error:
         sys.exit(f"The firmware lacks a log variable ({error.args[0]}). cfclient's Log TOC tab lists the variables.")
     sys.exit("The connection to the Crazyflie was lost.")

@@ -107,7 +107,7 @@ def main() -> None:
     parser.add_argument("--tlv", action="store_true", help="Use the binary interface instead of the shell.")
     options, peers = parse_arguments(parser, lambda address: f"{int(address, 16) & 0xFFFF:04x}")
     with open_serial(options.source) as port:
-        send((tlv_measurements if options.tlv else shell_measurements)(port, peers), options.antenna)
+        send((tlv_measurements if options.tlv else shell_measurements)(port, peers), options.antenna, options.sender)
 
 
 if __name__ == "__main__":

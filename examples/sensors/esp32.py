@@ -72,7 +72,7 @@ def read_session(reader: LineReader, command: str, peer: str) -> Iterator[Line]:
 def main() -> None:
     options, peers = parse_arguments(make_parser(__doc__, "The serial port, such as /dev/ttyUSB0."))
     with open_serial(options.source) as port:
-        send(measurements(port, peers), options.antenna)
+        send(measurements(port, peers), options.antenna, options.sender)
 
 
 if __name__ == "__main__":

@@ -34,6 +34,8 @@ def make_parser(description: str | None, source_help: str) -> argparse.ArgumentP
     parser.add_argument("source", help=source_help)
     parser.add_argument("peers", nargs="+", metavar="ID=ROBOT", help=PEER_HELP)
     parser.add_argument("--antenna", help="The name of this radio's antenna, if the robot has several.")
+    text = "The name of this radio's tag or anchor, if the lines go to a gateway (dgorl agent --robot world)."
+    parser.add_argument("--from", dest="sender", metavar="NAME", help=text)
     return parser
 
 
@@ -133,14 +135,16 @@ def rssi_line(stamp: float, peer: str, dbm: float) -> Line:
     return {"type": "rssi", "stamp": stamp, "transmitter": peer.partition(":")[0], "dbm": dbm}
 
 
-def send(lines: Iterable[Line], antenna: str | None = None) -> None:
+def send(lines: Iterable[Line], antenna: str | None = None, sender: str | None = None) -> None:
     """Write each line with one system call, so that programs that share a pipe do not mix their lines.
 
-    Ranges name ``antenna`` as their own. Exits with an explanation if the device fails or the agent has stopped.
+    Ranges name ``antenna`` as their own, and all lines name ``sender`` for a gateway. Exits with an explanation if the
+    device fails or the agent has stopped.
     """
     try:
         for line in lines:
             own = {"from_antenna": antenna} if antenna and line["type"] == "range" else {}
+            own |= {"from": sender} if sender else {}
             os.write(1, json.dumps(line | own).encode() + b"\n")
     except BrokenPipeError:
         sys.exit("The program that reads these measurements has stopped.")

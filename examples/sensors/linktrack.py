@@ -100,7 +100,7 @@ def main() -> None:
     add_angle_options(parser)
     options, peers = parse_arguments(parser, normalize_id)
     with open_serial(options.source, options.baud) as port:
-        send(measurements(port, peers, is_clockwise=options.clockwise), options.antenna)
+        send(measurements(port, peers, is_clockwise=options.clockwise), options.antenna, options.sender)
 
 
 if __name__ == "__main__":

@@ -25,12 +25,16 @@ makerfabs reads the AT firmware of Makerfabs' MaUWB boards, as their example ske
 This firmware gives each tag a time slot, so up to eight robots can each carry a tag and an anchor. The tags share 100
 slots per second. Set their number on all boards, as AT+SETCAP=10,10 does for ten tags with slots of 10 ms.
 
-Connect the recipe to a tag, because an anchor reports the ranges of other boards. An ID is an anchor's number. Switch
-the reports on with AT+SETRPT=1, and the range filter off with a 0 as the last value of AT+SETCFG. The sketches for
-firmware 1.1.6 need --baud 250000.
+Connect the recipe to a tag. An ID is an anchor's number. Switch the reports on with AT+SETRPT=1, and the range filter
+off with a 0 as the last value of AT+SETCFG. The sketches for firmware 1.1.6 need --baud 250000.
+
+An anchor reports the ranges of all tags, which suits a gateway. Name each tag by its number:
+
+    python text_uwb.py /dev/ttyACM0 0=a1 1=a2 2=a3 --preset makerfabs --tag 0=badge | dgorl agent --robot world ...
 
 A --pattern is a regular expression with the groups `id` and `range`. Both may be lists with commas. Without `id`, the
-position in the list is the ID. The bits of an optional hexadecimal `mask` say which entries are valid.
+position in the list is the ID. The bits of an optional hexadecimal `mask` say which entries are valid. The group
+`tag` holds the ID for --tag.
 
 The optional group `angle` reads a radio that measures the angle of arrival. Zero must be straight ahead, or else set
 `bearings.offset`. A radio with two antennas cannot tell front from back, so set `bearings.mirrored` for it.
@@ -99,10 +103,11 @@ def measurements(
     unit: str,
     peers: Mapping[str, str],
     angle_scale: float = RADIANS["deg"],
+    senders: Mapping[str, str] | None = None,
 ) -> Iterator[Line]:
     """Yield the measurements in the lines that match the pattern. None stands for a time without any line.
 
-    ``angle_scale`` converts an angle to counterclockwise radians.
+    ``angle_scale`` converts an angle to counterclockwise radians. ``senders`` maps the IDs of tags to their names.
     """
     tags = set[str | None]()
     matched_at = valid_at = time.monotonic()
@@ -113,9 +118,17 @@ def measurements(
         elif time.monotonic() - matched_at >= SILENCE_S:
             warn_once("No line matches. Check the preset or pattern, --baud, and that another board is in range.")
         for match in matches:
-            tags.add(match.groupdict().get("tag"))
-            if len(tags) > 1:
-                sys.exit("This board reports the ranges of several tags, so it is an anchor. Connect to a tag instead.")
+            tags.add(tag := match.groupdict().get("tag"))
+            if len(tags) > 1 and not senders:
+                sys.exit(
+                    "This board reports the ranges of several tags, so it is an anchor. Connect to a tag instead, "
+                    "or use --tag."
+                )
+            tag = normalize(tag or "")
+            if senders and tag not in senders:
+                warn_once(f"Ignoring the unlisted tag {tag}. To use it, add --tag {tag}=NAME.")
+                continue
+            sender: Line = {"from": senders[tag]} if senders else {}
             try:
                 found = ranges_in(match)
             except ValueError:
@@ -127,9 +140,9 @@ def measurements(
                 warn_once("Leaving out ranges that are not positive. Check the antenna delay and the anchors.")
             for radio_id, value, angle in found:
                 if peer := find_peer(peers, radio_id):
-                    yield range_line(stamp, peer, value * METERS[unit])
+                    yield range_line(stamp, peer, value * METERS[unit]) | sender
                     if isfinite(angle) and abs(angle * angle_scale) <= 2 * pi:
-                        yield bearing_line(stamp, peer, angle * angle_scale)
+                        yield bearing_line(stamp, peer, angle * angle_scale) | sender
                     elif isfinite(angle):
                         warn_once("Leaving out angles of more than a full turn. Check --angle-unit.")
 
@@ -144,6 +157,13 @@ def range_pattern(text: str) -> re.Pattern[str]:
     return pattern
 
 
+def named_tag(text: str) -> tuple[str, str]:
+    radio_id, _, name = text.rpartition("=")
+    if not radio_id or not name:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a tag. Write each tag as ID=NAME.")
+    return normalize(radio_id), name
+
+
 def main() -> None:
     parser = make_parser(__doc__, "The serial port, such as /dev/ttyUSB0.")
     format_options = parser.add_mutually_exclusive_group(required=True)
@@ -153,15 +173,20 @@ def main() -> None:
     parser.add_argument("--angle-unit", choices=RADIANS, default="deg", help="The unit of the angles (default: deg).")
     add_angle_options(parser)
     parser.add_argument("--baud", type=int, default=115200, help="The speed of the serial port.")
+    text = "A tag whose ranges this board reports, for a gateway. Repeat it for each tag."
+    parser.add_argument("--tag", type=named_tag, action="append", default=[], metavar="ID=NAME", help=text)
     options, peers = parse_arguments(parser, normalize)
     if options.baud <= 0:
         parser.error("--baud must be positive, such as 115200.")
     pattern, unit = PRESETS.get(options.preset, (options.pattern, "m"))
+    if options.tag and (options.sender or "tag" not in re.compile(pattern).groupindex):
+        parser.error("--tag needs a preset or pattern with the group `tag`, and no --from. For one tag, use --from.")
     angle_scale = RADIANS[options.angle_unit] * (-1.0 if options.clockwise else 1.0)
     with open_serial(options.source, options.baud) as port:
         reader = LineReader(port, ends_at_return=True)
         lines = (reader.read(time.monotonic() + SILENCE_S) for _ in count())
-        send(measurements(lines, re.compile(pattern), options.unit or unit, peers, angle_scale), options.antenna)
+        found = measurements(lines, re.compile(pattern), options.unit or unit, peers, angle_scale, dict(options.tag))
+        send(found, options.antenna, options.sender)
 
 
 if __name__ == "__main__":

@@ -49,7 +49,7 @@ def measurements(interface: str, peers: Mapping[str, str]) -> Iterator[Line]:
 
 def main() -> None:
     options, peers = parse_arguments(make_parser(__doc__, "The WiFi interface, such as wlan1."), str.lower)
-    send(measurements(options.source, peers), options.antenna)
+    send(measurements(options.source, peers), options.antenna, options.sender)
 
 
 if __name__ == "__main__":

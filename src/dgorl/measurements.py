@@ -366,6 +366,11 @@ def valid_name(name: object) -> bool:
     return isinstance(name, str) and NAME.fullmatch(name) is not None
 
 
+def valid_agent_name(name: object) -> bool:
+    """Return whether an agent can have this name. It is that of a robot or a tag, or ``world`` for a gateway."""
+    return name == WORLD or valid_name(name)
+
+
 @dataclass(frozen=True)
 class Start:
     """The known pose (x, y, theta) of a robot in the world frame at the time ``stamp``."""

@@ -7,7 +7,7 @@ import subprocess
 import sys
 import time
 import webbrowser
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Any
@@ -16,6 +16,7 @@ from dgorl.cli.watch_table import describe_reporting, format_clock, number, rema
 from dgorl.cli.watcher import Watcher
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import estimates_of
+from dgorl.measurements import WORLD
 from dgorl.plotting.page.server import served
 from dgorl.plotting.page.snapshot import RobotView, snapshot
 from dgorl.replay import Tick
@@ -55,14 +56,20 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
                 "update [ms]": number(telemetry["tick_ms"], 1),
                 "version": telemetry["version"],
             }
-            views[name] = RobotView(estimates_of(seen.bulletin.peers), telemetry["s_ago"], facts, seen.bulletin.losses)
-    return snapshot(
-        f"Team {state['team']}", list(watcher.team.robots), views, describe_reporting(state["robots"]), remarks(state)
-    )
+            peers, anchors = estimates_of(seen.bulletin.peers), watcher.team.anchors_for(name)
+            views[name] = RobotView(peers, telemetry["s_ago"], facts, seen.bulletin.losses, anchors)
+    names = list(dict.fromkeys([*watcher.team.robots, *sorted(watcher.team.configuration.tags)]))
+    return snapshot(f"Team {state['team']}", names, views, describe_reporting(state["robots"]), remarks(state))
 
 
 @contextmanager
-def serve_replay(ticks: Iterable[Tick], title: str, robots: tuple[str, ...], host: str) -> Iterator[Iterator[Tick]]:
+def serve_replay(
+    ticks: Iterable[Tick],
+    title: str,
+    robots: tuple[str, ...],
+    host: str,
+    anchors: Mapping[str, Sequence[float]] | None = None,
+) -> Iterator[Iterator[Tick]]:
     """Yield an iterator over the updates that also shows them in a browser. A slow browser never delays it."""
     with served(host) as page:
         announce(page.url, sys.stderr)
@@ -72,7 +79,10 @@ def serve_replay(ticks: Iterable[Tick], title: str, robots: tuple[str, ...], hos
             for tick in ticks:
                 if page.watched and time.monotonic() - last > REFRESH_PERIOD_S:
                     last = time.monotonic()
-                    views = {ego: RobotView(estimate) for ego, estimate in tick.estimates.items()}
+                    views = {
+                        ego: RobotView(estimate, anchors=anchors if ego == WORLD else None)
+                        for ego, estimate in tick.estimates.items()
+                    }
                     page.show(snapshot(title, robots, views, f"{tick.stamp:.1f} s of the log"))
                 yield tick
 

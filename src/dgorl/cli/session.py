@@ -16,7 +16,8 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from dgorl.cli.table import as_sentences, print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.configuration import Configuration, merge
-from dgorl.diagnostics.findings import finding_of
+from dgorl.diagnostics.anchors import check_anchors
+from dgorl.diagnostics.findings import Level, finding_of
 from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import find_broken_sensors
@@ -150,11 +151,13 @@ def describe_input(log: Log, configuration: Configuration, initial: str) -> dict
 
 
 def print_setup_warnings(log: Log, configuration: Configuration, initial: str, console: Console) -> None:
-    """Warn of sensor faults, unknown names, implausible values and, if ``initial`` is known, contradicted poses."""
+    """Warn of sensor faults, unknown names, implausible values, wrong anchors and contradicted initial poses."""
     findings = [*map(finding_of, log.faults), *check_setting_names(log, configuration)]
     log, configuration = apply_corrections(log, configuration)
     findings += check_plausibility(log, odometry_by_robot(log), configuration)
     findings += check_tag_settings(log, configuration)
+    doubts = check_anchors(log, configuration, proves=False) if configuration.clock == "shared" else []
+    findings += (each for each in doubts if each.level in (Level.WARNING, Level.PROBLEM))
     if initial == "known":
         findings += check_initial_poses(log, configuration)
     for finding in findings:
@@ -259,7 +262,8 @@ def _with_live_view(ticks: Replay, session: Session) -> AbstractContextManager[I
         return nullcontext(ticks)
     from dgorl.cli.browser import serve_replay  # It needs Bokeh, which is optional.
 
-    return serve_replay(ticks, session.log.path.name, session.log.robots, session.live)
+    anchors = {name: at for name, at in session.configuration().beacons.items() if at is not None}
+    return serve_replay(ticks, session.log.path.name, session.log.robots or session.log.tags, session.live, anchors)
 
 
 def _with_progress(ticks: Iterable[Tick], count: int, errors: Console) -> Iterator[Tick]:

@@ -88,4 +88,6 @@ def _draw(axes: Axes, watcher: Watcher, robot: str | None) -> None:
     state = watcher.state()["robots"][ego]
     age_s = state["says"]["s_ago"]
     note = f"team {watcher.team.team}; at {telemetry.stamp:.1f} s on {ego}'s clock, received {age_s:.1f} s ago"
-    draw_live(axes, ego, estimates_of(telemetry.peers), watcher.team.roster.robots, note)
+    team, peers = watcher.team, estimates_of(telemetry.peers)
+    names = list(dict.fromkeys([*team.roster.robots, *sorted(team.configuration.tags)]))
+    draw_live(axes, team.frame_of(ego), peers, names, note, team.anchors_for(ego))

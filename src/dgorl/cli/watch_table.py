@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import islice
 from math import degrees
 from typing import Any, Literal
 
@@ -28,6 +29,7 @@ COLUMNS = (
 TEXT_COLUMNS = ("peer", "status")
 LEFT_OUT: Sequence[Collection[int]] = ((), (0, 1), (0, 1, 10), (0, 1, 8, 9, 10), (0, 1, 6, 8, 9, 10))
 """The column indices to omit, for successively narrower terminals."""
+LISTED_ANCHORS = 12
 WIDTH = 100
 """The number of characters that the full table needs."""
 
@@ -42,6 +44,10 @@ def tables(state: Mapping[str, Any], ego: str | None) -> RenderableType:
     parts: list[RenderableType] = [plain_text(f"Team {state['team']}: {describe_reporting(robots)}", style="bold")]
     if reporting:
         parts.append(_Fitted(reporting))
+    if anchors := state.get("anchors"):
+        listed = ", ".join(f"{name} ({x:g}, {y:g})" for name, (x, y) in islice(anchors.items(), LISTED_ANCHORS))
+        more = f" and {len(anchors) - LISTED_ANCHORS} more" if len(anchors) > LISTED_ANCHORS else ""
+        parts.append(plain_text(f"Anchors: {listed}{more}"))
     if ego is not None and reporting:
         parts.extend(_reasons(reporting[ego]["says"]["peers"]))
     parts.extend(

@@ -15,13 +15,13 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Literal
 
-from dgorl.configuration import Configuration, merge, overlay, roles_of, supplied_settings
+from dgorl.configuration import Configuration, has_surveyed_beacons, merge, overlay, roles_of, supplied_settings
 from dgorl.errors import ConfigurationError, MeasurementError
 from dgorl.io.text import as_dict, coerced, nearest
 from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
 from dgorl.live.gossip.messages import HASH_BYTES
 from dgorl.live.transport.network import Network, read_network
-from dgorl.measurements import LONGEST_NAME, Start, start_priors, valid_name
+from dgorl.measurements import LONGEST_NAME, WORLD, Start, start_priors, valid_agent_name
 from dgorl.motion.corrections import corrected_names
 from dgorl.protocol.bundles.keys import UNSIGNED, KeyFileError, Roster, Signer, load_key, public_key
 from dgorl.protocol.releases import DEFAULTS_1FB5A3D, DEFAULTS_97BBDC4, Settings
@@ -40,7 +40,7 @@ class TeamFile:
 
     team: str
     robots: Mapping[str, str | None]
-    """The base64 public key of each robot."""
+    """The base64 public key of each agent. That is a robot, a tag with a computer, or the gateway ``world``."""
     insecure: bool = False
     """If true, nothing is signed, and anyone on the network can inject measurements."""
     substep: float = 0.0
@@ -66,6 +66,15 @@ class TeamFile:
         if signer.public != self.robots[robot]:
             raise KeyFileError(f"{key}: not the key of {robot} in {self.path}")
         return signer
+
+    def frame_of(self, agent: str) -> str:
+        """Return the name in whose frame an agent reports. A tag has no heading, so it uses the world frame."""
+        return WORLD if agent in self.configuration.tags else agent
+
+    def anchors_for(self, agent: str) -> dict[str, tuple[float, float]] | None:
+        """Return the surveyed beacons if an agent reports in the world frame. A robot has them as peers instead."""
+        beacons = self.configuration.beacons
+        return {name: at for name, at in beacons.items() if at is not None} if self.frame_of(agent) == WORLD else None
 
     @cached_property
     def roster(self) -> Roster:
@@ -182,6 +191,8 @@ class _Reader:
     def _robots(self, insecure: bool) -> dict[str, str | None]:
         """Return the public key of each robot. An insecure team may give a plain list of names."""
         listed = self.data.get("robots")
+        if not listed and insecure and self.data.get("beacons"):
+            listed = [WORLD]
         if isinstance(listed, list) and insecure:
             if len(set(map(str, listed))) < len(listed):
                 raise self.error("robots", "`robots` lists a robot twice")
@@ -194,8 +205,8 @@ class _Reader:
         owners: dict[str | None, str] = {}
         for name, entry in _by_name(listed).items():
             where = f"robots.{name}"
-            if not valid_name(name):
-                rule = "letters, digits, `_`, `-`, dots; not `world`"
+            if not valid_agent_name(name):
+                rule = "letters, digits, `_`, `-`, dots"
                 raise self.error(where, f"`{name}` cannot be a robot's name ({rule})")
             entry = {} if entry is None else entry
             if not isinstance(entry, dict) or any(key != "key" for key in entry):
@@ -234,8 +245,8 @@ class _Reader:
             raise self.error(where, f"{what}, like `neighbourhood: 12`, the number of robots that each one estimates")
         for name in configuration.beacons.keys() & robots.keys():
             raise self.error(f"beacons.{name}", f"`{name}` is both a robot and a beacon")
-        for name in sorted(configuration.tags & robots.keys()):
-            raise self.error(f"odometry.{name}", f"`{name}` is a tag, which runs no agent; remove it from `robots`")
+        for name in sorted({WORLD, *configuration.tags} & robots.keys()):
+            self._check_agent_among_anchors(name, configuration)
         members = (*robots, *configuration.beacons, *configuration.tags)
         for name in corrected_names(configuration):
             if name not in members:
@@ -250,6 +261,20 @@ class _Reader:
                 what = f"`{setting}` names an unknown robot `{named_robot}`{nearest(named_robot, robots)}"
                 raise self.error(setting, what)
         return configuration
+
+    def _check_agent_among_anchors(self, name: str, configuration: Configuration) -> None:
+        """Raise ConfigurationError unless the settings allow the agent of a tag, or the gateway."""
+        where = "robots" if name == WORLD else f"odometry.{name}"
+        if not has_surveyed_beacons(vars(configuration)):
+            what = (
+                "`world` is a gateway, which cannot run" if name == WORLD else f"`{name}` is a tag, which runs no agent"
+            )
+            advice = "give their positions under `beacons`, or remove it from `robots`"
+            raise self.error(where, f"{what} without surveyed anchors; {advice}")
+        if not configuration.tags:
+            raise self.error(where, "the gateway `world` has no tag; declare each, as in `odometry: {badge: none}`")
+        if configuration.clock != "shared":
+            raise self.error("clock", f"the agent of `{name}` needs `clock: shared`; synchronize the computers' clocks")
 
     def _network(self, robots: Mapping[str, object]) -> Network:
         try:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from dgorl.configuration import Configuration, merge, supplied_settings
+from dgorl.configuration import Configuration, merge, supplied_settings, tags_in
 from dgorl.errors import LogError
 from dgorl.io.text import as_dict
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
@@ -41,14 +41,18 @@ def journal_as_log(path: Path, journal: Contents) -> Log:
         raise LogError(path, None, "an empty journal: the agent stopped before its first update")
     last = runs[-1].run
     bundles = {bundle.name: bundle for run in runs for update in run.ticks for bundle in update.bundles}
+    tags = tags_in(last.settings)
     return Log(
         path=path,
-        robots=tuple(sorted({bundle.robot for bundle in bundles.values()} | {journal.robot})),
+        robots=tuple(sorted(({bundle.robot for bundle in bundles.values()} | {journal.robot}) - {WORLD, *tags})),
         measurements=in_order(m for bundle in bundles.values() for m in bundle.measurements),
         starts={s.robot: Start(s.stamp, (s.x, s.y, s.theta)) for s in last.starts if s.reference == WORLD},
         configuration=_remaining_settings(last.settings, path),
         skipped={"entries dropped by rotation": journal.dropped} if journal.dropped else {},
-        live=Live(journal.robot, tuple(step for run in runs for step in _steps(journal.robot, run))),
+        live=Live(
+            WORLD if journal.robot in tags else journal.robot,
+            tuple(step for run in runs for step in _steps(journal.robot, run)),
+        ),
         faults=journal.faults,
     )
 

@@ -17,7 +17,7 @@ from dgorl.io.output_files import atomic_file
 from dgorl.measurements import WORLD
 from dgorl.plotting.hypotheses import candidate_label, draw_ellipse, draw_hypotheses
 from dgorl.plotting.labels import write_names
-from dgorl.plotting.style import GREY, colors_of, has_heading, picture
+from dgorl.plotting.style import BEACON_MARKER, GREY, colors_of, has_heading, picture
 from dgorl.se2 import Array, compose, inverse, rotation
 
 if TYPE_CHECKING:
@@ -27,29 +27,39 @@ MIN_EXTENT_M = 4.0
 """Minimum width and height of the map, in meters."""
 
 
-def draw_live(axes: Axes, ego: str, peers: Mapping[str, PeerEstimate], team: Sequence[str], note: str) -> None:
+def draw_live(
+    axes: Axes,
+    ego: str,
+    peers: Mapping[str, PeerEstimate],
+    team: Sequence[str],
+    note: str,
+    anchors: Mapping[str, Sequence[float]] | None = None,
+) -> None:
     """Clear the axes and draw the ego with its peers. ``note`` is written below the title.
 
     The map uses the world frame if the ego knows it, and otherwise the ego's body frame, with forward pointing right.
-    The label of a peer that is not tracked includes its status.
+    The label of a peer that is not tracked includes its status. ``anchors`` holds positions in the world frame.
     """
     axes.clear()
     colors = colors_of(team)
     world = peers.get(WORLD)
-    is_world_frame = world is not None and world.pose is not None
+    is_world_frame = ego == WORLD or (world is not None and world.pose is not None)
     T_view_ego = inverse(world.pose) if world is not None and world.pose is not None else np.zeros(3)
-    poses = {ego: T_view_ego}
+    poses = {} if ego == WORLD else {ego: T_view_ego}
+    places = {name: np.array(at, float) for name, at in (anchors or {}).items()}
     for name, peer in peers.items():
         if peer.pose is not None and not peer.hypotheses and name != WORLD:
             poses[name] = compose(T_view_ego, peer.pose)
     candidates = [compose(T_view_ego, h.pose)[:2] for p in peers.values() for h in p.hypotheses]
-    points = np.array([*(pose[:2] for pose in poses.values()), *candidates])
+    points = np.array([*(pose[:2] for pose in poses.values()), *candidates, *places.values()] or [np.zeros(2)])
+    for place in places.values():
+        axes.plot(*place, BEACON_MARKER, ms=8, color=GREY, zorder=4)
     size = 0.05 * max(float(np.ptp(points, axis=0).max()), MIN_EXTENT_M)
     for name, pose in poses.items():
         _draw_robot(axes, pose, size, colors.get(name, GREY), peers.get(name), T_view_ego)
     estimate = Estimate(ego, 0.0, peers, {}, lambda: OptimizedGraph({}, (), np.zeros((0, 0))))
-    texts = {name: _label(name, peers.get(name)) for name in poses}
-    positions = {name: pose[:2] for name, pose in poses.items()}
+    texts = {name: _label(name, peers.get(name)) for name in (*places, *poses)}
+    positions = places | {name: pose[:2] for name, pose in poses.items()}
     for name, position in draw_hypotheses(axes, estimate, T_view_ego, size, colors).items():
         positions[name], texts[name] = position, candidate_label(name, peers[name].hypotheses, brief=False)
     axes.set_aspect("equal", adjustable="datalim")
@@ -60,7 +70,7 @@ def draw_live(axes: Axes, ego: str, peers: Mapping[str, PeerEstimate], team: Seq
     axes.autoscale_view()
     labels = ("x [m]", "y [m]") if is_world_frame else (f"forward of {ego} [m]", f"left of {ego} [m]")
     axes.set(xlabel=labels[0], ylabel=labels[1])
-    axes.set_title(f"{ego} and its team", pad=18)
+    axes.set_title("Tags among anchors" if ego == WORLD else f"{ego} and its team", pad=18)
     axes.annotate(note, (0, 1), (0, 5), "axes fraction", "offset points", fontsize=8, color=GREY)
     write_names(axes, positions, MappingProxyType({**dict.fromkeys(positions, GREY), **colors}), points, texts)
 

@@ -3,6 +3,7 @@
 Examples:
   dgorl agent --robot r1 --team team.yaml --key r1.key --stdin
   dgorl agent --robot r1 --team team.yaml --key r1.key --local tcp/127.0.0.1:7448
+  dgorl agent --robot world --team site.yaml --stdin
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ class RobotOptions:
     """The options of all commands that run on a robot."""
 
     robot: Annotated[str, arg(metavar="NAME")]
-    """Name of this robot in the team file."""
+    """Name of this robot or tag in the team file, or `world` for a gateway that locates all tags."""
     team: Annotated[Path, arg(metavar="FILE")]
     """Team file, the same on all robots. SIGHUP reloads it."""
     key: File = None
@@ -132,8 +133,11 @@ def team_of(path: Path, robot: str) -> TeamFile:
     from dgorl.errors import ConfigurationError
     from dgorl.io.text import nearest
     from dgorl.live.team_file import TeamFile
+    from dgorl.measurements import WORLD
 
     team = TeamFile.read(path)
+    if robot not in team.robots and robot in (WORLD, *team.configuration.tags):
+        raise ConfigurationError(f"{path}: `{robot}` runs an agent only if `robots` lists it; add it there")
     if robot not in team.robots:
         hint = f"{nearest(robot, team.robots)}; the robots are {', '.join(team.robots)}"
         raise ConfigurationError(f"{path}: no robot is called `{robot}`{hint}")

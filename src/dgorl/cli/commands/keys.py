@@ -16,7 +16,7 @@ from tyro.conf import arg
 from dgorl.errors import DgorlError
 from dgorl.io.text import json_line, printable
 from dgorl.io.yaml_files import plain_yaml
-from dgorl.measurements import valid_name
+from dgorl.measurements import valid_agent_name
 from dgorl.protocol.bundles.keys import load_key, make_key
 
 
@@ -36,8 +36,8 @@ class Options:
 
 def main(options: Options) -> None:
     """Create or show a key. Raises DgorlError for an invalid name, or a file that exists or cannot be written."""
-    if not valid_name(options.robot):
-        raise DgorlError(f"`{options.robot}` cannot be a robot's name (letters, digits, `_`, `-`, dots; not `world`)")
+    if not valid_agent_name(options.robot):
+        raise DgorlError(f"`{options.robot}` cannot be a robot's name (letters, digits, `_`, `-`, dots)")
     path = options.out or Path(f"{options.robot}.key")
     key = load_key(path) if options.show else make_key(path, options.robot)
     if key.robot not in (None, options.robot):

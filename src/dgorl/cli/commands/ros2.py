@@ -143,6 +143,7 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     from dgorl.live.ros2.live_map import ABSOLUTE_NAME, read_live_map, resolve
     from dgorl.live.ros2.settings import BridgeSettings, Frames, check_ros_names
     from dgorl.logs.bags.antennas import with_configured_antennas
+    from dgorl.measurements import WORLD
     from dgorl.sensing.radio import antennas_of
 
     if options.local is not None and options.use_sim_time:
@@ -165,20 +166,23 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     def read_map() -> BagMap:
         team = team_of(options.team, options.robot)
         beacons, tags = team.configuration.beacons, sorted(team.configuration.tags)
-        names = [*team.robots, *beacons, *tags]
+        names = list(dict.fromkeys([*team.roster.members, options.robot]))
         bag_map = read_live_map(options.map, options.robot, names, options.namespace, beacons, tags)
         return with_configured_antennas(bag_map, team.configuration)
 
     team = team_of(options.team, options.robot)
-    robots = [*team.robots, *sorted(team.configuration.tags)]
+    anchors, tags = team.anchors_for(options.robot), sorted(team.configuration.tags)
+    robots = list(dict.fromkeys([*team.robots, *tags]))
     check_ros_names(robots)
+    if anchors is not None and (options.tf or options.team_tf):
+        raise ConfigurationError(f"--tf and --team-tf need odometry, which {options.robot} lacks. Leave them out.")
     bag_map = read_map()
     if options.team_tf and (source := bag_map.robots[options.robot].odometry) is not None and source.v is not None:
         problem = "--team-tf needs the odometry's poses, but `v` reads only its twist. Remove `v` and `omega`"
         raise bag_map.error(f"robots.{options.robot}.odometry", f"{problem}, or leave out --team-tf")
     return BridgeSettings(
         robot=options.robot,
-        peers=[robot for robot in robots if robot != options.robot],
+        peers=tags if anchors is not None else [robot for robot in robots if robot not in (options.robot, WORLD)],
         bag_map=bag_map,
         namespace=options.namespace,
         msgs=options.msgs,
@@ -192,6 +196,7 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         is_reference=reference_of(team) == options.robot,
         peer_radius=radius,
         motion=motion_settings(team.configuration, options.robot),
+        anchors=anchors,
     )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from math import inf
+from math import inf, sqrt
 
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
 from dgorl.estimator.output.reasons import Reason
@@ -14,6 +14,9 @@ from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import changed
+
+_STATED_HEIGHT_SIGMA_M = 0.1
+"""A tag that is carried stays about this close to its stated height."""
 
 
 def view_from_world(store: MeasurementStore, team: TeamNow, now: float) -> Estimate:
@@ -30,5 +33,18 @@ def view_from_world(store: MeasurementStore, team: TeamNow, now: float) -> Estim
                 status, reason = Status.ISOLATED, Reason(ReasonCode.INTERNAL_ERROR)
             peer = PeerEstimate(None, None, status, 0.0, age, measurement_age=age if age < inf else None)
         texts = {"reason": reason.text, "resolve_by": advise_among_anchors(name, reason), "reason_code": reason.code}
-        peers[name] = changed(peer, jumps=count_relocalizations(team.jumps, WORLD, name), **texts)
+        peers[name] = changed(
+            peer, jumps=count_relocalizations(team.jumps, WORLD, name), **texts, **_height_of(store, name, now)
+        )
     return Estimate(WORLD, now, peers, dict(store.rejected), partial(optimized_graph, WORLD, None, None, {}))
+
+
+def _height_of(store: MeasurementStore, tag: str, now: float) -> dict[str, float]:
+    """Return a tag's ``z`` and ``z_sigma`` in meters as it has measured them, or else as ``antennas`` states them."""
+    if tag in store.heights and (measured := store.heights[tag].newest(now)) is not None:
+        return {"z": measured[0], "z_sigma": sqrt(measured[1])}
+    return (
+        {"z": store.mounted(tag)[""][2], "z_sigma": _STATED_HEIGHT_SIGMA_M}
+        if tag in store.configuration.antennas
+        else {}
+    )

@@ -51,6 +51,13 @@ class Heights:
         """
         return _core.heights_at(self._rows, stamps, until)
 
+    def newest(self, now: float) -> tuple[float, float] | None:
+        """Return the height at ``now`` seconds and its variance, or None if none has been measured by then."""
+        if not len(self._rows) or self._rows[0, 0] > now:
+            return None
+        z, variance = self.at(np.array([now]), now)
+        return float(z[0]), float(variance[0])
+
     def since(self, stamp: float) -> Array:
         """Return the rows (K, 3) that determine the heights from ``stamp`` seconds on."""
         return self._rows[max(int(np.searchsorted(self._rows[:, 0], stamp, "left")) - 1, 0) :]

@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from math import ceil, floor, inf
 
+from msgspec import UNSET
+
 from dgorl.errors import MeasurementError
 from dgorl.estimate import LinkState, TeamFrameStatus
 from dgorl.live.agent.announcer import Announcer
@@ -24,10 +26,10 @@ from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.details import write_details
-from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, maneuvers_of, team_pose_of
+from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, maneuvers_of
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
-from dgorl.measurements import FramePose, Measurement, known_at
+from dgorl.measurements import WORLD, FramePose, Measurement, known_at
 from dgorl.motion.corrections import describe_unknown_names
 from dgorl.protocol.bundles.bundle import Moved, Sealed
 from dgorl.protocol.bundles.bundler import Bundler, OdometryRow
@@ -44,6 +46,8 @@ OVERLAP_WARNING_S = 0.05
 """Odometry that overlaps earlier odometry by more than this many seconds causes a warning."""
 QUOTED_BYTES = 80
 """The number of bytes of a bad line that the error line quotes."""
+MOST_UNKNOWN_KEYS = 64
+"""This many unknown keys of input lines are reported, so that keys that keep changing cannot fill the log."""
 SENT_AT_ONCE = 8
 """When a full disk recovers, this many of the newest unsent bundles go out at once. Older ones follow gradually."""
 ALONE_AFTER_S = 5.0
@@ -74,6 +78,7 @@ class Agent:
         self.warnings: deque[tuple[str, dict[str, object]]] = deque(maxlen=100)
         """Warnings that wait to be logged, each with further fields for its log line."""
         self.warnings.extend((what, {}) for what in describe_unknown_names(team.configuration, team.robots))
+        self._unknown_keys: set[str] = set()
         self._odometry_end = -inf
         self._starts_until = now + STARTUP_S
         """Late odometry is no fault before this time, unless it has already been punctual."""
@@ -131,7 +136,14 @@ class Agent:
         history = self.team.configuration.history
         try:
             measured = read_line(
-                line, self.robot, self.team.roster.members, now, history, ahead, self.team.configuration
+                line,
+                self.robot,
+                self.team.roster.members,
+                now,
+                history,
+                ahead,
+                self.team.configuration,
+                self._warn_once,
             )
             for each in measured if isinstance(measured, tuple) else (measured,):
                 if isinstance(each, FramePose):
@@ -144,6 +156,11 @@ class Agent:
             self._rejected[error.reason if isinstance(error, InvalidValue) else BAD_LINE] += 1
             return ErrorLine(str(error), line[:QUOTED_BYTES].decode(errors="replace"))
         return None
+
+    def _warn_once(self, what: str) -> None:
+        if what not in self._unknown_keys and len(self._unknown_keys) < MOST_UNKNOWN_KEYS:
+            self._unknown_keys.add(what)
+            self.warnings.append((what, {}))
 
     def note_clock_step(self, before: float, step: float) -> None:
         """Record that the clock jumped by ``step`` seconds, from about the time ``before``.
@@ -360,6 +377,7 @@ class Agent:
             self._note_journal_error(error)
         traffic, stamp = self.transport.traffic, now if self.latest is None else self.latest.stamp
         late = () if self._sensors.is_carried else late_odometry(self.robot, self._odometry_end, stamp)
+        own, frame_status = (None, TeamFrameStatus.INTERNAL_ERROR) if self.latest is None else self.latest.own_pose()
         if not late and self._odometry_end > -inf:
             self._starts_until = -inf
         return Report(
@@ -385,11 +403,12 @@ class Agent:
             losses=self._gossip.losses(now),
             maneuvers={} if self.latest is None else maneuvers_of(self.latest.estimate),
             faults=(*self._sensors.faults, *self._sensors.carrying(), *(late if now >= self._starts_until else ())),
-            team_pose=None if self.latest is None else team_pose_of(self.latest.estimate),
+            team_pose=own,
             twist=(0.0, 0.0, 0.0) if self.latest is None else self.latest.estimate.twist,
             delay=now - stamp,
-            team_frame_status=self.latest.estimate.team_frame_status if self.latest else TeamFrameStatus.INTERNAL_ERROR,
+            team_frame_status=frame_status,
             dead_reckoning=self._continuity.dead_reckoning,
+            frame=WORLD if self.team.frame_of(self.robot) == WORLD else UNSET,
         )
 
     def close(self) -> None:

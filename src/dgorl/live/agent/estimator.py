@@ -27,7 +27,7 @@ from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Clock, Peer, Sensors, clocks_of, peers_of, sensors_of
 from dgorl.localizer import Team
-from dgorl.measurements import ClockKey, Measurement, Movement, known_at, start_priors
+from dgorl.measurements import WORLD, ClockKey, Measurement, Movement, known_at, start_priors
 from dgorl.motion.corrections import split_corrections
 from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
 from dgorl.protocol.journal.journal import Journal
@@ -88,6 +88,7 @@ class Estimator:
         self._anticipated, self._cpu_ahead_s = -inf, 0.0
         self._is_shared = team.configuration.clock == "shared"
         self._clock, self._file, self._journal = clock, team, journal
+        self._ego = team.frame_of(clock[0])
         self._open_bundles, self._on_journal_error = open_bundles, on_journal_error
         self._guard = FailureGuard(team.configuration.history)
         self._refused: Counter[str] = Counter()
@@ -175,7 +176,8 @@ class Estimator:
         While the estimator is failing, all peers have the status ``isolated``.
         """
         began = time.process_time()
-        parts: ReportParts = isolated_peers(name for name in self._file.robots if name != self._clock[0]), {}, None
+        names = self._file.configuration.tags if self._ego == WORLD else self._file.robots
+        parts: ReportParts = isolated_peers(name for name in names if name not in (self._ego, WORLD)), {}, None
         self._team_stamp, self.latest = now, None
         if not self._guard.is_paused(now):
             with self._guarded(now):
@@ -184,17 +186,23 @@ class Estimator:
                 stamp = now if override else self._team.estimate_time(self._clock[0], self._team_stamp)
                 stamp, own_stamp = self._continuity.timestamps.choose_on_own_clock(stamp, self._team_stamp, now)
                 team = self._team.update(stamp)
-                estimate = self._team.view(self._clock[0], override(team) if override else team, stamp)
+                estimate = self._team.view(self._ego, override(team) if override else team, stamp)
                 parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, own_stamp)
                 # This reads the team pose, which is computed only then, and must be computed under the guard.
                 predictor = self._continuity.follow(self._team.predictor(estimate, self._recent))
-                self.latest = LatestEstimate(predictor, own_stamp)
+                tag = None if self._ego == self._clock[0] else self._clock[0]
+                self.latest = LatestEstimate(predictor, own_stamp, tag, self._height_at(stamp))
         if self.latest is None:
             self._continuity.timestamps.choose(now, now)
         offsets = {robot: clock.offset for robot, clock in self.latest.estimate.clocks.items()} if self.latest else {}
         self._recent.keep(self._team_stamp - LATE, self._team_stamp + self._file.configuration.history, offsets)
         self.cpu_s += time.process_time() - began
         return parts
+
+    def _height_at(self, stamp: float) -> tuple[float, float] | None:
+        """Return the robot's height and its variance at ``stamp`` seconds of team time, if it has measured any."""
+        heights = self._team.history.heights.get(self._ego)
+        return None if heights is None else heights.newest(stamp)
 
     def link_states(self) -> dict[str, LinkState]:
         """Return for each peer whether the latest estimate finds its ranges normal, non-line-of-sight or stale."""

@@ -25,6 +25,7 @@ DOUBT_S = 60.0
 
 DOUBT_WEIGHTS = {
     **dict.fromkeys((ReasonCode.MODEL_MISMATCH, ReasonCode.INCONSISTENT, ReasonCode.SUSPECTED), 4.0),
+    ReasonCode.ANCHOR_MISMATCH: 4.0,
     **dict.fromkeys((ReasonCode.SEVERAL_HYPOTHESES, ReasonCode.UNCONFIRMED), 1.0),
 }
 """The reasons that make an update doubtful. Data that do not fit count more than a search that goes on."""

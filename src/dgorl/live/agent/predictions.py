@@ -7,13 +7,20 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from math import sqrt
 
-from dgorl.estimate import Estimate
+from msgspec import UNSET
+from msgspec.structs import replace
+
+from dgorl.estimate import Estimate, TeamFrameStatus
 from dgorl.estimator.output.prediction import Predictor
-from dgorl.live.telemetry.report import Prediction, maneuvers_of, peers_of, team_pose_of
+from dgorl.live.telemetry.report import OwnPose, Prediction, maneuvers_of, peers_of, team_pose_of, team_pose_of_tag
+from dgorl.measurements import WORLD
 
 HIGHEST_RATE_HZ = 200.0
 """The highest rate that may be requested. Each prediction costs CPU time for every peer."""
+CLIMB_M = 0.3
+"""A height changes by about this much in the second after an update."""
 
 log = logging.getLogger("dgorl.agent")
 
@@ -24,6 +31,10 @@ class LatestEstimate:
 
     predictor: Predictor
     stamp: float
+    tag: str | None = None
+    """The agent's name if it is a tag. The estimate is then that of the world."""
+    height: tuple[float, float] | None = None
+    """The robot's measured height and its variance, in m and m²."""
 
     @property
     def estimate(self) -> Estimate:
@@ -35,8 +46,23 @@ class LatestEstimate:
         now = max(now, self.stamp)
         predicted = self.predictor.predict(self.estimate.stamp + (now - self.stamp))
         peers, maneuvers = peers_of(predicted), maneuvers_of(predicted)
-        own, status = team_pose_of(predicted), predicted.team_frame_status
-        return Prediction(self.estimate.robot, now, peers, self.stamp, maneuvers, own, status)
+        own, status = self._own_pose_in(predicted)
+        robot, frame = self.tag or predicted.robot, WORLD if predicted.robot == WORLD else UNSET
+        return Prediction(robot, now, peers, self.stamp, maneuvers, own, status, predicted.twist, frame)
+
+    def own_pose(self) -> tuple[OwnPose | None, TeamFrameStatus | None]:
+        """Return the agent's own pose in the team frame, and its status. A gateway has neither."""
+        return self._own_pose_in(self.estimate)
+
+    def _own_pose_in(self, estimate: Estimate) -> tuple[OwnPose | None, TeamFrameStatus | None]:
+        if self.tag is not None:
+            return team_pose_of_tag(estimate[self.tag])
+        if estimate.robot == WORLD:
+            return None, None
+        if (own := team_pose_of(estimate)) is not None and self.height is not None:
+            z, variance = self.height
+            own = replace(own, z=z, z_sigma=sqrt(variance + CLIMB_M**2 * (estimate.stamp - self.estimate.stamp)))
+        return own, estimate.team_frame_status
 
 
 class PredictionPublisher:

@@ -1,23 +1,24 @@
 """Converts between a robot's own measurements and the JSON lines that an agent reads.
 
-Each line is one object whose ``type`` selects the measurement. Unknown keys are ignored. Timestamps are in seconds on
-the robot's clock, and the units are those of :mod:`dgorl.measurements`. ``docs/reference/agent.md`` lists the types.
+Each line is one object whose ``type`` selects the measurement. Timestamps are in seconds on the robot's clock, and the
+units are those of :mod:`dgorl.measurements`. ``docs/reference/agent.md`` lists the types.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Collection
-from typing import Any, Union
+from collections.abc import Callable, Collection
+from typing import Any, Union, get_args
 
 import msgspec
 
 from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.io.size_limits import LINE_BYTES, json_problem
-from dgorl.io.text import nearest
+from dgorl.io.text import nearest, quoted
 from dgorl.measurements import (
     LARGEST,
+    WORLD,
     Bearing,
     Covariance,
     Displacement,
@@ -145,6 +146,11 @@ _AnyLine: Any = Union[
 ]
 _lines: msgspec.json.Decoder[_Line] = msgspec.json.Decoder(_AnyLine)
 
+SENDER = "from"
+"""The key with which a gateway's line names the tag or beacon that made the measurement."""
+_KEYS = {line: frozenset({"type", SENDER, *line.__struct_fields__}) for line in get_args(_AnyLine)}
+_objects = msgspec.json.Decoder(dict[str, Any])
+
 _VALUE_KEYS = {
     "odometry": ("v", "omega"),
     "displacement": ("dx", "dy", "dtheta"),
@@ -165,6 +171,7 @@ def read_line(
     history: float,
     ahead: float = 0.0,
     configuration: Configuration | None = None,
+    on_unknown_key: Callable[[str], None] = lambda _: None,
 ) -> Measurement | Notice | tuple[Range, Bearing]:
     """Parse a line that ``robot`` measured. A position line gives a range and a bearing.
 
@@ -172,11 +179,19 @@ def read_line(
     refused. ``ahead`` is subtracted from the timestamps to bring them onto the robot's clock. The range of a
     position names its antennas only if the ``configuration`` needs that, because earlier releases would not use it.
 
+    The lines of the gateway ``world`` name their sender. ``on_unknown_key`` receives a warning for each key that is not
+    used.
+
     Raises InvalidValue if the sensor reported no measurement, and MeasurementError for any other problem.
     """
     if problem := json_problem(line):
         raise MeasurementError(f"the line is not read: {problem}")
-    parsed = _decode(line)
+    parsed, fields = _decode(line)
+    known = _KEYS[type(parsed)]
+    for key in sorted(fields.keys() - known):
+        on_unknown_key(f"the key {quoted(key)} of {fields['type']} lines is unknown and not used{nearest(key, known)}")
+    if robot == WORLD or fields.get(SENDER, robot) != robot:
+        robot = _sender(parsed, fields.get(SENDER), robot, configuration or Configuration())
     try:
         measured = _measured(_shift_timestamps(parsed, ahead) if ahead else parsed, robot)
     except ArithmeticError as error:
@@ -194,11 +209,26 @@ def read_line(
     return measured
 
 
-def line_of(measurement: Measurement | Notice) -> bytes:
+def _sender(parsed: _Line, name: object, agent: str, configuration: Configuration) -> str:
+    """Return the tag or beacon that a gateway's line names. Raises MeasurementError if it may not pass that on."""
+    if agent != WORLD:
+        advice = "leave it out, or pass on the lines of tags with `dgorl agent --robot world`"
+        raise MeasurementError(f"`from` names {quoted(str(name))}, but this is the agent of {agent}; {advice}")
+    if type(parsed) not in _SCALAR_LINES and not isinstance(parsed, _Height):
+        raise MeasurementError("a gateway takes only the ranges and heights of tags; a robot needs its own agent")
+    if not isinstance(name, str):
+        raise MeasurementError("a gateway's line needs `from`: the name of the tag or anchor that measured, as text")
+    if name not in configuration.beacons and configuration.odometry.get(name) != "none":
+        hint = nearest(name, [*configuration.tags, *configuration.beacons])
+        raise MeasurementError(f"`from` names {quoted(name)}, which is no tag or beacon of the team file{hint}")
+    return name
+
+
+def line_of(measurement: Measurement | Notice, sender: str | None = None) -> bytes:
     """Return the JSON line for a measurement, without a line break. This is the inverse of :func:`read_line`.
 
-    The field ``epoch`` of odometry is omitted, because the agent assigns it. Raises MeasurementError for a known
-    initial pose.
+    The field ``epoch`` of odometry is omitted, because the agent assigns it. A line for a gateway needs its ``sender``.
+    Raises MeasurementError for a known initial pose.
     """
     match measurement:
         case Odometry(_, start, end, v, omega, _, gyro_aided):
@@ -223,12 +253,14 @@ def line_of(measurement: Measurement | Notice) -> bytes:
             line = next(line for line, kind in _SCALAR_LINES.items() if kind is kind_of(measurement))
             _, _, stamp, *rest = kind_of(measurement).values(measurement)
             parsed = line(stamp, robots_of(measurement)[1], *rest)
-    return msgspec.json.encode(parsed).replace(b',"nlos_probability":null', b"")
+    fields = parsed if sender is None else msgspec.to_builtins(parsed) | {SENDER: sender}
+    return msgspec.json.encode(fields).replace(b',"nlos_probability":null', b"")
 
 
-def _decode(line: bytes) -> _Line:
+def _decode(line: bytes) -> tuple[_Line, dict[str, Any]]:
+    """Return the content of a line, and all of its keys with their values."""
     try:
-        return _lines.decode(line)
+        return _lines.decode(line), _objects.decode(line)
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
         problem = error
     # Strict JSON has no NaN or Infinity, but Python's json module writes both, for values and for extra keys alike.
@@ -245,7 +277,7 @@ def _decode(line: bytes) -> _Line:
         msgspec.json.encode(parsed)  # The json module also accepts strings that are not valid Unicode.
     except (msgspec.MsgspecError, ValueError, OverflowError) as error:
         raise MeasurementError(str(error)) from error
-    return parsed
+    return parsed, fields
 
 
 def _require_valid(kind: str, value: float | None) -> None:

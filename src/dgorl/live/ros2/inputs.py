@@ -131,6 +131,12 @@ class Inputs:
         """Return the faults of the robot's odometry, its late topics, and the antennas that TF places elsewhere."""
         robot, sensors = self._settings.robot, list(self._sensors.values())
         faults = [*(fault for sensor in sensors for fault in sensor.faults), *self._team_transform_faults()]
+        faults += (
+            fault
+            for sensor in sensors
+            if sensor.odometry_frames
+            for fault in self._prefix_faults(*sensor.odometry_frames)
+        )
         frames = {frame: since for sensor in sensors for frame, since in list(sensor.antenna_frames.items())}
         for frame, since in sorted(frames.items()):
             place = antenna_in(self._static_transforms, frame)
@@ -144,6 +150,18 @@ class Inputs:
         """Return a robot's pose in its ``odom`` frame at a time in seconds. It is known only if TF is published."""
         history = self._histories.get(robot)
         return None if history is None else history.pose_at(stamp)
+
+    def _prefix_faults(self, since: float, frame: str, child_frame: str) -> Iterator[SensorFault]:
+        """Yield a fault for each frame that the odometry names, and that the node publishes with a prefix."""
+        settings, robot = self._settings, self._settings.robot
+        used = [("body frame", child_frame.lstrip("/"), settings.frames.base_of(robot), "--base-frame")]
+        if settings.tf and not settings.team_tf:  # The transform from the team frame has its own check.
+            used.append(("odometry frame", frame.lstrip("/"), settings.frames.odom_of(robot), "--odom-frame"))
+        for sensor, name, published, option in used:
+            if name and published.endswith(f"/{name}"):
+                action = f"the outputs name it {published}, which other nodes may not find in TF"
+                advice = f"pass {option} {name}, unless TF has the name {published} too"
+                yield SensorFault(robot, sensor, since, f"is named {name}", action, advice)
 
     def _team_transform_faults(self) -> Iterator[SensorFault]:
         """Yield what in the robot's odometry keeps the transform from the team frame out of its TF tree."""

@@ -16,8 +16,11 @@ from dgorl.io.text import nearest, quoted
 from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import SECTIONS, BagMap, MeasurementRule, PoseSource, Robot
 from dgorl.logs.bags.readings import RadioNames
+from dgorl.measurements import WORLD
 
 ABSOLUTE_NAME = re.compile(r"(/[A-Za-z_]\w*)+", re.ASCII)
+
+MOST_EXPECTED_TOPICS = 1000
 
 IMU = "sensor_msgs/msg/Imu"
 TRANSFORMS = "tf2_msgs/msg/TFMessage"
@@ -45,14 +48,15 @@ def read_live_map(
     """Read a topic map, resolve its topics in a namespace, and add the names in ``team`` that it does not list.
 
     ``team`` includes the ``beacons`` and ``tags``. Raises LogError if the topic map is invalid, names a robot outside
-    the team, or has no odometry for ``robot``.
+    the team, or has no odometry for a ``robot`` that is neither a tag nor the gateway.
     """
     check_namespace(namespace)
     bag_map = read_map(path)
     for name in bag_map.robots:
         if name not in team:
             raise bag_map.error(f"robots.{name}", f"is not in the team file{nearest(name, team)}")
-    if robot not in bag_map.robots or bag_map.robots[robot].odometry is None:
+    needs_odometry = robot != WORLD and robot not in tags
+    if needs_odometry and (robot not in bag_map.robots or bag_map.robots[robot].odometry is None):
         problem = f"the map has no odometry topic for {robot}. Add `{robot}: {{odometry: /odom}}` under `robots`."
         raise LogError(path, bag_map.lines.get("robots"), problem)
 
@@ -83,11 +87,14 @@ def expected_topics(bag_map: BagMap, robot: str) -> dict[str, str]:
     for them.
     """
     ids = {text: name for name, entry in bag_map.robots.items() for text in (name, *entry.tags)}
-    topics = {}
+    # The gateway finds the topics of a large site by discovery, because most pairs are never measured.
+    tags = {name for name, entry in bag_map.robots.items() if entry.is_tag}
+    topics, senders = {}, {robot} if robot != WORLD else tags if len(tags) * len(ids) <= MOST_EXPECTED_TOPICS else set()
     for rule in bag_map.readings:
         own, other = ("{to}", "{from}") if _measuring_end(rule) else ("{from}", "{to}")
-        for own_id in (text for text, name in ids.items() if name == robot):
-            for other_id in (text for text, name in ids.items() if name != robot or other not in rule.topic):
+        for own_id in (text for text, name in ids.items() if name in senders):
+            others = (text for text, name in ids.items() if name not in (*senders, WORLD) or other not in rule.topic)
+            for other_id in others:
                 topic = rule.topic.replace(own, own_id).replace(other, other_id)
                 if ABSOLUTE_NAME.fullmatch(topic) and is_own_topic(bag_map, robot, topic):
                     topics[topic] = "sensor_msgs/msg/Range" if rule.value == "range" else "std_msgs/msg/Float32"

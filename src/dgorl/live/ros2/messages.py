@@ -13,6 +13,7 @@ from dgorl.configuration import Motion
 from dgorl.estimate import Status, TeamFrameStatus
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import Move, OwnPose, Peer, Report, Upper
+from dgorl.measurements import WORLD
 from dgorl.motion.faults import SensorFault
 from dgorl.polar import Polar
 
@@ -31,11 +32,14 @@ COVARIANCE_INDICES = (0, 1, 5, 7, 11, 35), (0, 6, 30, 7, 31, 35)
 TWIST_SPAN_S, TWIST_SCALE_SIGMA = 0.3, 0.02
 """A twist is the mean over this many seconds of odometry, whose calibrated scale is uncertain by this share."""
 
+UNKNOWN_VARIANCE = 1e6
+"""The variance of a value that is not estimated. With 0, a filter that fuses it would take it to be exact."""
+
 OK, WARN, STALE = 0, 1, 3
 """The levels of diagnostic_msgs/DiagnosticStatus."""
 LEVELS = {Status.TRACKED: OK, Status.POSITION: OK, Status.ISOLATED: STALE}
 
-ARROW, CYLINDER, TEXT = 0, 3, 9
+ARROW, CUBE, CYLINDER, TEXT = 0, 1, 3, 9
 """The types of visualization_msgs/Marker."""
 DELETE_ALL = 3
 SIGMAS_FOR_95_PERCENT = sqrt(-2.0 * log(0.05))
@@ -68,6 +72,19 @@ def odometry(
     """Return a nav_msgs/Odometry with the pose of ``child_frame``, and its twist (vx, vy, omega) in that frame."""
     located = _with_covariance(pose, covariance or (0.0,) * 6)
     return {"header": stamped, "child_frame_id": child_frame, "pose": located, "twist": {"twist": _twist(twist)}}
+
+
+def in_space(located: Message, known: Peer | OwnPose) -> Message:
+    """Return a planar geometry_msgs/PoseWithCovariance with the height that is known, and unknown roll and pitch."""
+    covariance, pose = with_unknown_axes(located["covariance"]), located["pose"]
+    if isinstance(known.z, float) and isinstance(known.z_sigma, float):
+        covariance[14], pose = known.z_sigma**2, pose | {"position": pose["position"] | {"z": known.z}}
+    return {"pose": pose, "covariance": covariance}
+
+
+def with_unknown_axes(covariance: Sequence[float], axes: Collection[int] = (2, 3, 4)) -> list[float]:
+    """Return a 6 × 6 covariance in which some axes are unknown. By default, these are z, roll and pitch."""
+    return [UNKNOWN_VARIANCE if k % 7 == 0 and k // 7 in axes else value for k, value in enumerate(covariance)]
 
 
 def twist_covariance(twist: Sequence[float], motion: Motion, *, has_gyro: bool) -> list[float]:
@@ -151,6 +168,7 @@ def status(
     own_maneuver = _maneuver_values(report.maneuvers.get(report.robot))
     # An agent of release 0.4.0 reports only the pose.
     frame = report.team_frame_status or (TeamFrameStatus.VALID if report.team_pose else TeamFrameStatus.NO_REFERENCE)
+    frame = TeamFrameStatus.VALID if report.robot == WORLD else frame
     is_valid = frame is TeamFrameStatus.VALID
     agent = {
         "level": OK if is_valid else WARN,
@@ -188,7 +206,7 @@ def _maneuver_values(move: Move | None) -> dict[str, str]:
     return {f"maneuver_{name}": f"{getattr(move, name):.3f}" for name in ("v", "omega", "duration")}
 
 
-def markers(stamped: Message, report: Report) -> Message:
+def markers(stamped: Message, report: Report, anchors: Mapping[str, Sequence[float]] | None = None) -> Message:
     """Return a 95 % ellipse and an arrow for each hypothesis of each peer. Less probable hypotheses are fainter."""
     result: list[Message] = [{"action": DELETE_ALL, "pose": planar_pose((0.0, 0.0, 0.0))}]
 
@@ -196,6 +214,11 @@ def markers(stamped: Message, report: Report) -> Message:
         common = {"header": stamped, "ns": namespace, "id": number, "lifetime": _time(MARKER_LIFETIME_S)}
         result.append(common | {"color": dict(zip("rgba", color, strict=True))} | shape)
 
+    for name, (x, y) in (anchors or {}).items():
+        size, gray = dict.fromkeys("xyz", TEXT_HEIGHT_M), (0.5, 0.5, 0.5, 1.0)
+        add(f"{name}/anchor", 0, gray, type=CUBE, pose=planar_pose((x, y, 0.0)), scale=size)
+        above = planar_pose((x, y, 0.0), z=2 * TEXT_HEIGHT_M)
+        add(f"{name}/name", 0, gray, type=TEXT, pose=above, scale={"z": TEXT_HEIGHT_M}, text=printable(name))
     for name, peer in report.peers.items():
         hypotheses = [(h.probability, h.pose, h.covariance) for h in peer.hypotheses]
         if not hypotheses and peer.pose is not None and peer.covariance is not None:

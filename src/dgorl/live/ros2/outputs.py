@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable
+from math import inf
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -17,7 +18,7 @@ from dgorl.live.ros2.lost_peers import LostPeers
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import peer_odom_frame
 from dgorl.live.ros2.settings import BridgeSettings, check_ros_names, ros_name
-from dgorl.live.telemetry.report import Pose, Prediction, Report, estimates_of, without_expired
+from dgorl.live.telemetry.report import Peer, Pose, Prediction, Report, estimates_of, without_expired
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 
@@ -30,6 +31,8 @@ ROBOT_TOPICS = {
     "clearing": obstacles.CLOUD,
 }
 PEER_TOPICS = {"pose": messages.POSE, "predicted_pose": messages.POSE, "velocity": messages.VELOCITY}
+CLOCK_STEP_S = 5.0
+"""If an estimate is this much older than the last prediction, the clock has been set back."""
 TF_VALID_PERIODS = 2
 """The transform from the team frame is dated this many updates ahead, as by AMCL, so that TF covers the present."""
 TF_MARGIN_S = 1e-5
@@ -51,9 +54,11 @@ class Outputs:
     def __init__(self, settings: BridgeSettings, node: Node, inputs: Inputs) -> None:
         self._settings, self._node, self._inputs = settings, node, inputs
         self.prefix = resolve(f"dgorl/{ros_name(settings.robot)}/", settings.namespace)
-        self._frame = settings.frames.base_of(settings.robot)
+        self._frame = settings.frames.team if settings.is_among_anchors else settings.frames.base_of(settings.robot)
+        self._odometry_stamp = -inf
         self._tf_topic = resolve(settings.tf_topic, settings.namespace)
         self._peers: list[str] = []
+        self._ros_names: set[str] = set()
         self.lost_peers = LostPeers()
         self._team_transforms: deque[_TeamTransform] = deque(maxlen=4 * TF_VALID_PERIODS)
         for name, message_type in ROBOT_TOPICS.items():
@@ -70,13 +75,14 @@ class Outputs:
         header = messages.header(report.stamp, self._frame)
         self._publish_maneuver(report)
         for name, peer in report.peers.items():
-            self._publish_for_peer(name, "pose", messages.peer_pose(header, peer))
+            self._publish_for_peer(name, "pose", self._peer_pose(header, peer))
             self._publish_for_peer(name, "velocity", messages.peer_velocity(header, peer))
         if self._settings.tf and (transforms := self._transforms(report)):
             self._node.publish(self._tf_topic, {"transforms": transforms})
         self._publish_team_pose(report)
-        self._publish_obstacles(header, report)
-        self._node.publish(self.prefix + "markers", messages.markers(header, report))
+        if not self._settings.is_among_anchors:
+            self._publish_obstacles(header, report)
+        self._node.publish(self.prefix + "markers", messages.markers(header, report, self._settings.anchors))
         status = messages.status(report, self._inputs.skipped(), self._inputs.faults(), self.lost_peers.names)
         self._node.publish(self.prefix + "status", status)
 
@@ -96,12 +102,19 @@ class Outputs:
             self._team_transforms[-1] = last._replace(T_team_odom=corrected)
 
     def publish_prediction(self, prediction: Prediction) -> None:
-        """Publish the predicted pose of each located peer, and the motion that is suggested to this robot."""
+        """Publish the predicted pose of each located peer and of this robot, and its suggested motion."""
         self._publish_maneuver(without_expired(prediction, self._settings.now()))
         header = messages.header(prediction.stamp, self._frame)
         for name, peer in prediction.peers.items():
             if name != WORLD:
-                self._publish_for_peer(name, "predicted_pose", messages.peer_pose(header, peer))
+                self._publish_for_peer(name, "predicted_pose", self._peer_pose(header, peer))
+        self._publish_team_odometry(prediction)
+
+    def _peer_pose(self, header: messages.Message, peer: Peer) -> messages.Message | None:
+        message = messages.peer_pose(header, peer)
+        if message is not None and self._settings.is_among_anchors:
+            message["pose"] = messages.in_space(message["pose"], peer)
+        return message
 
     def _publish_maneuver(self, line: Report | Prediction) -> None:
         """Publish the motion that is suggested to this robot to help localization.
@@ -118,16 +131,29 @@ class Outputs:
         settings, own = self._settings, report.team_pose
         if own is None:
             return
-        header = messages.header(report.stamp, settings.frames.team)
-        odometry = messages.odometry(header, self._frame, own.pose, report.twist, own.covariance)
-        has_gyro = settings.bag_map.robots[settings.robot].imu is not None
-        odometry["twist"]["covariance"] = messages.twist_covariance(report.twist, settings.motion, has_gyro=has_gyro)
-        self._node.publish(self.prefix + "team_odometry", odometry)
+        self._publish_team_odometry(report)
         if settings.team_tf and (T_odom_ego := self._inputs.odometry_pose(report.robot, report.stamp)) is not None:
             date = report.updated + TF_VALID_PERIODS * settings.period + 2 * TF_MARGIN_S
             T_team_odom = _transform_to_odom(own.pose, T_odom_ego)
             self._team_transforms.append(_TeamTransform(date, T_team_odom, report.stamp, own.pose))
             self._publish_team_transforms([(date, T_team_odom)])
+
+    def _publish_team_odometry(self, line: Report | Prediction) -> None:
+        """Publish the robot's pose in the team frame, unless a prediction has already described a later time."""
+        settings, own = self._settings, line.team_pose
+        if own is None or 0.0 <= self._odometry_stamp - line.stamp < CLOCK_STEP_S:
+            return
+        self._odometry_stamp, header = line.stamp, messages.header(line.stamp, settings.frames.team)
+        odometry = messages.odometry(
+            header, settings.frames.base_of(settings.robot), own.pose, line.twist, own.covariance
+        )
+        odometry["pose"] = messages.in_space(odometry["pose"], own)
+        has_gyro = settings.bag_map.robots[settings.robot].imu is not None
+        covariance = messages.twist_covariance(line.twist, settings.motion, has_gyro=has_gyro)
+        # A twist is in the body frame, whose heading a tag does not know.
+        unknown = range(6) if settings.is_among_anchors else range(2, 5)
+        odometry["twist"]["covariance"] = messages.with_unknown_axes(covariance, unknown)
+        self._node.publish(self.prefix + "team_odometry", odometry)
 
     def _publish_team_transforms(self, poses: Iterable[tuple[float, Pose]]) -> None:
         """Publish values of ``T_team_odom``, each with its time in seconds."""
@@ -145,7 +171,9 @@ class Outputs:
         self._node.publish(self.prefix + "clearing", obstacles.cloud(header, obstacles.clearing_points()))
 
     def _add_peer(self, peer: str) -> None:
-        check_ros_names([self._settings.robot, *self._peers, peer])
+        if ros_name(peer) == ros_name(self._settings.robot) or ros_name(peer) in self._ros_names:
+            check_ros_names([self._settings.robot, *self._peers, peer])
+        self._ros_names.add(ros_name(peer))
         for name, message_type in PEER_TOPICS.items():
             self._node.advertise(f"{self.prefix}{ros_name(peer)}/{name}", message_type)
         self._peers.append(peer)

@@ -25,7 +25,8 @@ from dgorl.logs.bags.message_types import TF
 from dgorl.logs.bags.pose_messages import PoseReader, PoseSample, for_type, is_selected, source_reader
 from dgorl.logs.bags.stamps import header_stamp, seconds
 from dgorl.logs.bags.transforms import TransformTree
-from dgorl.measurements import Measurement
+from dgorl.logs.log import attribute_to_robot
+from dgorl.measurements import WORLD, Measurement, Range
 from dgorl.motion.faults import SensorFault
 from dgorl.sensing.kinds import robots_of
 
@@ -155,6 +156,9 @@ class TopicSensor:
         self.other_robots: set[str] = set()
         self.antenna_frames: dict[str, float] = {}
         self._robot, self._topic = robot, topic
+        self._senders, self._beacons = bag_map.passive if robot == WORLD else {robot}, bag_map.beacons
+        self.odometry_frames: tuple[float, str, str] | None = None
+        """The time of the first odometry in seconds, and the names that it gives to its frame and the robot's."""
         self._tree = tree = TransformTree(robot) if static_transforms is None else static_transforms
         source, imu = self.reader.odometry, bag_map.robots[robot].imu
         self._odometry = LiveOdometry(bag_map, robot, source, tree, self.skipped) if source else None
@@ -194,16 +198,18 @@ class TopicSensor:
         for pose, pose_ns in poses:
             assert self._odometry is not None
             self._tree.odometry_frame = pose.child_frame
+            self.odometry_frames = self.odometry_frames or (seconds(pose_ns), pose.frame, pose.child_frame)
             measurements += self._odometry.add(pose, pose_ns, has_jitter=self.reader.uses_arrival_time)
         measurements += self.reader.harvest.readings
         self.reader.harvest.readings.clear()
-        for measurement in measurements:
-            if (author := robots_of(measurement)[0]) != self._robot:
+        for given in measurements:
+            measurement = attribute_to_robot(given, self._beacons) if isinstance(given, Range) else given
+            if (author := robots_of(measurement)[0]) not in self._senders:
                 self.other_robots.add(author)
                 continue
             if self._is_radio and frame_of(message).lstrip("/") in self._tree:
                 self.antenna_frames.setdefault(frame_of(message), seconds(stamp_ns))
             try:
-                yield line_of(measurement)
+                yield line_of(measurement, author if self._robot == WORLD else None)
             except MeasurementError as error:
                 self.skipped[f"{error}, on {self._topic}"] += 1

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -12,6 +12,7 @@ from dgorl.configuration import Motion, Place
 from dgorl.errors import ConfigurationError
 from dgorl.live.ros2.live_map import resolve
 from dgorl.logs.bags.mapping import BagMap
+from dgorl.measurements import WORLD
 
 PLACEHOLDER = "{robot}"
 
@@ -72,6 +73,13 @@ class BridgeSettings:
     """The radius of a peer as an obstacle, in meters."""
     motion: Motion = field(default_factory=Motion)
     """The noise and the limits of the robot's odometry."""
+    anchors: Mapping[str, tuple[float, float]] | None = None
+    """The positions of the surveyed beacons in meters, if the peers are in the team frame."""
+
+    @property
+    def is_among_anchors(self) -> bool:
+        """Whether the agent is a tag or the gateway, whose peers are in the team frame."""
+        return self.robot == WORLD or self.bag_map.robots[self.robot].is_tag
 
     @property
     def static_tf_topic(self) -> str:

@@ -19,7 +19,7 @@ from dgorl.live.gossip.neighbors import LINK_TIMEOUT_S
 from dgorl.live.telemetry.details import Details, read_details, with_details
 from dgorl.live.telemetry.telemetry import Telemetry, check_head, read_telemetry
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Bucket, Received
-from dgorl.measurements import valid_name
+from dgorl.measurements import valid_agent_name
 from dgorl.protocol.bundles.envelope import Reason, Rejected, decode, unwrap, verify
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.wire import LIMITS
@@ -120,7 +120,7 @@ class Observer:
         for message in messages:
             seen = self.robots.get(message.sender)
             if seen is None:
-                if not valid_name(message.sender):
+                if not valid_agent_name(message.sender):
                     self.nameless += 1
                 elif message.sender in self.strangers or len(self.strangers) < STRANGERS:
                     self.strangers[message.sender] += 1

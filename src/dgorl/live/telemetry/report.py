@@ -21,6 +21,7 @@ from dgorl.estimate import (
     TeamPose,
     polar_of,
 )
+from dgorl.measurements import WORLD
 from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array
 
@@ -78,6 +79,9 @@ class OwnPose(msgspec.Struct, frozen=True):
     tangent_covariance: Upper
     jumps: int
     propagated_by: str | None = None
+    z: float | msgspec.UnsetType = msgspec.UNSET
+    """The height above the ground plane in meters. It and its standard deviation are omitted if it is unknown."""
+    z_sigma: float | msgspec.UnsetType = msgspec.UNSET
 
     def to_team_pose(self) -> TeamPose:
         """Convert the pose from its JSON form."""
@@ -180,6 +184,8 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     """Whether there is a ``team_pose``, or why not. Releases up to 0.4.0 do not report it."""
     dead_reckoning: Pose = (0.0, 0.0, 0.0)
     """The robot's motion since the agent started, by its calibrated odometry and gyro alone."""
+    frame: str | msgspec.UnsetType = msgspec.UNSET
+    """It is ``world`` if the peers are tags in the world frame, and omitted if they are in the robot's own."""
 
     @property
     def updated(self) -> float:
@@ -204,6 +210,8 @@ class Prediction(msgspec.Struct, frozen=True, tag_field="type", tag="prediction"
     maneuvers: dict[str, Move] = {}
     team_pose: OwnPose | None = None
     team_frame_status: TeamFrameStatus | None = None
+    twist: tuple[float, float, float] = (0.0, 0.0, 0.0)
+    frame: str | msgspec.UnsetType = msgspec.UNSET
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""
@@ -260,6 +268,17 @@ def team_pose_of(estimate: Estimate) -> OwnPose | None:
         return None
     covariances = _upper(own.covariance), _upper(own.tangent_covariance)
     return OwnPose(own.frame, _pose(own.pose), *covariances, own.jumps, own.propagated_by)
+
+
+def team_pose_of_tag(tag: PeerEstimate) -> tuple[OwnPose | None, TeamFrameStatus]:
+    """Return a tag's own pose and its status, from its estimate in the world frame."""
+    if tag.reason_code is ReasonCode.INTERNAL_ERROR:
+        return None, TeamFrameStatus.INTERNAL_ERROR
+    peer = _peer(tag)
+    if peer.status is not Status.POSITION or peer.pose is None or not peer.covariance or not peer.tangent_covariance:
+        return None, TeamFrameStatus.NOT_LOCATED
+    own = OwnPose(WORLD, peer.pose, peer.covariance, peer.tangent_covariance, peer.jumps, None, peer.z, peer.z_sigma)
+    return own, TeamFrameStatus.VALID
 
 
 def clocks_of(estimate: Estimate) -> dict[str, Clock]:

@@ -24,13 +24,14 @@ def snapshot(
     is relative to team time if clocks are estimated, and to the robots' median otherwise.
     """
     clocks = clocks_ahead(team, observer, now)
+    anchors = next(filter(None, map(team.anchors_for, team.robots)), None)
     return {
         "team": team.team,
         "clock": team.configuration.clock,
         "robots": {robot: _robot(team, seen, robot in present, clocks, now) for robot, seen in observer.robots.items()},
         "strangers": sorted({*present, *observer.strangers} - set(team.robots)),
         "nameless": nameless or int(observer.nameless > 0),
-    }
+    } | ({"anchors": anchors} if anchors else {})
 
 
 def clocks_ahead(team: TeamFile, observer: Observer, now: float) -> dict[str, tuple[float, float | None]]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from itertools import chain
+from itertools import chain, islice
 from math import isfinite, sqrt
 from statistics import median
 from typing import Annotated
@@ -21,7 +21,7 @@ from dgorl.estimate import LinkState, Status
 from dgorl.live.gossip.messages import Head
 from dgorl.live.telemetry.report import Clock, Hypothesis, Peer, Pose, Report, Sensors, TrafficTotals, Upper
 from dgorl.live.transport.transport import TELEMETRY, Losses
-from dgorl.measurements import LARGEST, WORLD, valid_name
+from dgorl.measurements import LARGEST, valid_agent_name
 from dgorl.protocol.bundles.envelope import Reason, Rejected, decode, unwrap, verify, wrap
 from dgorl.protocol.bundles.keys import Roster, Signer
 from dgorl.protocol.bundles.wire import BITS_64, Text, short
@@ -148,7 +148,7 @@ class TelemetryWriter:
             self._number,
             self._configuration,
             dgorl.__version__,
-            [_peer(name, peer) for name, peer in report.peers.items()],
+            [_peer(name, peer) for name, peer in islice(report.peers.items(), NAMES)],
             [(name, clock.offset, clock.drift, clock.sigma) for name, clock in report.clocks.items()],
             [(name, to_small(1e3 * share)) for name, share in losses.items()],
             rates,
@@ -167,7 +167,7 @@ def read_telemetry(payload: bytes, sender: str, roster: Roster) -> Telemetry:
     check_head(body, sender, roster)
     verify(TELEMETRY, sender, signature, data, roster)
     named = chain((peer.robot for peer in body.peers), body.present, (n for n, *_ in chain(body.clocks, body.losses)))
-    if not all(name == WORLD or valid_name(name) for name in named):
+    if not all(map(valid_agent_name, named)):
         raise Rejected(Reason.MALFORMED, "the message contains an invalid robot name")
     ages = (peer.age for peer in body.peers if peer.age is not None)
     odd = (value for _, value in body.odd)

@@ -31,7 +31,7 @@ from dgorl.live.transport.transport import (
     Received,
     Traffic,
 )
-from dgorl.measurements import valid_name
+from dgorl.measurements import valid_agent_name
 
 QUEUE = 4096
 """The largest number of messages that are kept between polls. Further ones are dropped and counted."""
@@ -237,7 +237,7 @@ class ZenohTransport:
         robot, _ = _named(str(sample.key_expr))
         if robot == self._robot or not robot:
             return
-        known = self._present if valid_name(robot) else self._nameless
+        known = self._present if valid_agent_name(robot) else self._nameless
         with self._lock:
             if sample.kind != zenoh.SampleKind.PUT:
                 known.discard(robot)

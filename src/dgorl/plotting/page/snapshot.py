@@ -23,13 +23,15 @@ class RobotView:
     """The peer estimates that one robot reported ``age`` seconds ago.
 
     ``details`` holds the robot's row in the page's table, as column header → text. ``losses`` maps each sender to the
-    fraction of its messages that this robot did not receive.
+    fraction of its messages that this robot did not receive. ``anchors`` is given if the peers are tags in the world
+    frame, and holds the positions of the surveyed beacons.
     """
 
     peers: Mapping[str, PeerEstimate]
     age: float = 0.0
     details: Mapping[str, str] = field(default_factory=dict)
     losses: Mapping[str, float] = field(default_factory=dict)
+    anchors: Mapping[str, Sequence[float]] | None = None
 
 
 def snapshot(
@@ -52,24 +54,25 @@ def _encode_view(view: RobotView) -> dict[str, Any]:
     T_ego_world = view.peers[WORLD].pose if WORLD in view.peers else None
     silence = f"silent for {view.age:.0f} s" if view.age >= LATE_AFTER_S else ""
     return {
-        "is_body_frame": T_ego_world is None,
+        "is_body_frame": T_ego_world is None and view.anchors is None,
+        "anchors": None if view.anchors is None else {name: list(at) for name, at in view.anchors.items()},
         "pose": column(np.zeros(3) if T_ego_world is None else inverse(T_ego_world)),
         "silence": silence,
         "details": sanitize(view.details),
         "losses": {sender: round(fraction, 3) for sender, fraction in view.losses.items()},
-        "peers": {name: _encode_peer(peer, view.age, silence) for name, peer in view.peers.items() if name != WORLD},
+        "peers": {name: _encode_peer(peer, view, silence) for name, peer in view.peers.items() if name != WORLD},
     }
 
 
-def _encode_peer(peer: PeerEstimate, view_age: float, silence: str) -> dict[str, Any]:
-    age = data_age(peer) + view_age
+def _encode_peer(peer: PeerEstimate, view: RobotView, silence: str) -> dict[str, Any]:
+    age = data_age(peer) + view.age
     covariance = np.full((3, 3), np.nan) if peer.covariance is None else peer.covariance
     return {
         "pose": None if peer.pose is None else column(peer.pose),
         "ellipse": column(ellipse(covariance)),
         "heading_bound": column(heading_bound(covariance[None]), 1)[0],
         "has_heading": has_heading(peer.covariance, peer.status),
-        "is_tag": peer.measurement_age is not None,
+        "is_tag": peer.measurement_age is not None or view.anchors is not None,
         "status": str(peer.status),
         "reason": sanitize(peer.reason),
         "reason_code": "" if peer.reason_code is ReasonCode.NONE else str(peer.reason_code),

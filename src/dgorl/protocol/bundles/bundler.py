@@ -16,6 +16,7 @@ from dgorl.errors import MeasurementError
 from dgorl.estimator.sensors.gyro import GyroFusion
 from dgorl.estimator.store.selection import UNREPORTED, Order, pose_order, sample
 from dgorl.measurements import (
+    WORLD,
     ClockReading,
     Covariance,
     Displacement,
@@ -81,12 +82,14 @@ class Bundler:
     def add(self, measurement: Measurement) -> None:
         """Queue a measurement of this robot. Gyro samples are fused into the odometry and are not sent.
 
+        The gateway has none of its own, and passes on those of tags and beacons.
         Raises MeasurementError for another robot's measurement, or one that a bundle cannot carry.
         """
         if isinstance(measurement, RelativePose) and measurement.prior:
             raise MeasurementError("a bundle cannot carry a known initial pose; put it under `start` in the team file")
         author = robots_of(measurement)[0]
-        if author != self.robot:
+        is_passed_on = self.robot == WORLD and isinstance(measurement, Scalar | Height)
+        if author != self.robot and not is_passed_on:
             raise MeasurementError(f"{author} measured this, not {self.robot}")
         if isinstance(measurement, YawRate):
             self._gyro.add(measurement)

@@ -20,6 +20,7 @@ from cryptography.hazmat.primitives.serialization import (
 )
 
 from dgorl.errors import DgorlError, OutputError
+from dgorl.measurements import WORLD
 
 PUBLIC_BYTES = 32
 OWNER = b"Robot: "
@@ -81,12 +82,18 @@ class Roster:
         self.team = team
         self.insecure = insecure
         self.robots = tuple(sorted(keys))
-        self.members = (*self.robots, *beacons)
+        self.passive = frozenset(beacons := tuple(beacons))
+        """The beacons and tags, in whose names the gateway may measure."""
+        self.members = tuple(dict.fromkeys(name for name in (*self.robots, *beacons) if name != WORLD))
         self._names, self._members = frozenset(self.robots), frozenset(self.members)
         self._keys = {} if insecure else {robot: public_key(robot, key) for robot, key in keys.items()}
 
     def __contains__(self, robot: object) -> bool:
         return robot in self._names
+
+    def is_robot(self, name: str) -> bool:
+        """Return whether the name belongs to an agent that is neither a tag nor the gateway."""
+        return name in self._names and name != WORLD and name not in self.passive
 
     def measurable(self, name: str) -> bool:
         """Return whether the name belongs to a robot, a beacon or a tag of the team."""

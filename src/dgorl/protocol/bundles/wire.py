@@ -18,6 +18,7 @@ from msgspec import Meta
 from dgorl.errors import MeasurementError
 from dgorl.measurements import (
     LARGEST,
+    WORLD,
     ClockReading,
     Covariance,
     Displacement,
@@ -50,6 +51,9 @@ GYRO_VERSION = 2
 
 NLOS_VERSION = 3
 """The format version of bundles in which a range has an NLOS probability."""
+
+GATEWAY_VERSION = 4
+"""The format version of the gateway's bundles, which name the tag or beacon that made each measurement."""
 
 ROWS = 1024
 """The largest number of rows of one kind in a bundle."""
@@ -133,7 +137,9 @@ _Pose = tuple[Index, Index, float, float, float, Covariance]
 _POSES: tuple[str, Any, list[Any]] = "poses", Annotated[list[_Pose], Many], []
 _GYRO_AIDED: tuple[str, Any, list[Any]] = "gyro_aided", Annotated[list[Index], Many], []
 """Indices of the gyro-aided odometry rows. Twists are counted first, then displacements."""
-_FIELDS = [*map(_table, KINDS[:3]), _CLOCKS, _HEIGHTS, _POSES, _GYRO_AIDED, *map(_table, KINDS[3:])]
+_SENDERS: tuple[str, Any, list[Any]] = "senders", Annotated[list[Index], Meta(max_length=4 * ROWS)], []
+"""In the gateway's bundles, the name that made each of the ``readings`` and then each of the heights."""
+_FIELDS = [*map(_table, KINDS[:3]), _CLOCKS, _HEIGHTS, _POSES, _GYRO_AIDED, _SENDERS, *map(_table, KINDS[3:])]
 TABLES = tuple(name for name, _, _ in _FIELDS)
 """The names of the tables that follow the odometry, in wire order. A new table must be appended."""
 
@@ -150,6 +156,8 @@ def seal(bundle: Bundle, signer: Signer) -> Sealed:
 
 def format_version(bundle: Bundle) -> int:
     """Return the oldest format version that can carry the bundle."""
+    if bundle.robot == WORLD:
+        return GATEWAY_VERSION
     if any(values_of(m).nlos_probability is not None for m in bundle.readings):
         return NLOS_VERSION
     return GYRO_VERSION if any(row.gyro_aided for row in bundle.odometry) else VERSION
@@ -157,7 +165,7 @@ def format_version(bundle: Bundle) -> int:
 
 def unwrap_bundle(data: bytes, largest: int) -> tuple[bytes, bytes]:
     """Return the unverified signature and the body of a bundle of any known format version. Raises Rejected."""
-    return unwrap(data, largest, NLOS_VERSION)
+    return unwrap(data, largest, GATEWAY_VERSION)
 
 
 def open_sealed(data: bytes, roster: Roster, limits: SizeLimits = LIMITS) -> Sealed:
@@ -200,6 +208,10 @@ def content(body: Body, roster: Roster) -> Bundle:
     for name in body.names:
         if not (name in roster if name in clocks else roster.measurable(name)):
             raise Rejected(Reason.UNKNOWN, f"{body.robot} measured `{name}`, which is not in the team file")
+    if WORLD in clocks and any(WORLD in robots_of(m) for m in bundle.measurements):
+        raise Rejected(Reason.UNKNOWN, f"{body.robot} measured `{WORLD}`, which has no radio")
+    if body.robot == WORLD and not roster.passive.issuperset(robots_of(m)[0] for m in bundle.measurements):
+        raise Rejected(Reason.SENDER, "the gateway may pass on only the measurements of tags and beacons")
     if not -LARGEST <= bundle.cut <= LARGEST:
         raise Rejected(Reason.MALFORMED, "the bundle's creation time is invalid")
     if any(known_at(m) > bundle.cut for m in bundle.measurements):
@@ -243,6 +255,9 @@ def encode(bundle: Bundle) -> bytes:
     ]
     rows = sorted(bundle.odometry, key=lambda row: isinstance(row, Displacement))
     by_table["gyro_aided"] = [index for index, row in enumerate(rows) if row.gyro_aided]
+    if bundle.robot == WORLD:
+        in_order = sorted(bundle.readings, key=lambda m: KINDS.index(kind_of(m)))
+        by_table["senders"] = [names[robots_of(m)[0]] for m in (*in_order, *bundle.heights)]
     head = [bundle.team, bundle.robot, bundle.epoch, bundle.sequence, bundle.track, short(bundle.cut)]
     tables = [
         [*stamps.values, *_frame_values(bundle.frame_pose)],
@@ -285,13 +300,17 @@ def _bundle(body: Body) -> Bundle:
     t, names = body.stamps, body.names
     by_table = {name: getattr(body, name) for name in TABLES}
     aided = set(by_table["gyro_aided"])
+    count = sum(len(by_table[name]) for name in (*(kind.plural for kind in KINDS), "heights"))
+    if len(by_table["senders"]) != (count if me == WORLD else 0):
+        raise MeasurementError("the gateway must name the sender of each measurement, and no robot may do so")
+    senders = (names[index] for index in by_table["senders"])
     twists = (Odometry(me, t[s], t[e], v, omega, epoch, k in aided) for k, (s, e, v, omega) in enumerate(body.twists))
     displacements = (
         Displacement(me, t[d.start], t[d.end], d.dx, d.dy, d.dtheta, d.covariance, epoch, k in aided)
         for k, d in enumerate(body.displacements, len(body.twists))
     )
     readings = (
-        kind.measured(me, names[peer], t[stamp], *values)
+        kind.measured(next(senders, me), names[peer], t[stamp], *values)
         for kind in KINDS
         for peer, stamp, *values in map(msgspec.structs.astuple, by_table[kind.plural])
     )
@@ -305,7 +324,7 @@ def _bundle(body: Body) -> Bundle:
         (*twists, *displacements),
         tuple(readings),
         tuple(ClockReading(me, body.epoch, names[peer], *rest) for peer, *rest in by_table["clocks"]),
-        tuple(Height(me, t[m.stamp], m.z, m.sigma) for m in by_table["heights"]),
+        tuple(Height(next(senders, me), t[m.stamp], m.z, m.sigma) for m in by_table["heights"]),
         tuple(RelativePose(me, names[peer], t[stamp], *values) for peer, stamp, *values in by_table["poses"]),
         _frame_pose(body, epoch),
     )
@@ -326,6 +345,8 @@ class _Table:
 def peers(bundle: Bundle) -> set[str]:
     """Return the names of the other robots and beacons that a bundle refers to."""
     measured = {robots_of(m)[1] for m in (*bundle.readings, *bundle.poses)}
+    if bundle.robot == WORLD:
+        measured |= {robots_of(m)[0] for m in bundle.measurements}
     return measured | {reading.peer for reading in bundle.clocks}
 
 

@@ -28,6 +28,7 @@ from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile, Pen
 from dgorl.protocol.journal.schema import (
     LARGEST_BUNDLE,
     NEWEST_VERSION,
+    TAGS_VERSION,
     VERSION,
     JournalError,
     Run,
@@ -135,7 +136,9 @@ class Journal:
         mark = Mark(path)
         try:
             journal = cls(path, mark, robot, roster, keep, limit, synchronous)
-            version = NEWEST_VERSION if is_newer_than_0_4(settings) else VERSION
+            version = TAGS_VERSION if is_newer_than_0_4(settings) else VERSION
+            if not all(map(roster.is_robot, roster.robots)):
+                version = NEWEST_VERSION
             journal._run = Run(settings, tuple(starts), roster.robots, journal.epoch, version=version)
             with journal._committed("full"):
                 journal._entries.raise_version(version)

@@ -12,7 +12,7 @@ import msgspec
 
 from dgorl.configuration import tags_in
 from dgorl.errors import LogError
-from dgorl.measurements import valid_name
+from dgorl.measurements import valid_agent_name
 from dgorl.motion.faults import SensorFault
 from dgorl.protocol.bundles.bundle import Bundle, Name
 from dgorl.protocol.bundles.envelope import Rejected
@@ -76,7 +76,7 @@ def contents(path: str | Path) -> Contents:
     except (sqlite3.Error, KeyError, ValueError) as error:
         raise LogError(path, None, f"cannot be read as a journal: {error}") from error
     named = {found.robot, *(name for recorded in found.runs for name in recorded.run.robots)}
-    if strange := sorted(name for name in named if not valid_name(name)):
+    if strange := sorted(name for name in named if not valid_agent_name(name)):
         raise LogError(path, None, f"`{strange[0]}` cannot be a robot's name, so dgorl did not write this file")
     return found
 

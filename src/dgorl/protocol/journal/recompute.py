@@ -10,7 +10,7 @@ from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate
 from dgorl.estimator.times import checkpoint_due
 from dgorl.localizer import Localizer
-from dgorl.measurements import RelativePose, known_at
+from dgorl.measurements import WORLD, RelativePose, known_at
 from dgorl.motion.corrections import split_corrections
 from dgorl.protocol.bundles.bundle import Bundle, Name, Ranges
 from dgorl.protocol.journal.read import Contents, contents
@@ -43,6 +43,7 @@ def recompute(
     """
     if configuration.clock != "shared":
         raise JournalError("with `clock: estimated` replay the robot's own journal instead")
+    robot = WORLD if robot in configuration.tags else robot
     localizer = Localizer(robot, split_corrections(configuration)[1])
     for start in starts:
         localizer.add(start)

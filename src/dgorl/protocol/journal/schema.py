@@ -35,8 +35,10 @@ VERSION = 2
 In version 2, a run stores only the settings that were supplied, and bundles may contain gyro-aided odometry. The tables
 are those of version 1.
 """
-NEWEST_VERSION = 3
+TAGS_VERSION = 3
 """The version of a journal in which a run has tags, or another setting that release 0.4.0 lacks."""
+NEWEST_VERSION = 4
+"""The version of a journal of a team in which a tag or a gateway runs an agent."""
 
 LARGEST_BUNDLE = 2**20
 """The size limit in bytes for reading a stored bundle. It is far above the limit on the network."""

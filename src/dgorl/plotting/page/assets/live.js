@@ -12,7 +12,7 @@ class Trails {
 
   /** Append the current positions. A peer that is not located gets a gap, so that no line joins unrelated poses. */
   extend(ego, view) {
-    this.append(ego, view.pose);
+    if (!view.anchors) this.append(ego, view.pose);
     for (const [name, peer] of Object.entries(view.peers)) {
       this.append(name, isLocated(peer.status) && !peer.late ? compose(view.pose, peer.pose) : [NaN, NaN]);
     }
@@ -74,12 +74,13 @@ class LivePage {
     if (this.layout !== layout) {
       this.layout = layout;
       showChoices($("egos"), names, ego, (name) => this.select(name), snapshot.colors);
-      this.map.describe($("map-legend"), { ego, isBodyFrame: view.is_body_frame, hasTags, linkStates: links.length ? LOSS_STATES : [] });
+      this.map.describe($("map-legend"), { ego, isBodyFrame: view.is_body_frame, hasTags, hasBeacons: Boolean(view.anchors), linkStates: links.length ? LOSS_STATES : [] });
     }
     $("frame").textContent = view.is_body_frame ? `body frame of ${ego}` : "world frame";
     $("clock").textContent = view.silence;
     $("map").classList.remove("late");
-    this.map.draw({ ego, late: view.silence !== "", pose: view.pose, peers: view.peers, links, trails: this.trails.get(ego).lines() });
+    // The agent of a tag reports in the world frame, where it is one of the peers.
+    this.map.draw({ ego: view.anchors ? "world" : ego, late: view.silence !== "", pose: view.pose, peers: view.peers, beacons: view.anchors, links, trails: this.trails.get(ego).lines() });
     this.list.draw(view.peers);
     this.fit(view);
     this.showDetails(snapshot.egos);
@@ -88,7 +89,7 @@ class LivePage {
   /** Keep all robots in view. To avoid jitter, zoom only when a robot leaves the map or the team fills less than half of it. */
   fit(view) {
     const relative = Object.values(view.peers).flatMap((peer) => (peer.candidates.length ? peer.candidates.map(({ pose }) => pose) : [peer.pose]));
-    const points = [view.pose, ...relative.filter(hasPosition).map((pose) => compose(view.pose, pose))];
+    const points = [...(view.anchors ? Object.values(view.anchors) : [view.pose]), ...relative.filter(hasPosition).map((pose) => compose(view.pose, pose))];
     const [xs, ys] = [points.map((p) => p[0]), points.map((p) => p[1])];
     const needed = [Math.min(...xs), Math.max(...xs), Math.min(...ys), Math.max(...ys)];
     const size = ([left, right, bottom, top]) => Math.max(right - left, top - bottom, 4);
