@@ -267,7 +267,9 @@ class _Reader:
         where = "robots" if name == WORLD else f"odometry.{name}"
         if not has_surveyed_beacons(vars(configuration)):
             what = (
-                "`world` is a gateway, which cannot run" if name == WORLD else f"`{name}` is a tag, which runs no agent"
+                "`world` cannot be a robot's name, and as a gateway it cannot run"
+                if name == WORLD
+                else f"`{name}` is a tag, which runs no agent"
             )
             advice = "give their positions under `beacons`, or remove it from `robots`"
             raise self.error(where, f"{what} without surveyed anchors; {advice}")
