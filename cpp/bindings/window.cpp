@@ -65,6 +65,15 @@ void add_radio(Builder& builder, nb::handle name, int member, double top_speed,
   radios.insert(std::partition_point(radios.begin(), radios.end(), is_before), radio);
 }
 
+void add_anchor(Builder& builder, nb::handle name, const Triple& place, const std::vector<Triple>& antennas,
+                nb::handle heights) {
+  if (!std::isfinite(place[0] + place[1] + place[2])) throw std::invalid_argument("place: must be finite");
+  add_radio(builder, name, -1, 1.0, antennas, heights, false, NAN, false);
+  Radio& radio = builder.open().radios[builder.open().find_radio(bytes_of(name))];
+  radio.place = {place[0], place[1]};
+  radio.place_sigma = place[2];
+}
+
 void add_measurements(Builder& builder, std::shared_ptr<Table> table, const std::string& factor, double unit,
                       int kernel, double width, double scale, nb::handle corrections, double correlated_share,
                       double delay) {
@@ -234,6 +243,7 @@ void bind_window(nb::module_& m) {
            "scale"_a, "corrections"_a, "correlated_share"_a = 0.0, "delay"_a = 0.0)
       .def("add_radio", &add_radio, "name"_a, "member"_a, "top_speed"_a, "antennas"_a, "heights"_a.none(),
            "is_tag"_a, "boresight"_a, "starts_in_front"_a)
+      .def("add_anchor", &add_anchor, "name"_a, "place"_a, "antennas"_a, "heights"_a.none())
       .def("add_link", &add_link, "members"_a, "stamps"_a, "delta"_a, "information"_a, "is_measured"_a)
       .def("leave_out", &leave_out, "keys"_a)
       .def(

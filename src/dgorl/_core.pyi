@@ -552,6 +552,10 @@ class Component:
         the factor. ``correlated_share`` is the fraction of the variance that is spatially correlated shadowing.
         Each measurement is ``delay`` seconds older than its timestamp.
         """
+    def add_anchor(
+        self, name: str, place: Sequence[float], antennas: Sequence[Sequence[float]], heights: ArrayLike | None
+    ) -> None:
+        """Add a surveyed beacon that measures tags without being a member. ``place`` is x, y and σ in meters."""
     def add_radio(
         self,
         name: str,

@@ -34,6 +34,11 @@ struct Radio {
   bool is_tag;           // whether it never has odometry
   double boresight;      // the direction [rad] that its bearing sensor faces if that is mirrored, or else NaN
   bool starts_in_front;  // whether a tag is ahead of that sensor when it is first found
+  // A surveyed anchor measures tags without being a member. It has a position in the world, with a sigma [m].
+  Vector2 place = {NAN, NAN};
+  double place_sigma = NAN;
+
+  bool is_anchor() const { return !std::isnan(place_sigma); }
 };
 
 // The antenna of both ends of a range that is part of a measured position. It lies at the body's origin.
