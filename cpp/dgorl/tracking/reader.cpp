@@ -78,15 +78,22 @@ void Reader::for_each_sighting(double from, double to, const Visit& visit) const
     if (source.type == FactorType::kRssi) continue;
     const auto [first, last] = source.table->between(std::nextafter(from, INFINITY), to);
     for (auto each = first; each != last; ++each) {
-      const bool is_swapped = member_at(each->a) < 0;
-      if (is_swapped == (member_at(each->b) < 0) || (is_swapped && source.type == FactorType::kBearing))
-        continue;
+      const auto is_anchor = [&](const End& end) {
+        const int radio = radios_[number][end.robot];
+        return radio >= 0 && component_.radios[radio].is_anchor();
+      };
+      const auto is_located = [&](const End& end) {
+        return member_at(end) >= 0 || (source.type == FactorType::kRange && is_anchor(end));
+      };
+      const bool is_swapped = !is_located(each->a);
+      if (is_swapped != is_located(each->b) || (is_swapped && source.type == FactorType::kBearing)) continue;
       const int radio = radios_[number][(is_swapped ? each->a : each->b).robot];
-      if (radio < 0) continue;
+      if (radio < 0 || component_.radios[radio].is_anchor()) continue;
       Measurement row = *each;
       row.result = {};  // The link's filter may have seen later odometry.
       if (is_swapped) std::swap(row.a, row.b);
-      visit(static_cast<int>(number), row, member_at(row.a), radio);
+      const int member = member_at(row.a);
+      visit(static_cast<int>(number), row, member >= 0 ? member : -1 - radios_[number][row.a.robot], radio);
     }
   }
 }
@@ -211,6 +218,17 @@ std::vector<PoseObservation> Reader::poses(const Mixture& mixture, double from, 
 std::vector<Sighting> Reader::sightings(const Mixture& mixture, double from, double to) const {
   std::vector<Sighting> out;
   for_each_sighting(from, to, [&](int source, const Measurement& row, int member, int radio) {
+    const LinkKey link{source, 0, 0, 256 * (256 * std::int64_t{row.a.robot} + row.a.antenna) + row.b.antenna};
+    if (member < 0) {
+      const Radio& anchor = component_.radios[-1 - member];
+      Sighting s{observe(source, row, anchor, component_.radios[radio], to), radio, member};
+      s.has_several_antennas = anchor.antennas.size() > 2;
+      s.z.a.antenna += anchor.place;
+      s.z.added_slow_variance = s.has_several_antennas ? 0.0 : square(anchor.place_sigma);
+      s.z.link = link;
+      if (mixture.has_world) out.push_back(s);
+      return;
+    }
     if (row.stamp > mixture.members[member].stamp) return;
     const Member& observer = component_.members[member];
     Sighting s{observe(source, row, observer, component_.radios[radio], to), radio, member};
@@ -224,7 +242,7 @@ std::vector<Sighting> Reader::sightings(const Mixture& mixture, double from, dou
       s.starts_in_front = component_.radios[own].starts_in_front;
     }
     move_to(s.z.a, place(mixture, member, row.stamp, source));
-    s.z.link = {source, 0, 0, 256 * (256 * std::int64_t{row.a.robot} + row.a.antenna) + row.b.antenna};
+    s.z.link = link;
     out.push_back(s);
   });
   std::stable_sort(out.begin(), out.end(),

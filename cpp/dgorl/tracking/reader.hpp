@@ -7,8 +7,8 @@ namespace dgorl {
 
 // A range or a bearing between a member and a radio without odometry.
 struct Sighting {
-  Observation z;  // Its end `a` is the member.
-  int radio, member;
+  Observation z;                      // Its end `a` is the member.
+  int radio, member;                  // An anchor that is no member has -1 minus the index of its own radio.
   bool has_several_antennas = false;  // whether the member measures ranges from several places
   double boresight = NAN;        // the direction in the body frame [rad] that a mirrored bearing sensor faces
   bool starts_in_front = false;  // see Radio

@@ -32,6 +32,13 @@ Sighting SensorLocator::locate(Sighting out) {
   const Gaussian& g = best.gaussian;
   const int member = z.a.member;
   const SourceModel& source = members_.model->sources[z.source];
+  if (out.member < 0) {  // The antenna of an anchor that is no member is given in the world frame.
+    const Vector2 place = best.pose(members_.size()).transform(z.a.antenna - members_.anchor);
+    out.sensor = Pose(place.x(), place.y(), 0.0);
+    out.z.value = (z.value - g.value(members_.state_of(source.shift))) *
+                  std::exp(g.value(members_.state_of(source.gain)));
+    return out;
+  }
   const SensorPose sensor = locate_sensor(members_, best, z.a, source.delay, true);
   Doubt& doubt = doubts_[member];
   if (std::isnan(doubt.position)) {
@@ -108,7 +115,7 @@ void follow_tags(Track& track, const Component& component, const Reader& reader,
   std::vector<double> used_after(radios.size(), INFINITY);
   double first = INFINITY;
   for (std::size_t k = 0; k < radios.size(); ++k) {
-    if (!lacks_odometry(track, radios[k])) continue;
+    if (radios[k].is_anchor() || !lacks_odometry(track, radios[k])) continue;
     const int member = radios[k].member;
     const double reached = member < 0 ? -INFINITY : mixture.members[member].stamp;
     const bool has_just_ended =
@@ -120,9 +127,11 @@ void follow_tags(Track& track, const Component& component, const Reader& reader,
   if (first == INFINITY) return;
   SensorLocator locator(mixture);
   for (const Sighting& each : reader.sightings(mixture, first, track.stamp)) {
-    if (each.z.stamp <= used_after[each.radio] || track.aside[each.member].holds_at(each.z.stamp)) continue;
+    const bool is_member = each.member >= 0;
+    if (each.z.stamp <= used_after[each.radio]) continue;
+    if (is_member && track.aside[each.member].holds_at(each.z.stamp)) continue;
     Tag& tag = tag_of[each.radio] < 0 ? add_tag(each.radio, from) : track.tags[tag_of[each.radio]];
-    tag.observe(locator.locate(each), mixture.members[each.member].is_beacon);
+    tag.observe(locator.locate(each), !is_member || mixture.members[each.member].is_beacon);
   }
 }
 
