@@ -34,6 +34,18 @@ def zero_displacement(beacon: str, step: int) -> Displacement:
     return Displacement(beacon, step * CHECKPOINT_INTERVAL, (step + 1) * CHECKPOINT_INTERVAL, 0.0, 0.0, 0.0, covariance)
 
 
+def _outside_frame(surveyed: Mapping[str, tuple[float, float]]) -> dict[str, tuple[float, float]]:
+    """Return the surveyed beacons except those that hold the world frame, which lie as far apart as possible."""
+    if len(surveyed) <= STORE.frame_beacons:
+        return {}
+    places, distances, chosen = np.array(list(surveyed.values())), np.full(len(surveyed), np.inf), set[int]()
+    for _ in range(STORE.frame_beacons):
+        chosen.add(farthest := int(distances.argmax()))
+        distances = np.minimum(distances, np.hypot(*(places - places[farthest]).T))
+        distances[farthest] = -1.0
+    return {name: at for k, (name, at) in enumerate(surveyed.items()) if k not in chosen}
+
+
 class Beacons:
     """Gives stationary beacons synthetic odometry of zero motion, so that the estimator can treat them like robots.
 
@@ -42,24 +54,30 @@ class Beacons:
 
     def __init__(self, positions: Mapping[str, tuple[float, float] | None]) -> None:
         self._positions = positions
-        self._covered: set[int] = set()
+        self.outer = _outside_frame({name: at for name, at in sorted(positions.items()) if at is not None})
+        """The positions of the surveyed beacons that tags do not need to have a trajectory."""
+        self._covered: set[tuple[int, bool]] = set()
+        """The steps that have odometry, each with whether that is the odometry of the ``outer`` beacons."""
 
-    def cover(self, spans: Array) -> dict[str, list[Odometry | Displacement]]:
+    def cover(self, spans: Array, *, of_tags: bool = False) -> dict[str, list[Odometry | Displacement]]:
         """Return the zero-motion odometry that each beacon still needs to span the robots' odometry.
 
-        ``spans`` (N, 2) holds the start and end times of that odometry in seconds.
+        ``spans`` (N, 2) holds the start and end times of that odometry in seconds, or of the ranges of tags.
         """
-        steps = sorted(steps_of(spans) - self._covered)
-        self._covered.update(steps)
-        return {name: [zero_displacement(name, step) for step in steps] for name in self._positions if steps}
+        groups = (False,) if of_tags or not self.outer else (False, True)
+        new = {(step, is_outer) for step in steps_of(spans) for is_outer in groups} - self._covered
+        self._covered |= new
+        steps = [sorted(step for step, group in new if group is is_outer) for is_outer in (False, True)]
+        needed = ((name, steps[name in self.outer]) for name in (self._positions if new else ()))
+        return {name: [zero_displacement(name, step) for step in own] for name, own in needed if own}
 
     def forget(self, before: float) -> None:
         """Forget which times before ``before`` seconds have synthetic odometry, because the store has dropped it."""
-        self._covered = {step for step in self._covered if (step + 1) * CHECKPOINT_INTERVAL > before}
+        self._covered = {each for each in self._covered if (each[0] + 1) * CHECKPOINT_INTERVAL > before}
 
     def rewind(self, since: float) -> None:
         """Forget the synthetic odometry after ``since`` seconds, so that it is created again when needed."""
-        self._covered = {step for step in self._covered if (step + 1) * CHECKPOINT_INTERVAL <= since}
+        self._covered = {each for each in self._covered if (each[0] + 1) * CHECKPOINT_INTERVAL <= since}
 
     def starts(self, trajectories: Mapping[str, Trajectory]) -> list[RelativePose]:
         """Return world-frame priors for the beacons with a known position, one at the start of each trajectory.

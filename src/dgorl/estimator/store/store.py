@@ -32,6 +32,7 @@ from dgorl.estimator.store.tags import explain_unused, find_beacon_times, find_n
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import (
     BODY_ORIGIN,
+    START_SIGMA,
     WORLD,
     Displacement,
     Height,
@@ -178,7 +179,8 @@ class MeasurementStore:
             ]
             ranges = self.tables["range"].core.tuples(-inf, since) if self._tags else ()
             ranged = find_beacon_times(ranges, self._tags, self.configuration.beacons)
-            self._extend_trajectories(self._beacons.cover(np.concatenate([ranged, *driven])))
+            self._extend_trajectories(self._beacons.cover(np.concatenate([np.zeros((0, 2)), *driven])))
+            self._extend_trajectories(self._beacons.cover(ranged, of_tags=True))
         for table in self.tables.values():
             table.keep(-inf, since)
             for robot in before:
@@ -202,6 +204,12 @@ class MeasurementStore:
     def places(self) -> list[RelativePose]:
         """The known positions of beacons, expressed as known initial poses."""
         return self._beacons.starts(self.trajectories) if self._beacons else []
+
+    def add_outer_anchors(self, component: _core.Component, since: float) -> None:
+        """Let the surveyed beacons that may have no trajectory measure a component's tags from ``since`` seconds on."""
+        for name, place in self._beacons.outer.items() if self._beacons and self._tags else ():
+            heights = self.heights[name].since(since) if name in self.heights else None
+            component.add_anchor(name, (*place, START_SIGMA[0]), list(self.mounted(name).values()), heights)
 
     @property
     def segments(self) -> list[Segment]:
@@ -386,7 +394,7 @@ class MeasurementStore:
                 named = find_named_antennas(scalars, self._tags, beacons)
                 changed = min([changed, *starmap(self.tables["bearing"].name_antenna, named)])
             if self._beacons and kind.name == "range":  # Beacons can locate a tag without any robot.
-                covering = self._beacons.cover(find_beacon_times(scalars, self._tags, beacons))
+                covering = self._beacons.cover(find_beacon_times(scalars, self._tags, beacons), of_tags=True)
                 changed = min(changed, self._extend_trajectories(covering))
         return changed
 

@@ -19,6 +19,11 @@ class StoreTuning:
     """A known initial pose applies only if odometry begins within this time. After that, the robot may have moved."""
     beacon_hold_s: float = 60.0
     """Beacon trajectories continue this long after the last odometry, so that robots can relocalize after a pause."""
+    frame_beacons: int = 16
+    """Without robots, only this many surveyed beacons are tracked, whose joint covariance is quadratic in their number.
+
+    They hold the world frame. Tags never correct a beacon, so the others need only their surveyed positions.
+    """
     beacon_motion_sigma: float = 2e-4
     """The standard deviation of a beacon's motion in half a second, in meters and radians.
 

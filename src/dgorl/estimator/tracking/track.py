@@ -98,6 +98,7 @@ class Track:
             speed, antennas = top_speed(store.configuration, name), list(store.mounted(name).values())
             mirror = bearings.offset if bearings.is_mirrored(name) else nan, bearings.starts_in_front
             loaded.add_radio(name, members.get(name, -1), speed, antennas, heights, name in tags, *mirror)
+        store.add_outer_anchors(loaded, recent.start)
         if not links:
             self._loaded.clear()
             self._loaded[inputs] = loaded
