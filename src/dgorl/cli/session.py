@@ -32,6 +32,7 @@ from dgorl.evaluation.result_folder import REPORT, RESULTS, planned_files, smoot
 from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_wrong_settings
 from dgorl.evaluation.smoothed import compare_trajectories, summarize_smoothing, write_trajectories
 from dgorl.evaluation.suspicions import find_suspicions
+from dgorl.evaluation.tag_links import with_tag_readings
 from dgorl.io import size_limits
 from dgorl.io.output_files import output_folder
 from dgorl.io.text import json_line
@@ -228,6 +229,8 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             live = list(smoother.follow(ticks, updates))
             with show_activity("smoothing", errors):
                 records, about["smoothed"] = _record_smoothed(smoother, live, log, folder)
+        if configuration.clock == "shared":
+            records = with_tag_readings(records, log.measurements, corrected)
         if session.estimator in OURS and _is_poor(records, configuration):
             about["diagnosis"] = _diagnose(session.log, configuration)
         with show_activity("writing results", errors):

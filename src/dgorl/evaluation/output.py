@@ -81,7 +81,7 @@ def write(
         write_lines(directory / "formation.csv", formation_lines(records.formations))
     if records.calibrations:
         write_lines(directory / "calibration.csv", calibration_lines(records.calibrations))
-    link_rows = links(records.readings, records.left_out, recorded)
+    link_rows = links((*records.readings, *records.tag_readings), records.left_out, recorded)
     if link_rows:
         write_lines(directory / "links.csv", links_lines(link_rows))
     calibration = as_rows(records.calibrations[-1]) if records.calibrations else []

@@ -116,6 +116,7 @@ class Records:
         left_out: The ranges that were not used, each as its timestamp, both robots, and ``nlos`` or ``stale``.
         trajectories: For a smoothed log, the positions (T, 2) of each robot in one frame, by method and robot.
         team_poses: For each ego robot, its poses in the team frame by update time. Updates without one are omitted.
+        tag_readings: The edges of the measurements of tags, in the order of time.
     """
 
     egos: tuple[str, ...]
@@ -133,6 +134,7 @@ class Records:
     left_out: tuple[tuple[float, str, str, LinkState], ...] = ()
     trajectories: Mapping[str, Mapping[str, Array]] = field(default_factory=dict)
     team_poses: Mapping[str, Mapping[float, TeamPose]] = field(default_factory=dict)
+    tag_readings: tuple[Edge, ...] = ()
 
     def of(self, ego: str) -> dict[str, PairRecord]:
         """Return the records of one ego robot by peer name, without ``world``."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+from dataclasses import replace
 from math import cos, dist, sin
 
 import numpy as np
@@ -155,3 +156,49 @@ def test_a_robot_without_odometry_asks_for_its_own_and_not_for_that_of_the_ancho
     for m in ranges(2.0):
         localizer.add(m)
     assert {peer.resolve_by for peer in localizer.update(2.0).values()} == {"send the odometry of badge"}
+
+
+def grid(columns):
+    return {f"a{i}_{j}": (9.0 * i, 7.0 * j) for i in range(columns) for j in range(6)}
+
+
+def among(anchors, shift, seconds=7.0):
+    """Return a localizer with the ranges of the four anchors around a tag that walks in one cell of a grid."""
+    localizer = Localizer(WORLD, Configuration(beacons=anchors, odometry={"badge": "none"}))
+    for m in ranges(seconds):
+        name = next(name for name, at in anchors.items() if dist(at, np.add(CORNERS[m.peer], shift)) < 1e-6)
+        localizer.add(replace(m, peer=name))
+    return localizer
+
+
+def test_the_tracked_state_does_not_grow_with_the_number_of_anchors():
+    """All anchors were members of one filter, whose covariance is quadratic in their number."""
+    for columns in (4, 60):
+        localizer, shift = among(grid(columns), (9.0, 14.0)), np.array([9.0, 14.0])
+        tag = localizer.update(7.0)["badge"]
+        assert (tag.status, len(localizer.team.update(7.0).tags[0].members)) == (Status.POSITION, 17)
+        assert dist(tag.pose[:2], walk(7.0) + shift) < 0.3
+        assert np.sqrt(np.trace(tag.covariance[:2, :2])) < 0.3
+
+
+def test_a_robot_among_many_anchors_still_has_all_of_them_as_peers():
+    anchors = grid(3)
+    localizer = Localizer("r1", team=among(anchors, (9.0, 14.0)).team)
+    localizer.add(dgorl.RelativePose(WORLD, "r1", 0.0, 1.0, 1.0, 0.0, (1e-4, 0, 0, 1e-4, 0, 1e-4), prior=True))
+    for k in range(70):
+        localizer.add(dgorl.Odometry("r1", k / 10, (k + 1) / 10, 0.0, 0.0))
+    estimate = localizer.update(7.0)
+    assert estimate.keys() == {*anchors, "badge", WORLD}
+    assert dist(estimate["badge"].pose[:2], np.add(walk(7.0), (8.0, 13.0))) < 0.3
+
+
+def test_the_links_of_a_tag_are_listed_with_their_errors(folder, tmp_path):
+    rows = (f"{m.stamp},{m.robot},{m.peer},{m.range + 2.0 * (m.peer == 'a3' and m.stamp > 5)}\n" for m in ranges(15.0))
+    (folder / "ranges.csv").write_text("t,from,to,range\n" + "".join(rows))
+    assert main(["run", str(folder), "-o", str(tmp_path / "out"), "--no-report"]) == 0
+    links = {row["robot"]: row for row in csv.DictReader((tmp_path / "out/links.csv").read_text().splitlines())}
+    assert {name: (row["peer"], row["recorded"]) for name, row in links.items()} == dict.fromkeys(
+        CORNERS, ("badge", "75")
+    )
+    assert [name for name, row in links.items() if float(row["unfit"]) > 0.3] == ["a3"]
+    assert float(links["a3"]["unfit_error"]) == pytest.approx(2.0, abs=0.3)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from math import inf, isfinite
@@ -11,6 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormation
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.records import PairRecord, Records, truth_at
 from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_odometry
@@ -77,6 +79,7 @@ def contents(records: Records, summary: Mapping[str, Any], losses: Losses = ()) 
             _encode_checkpoint(formation, its_edges, states, robots, start)
             for formation, its_edges, states in zip(records.formations, edges, link_states, strict=True)
         ],
+        "tag_links": _encode_tag_links(records.tag_readings, start),
         "losses": [{"t": round(stamp - start, 3), "links": links} for stamp, links in losses],
         "calibration": _encode_calibration(records, start),
         "update_ms": {ego: column(_take(1e3 * seconds, rows[ego]), 2) for ego, seconds in records.tick_s.items()},
@@ -221,6 +224,27 @@ def _encode_checkpoint(
         "moving": sum(link.kept for link in formation.edges),
         "rank": [formation.rank, formation.needed_rank],
     }
+
+
+def _encode_tag_links(edges: Sequence[Edge], start: float) -> list[dict[str, Any]]:
+    """Return the links of tags in each interval between checkpoints, as [name, name, line style].
+
+    A link is an outlier if most of its measurements in the interval are. An interval without any ends the links.
+    """
+    bins = defaultdict[int, dict[tuple[str, str], list[bool]]](dict)
+    for edge in edges:
+        links = bins[int((edge.stamp - start) // CHECKPOINT_INTERVAL)]
+        links.setdefault(_sorted_pair(edge.a, edge.b), []).append(abs(edge.residual) > OUTLIER_SIGMA)
+    last = max(bins, default=0)
+    return [
+        {
+            "t": k * CHECKPOINT_INTERVAL,
+            "links": [
+                [*pair, "outlier" if 2 * sum(flags) > len(flags) else "fits"] for pair, flags in sorted(bins[k].items())
+            ],
+        }
+        for k in sorted({*bins, *(k + 1 for k in bins if k < last)})
+    ]
 
 
 def _sorted_pair(a: str, b: str) -> tuple[str, str]:

@@ -18,6 +18,7 @@ const MAX_ELLIPSE_M = 40; // A larger ellipse would hide the rest of the map.
 const LINK_STYLES = {
   line_of_sight: { color: "link", symbol: "solid", label: "line of sight" },
   consistent: { color: "link", symbol: "solid", label: "RSSI, bearing or pose link" },
+  fits: { color: "link", symbol: "solid", label: "link that fits its tag" },
   nlos: { color: "warning", symbol: "dashed", label: "NLOS" },
   stale: { color: "ink", symbol: "dotted", label: "stale ranges" },
   outlier: { color: "bad", symbol: "solid", label: "residual above 3σ" },
@@ -148,7 +149,10 @@ class TeamMap {
     for (const [name, pose] of Object.entries(scene.truth ?? {})) {
       if (hasPosition(pose)) addRobot(name, pose, { filled: true, size: 7, label: "", color: truthColor });
     }
-    for (const [name, position] of Object.entries(scene.beacons ?? {})) addRobot(name, position, { filled: true, marker: "square", color: cssColor("soft") });
+    for (const [name, position] of Object.entries(scene.beacons ?? {})) {
+      positions.set(name, position);
+      addRobot(name, position, { filled: true, marker: "square", color: cssColor("soft") });
+    }
     for (const [name, peer] of Object.entries(scene.peers)) {
       const [opacity, marker] = [peer.late ? 0.35 : 1, peer.is_tag ? "diamond" : "circle"];
       for (const candidate of peer.candidates) {

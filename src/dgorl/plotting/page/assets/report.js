@@ -3,6 +3,7 @@
 const TRAIL_SECONDS = 30;
 const PLAYBACK_SPEEDS = [1, 2, 4, 8, 16, 32, 64];
 const PLAYBACK_SECONDS = 40; // Playback starts at the lowest speed at which it takes at most this long.
+const MAX_TAG_LINKS = 40; // The chart has room for this many. links.csv lists all.
 const CHECKPOINT_LIFETIME_S = 10; // The links of a checkpoint stay on the map for at most this long.
 const MAX_LABELED_LINES = 8;
 const GRAPH_TERMS = {
@@ -32,7 +33,7 @@ class Report {
     this.statusColors = Object.values(data.statuses);
     this.tags = new Set(Object.values(data.pairs).flatMap((peers) => Object.keys(peers).filter((name) => peers[name].is_tag)));
     this.end = data.t.at(-1);
-    this.linkStates = [...new Set(data.checkpoints.flatMap(({ links }) => links.map((link) => link[2])))];
+    this.linkStates = [...new Set([...data.checkpoints, ...data.tag_links].flatMap(({ links }) => links.map((link) => link[2])))];
     this.parameters = Object.keys(data.calibration.parameters);
     const speed = PLAYBACK_SPEEDS.findIndex((each, k) => this.end / each <= PLAYBACK_SECONDS || k === PLAYBACK_SPEEDS.length - 1);
     // `index` is the position of the displayed update in data.t.
@@ -53,7 +54,7 @@ class Report {
     this.statusChart = new StateChart(charts, $("statuses"), peerCount);
     this.drawStatuses();
     await nextPaint();
-    if (this.linkStates.length) this.linkChart = new StateChart(charts, $("links"), Math.max(...this.egos.map((ego) => this.linkHistory(ego).size), 1));
+    if (this.linkStates.length) this.linkChart = new StateChart(charts, $("links"), Math.max(...this.egos.map((ego) => this.linkHistory(ego).size + this.tagLinkHistory(ego).size), 1));
     this.drawLinks();
     await nextPaint();
     this.positionChart = new ErrorChart(charts, $("position"), "error [m]", false);
@@ -244,15 +245,29 @@ class Report {
     return states;
   }
 
+  /** Return a map from the label of each link between `ego` and a tag to its states. The world has those of all tags. */
+  tagLinkHistory(ego) {
+    const states = new Map();
+    this.data.tag_links.forEach(({ links }, k, intervals) => {
+      for (const [a, b, state] of links) {
+        const label = `${a} – ${b}`;
+        if (![a, b, "world"].includes(ego) || (!states.has(label) && states.size >= MAX_TAG_LINKS)) continue;
+        if (!states.has(label)) states.set(label, Array(intervals.length).fill(null));
+        states.get(label)[k] = state;
+      }
+    });
+    return states;
+  }
+
   drawLinks() {
     if (!this.linkChart) return;
     const { checkpoints, colors, robots } = this.data;
-    const t = checkpoints.map((checkpoint) => checkpoint.t);
+    const bars = (times, history) => runs(times.map(({ t }) => t), history, this.end).filter(({ value }) => value).map((run) => ({ ...run, color: cssColor(LINK_STYLES[run.value].color) }));
     const states = this.linkHistory(this.ego);
-    this.linkChart.draw(robots.filter((peer) => states.has(peer)).map((peer) => ({
-      label: `${this.ego} – ${peer}`, color: themed(colors[peer]),
-      bars: runs(t, states.get(peer), this.end).filter(({ value }) => value).map((run) => ({ ...run, color: cssColor(LINK_STYLES[run.value].color) })),
-    })));
+    this.linkChart.draw([
+      ...robots.filter((peer) => states.has(peer)).map((peer) => ({ label: `${this.ego} – ${peer}`, color: themed(colors[peer]), bars: bars(checkpoints, states.get(peer)) })),
+      ...[...this.tagLinkHistory(this.ego)].map(([label, history]) => ({ label, color: cssColor("soft"), bars: bars(this.data.tag_links, history) })),
+    ]);
     showLegend($("links-legend"), linkLegend(this.linkStates).map((entry) => ({ ...entry, symbol: "swatch" })));
   }
 
@@ -379,7 +394,7 @@ class Report {
     const showsTruth = !view.is_body_frame && hasPose;
     const truth = showsTruth ? Object.fromEntries(Object.entries(data.truth).map(([name, columns]) => [name, rowAt(columns, index)])) : {};
     $("frame").textContent = hasPose ? view.note : `The pose of ${ego} in this frame is unknown at this time.`;
-    this.map.draw({ ego, pose, peers, truth, beacons: this.beacons, obstacles: this.obstacles, trails: this.trails(), links: this.linksAt(t) });
+    this.map.draw({ ego, pose, peers, truth, beacons: this.beacons, obstacles: this.obstacles, trails: this.trails(), links: [...this.linksAt(t), ...this.tagLinksAt(t)] });
     this.list.draw(peers, this.peer);
     this.charts?.movePlayhead(t);
     $("slider").value = index;
@@ -400,6 +415,10 @@ class Report {
     const peers = Object.entries(data.pairs[ego]).map(([name, { pose, status }]) =>
       trail(name, (row) => (status[row] >= POSITION && view.pose[0][row] != null ? compose(rowAt(view.pose, row), rowAt(pose, row)) : [])));
     return [...truth, ...peers, trail(ego, (row) => rowAt(view.pose, row))];
+  }
+
+  tagLinksAt(t) {
+    return (this.data.tag_links.findLast((each) => each.t <= t)?.links ?? []).map(([from, to, state]) => ({ from, to, state }));
   }
 
   /** Return the links of the latest checkpoint. The report of a live team shows message loss instead. */
