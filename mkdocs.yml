@@ -66,6 +66,7 @@ nav:
       - tutorials/first-log.md
       - tutorials/formation-control.md
       - tutorials/follow-a-person.md
+      - tutorials/tags-among-anchors.md
       - tutorials/ros2-robot.md
       - tutorials/raspberry-pi-team.md
   - How-to guides:

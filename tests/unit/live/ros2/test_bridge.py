@@ -19,6 +19,7 @@ import yaml
 from msgspec.structs import replace
 
 from dgorl import ClosedLoop
+from dgorl.cli.commands import ros2
 from dgorl.cli.main import main
 from dgorl.errors import DgorlError
 from dgorl.estimate import ReasonCode, Status, TeamFrameStatus
@@ -26,6 +27,7 @@ from dgorl.live.ros2 import bridge, messages, rclpy_node, sim_clock
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import IMU, TRANSFORMS, read_live_map
 from dgorl.live.ros2.middleware import NodeSettings, open_node
+from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.live.ros2.simulated_team import TWIST, SimulatedTeam, starts_of
 from dgorl.live.telemetry.report import Move, OwnPose, Peer, Prediction, Report, TrafficTotals
@@ -359,3 +361,49 @@ def test_a_tag_is_measured_published_and_avoided(tmp_path: Path) -> None:
     assert (sent["range"]["peer"], sent["range"]["range"], sent["carried"]["stamp"]) == ("worker", 3.25, 11.9)
     assert node.published["/dgorl/r1/worker/pose"][0]["pose"]["pose"]["position"]["x"] == 3.0
     assert node.published["/dgorl/r1/obstacles"][0]["width"] > 0
+
+
+def test_team_odometry_follows_the_predictions_and_never_goes_back_in_time(tmp_path: Path) -> None:
+    node, own = FakeNode({}), OwnPose("world", (1.0, 2.0, 0.0), TRACKED.covariance, TRACKED.covariance, 0)
+    settings = BridgeSettings("r1", [], live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
+    outputs = Outputs(settings, node, Inputs(settings, node, pytest.fail, subscribe_early=False))
+    outputs.publish_prediction(Prediction("r1", 11.75, {}, team_pose=own))
+    outputs.publish_prediction(
+        Prediction("r1", 12.25, {}, team_pose=replace(own, z=1.5, z_sigma=0.1), twist=(0.4, 0, 0))
+    )
+    outputs.publish_estimate(replace(report({}), team_pose=own))
+    unknown, known = node.published["/dgorl/r1/team_odometry"]
+    assert min(unknown["pose"]["covariance"][k] for k in (14, 21, 28)) >= 1e6
+    assert (known["pose"]["pose"]["position"]["z"], known["pose"]["covariance"][14]) == pytest.approx((1.5, 0.01))
+    assert known["twist"]["twist"]["linear"]["x"] == 0.4
+
+
+@pytest.mark.parametrize(("child", "is_reported"), [("base_link", True), ("r1/base_link", False)])
+def test_a_prefix_that_the_odometry_lacks_is_reported(tmp_path: Path, child: str, is_reported: bool) -> None:
+    node, settings = FakeNode({}), BridgeSettings("r1", [], live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
+    inputs = Inputs(settings, node, lambda _: None, subscribe_early=True)
+    inputs.poll()
+    node.deliver("/odom", message(TYPES, messages.ODOMETRY, {"child_frame_id": child}))
+    assert ["--base-frame base_link" in fault.advice for fault in inputs.faults()] == [True] * is_reported
+
+
+@pytest.mark.parametrize("agent", ["world", "badge"])
+def test_a_gateway_and_a_tag_read_ranges_and_publish_in_the_team_frame(tmp_path: Path, agent: str) -> None:
+    site = "beacons: {a1: [0, 0], a2: [5, 0], a3: [0, 5]}\nodometry: {badge: none}"
+    (tmp_path / "team.yaml").write_text(f"team: t\ninsecure: true\nrobots: [{agent}]\n{site}\n")
+    (tmp_path / "map.yaml").write_text(
+        "robots: {badge: {odometry: none}}\nranges:\n  /uwb/{from}/{to}: {value: range}\n"
+    )
+    settings = ros2._bridge_settings(ros2.Options(robot=agent, team=tmp_path / "team.yaml", map=tmp_path / "map.yaml"))
+    node, lines = FakeNode({"/uwb/a2/badge": RANGE}), []
+    inputs = Inputs(settings, node, lines.append, subscribe_early=True)
+    inputs.poll()
+    for topic in ("/uwb/badge/a1", "/uwb/a2/badge"):
+        node.deliver(topic, message(TYPES, RANGE, {"range": 2.0}))
+    ends = [{line.get("from", agent), line["peer"]} for line in map(json.loads, lines)]
+    assert ends == [{"badge", "a1"}, {"badge", "a2"}]
+    tag = replace(TRACKED, status=Status.POSITION, z=1.2, z_sigma=0.1)
+    Outputs(settings, node, inputs).publish_estimate(replace(report({"badge": tag}), robot=agent))
+    (pose,) = node.published[f"/dgorl/{agent}/badge/pose"]
+    assert (pose["header"]["frame_id"], pose["pose"]["pose"]["position"]) == ("team", {"x": 3.0, "y": -1.0, "z": 1.2})
+    assert "a3/anchor" in {marker.get("ns") for marker in node.published[f"/dgorl/{agent}/markers"][0]["markers"]}
