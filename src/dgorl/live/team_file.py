@@ -264,7 +264,7 @@ class _Reader:
 
     def _check_agent_among_anchors(self, name: str, configuration: Configuration) -> None:
         """Raise ConfigurationError unless the settings allow the agent of a tag, or the gateway."""
-        where = "robots" if name == WORLD else f"odometry.{name}"
+        where = f"robots.{name}" if name == WORLD else f"odometry.{name}"
         if not has_surveyed_beacons(vars(configuration)):
             what = (
                 "`world` cannot be a robot's name, and as a gateway it cannot run"
