@@ -12,7 +12,18 @@ namespace {
 constexpr double kDeceleration = 5.0, kAngularDeceleration = 20.0;
 constexpr double kCatchUpFactor = 2.0;  // Odometry that catches up exceeds the limits by this factor.
 
+double catch_up_speed(const Vector3& twist, const MotionModel& m) {
+  return kCatchUpFactor * std::max(m.maximum_speed, twist.head<2>().norm());
+}
+
 }  // namespace
+
+bool outruns_limits(const Step& step, const Vector3& twist, const MotionModel& m) {
+  const double turn_rate = kCatchUpFactor * std::max(m.maximum_turn_rate, std::abs(twist.z()));
+  const double time = std::max(step.end - step.start, kMinRowDuration);
+  return step.delta.head<2>().norm() > catch_up_speed(twist, m) * time ||
+         std::abs(step.delta.z()) > turn_rate * time;
+}
 
 bool Freeze::is_abrupt(const OdometryRow& row, const Vector3& twist) {
   // A robot that brakes to a stop at the end of a row had its mean twist half a row earlier.
@@ -26,13 +37,10 @@ bool Freeze::hold(const OdometryRow& row, const Step& step, const MotionModel& m
     if (!has_jumped_) held_.push_back(step);
     return !has_jumped_;
   }
-  const double speed = kCatchUpFactor * std::max(m.maximum_speed, twist_.head<2>().norm());
-  const double turn_rate = kCatchUpFactor * std::max(m.maximum_turn_rate, std::abs(twist_.z()));
-  const double time = std::max(step.end - step.start, kMinRowDuration);
   const Pose total = caught_up_ * Pose(step.delta.data());
-  const bool is_fast =
-      step.delta.head<2>().norm() > speed * time || std::abs(step.delta.z()) > turn_rate * time;
-  if (row.twist || !is_fast || total.position().norm() > speed * (step.end - start_)) return false;
+  if (row.twist || !outruns_limits(step, twist_, m) ||
+      total.position().norm() > catch_up_speed(twist_, m) * (step.end - start_))
+    return false;
   held_.push_back(step);
   caught_up_ = total;
   has_jumped_ = true;

@@ -11,6 +11,10 @@ constexpr double kLongestFreeze = 8.0;  // A pose that repeats for longer [s] co
 
 inline bool repeats_pose(const OdometryRow& row) { return !row.twist && row.values.isZero(0.0); }
 
+// Returns whether a step is as fast as only odometry is that catches up. The robot had the given twist
+// before.
+bool outruns_limits(const Step& step, const Vector3& twist, const MotionModel& model);
+
 // Holds back the rows of a pose that has stopped changing faster than a robot can brake. Until the next rows
 // show what happened, the odometry therefore counts as late, and not as a standstill.
 class Freeze {

@@ -18,10 +18,21 @@ constexpr double kMinVariance = 1e-12;   // [m^2, rad^2] keeps the information o
 constexpr double kRecentChanges = 20.0;  // A prediction looks back this long [s], which is always retained.
 // A slower twist [m/s, rad/s] is a standstill, and twists that differ by less than the second are equal.
 constexpr double kLeastTwist = 1e-3, kSameTwist = 2e-5;
+constexpr double kLongestCatchUp = 0.5;  // Frozen odometry catches up within this time [s].
 constexpr double kInfinity = std::numeric_limits<double>::infinity();
 
 double share_at(const Step& step, double stamp) {
   return std::clamp((stamp - step.start) / (step.end - step.start), 0.0, 1.0);
+}
+
+// Returns whether a step makes up for a pose that froze so gently that it passed for a standstill.
+bool is_catching_up(const Step& step, const Segment& before, const MotionModel& model) {
+  if (!outruns_limits(step, Vector3::Zero(), model)) return false;
+  for (double end = step.start; end > std::max(step.start - kLongestCatchUp, before.begin);
+       end -= kMinRowDuration)
+    if (before.sum(end - kMinRowDuration + kRounding, end - kRounding).motion.head<2>().isZero(0.0))
+      return true;
+  return false;
 }
 
 }  // namespace
@@ -285,6 +296,10 @@ void Trajectory::add(const OdometryRow& row) {
       segments_.back()->end_with(uncertain_jump(step.delta, step.start, step.end, step.origin, model_));
     jumped_ = true;
     return;
+  } else if (continues && !row.twist && is_catching_up(step, *segment, model_)) {
+    // The motion is real but late, so it shows no twist, and the ranges may have revealed it already.
+    step.kind = StepKind::kJump;
+    step.covariance.topLeftCorner<2, 2>() += step.delta.head<2>() * step.delta.head<2>().transpose();
   }
   if (!continues) segments_.push_back(std::make_shared<Segment>(step.start, row.epoch));
   append(step, step.start);

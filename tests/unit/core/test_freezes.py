@@ -105,3 +105,13 @@ def test_neither_the_order_of_arrival_nor_discarding_changes_a_freeze(
     spans = [found.core.first], [found.core.last]
     for one, other in zip(_core.odometry([found.core], *spans), _core.odometry([whole.core], *spans), strict=True):
         np.testing.assert_array_equal(one, other)
+
+
+def test_odometry_that_catches_up_after_a_gentle_freeze_keeps_its_motion_but_shows_no_twist() -> None:
+    catching_up = [(0.22, 0.0, 0.7)] * 2
+    trajectory = trajectory_of(rows_of([DRIVE] * 9 + [(0.01, 0.0, 0.0)] + [STILL] * 8 + catching_up + [DRIVE] * 10))
+    pose, sigma = motion_of(trajectory)
+    assert (pose[2], sigma) == (pytest.approx(1.4), pytest.approx(0.0, abs=0.3))
+    assert trajectory.segments[0].core.twist(2.0) == (0.0, 0.0, 0.0)
+    (fast,) = trajectory_of(rows_of([(0.22, 0.0, 0.0)] * 20)).segments
+    assert fast.core.twist(2.0) == pytest.approx((2.2, 0.0, 0.0))
