@@ -36,6 +36,8 @@ def hand_over(store: MeasurementStore, component: Component, stamp: float, befor
     Undetermined if the measurements leave a pose undetermined, or if the replay does not fit them.
     """
     step, earlier = Step(store, {each.key: each for each in store.segments}, stamp), _continued(component, before)
+    # Newcomers are not to blame for the misfit that a team has without them.
+    allowed = 1.0 if earlier is None else excess_of(earlier.misfit)
     firsts = (component.sequences[key].first for key in component.segments)
     begin = max(floor(KEYFRAMES_PER_SECOND * (stamp - TRACKING.replay_s)), *firsts) / KEYFRAMES_PER_SECOND
     if earlier is not None:
@@ -54,7 +56,7 @@ def hand_over(store: MeasurementStore, component: Component, stamp: float, befor
     noise = {**store.sensors.estimated_noise, **measure_scatter(window, store.sensors)}
     store = store.with_calibration(replace(store.sensors, estimated_noise=noise))
     track = _replay(step, start_track(store, replace(early, covariance=covariance), begin, earlier, stamp), stamp)
-    if excess_of(track.misfit) > 1.0:
+    if excess_of(track.misfit) > allowed:
         raise Undetermined("the innovations of the replay contradict the merged poses")
     return track
 
