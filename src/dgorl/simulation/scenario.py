@@ -67,6 +67,15 @@ class Teleport:
 
 
 @dataclass(frozen=True)
+class Stall:
+    """From the time ``stamp`` on, the robot stands for some seconds, and its odometry reports its planned motion."""
+
+    robot: str
+    stamp: float
+    seconds: float
+
+
+@dataclass(frozen=True)
 class Scenario:
     """A simulated team, its motion and its sensors. The defaults are the paper's experiment."""
 
@@ -180,6 +189,8 @@ class Scenario:
     """Number of people who walk among the robots with a tag on the chest. They are named p1 to pN. Requires range."""
     walking_speed: float = 1.2
     """Speed of the people, in m/s."""
+    stall: str | None = None
+    """Stall a robot. With NAME@T:SECONDS, it stands for that long from time T on, while its wheels keep turning."""
 
     def __post_init__(self) -> None:
         typed(Scenario, vars(self))
@@ -187,6 +198,7 @@ class Scenario:
         self._check_size()
         self._check_combinations()
         self.carried()
+        self.stalled()
 
     def _check_values(self) -> None:
         _require(self.people >= 0, "people", "0 or more", self.people)
@@ -319,18 +331,30 @@ class Scenario:
         """
         if self.teleport is None:
             return None
-        match = re.fullmatch(r"([^@]+)@([^:]+):(.+)", self.teleport)
-        try:
-            robot, stamp, distance = match.groups() if match else ("", "", "")
-            teleport = Teleport(robot, float(stamp), float(distance))
-        except ValueError:
-            raise ConfigurationError(f"teleport must be NAME@T:METERS, like r2@20:5, got {self.teleport!r}") from None
-        if robot not in self.names:
-            raise ConfigurationError(f"teleport: no robot is called `{robot}`{nearest(robot, self.names)}")
-        end = self.duration
-        _require(0 < teleport.stamp <= end, "teleport", f"at a time from 0 to {end:g} s", self.teleport)
+        teleport = Teleport(*self._parse_event("teleport", self.teleport, "METERS"))
         _require(0 < teleport.metres < self.area, "teleport", f"over a distance of 0 to {self.area:g} m", self.teleport)
         return teleport
+
+    def stalled(self) -> Stall | None:
+        """Parse the ``stall`` option. Returns None if it is not set, and raises ConfigurationError if it is invalid."""
+        if self.stall is None:
+            return None
+        stall = Stall(*self._parse_event("stall", self.stall, "SECONDS"))
+        _require(stall.seconds >= self.period, "stall", f"for at least one period of {self.period:g} s", self.stall)
+        return stall
+
+    def _parse_event(self, option: str, text: str, size: str) -> tuple[str, float, float]:
+        """Return the robot, the time in seconds and the size of an event that is written as NAME@T:SIZE."""
+        match = re.fullmatch(r"([^@]+)@([^:]+):(.+)", text)
+        robot, *numbers = match.groups() if match else ("", "", "")
+        try:
+            stamp, value = map(float, numbers)
+        except ValueError:
+            raise ConfigurationError(f"{option} must be NAME@T:{size}, like r2@20:5, got {text!r}") from None
+        if robot not in self.names:
+            raise ConfigurationError(f"{option}: no robot is called `{robot}`{nearest(robot, self.names)}")
+        _require(0 < stamp <= self.duration, option, f"at a time from 0 to {self.duration:g} s", text)
+        return robot, stamp, value
 
     def generator(self, stream: str) -> np.random.Generator:
         """Return the random generator for the noise source named ``stream``.

@@ -44,6 +44,14 @@ class Trajectories:
 def move(scenario: Scenario) -> Trajectories:
     """Simulate the motion of the whole team."""
     poses, twists, turns = _walk(scenario) if scenario.route == "none" else _drive_route(scenario)
+    if (stall := scenario.stalled()) is not None:
+        # The robot does not know that it has stood, so it drives the rest of its path from where it gets free.
+        first, last = (
+            round(min(t, scenario.duration) / scenario.period) for t in (stall.stamp, stall.stamp + stall.seconds)
+        )
+        own = poses[:, robot := scenario.names.index(stall.robot)]
+        own[last:] = se2.compose(own[first], se2.between(own[last], own[last:]))
+        own[first:last], turns[first:last, robot] = own[first], 0.0
     return Trajectories(poses, twists, _heights(scenario), turns)
 
 

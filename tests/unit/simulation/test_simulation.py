@@ -12,7 +12,7 @@ import pytest
 from dgorl import se2
 from dgorl.errors import ConfigurationError
 from dgorl.logs.log import Log
-from dgorl.measurements import Bearing, Displacement, Range, Rssi
+from dgorl.measurements import Bearing, Displacement, Movement, Range, Rssi, YawRate
 from dgorl.se2 import Array
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
@@ -169,6 +169,20 @@ def test_wheel_lag_shifts_true_motion_in_time(lag: float) -> None:
         assert np.std(step) == pytest.approx(radians(0.5), rel=0.25)
 
 
+@pytest.mark.parametrize("route", ["none", "convoy"])
+def test_a_stalled_robot_stands_while_its_odometry_goes_on(route: str) -> None:
+    scenario = Scenario(robots=2, steps=30, route=route, gyro=True, gyro_bias=0.0)
+    plain, log = simulate(scenario), simulate(dataclasses.replace(scenario, stall="r2@4:5"))
+    assert [m for m in log.measurements if isinstance(m, Movement)] == [
+        m for m in plain.measurements if isinstance(m, Movement)
+    ]
+    steps, usual = (se2.between(each.truth["r2"][:-1, 1:], each.truth["r2"][1:, 1:]) for each in (log, plain))
+    usual[8:18] = 0.0
+    assert steps == pytest.approx(usual, abs=1e-9)
+    rates = [m.yaw_rate for m in log.measurements if isinstance(m, YawRate) and m.robot == "r2" and 4 <= m.stamp < 8.9]
+    assert 0.0 < np.abs(rates).max() < 0.02
+
+
 def test_teleport_moves_one_robot_once_and_odometry_does_not_notice() -> None:
     plain = simulate(Scenario(seed=3))
     log = simulate(Scenario(seed=3, teleport="r2@20.2:7"))
@@ -214,6 +228,8 @@ def test_teleport_moves_one_robot_once_and_odometry_does_not_notice() -> None:
         ({"antenna_spacing": 0.6}, "antenna_spacing has no effect without antennas"),
         ({"relief": 3.0}, "relief has no effect without terrain"),
         ({"teleport": 20}, "`teleport` must be text or null, got 20"),
+        ({"stall": "r2"}, "stall must be NAME@T:SECONDS, like r2@20:5, got 'r2'"),
+        ({"stall": "r2@20:nan"}, "stall must be for at least one period of 0.5 s"),
         ({"teleport": "r2"}, "teleport must be NAME@T:METERS, like r2@20:5, got 'r2'"),
         ({"teleport": "r2@soon:5"}, "teleport must be NAME@T:METERS"),
         ({"teleport": "r9@20:5"}, "teleport: no robot is called `r9`"),
