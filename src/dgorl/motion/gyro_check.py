@@ -3,6 +3,9 @@
 A disagreement does not show which sensor is wrong. A gyro at half of its scale looks like skid steering, and an
 upside-down one like swapped encoders. The ranges therefore decide (``witness``). Until they do, a gyro that has been
 right stays in use, and any other gets the likeliest explanation.
+
+The wheels of a stalled robot turn while its gyro rests. A resting gyro that has measured turns before, and still
+shows noise, is therefore discarded only if the ranges also rule out standing still.
 """
 
 from __future__ import annotations
@@ -15,6 +18,7 @@ from statistics import median
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from dgorl.configuration import Motion
 from dgorl.motion.faults import SensorFault
@@ -35,6 +39,8 @@ class _Tuning:
     noise_factor: float = 3.0
     largest_noise_rad: float = 0.1
     """Nor does one within this factor of the median change between windows, up to this angle. That is noise."""
+    real_turn_rad: float = 0.1
+    """A gyro that measures this much in a window is alive, and its axis is not horizontal."""
     least_turn: tuple[int, float] = (3, 0.3)
     recent_turn: tuple[int, float] = (6, 2.0)
     """The number of windows and the radians that a comparison needs, and those after which it looks no further back."""
@@ -130,14 +136,21 @@ class GyroCheck(NamedTuple):
     is_witnessed: bool = False
     """Whether the ranges made the present choice."""
     windows: tuple[Window, ...] = ()
+    has_turned: bool = False
+    """Whether the gyro has ever measured a real turn while the wheels turned."""
 
-    def after(self, window: Window, robot: str, context: Context) -> GyroCheck:
-        """Return the state after the next window. A gap before it must have emptied ``windows``."""
+    def after(self, window: Window, robot: str, context: Context, *, is_noisy: bool = False) -> GyroCheck:
+        """Return the state after the next window. A gap before it must have emptied ``windows``.
+
+        ``is_noisy`` says that the gyro's values still scatter, as those of a live sensor do.
+        """
         check = self._replace(windows=(*self.windows[1 - CHECK.most_windows :], window))
         recent = _turning(check.windows, CHECK.recent_turn)
         ratio = _ratio(recent)
         if ratio is None or recent[-1] is not window:
             return check
+        if not check.has_turned and any(not check._rests(w) and abs(w.used) > CHECK.real_turn_rad for w in recent):
+            check = check._replace(has_turned=check.scale != 0)
         if check.settled is not None and _is_near(ratio, check.settled, check.scale):
             return check._replace(disputed=None)
         if abs(ratio - 1) < CHECK.agreement:
@@ -146,7 +159,50 @@ class GyroCheck(NamedTuple):
             return check._choosing(1.0, since)._replace(ratio=1.0, settled=1.0, disputed=None, is_witnessed=False)
         if check.disputed is None:
             check = check._replace(disputed=(check._onset(recent), window.end), is_witnessed=False)
+        if is_noisy and check.has_turned and check.scale and (check.scale == 1.0 or check.settled is not None):
+            # A fault lasts, so a disagreement that has ended was an accident.
+            if check.settled and _is_near((window.gyro or 0.0) / window.wheels, check.settled, check.scale):
+                return check
+            if resting := check._find_rest():
+                return check._in_stall(robot, context, resting)
         return check._in_dispute(robot, context, ratio)
+
+    def _rests(self, window: Window) -> bool:
+        return abs(self.scale * (window.gyro or 0.0)) < CHECK.wheel_ratios[0] * abs(window.wheels)
+
+    def _find_rest(self) -> list[Window]:
+        """Return the windows of the disagreement in which the gyro rested, if these hold most of the wheels' turns."""
+        assert self.disputed is not None
+        turning = _turning([w for w in self.windows if w.start >= self.disputed[0]], (CHECK.most_windows, inf))
+        resting = list(filter(self._rests, turning))
+        return resting if 2 * sum(abs(w.wheels) for w in resting) > sum(abs(w.wheels) for w in turning) else []
+
+    def _in_stall(self, robot: str, context: Context, resting: Sequence[Window]) -> GyroCheck:
+        """Discard a resting gyro if the ranges show that the robot has neither stood nor driven straight."""
+        if not self._may_ask(context):
+            return self
+        first, last = resting[0].start, resting[-1].end
+        windows = [w for w in self.windows if w.start >= first]
+        standing = [w._replace(chord=0j) if w.end <= last else w for w in windows]
+        check = self._replace(asked_at=self.windows[-1].end)
+        if not check._ask(robot, context, [standing, windows, [w.at_scale(0.0) for w in windows]])[1][:2].all():
+            return check
+        return check._choosing(0.0, first)._replace(ratio=0.0, settled=0.0, disputed=None, is_witnessed=True)
+
+    def _may_ask(self, context: Context) -> bool:
+        assert self.disputed is not None
+        noticed, now = self.disputed[1], self.windows[-1].end
+        wait = max(CHECK.question_interval_s, CHECK.question_backoff * (self.asked_at - noticed))
+        return context.team is not None and now >= max(noticed + CHECK.first_question_s, self.asked_at + wait)
+
+    def _ask(self, robot: str, context: Context, paths: Sequence[Sequence[Window]]) -> tuple[int, NDArray[np.bool_]]:
+        """Return which of several paths fits the ranges best, and which of them it clearly beats."""
+        assert context.team is not None
+        until = self.windows[-1].end - CHECK.witness_delay_s
+        misfits = log_misfits(context.team(), robot, list(map(_path, paths)), until)
+        best = int(np.argmin(misfits.sum(axis=0)))
+        margins = misfits - misfits[:, best, None]
+        return best, (margins.sum(axis=0) > CHECK.clear_margin) & (margins > -CHECK.contrary_margin).all(axis=0)
 
     def _onset(self, recent: Sequence[Window]) -> float:
         """Return when the sensors began to disagree. If they have never agreed, they always did."""
@@ -168,17 +224,13 @@ class GyroCheck(NamedTuple):
         check = self
         if not self.is_witnessed and (self.settled is None or now - noticed > CHECK.patience_s):
             check = self._choosing(likeliest, onset)._replace(ratio=ratio, settled=None)
-        wait = max(CHECK.question_interval_s, CHECK.question_backoff * (self.asked_at - noticed))
-        if context.team is None or now < max(noticed + CHECK.first_question_s, self.asked_at + wait):
+        if not self._may_ask(context):
             return check
         scales = list(dict.fromkeys([check.scale, 1.0, likeliest, *([-likeliest] if ratio < 0 else [])]))
         if not any(abs(scale * ratio - 1) < CHECK.full_scale_tolerance for scale in scales if scale != 1.0):
             scales = list(dict.fromkeys([*scales, 0.0]))
-        paths = [_path([w.at_scale(scale) if w.start >= onset else w for w in self.windows]) for scale in scales]
-        misfits = log_misfits(context.team(), robot, paths, now - CHECK.witness_delay_s)
-        best = int(np.argmin(misfits.sum(axis=0)))
-        margins = misfits - misfits[:, best, None]
-        is_beaten = (margins.sum(axis=0) > CHECK.clear_margin) & (margins > -CHECK.contrary_margin).all(axis=0)
+        paths = [[w.at_scale(scale) if w.start >= onset else w for w in self.windows] for scale in scales]
+        best, is_beaten = self._ask(robot, context, paths)
         check = check._replace(asked_at=now)
         if is_beaten.sum() == len(scales) - 1 > 0:
             chosen = check._choosing(scales[best], onset)
@@ -261,6 +313,12 @@ def _may_slide(windows: Sequence[Window], scale: float) -> bool:
     return bool(least < wheels @ gyro / (of_wheels * of_gyro) < CHECK.clean_correlation)
 
 
+def _is_clean(windows: Sequence[Window]) -> bool:
+    """Return whether the gyro's turns are proportional to the wheels', which they are not in a collision."""
+    wheels, gyro = np.array([(w.wheels, w.gyro or 0.0) for w in windows]).reshape(-1, 2).T
+    return bool((wheels @ gyro) ** 2 >= CHECK.clean_correlation**2 * (wheels @ wheels) * (gyro @ gyro))
+
+
 def _is_near(ratio: float, settled: float, scale: float) -> bool:
     """Return whether a ratio is still the one that was explained by using the gyro at ``scale``."""
     if abs(settled) < CHECK.wheel_ratios[0] and not scale:
@@ -285,7 +343,7 @@ def _likeliest_scale(ratio: float, trusted: float, windows: Sequence[Window], co
     if CHECK.degree_ratios[0] < abs(ratio) < CHECK.degree_ratios[1]:
         return copysign(PER_DEGREE, ratio)
     for scale in (2.0 ** min(max(-round(log2(abs(ratio))), -4), 4), degrees(1.0)):
-        if abs(scale * abs(ratio) - 1) < CHECK.full_scale_tolerance:
+        if abs(scale * abs(ratio) - 1) < CHECK.full_scale_tolerance and _is_clean(windows):
             return copysign(scale, ratio)
     # A tilt only shrinks a gyro's turns, whereas a wrong wheel radius can shrink the odometry's by any factor.
     return trusted if 1 < abs(ratio * trusted) < CHECK.degree_ratios[0] else 0.0

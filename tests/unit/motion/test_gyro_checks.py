@@ -96,6 +96,35 @@ def test_a_good_gyro_is_kept_beside_faulty_wheels(wheels: Change, words: list[st
     assert all(text in fault.what for text, fault in zip(words, log.faults, strict=True))
 
 
+@pytest.mark.parametrize("has_ranges", [True, False])
+@pytest.mark.parametrize("seconds", [8.0, 30.0])
+def test_a_good_gyro_is_kept_while_the_wheels_of_a_stalled_robot_turn(seconds: float, has_ranges: bool) -> None:
+    scenario = dgorl.Scenario(robots=3, area=14.0, steps=100, sensors=("range",), gyro=True, parked=1.0)
+    log = dgorl.simulate(replace(scenario, odometry_type="differential", stall=f"r2@12:{seconds}"))
+    found = tuple(m for m in log.measurements if has_ranges or not isinstance(m, dgorl.Range))
+    assert (checked(found).measurements, checked(found).faults) == (found, ())
+
+
+def test_a_collision_in_the_first_turn_is_not_taken_for_another_full_scale() -> None:
+    check = GyroCheck()
+    for k, (wheels, gyro) in enumerate([(0.0, 0.0)] * 5 + [(0.03, 0.02), (-0.03, 0.4), (-0.25, 0.51)]):
+        check = check.after(Window(k / 2, (k + 1) / 2, 0.2, wheels, gyro, gyro), "r1", Context(), is_noisy=True)
+    assert check.scale == 1.0
+
+
+def test_wheels_that_freeze_in_a_turn_and_catch_up_agree_with_the_gyro() -> None:
+    fusion, missed = GyroFusion(), 0.0
+    for k in range(100):
+        is_frozen, rate = k % 25 in range(12, 21), 1.0
+        missed += 0.1 * rate
+        fusion.add(YawRate("r1", k / 10, rate + NOISE[k]))
+        step = (0.0, 0.0, 0.0) if is_frozen else (0.5 * missed, 0.0, missed)
+        fusion.fuse(dgorl.Displacement("r1", k / 10, (k + 1) / 10, *step))
+        missed *= is_frozen
+        assert (fusion.state.check.scale, fusion.state.check.disputed) == (1.0, None), k
+    assert fusion.state.check.settled == 1.0
+
+
 @pytest.mark.parametrize("seed", range(5))
 def test_a_good_gyro_is_kept_in_a_car_that_is_driven_hard(seed: int) -> None:
     """The steering is a command. The car follows it late, and turns only as far as 3 m/s² of grip allow."""

@@ -106,6 +106,8 @@ class GyroState(NamedTuple):
     check: GyroCheck = GyroCheck()
     epoch: int | None = None
     undisturbed: Undisturbed | None = None
+    coasted_until: float = -inf
+    """When the gyro last turned for a moment while the wheels stood."""
 
     def after_kidnapping(self) -> GyroState:
         """Return the state without what was learned while the robot may have been carried."""
@@ -143,7 +145,7 @@ class GyroMemory:
         state = GyroState(self.bias / self.scale, GYRO.restart_bias**2 if self.bias else GYRO.turn_on_bias**2)
         if self.settled is None:
             return state
-        check = GyroCheck(self.scale * self.is_used, ratio=self.settled, settled=self.settled)
+        check = GyroCheck(self.scale * self.is_used, ratio=self.settled, settled=self.settled, has_turned=True)
         return state._replace(bias=self.bias, scale=self.scale, check=check._replace(is_witnessed=self.is_witnessed))
 
 
@@ -262,9 +264,12 @@ def _compare(
         state = state._replace(check=(check := check._replace(windows=())))
     elif state.window is not None:
         window = state.window.joined(window)
-    if window.end - window.start < CHECK.window_s - 1e-3:
+    # Wheels that stand while the gyro turns may be frozen. Their window then also takes the steps that catch up.
+    if 0.0 < state.coasted_s < GYRO.coasting_s:
+        state = state._replace(coasted_until=window.end)
+    if window.end - max(window.start, state.coasted_until) < CHECK.window_s - 1e-3:
         return fused, state._replace(window=window)
-    new = check.after(window, odometry.robot, context)
+    new = check.after(window, odometry.robot, context, is_noisy=state.run.is_noisy)
     state = state._replace(window=None, check=new)
     if new.scale == check.scale:
         return fused, state
