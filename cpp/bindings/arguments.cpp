@@ -115,6 +115,17 @@ MotionModel motion_model(nb::handle values) {
   return {p[0], p[1], p[2], p[3], p[4], p[5], p[6], p[7], p[8], p[9], p[10], p[11], p[12], p[13], p[14]};
 }
 
+Accidents accidents_of(nb::handle rows) {
+  Accidents out;
+  if (nb::len(rows) == 0) return out;
+  const RowArgument<5> given("accidents", rows);
+  for (const double* p = given.data(); p != given.data() + 5 * given.rows(); p += 5) {
+    if (!std::isfinite(p[3] + p[4])) throw std::invalid_argument("accidents: the noise must be finite");
+    out.push_back({p[0], p[1], p[2] != 0.0 ? Wheels::kStalled : Wheels::kLost, p[3], p[4]});
+  }
+  return out;
+}
+
 std::vector<Pose> to_poses(const RowArgument<3>& rows) {
   std::vector<Pose> poses;
   for (nb::ssize_t k = 0; k < rows.rows(); ++k) poses.emplace_back(rows.data() + 3 * k);

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "dgorl/motion/motion.hpp"
+#include "dgorl/motion/accident.hpp"
 
 namespace nb = nanobind;
 
@@ -70,6 +70,7 @@ struct RowArgument : Argument<double> {
 };
 
 MotionModel motion_model(nb::handle values);
+Accidents accidents_of(nb::handle rows);
 std::vector<Pose> to_poses(const RowArgument<3>& rows);
 Eigen::MatrixXd joint_covariance(nb::handle covariance, nb::ssize_t poses);
 

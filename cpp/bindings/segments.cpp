@@ -34,9 +34,12 @@ std::vector<OdometryCalibration> calibrations_of(nb::handle calibration, std::si
 // Returns the motion and information of the intervals from keyframe first[k] to last[k] of each segment k,
 // concatenated over all segments.
 nb::object odometry(const std::vector<SegmentPtr>& segments, const std::vector<std::int64_t>& first,
-                    const std::vector<std::int64_t>& last, nb::handle calibration, nb::handle noise) {
+                    const std::vector<std::int64_t>& last, nb::handle calibration, nb::handle noise,
+                    const std::vector<nb::handle>& accidents) {
   if (first.size() != segments.size() || last.size() != segments.size())
     throw std::invalid_argument("first, last: must have one entry per segment");
+  if (!accidents.empty() && accidents.size() != segments.size())
+    throw std::invalid_argument("accidents: must have one entry per segment");
   const std::vector<OdometryCalibration> calibrations = calibrations_of(calibration, segments.size());
   std::vector<Vector3> factors;
   if (!noise.is_none()) {
@@ -48,12 +51,14 @@ nb::object odometry(const std::vector<SegmentPtr>& segments, const std::vector<s
   for (std::size_t k = 0; k < segments.size(); ++k) {
     if (first[k] < segments[k]->first() || first[k] > last[k] || last[k] > segments[k]->last())
       throw std::invalid_argument("first, last: must be keyframes of the segment");
+    const Accidents own = accidents.empty() ? Accidents() : accidents_of(accidents[k]);
     for (std::int64_t at = first[k]; at < last[k]; ++at) {
       const KeyframeInterval& interval = segments[k]->interval(at);
-      const Vector3 motion =
+      Vector3 motion =
           calibration.is_none() ? interval.delta : segments[k]->corrected_motion(at, calibrations[k]);
+      Matrix3 known = factors.empty() ? interval.information : interval.information_with(factors[k]);
+      apply_accidents(own, at, interval.gyro, motion, known);
       delta.insert(delta.end(), motion.data(), motion.data() + 3);
-      const Matrix3 known = factors.empty() ? interval.information : interval.information_with(factors[k]);
       information.insert(information.end(), known.data(), known.data() + 9);
     }
   }
@@ -158,7 +163,7 @@ void bind_segments(nb::module_& m) {
           },
           "stamp"_a);
   m.def("odometry", &odometry, "segments"_a, "first"_a, "last"_a, "calibration"_a = nb::none(),
-        "noise"_a = nb::none());
+        "noise"_a = nb::none(), "accidents"_a = nb::tuple());
   m.def("propagate", &propagate_team, "segments"_a, "stamp"_a, "motion"_a, "poses"_a, "covariance"_a,
         "calibration"_a = nb::none());
   m.def("unknown_motion", &predict, "twist"_a, "duration"_a, "motion"_a,

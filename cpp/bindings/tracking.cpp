@@ -9,6 +9,7 @@
 #include "dgorl/faults/blame.hpp"
 #include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/tracker.hpp"
+#include "dgorl/tracking/wheels.hpp"
 
 using namespace nb::literals;
 
@@ -232,7 +233,21 @@ nb::tuple odometry_noise_of(const Run& run) {
 bool doubts_odometry(const Run& run) {
   const Choices& choices = run.track->mixture.best().choices;
   return std::max(choices.levels[0], choices.levels[1]) > 0 || choices.odd.any() ||
-         choices.failing != kNoRobot;
+         !run.track->mixture.best().accidents.empty();
+}
+
+nb::list accidents_in(const Run& run) {
+  nb::list out;
+  for (const auto& [member, a] : run.track->mixture.best().accidents)
+    out.append(nb::make_tuple(member, a.start, a.end, a.wheels == Wheels::kStalled, a.position_noise,
+                              a.heading_noise));
+  return out;
+}
+
+std::vector<double> stall_probabilities(const Run& run) {
+  std::vector<double> out;
+  for (int k = 0; k < run.track->mixture.size(); ++k) out.push_back(stall_probability(run.track->mixture, k));
+  return out;
 }
 
 std::vector<double> aside_since(const Run& run) {
@@ -299,6 +314,8 @@ void bind_tracking(nb::module_& m) {
       .def("noise", &noise_of)
       .def("odometry_noise", &odometry_noise_of)
       .def("doubts_odometry", &doubts_odometry)
+      .def("accidents", &accidents_in)
+      .def("stall_probabilities", &stall_probabilities)
       .def("aside_since", &aside_since)
       .def("jumps", &jumps_of)
       .def("join", &join, "model"_a, "component"_a, "roles"_a, "poses"_a, "covariance"_a, "continued"_a,

@@ -168,6 +168,8 @@ class PeerEstimate(Deferring):
 
     They depend on no pose. They are None if the peer has no pose, or no range to the ego in the last 2 s.
     """
+    stalled: bool = False
+    """Whether the peer stands although its wheels report motion. Its pose and velocity then ignore those wheels."""
     __eq__ = same
 
     @property
@@ -409,6 +411,8 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     team_pose: TeamPose | None = None
     """This robot's own pose in the team frame, or None while it is not tracked in that frame."""
     _frame_loss: TeamFrameStatus = field(default=TeamFrameStatus.NO_REFERENCE, repr=False)
+    stalled: bool = False
+    """Whether this robot stands although its wheels report motion. Its ``twist`` then has no speed."""
     __eq__ = same
 
     def __post_init__(self) -> None:
@@ -417,7 +421,8 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
 
     def __getitem__(self, peer: str) -> PeerEstimate:
         if peer == self.robot:
-            return PeerEstimate(np.zeros(3), np.zeros((3, 3)), Status.TRACKED, 1.0, 0.0, "", "", (), np.zeros((3, 3)))
+            own = PeerEstimate(np.zeros(3), np.zeros((3, 3)), Status.TRACKED, 1.0, 0.0, "", "", (), np.zeros((3, 3)))
+            return changed(own, stalled=self.stalled)
         try:
             return self.peers[peer]
         except KeyError:
@@ -458,7 +463,7 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
         Covariances are lists of xx, xy, xt, yy, yt and tt. An infinite age becomes None.
         """
         told = ("robot", "stamp", "peers", "clocks", "rejected", "formation", "calibration", "maneuvers")
-        return {name: _plain(getattr(self, name)) for name in (*told, "team_pose", "team_frame_status")}
+        return {name: _plain(getattr(self, name)) for name in (*told, "team_pose", "team_frame_status", "stalled")}
 
 
 def remaining_maneuvers(maneuvers: Mapping[str, Maneuver], elapsed: float) -> dict[str, Maneuver]:

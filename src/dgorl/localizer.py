@@ -261,7 +261,8 @@ class Team:
         assert checkpoint is not None
         store, sensors = self._among(checkpoint.members), checkpoint.sensors(self.configuration)
         offsets = {robot: clock.offset for robot, clock in estimate.clocks.items()} if recent else {}
-        reckoning = DeadReckoning(store, sensors, estimate.stamp, recent or self._recent, offsets)
+        stalled = [name for name, peer in estimate.peers.items() if peer.stalled] + [estimate.robot] * estimate.stalled
+        reckoning = DeadReckoning(store, sensors, estimate.stamp, recent or self._recent, offsets, stalled)
         return Predictor(estimate, self.configuration, reckoning)
 
     def _among(self, members: frozenset[str] | None) -> MeasurementStore:

@@ -259,12 +259,18 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
         h.gaussian.marginal(states), h.weight - other.best().weight, h.choices, h.usual_level, {}, h.sources};
     for (const int k : kept_links) part.links.push_back(h.links[k]);
     part.choices.odd.reset();
-    part.choices.failing = kNoRobot;
+    part.choices.stalled = part.choices.lost = part.choices.creeping = {};
+    for (const auto& [there, accident] : h.accidents) {
+      const int member = poses_here[there];
+      if (member < 0 || member >= kMaxOddRobots) continue;
+      part.accidents.emplace_back(member, accident);
+      part.choices.set_wheels(member, h.choices.wheels_of(there));
+    }
     for (int k = 0; k < size(); ++k) {
       const int there = poses_there[k], robot = there < 0 ? kNoRobot : other.members[there].robot;
       if (!h.formations.empty()) part.formations.push_back(there < 0 ? -1 - k : h.formations[there]);
       if (robot == kNoRobot) continue;
-      if (h.choices.failing == robot) part.choices.failing = members[k].robot;
+      if (std::max(there, k) < kMaxOddRobots) part.choices.creeping[k] = h.choices.creeping[there];
       if (h.choices.is_odd(robot) && members[k].robot < kMaxOddRobots) part.choices.odd.set(members[k].robot);
     }
     part.paths.resize(members.size());

@@ -21,6 +21,7 @@ struct OdometryRecord {
   bool has_gyro = false;                 // whether a gyro has measured its last turn
   double moving = 0.0, repeating = 0.0;  // as in OdometrySum
   bool is_commanded = false;             // whether the repeats have counted as evidence
+  bool is_slow = false;                  // whether its present speed may be creep
   double turned = 0.0;                   // how far it has turned [rad] without a gyro while it was measured
 };
 
@@ -75,22 +76,34 @@ struct SourceBelief {
   double variances = 0.0;  // the sum of the own variances of these `count` measurements
 };
 
-constexpr int kMaxOddRobots = 64;
+constexpr int kMaxOddRobots = 64;  // Only this many robots have choices of their own.
 
 // The discrete choices that last. Hypotheses that differ in them are never merged.
 struct Choices {
   int team_class = 0;
-  std::bitset<kMaxOddRobots> odd = {};  // the robots that have the class kWideClass instead
-  int failing = kNoRobot;               // a robot whose odometry has lost track for the moment
+  std::bitset<kMaxOddRobots> odd = {};                 // the robots that have the class kWideClass instead
+  std::bitset<kMaxOddRobots> stalled = {}, lost = {};  // the members whose wheels are in these states
+  std::bitset<kMaxOddRobots> creeping = {};            // those whose odometry reports a tiny speed at rest
   // The standard deviations in position and in heading are 2^level times those of the classes.
   std::array<int, 2> levels = {};
   bool has_long_shadows = false;  // selects the correlation distance of shadowing
 
   bool is_odd(int robot) const { return robot != kNoRobot && robot < kMaxOddRobots && odd[robot]; }
   int class_of(int robot) const { return is_odd(robot) ? kWideClass : team_class; }
+  bool is_stalled(int member) const { return member < kMaxOddRobots && stalled[member]; }
+  Wheels wheels_of(int member) const {
+    return is_stalled(member)                       ? Wheels::kStalled
+           : member < kMaxOddRobots && lost[member] ? Wheels::kLost
+                                                    : Wheels::kRolling;
+  }
+  void set_wheels(int member, Wheels wheels) {
+    stalled[member] = wheels == Wheels::kStalled;
+    lost[member] = wheels == Wheels::kLost;
+  }
+  bool has_wheels_of(const Choices& other) const { return stalled == other.stalled && lost == other.lost; }
   bool operator==(const Choices& other) const {
-    return team_class == other.team_class && odd == other.odd && failing == other.failing &&
-           levels == other.levels && has_long_shadows == other.has_long_shadows;
+    return team_class == other.team_class && odd == other.odd && has_wheels_of(other) &&
+           creeping == other.creeping && levels == other.levels && has_long_shadows == other.has_long_shadows;
   }
 };
 
@@ -107,6 +120,7 @@ struct Hypothesis {
   // factor graph must leave out.
   std::vector<std::vector<Vector3>> paths = {};
   std::vector<RowKey> left_out = {};
+  std::vector<std::pair<int, Accident>> accidents = {};  // the recent ones, each with its member
   // Members whose velocities in the last step differed only by noise have the same number.
   std::vector<int> formations = {};
   // Within a step, the positions that the covariance changes in proportion if the whole team grows. See
@@ -166,6 +180,11 @@ struct Mixture {
   int size() const { return static_cast<int>(members.size()); }
   int poses() const { return size() + has_world; }
   const Hypothesis& best() const { return hypotheses.front(); }
+  // Returns whether a member stays in its place under a hypothesis, whatever its odometry reports.
+  bool stands(const Hypothesis& h, int member) const {
+    return h.choices.is_stalled(member) ||
+           (member < kMaxOddRobots && h.choices.creeping[member] && members[member].odometry_record.is_slow);
+  }
   // Returns how many hypotheses are kept.
   std::size_t budget() const;
   // Returns for each hypothesis the index of the likeliest one of its mode.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "dgorl/motion/relative.hpp"
+#include "dgorl/tracking/wheels.hpp"
 
 namespace dgorl {
 namespace {
@@ -88,14 +89,20 @@ Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, cons
   }
   const Vector3 raised = (levels.array() - 1.0).max(0.0).matrix();
   noise.diagonal() += square(kLeastNoise) * motion.head<2>().norm() * raised.cwiseAbs2();
-  if (member.robot != kNoRobot && h.choices.failing == member.robot) {
-    const double position = statistics.failure_position_noise;
+  if (const Wheels wheels = h.choices.wheels_of(number); wheels != Wheels::kRolling) {
+    // Only wheels that spin shake a stalled robot.
+    const double duration = wheels == Wheels::kStalled ? step.sum.moving : step.duration;
     noise.diagonal() +=
-        step.duration * Vector3(position, position, statistics.failure_heading_noise).cwiseAbs2();
+        accident_of(statistics, wheels, 0.0).variances(duration, member.odometry_record.has_gyro);
   }
   // On average, the error of a heading arises halfway through the step.
   const Matrix3 back = inverse_adjoint(Pose(0.5 * motion.x(), 0.5 * motion.y(), 0.5 * motion.z()));
   return back * noise * back.transpose() + step.sum.bridged;
+}
+
+void stop(CalibratedMotion& step, bool keeps_turn) {
+  step.motion = in_stall(step.motion, keeps_turn);
+  step.by_parameters.topRows(keeps_turn ? 2 : 3).setZero();
 }
 
 void add_drift(const Mixture& mixture, Hypothesis& h, int member, const OdometryStep& step) {
@@ -175,10 +182,13 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
     for (int k = 0; k < n; ++k) {
       const Calibration calibration = mixture.calibration_of(h, k);
       motions[k] = calibrate_motion(steps[k], calibration);
+      if (mixture.stands(h, k))
+        stop(motions[k], !h.choices.is_stalled(k) || steps[k].source != TurnSource::kOdometry);
       poses[k] = h.pose(k);
       moves[k] = poses[k].rotate(motions[k].motion.head<2>());
       const Pose halfway(0.0, 0.0, poses[k].theta + 0.5 * motions[k].motion.z());
       recent[k] = std::exp(calibration.forward) * halfway.rotate(steps[k].recent.motion.head<2>());
+      if (mixture.stands(h, k)) recent[k].setZero();
       h.set_pose(k, poses[k].position() + moves[k], poses[k].theta + motions[k].motion.z());
       if (&h == &mixture.best()) of_best.push_back(motions[k].motion);
     }

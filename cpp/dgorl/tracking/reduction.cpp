@@ -11,8 +11,6 @@ namespace {
 // A hypothesis with different poses is preferred by this many nats per unit of log(1 + squared distance).
 constexpr double kVariety = 2.0;
 constexpr double kNegligibleShare = 1e-5;
-// From this budget on, there is room for a failure of each robot's odometry beside the other hypotheses.
-constexpr std::size_t kRoomForFailures = 16;
 
 // Returns whether two hypotheses block the same links, with excesses within 2 sigma, and have their
 // calibration within 1 sigma.
@@ -92,10 +90,10 @@ void truncate(Mixture& mixture, const std::vector<Neighbor>& neighbors) {
   if (all.size() <= budget) return;
   std::vector<std::pair<double, std::size_t>> ranks;
   for (std::size_t k = 0; k < all.size(); ++k) {
-    // There is a trial for each robot, and these would crowd out all else if their choices counted as
-    // variety. But a failure is short and unlikely, so a full mixture would drop it before any measurement.
-    const bool is_of_robot =
-        all[k].choices.failing != kNoRobot ? budget < kRoomForFailures : all[k].choices.odd.any();
+    // There is a trial of the class for each robot, and these would crowd out all else if their choices
+    // counted as variety. But an accident is unlikely, so a full mixture would drop it before any
+    // measurement.
+    const bool is_of_robot = all[k].choices.odd.any() && all[k].choices.has_wheels_of(all.front().choices);
     const bool is_trial = is_of_robot && k > 0 && neighbors[k].distance == kDistinct;
     const double distance = is_trial ? mixture.pose_distance(all.front(), all[k]) : neighbors[k].distance;
     ranks.emplace_back(-all[k].weight - kVariety * std::log1p(distance), k);

@@ -35,14 +35,16 @@ void divide(Mixture& mixture, std::size_t index, const LinearForm& direction, do
 
 // Returns whether the measurements can choose between the parts of a member's heading. In a formation, their
 // weights would only favor the direction in which odometry is most precise.
-bool shows_heading(const Hypothesis& h, int member, const std::vector<double>& speeds) {
-  return speeds[member] > 0.0 && h.formation_size(member) == 1;
+bool shows_heading(const Mixture& mixture, const Hypothesis& h, int member,
+                   const std::vector<double>& speeds) {
+  return speeds[member] > 0.0 && !mixture.stands(h, member) && h.formation_size(member) == 1;
 }
 
 bool split_heading(Mixture& mixture, std::size_t index, const std::vector<double>& speeds) {
   for (int k = 0; k < mixture.size(); ++k) {
     const double variance = mixture.hypotheses[index].gaussian.covariance(3 * k + 2, 3 * k + 2);
-    if (!shows_heading(mixture.hypotheses[index], k, speeds) || variance <= kUnknownHeading) continue;
+    if (!shows_heading(mixture, mixture.hypotheses[index], k, speeds) || variance <= kUnknownHeading)
+      continue;
     std::vector<Part> parts;
     double total = 0.0;
     for (int step = 0; step < kHeadings; ++step) {
@@ -71,7 +73,7 @@ void split_largest_bend(Mixture& mixture, std::size_t index, const std::vector<d
   // A heading error shortens the progress of a robot whatever its sign, which one Gaussian would have to
   // guess.
   for (int k = 0; k < mixture.size(); ++k)
-    if (shows_heading(h, k, speeds))
+    if (shows_heading(mixture, h, k, speeds))
       largest.consider(h, LinearForm().add(3 * k + 2, 1.0), 1.0 / (speeds[k] * kBendTime));
   largest.split(mixture, index);
 }

@@ -10,6 +10,7 @@
 #include "dgorl/tracking/splitting.hpp"
 #include "dgorl/tracking/tags.hpp"
 #include "dgorl/tracking/trials.hpp"
+#include "dgorl/tracking/wheels.hpp"
 
 namespace dgorl {
 namespace {
@@ -18,6 +19,8 @@ namespace {
 constexpr double kStepsPerSecond = 4.0;
 // Other levels of the noise in position and in heading are tried in turn, each once in this many keyframes.
 constexpr std::int64_t kTrialPeriod = 6;
+// From this budget on, there is room for the accidents of each robot beside the other hypotheses.
+constexpr std::size_t kRoomForAccidents = 16;
 constexpr double kTurning = 0.1;  // A smaller turn between two keyframes [rad] shows no turn scale.
 constexpr double kLargestParameter = 200.0;  // No sensor has such an error, in any unit.
 constexpr double kMaxLinkMisfit = 25.0;      // limits the influence of one link on the misfit
@@ -97,8 +100,37 @@ LinkEvidence find_evidence(const Mixture& mixture, const Component& component, d
   return out;
 }
 
+std::vector<char> find_aside(const Track& track) {
+  std::vector<char> is_aside;
+  for (const Aside& aside : track.aside) is_aside.push_back(aside.holds_at(track.stamp));
+  return is_aside;
+}
+
+// Returns the evidence for a fault of each member under one hypothesis.
+std::vector<Blame> blame(const Track& track, const Hypothesis& h) {
+  LinkTests tests;
+  for (std::size_t k = 0; k < track.mixture.links.size(); ++k)
+    tests.emplace_back(track.mixture.links[k].key, &h.links[k].test);
+  return blame_members(tests, find_aside(track), track.stamp);
+}
+
+bool has_room_for_accidents(const Mixture& mixture) { return mixture.budget() >= kRoomForAccidents; }
+
+// Returns the members whose accidents are tried. Without room for all, that is the one whose links fit worst.
+std::vector<char> find_endangered(const Track& track) {
+  std::vector<char> out(track.mixture.size(), has_room_for_accidents(track.mixture));
+  if (out.front()) return out;
+  const std::vector<Blame> blames = blame(track, track.mixture.best());
+  const auto worst = std::max_element(blames.begin(), blames.end(),
+                                      [](const Blame& a, const Blame& b) { return a.evidence < b.evidence; });
+  out[worst - blames.begin()] = worst->evidence > 0.0;
+  return out;
+}
+
 // Prepares the mixture for the time from a keyframe to `to` [s].
-void begin_keyframe(Mixture& mixture, const Component& component, std::int64_t keyframe, double to) {
+void begin_keyframe(Track& track, const Component& component, std::int64_t keyframe, double to) {
+  Mixture& mixture = track.mixture;
+  const std::vector<char> is_endangered = find_endangered(track);
   const LinkEvidence evidence = find_evidence(mixture, component, time_of(keyframe));
   const std::int64_t phase = (keyframe % kTrialPeriod + kTrialPeriod) % kTrialPeriod;
   mixture.to_shape_frame();
@@ -106,9 +138,15 @@ void begin_keyframe(Mixture& mixture, const Component& component, std::int64_t k
   std::vector<double> speeds(mixture.size());  // zero unless measurements show how a member drives
   bool is_turning = false;
   for (int k = 0; k < mixture.size(); ++k) {
-    if (!evidence.is_measured[k]) continue;
+    if (mixture.members[k].is_beacon) continue;
     const Segment& segment = *component.members[k].segment;
-    const OdometrySum sum = segment.sum(mixture.members[k].stamp, segment.covered_until(to));
+    const double from = mixture.members[k].stamp, until = segment.covered_until(to);
+    const OdometrySum sum = segment.sum(from, until);
+    const Vector3 twist = sum.motion / std::max(until - from, kRounding);
+    const bool questions_wheels = (phase + k) % 2 == 1;
+    if (questions_wheels) try_recoveries(mixture, k, twist);
+    try_creep(mixture, k, twist);
+    if (!evidence.is_measured[k]) continue;
     const double speed = sum.motion.head<2>().norm() * kKeyframesPerSecond;
     if (speed > kDriving) speeds[k] = speed;
     OdometryRecord& record = mixture.members[k].odometry_record;
@@ -116,12 +154,11 @@ void begin_keyframe(Mixture& mixture, const Component& component, std::int64_t k
       is_turning = true;
       record.turned += std::abs(sum.motion.z());
     }
-    const bool is_failing = mixture.best().choices.failing == mixture.members[k].robot;
-    if ((phase + k) % 2 == 0) {
-      if (sum.moving > 0.0) try_other_class(mixture, k);
-    } else if (is_failing || (sum.moving > 0.0 && evidence.is_ranged[k])) {
-      try_failure(mixture, k);
-    }
+    if (sum.moving == 0.0) continue;
+    if (!questions_wheels) try_other_class(mixture, k);
+    // A member whose links already fit badly has no time to lose.
+    if (evidence.is_ranged[k] && is_endangered[k] && (questions_wheels || !has_room_for_accidents(mixture)))
+      try_accidents(mixture, k, twist);
   }
   const bool is_driving = *std::max_element(speeds.begin(), speeds.end()) > 0.0;
   if (is_driving && phase % (kTrialPeriod / 2) == 0) try_other_levels(mixture, phase > 0);
@@ -159,16 +196,6 @@ void count_jumps(Track& track, const std::vector<Pose>& expected, const std::vec
       track.jumps(a, b) += has_jumped(a, b) || has_jumped(b, a);
 }
 
-// Returns which members are set aside, and the evidence for a fault of each.
-std::pair<std::vector<char>, std::vector<Blame>> blame(const Track& track) {
-  std::vector<char> is_aside;
-  for (const Aside& aside : track.aside) is_aside.push_back(aside.holds_at(track.stamp));
-  LinkTests tests;
-  for (std::size_t k = 0; k < track.mixture.links.size(); ++k)
-    tests.emplace_back(track.mixture.links[k].key, &track.mixture.best().links[k].test);
-  return {is_aside, blame_members(tests, is_aside, track.stamp)};
-}
-
 // A robot whose ranges are all too long may have been moved by about as much, instead of being behind an
 // obstacle. That branch has no pose to follow, so only its second moment is added.
 void add_kidnappings(const Track& track, Poses& poses) {
@@ -188,8 +215,20 @@ void add_kidnappings(const Track& track, Poses& poses) {
   for (int k = 0; k < mixture.size(); ++k) {
     if (is_confirmed[k] || largest[k] == 0.0 || mixture.members[k].is_beacon) continue;
     const double share = 1.0 / (1.0 + std::exp(-mixture.model->statistics.tempering *
-                                               (blame(track).second[k].evidence + kFaultLogOdds)));
+                                               (blame(track, h)[k].evidence + kFaultLogOdds)));
     poses.covariance.diagonal().segment<2>(3 * k).array() += share * square(largest[k]);
+  }
+}
+
+// An accident is no fault. A hypothesis that explains the links by one limits the evidence against each
+// member.
+void excuse_accidents(const Track& track, std::vector<Blame>& blames) {
+  const Hypothesis& best = track.mixture.best();
+  for (const Hypothesis& h : track.mixture.hypotheses) {
+    if (h.choices.has_wheels_of(best.choices)) continue;
+    const std::vector<Blame> others = blame(track, h);
+    for (std::size_t k = 0; k < blames.size(); ++k)
+      blames[k].evidence = std::min(blames[k].evidence, others[k].evidence + best.weight - h.weight);
   }
 }
 
@@ -197,7 +236,9 @@ void add_kidnappings(const Track& track, Poses& poses) {
 bool update_suspects(Track& track) {
   const Mixture& mixture = track.mixture;
   const double now = track.stamp;
-  const auto [is_aside, blames] = blame(track);
+  const std::vector<char> is_aside = find_aside(track);
+  std::vector<Blame> blames = blame(track, mixture.best());
+  if (!select_suspects(blames, is_aside).empty()) excuse_accidents(track, blames);
   for (int k = 0; k < mixture.size(); ++k)
     if (is_aside[k] && now > track.aside[k].detected && blames[k].fits) track.aside[k].until = now;
   bool is_unchanged = true;
@@ -225,7 +266,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
   const auto is_used = [&](int a, int b, double stamp) {
     return (a < 0 || !track.aside[a].holds_at(stamp)) && !track.aside[b].holds_at(stamp);
   };
-  begin_keyframe(mixture, component, keyframe, to);
+  begin_keyframe(track, component, keyframe, to);
   std::vector<Pose> expected = mean_poses(mixture);
   for (Tag& tag : track.tags) tag.branch();
   while (track.stamp < to) {
@@ -288,7 +329,10 @@ Window Track::window(Component component, double low) const {
     std::vector<Vector3>& poses = component.members[k].poses;
     poses.insert(poses.end(), best.paths[k].begin(), best.paths[k].end());
     if (mixture.members[k].is_beacon) std::fill(poses.begin(), poses.end(), mixture.graph_pose(best, k));
+    component.members[k].accidents.clear();
   }
+  for (const auto& [member, accident] : best.accidents)
+    component.members[member].accidents.push_back(accident);
   component.left_out.insert(component.left_out.end(), best.left_out.begin(), best.left_out.end());
   std::sort(component.left_out.begin(), component.left_out.end());
   return {std::make_shared<Component>(std::move(component)), low, stamp};
@@ -299,8 +343,13 @@ Track Track::restarted(const std::vector<char>& members, const std::vector<char>
   for (const TrackedLink& link : mixture.links) links.push_back(stamp - link.stamp <= kForgottenLink);
   Track out{mixture.marginal(members, links, parameters), stamp, {}, {}};
   out.jumps.setZero(out.mixture.size(), out.mixture.size());
-  for (Hypothesis& h : out.mixture.hypotheses)
+  const auto is_old = [&](const auto& each) {
+    return each.second.end < stamp - mixture.model->statistics.accident_memory_s;
+  };
+  for (Hypothesis& h : out.mixture.hypotheses) {
     for (LinkBelief& link : h.links) link.innovations = link.spread = 0.0;
+    h.accidents.erase(std::remove_if(h.accidents.begin(), h.accidents.end(), is_old), h.accidents.end());
+  }
   for (int k = 0; k < mixture.size(); ++k)
     if (members[k]) out.aside.push_back(aside[k].holds_at(stamp) ? Aside{aside[k].since, stamp} : Aside{});
   for (const Tag& tag : tags) {

@@ -18,26 +18,6 @@ double command_evidence(const Mixture& mixture, const Choices& choices) {
   return sum;
 }
 
-// Adds a copy of the best hypothesis with other choices, and returns it. Returns null if such a trial is
-// under way. Trials must not add up, or the choices would wander off while the measurements say nothing about
-// them.
-Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost) {
-  // Commands stay commands, so a trial that leaves their class must also overcome that evidence.
-  cost +=
-      std::max(command_evidence(mixture, mixture.best().choices) - command_evidence(mixture, choices), 0.0);
-  const double weight = mixture.best().weight - cost;
-  const auto is_under_way = [&](const Hypothesis& h) {
-    return h.choices == choices && h.weight >= weight - 1e-9;
-  };
-  if (cost >= mixture.pruning ||
-      std::any_of(mixture.hypotheses.begin(), mixture.hypotheses.end(), is_under_way))
-    return nullptr;
-  Hypothesis& trial = mixture.hypotheses.emplace_back(Hypothesis(mixture.best()));
-  trial.choices = choices;
-  trial.weight = weight;
-  return &trial;
-}
-
 // Lets the parameters of a trial jump from the best hypothesis's classes to its own, by the difference of
 // their priors. Exchanging the priors for the past too would amplify the errors of all linearizations so far.
 void change_priors(const Mixture& mixture, Hypothesis& trial) {
@@ -59,6 +39,23 @@ void change_priors(const Mixture& mixture, Hypothesis& trial) {
 }
 
 }  // namespace
+
+Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost) {
+  // Commands stay commands, so a trial that leaves their class must also overcome that evidence.
+  cost +=
+      std::max(command_evidence(mixture, mixture.best().choices) - command_evidence(mixture, choices), 0.0);
+  const double weight = mixture.best().weight - cost;
+  const auto is_under_way = [&](const Hypothesis& h) {
+    return h.choices == choices && h.weight >= weight - 1e-9;
+  };
+  if (cost >= mixture.pruning ||
+      std::any_of(mixture.hypotheses.begin(), mixture.hypotheses.end(), is_under_way))
+    return nullptr;
+  Hypothesis& trial = mixture.hypotheses.emplace_back(Hypothesis(mixture.best()));
+  trial.choices = choices;
+  trial.weight = weight;
+  return &trial;
+}
 
 void split_into_classes(Mixture& mixture) {
   const Hypothesis first = mixture.best();
@@ -127,16 +124,6 @@ void try_other_team_classes(Mixture& mixture) {
     choices.team_class = k;
     if (Hypothesis* trial = begin_trial(mixture, choices, cost)) change_priors(mixture, *trial);
   }
-}
-
-void try_failure(Mixture& mixture, int member) {
-  const TrackerModel& model = *mixture.model;
-  Choices choices = mixture.best().choices;
-  const int robot = mixture.members[member].robot;
-  if (model.highest_level == 0 || robot == kNoRobot) return;
-  const bool recovers = choices.failing == robot;
-  choices.failing = recovers ? kNoRobot : robot;
-  begin_trial(mixture, choices, recovers ? model.statistics.recovery_cost : model.statistics.failure_cost);
 }
 
 void try_other_shadowing(Mixture& mixture) {

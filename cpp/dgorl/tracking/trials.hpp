@@ -1,11 +1,16 @@
 // The branches that change a hypothesis's Choices: the class of each robot's odometry, the team's levels of
-// noise, a robot that fails for a while, and the length of shadows. They make the tracker a jump Markov
-// system, as in Blom and Bar-Shalom (IEEE TAC 1988).
+// noise, and the length of shadows. With those of wheels.hpp, they make the tracker a jump Markov system, as
+// in Blom and Bar-Shalom (IEEE TAC 1988).
 #pragma once
 
 #include "dgorl/tracking/prediction.hpp"
 
 namespace dgorl {
+
+// Adds a copy of the best hypothesis with other choices, and returns it. Returns null if such a trial is
+// under way. Trials must not add up, or the choices would wander off while the measurements say nothing about
+// them.
+Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost);
 
 // Replaces the only hypothesis of a new mixture by one for each class that the team may have.
 void split_into_classes(Mixture& mixture);
@@ -23,9 +28,6 @@ void try_other_class(Mixture& mixture, int member);
 // Adds a copy of the best hypothesis for each other class that the team may have. A class may have lost on a
 // straight path for its noise, and yet have the right turn scale.
 void try_other_team_classes(Mixture& mixture);
-
-// Adds a copy of the best hypothesis in which the odometry of a member begins to fail, or recovers.
-void try_failure(Mixture& mixture, int member);
 
 // Adds a copy of the best hypothesis with the other correlation distance of shadowing.
 void try_other_shadowing(Mixture& mixture);

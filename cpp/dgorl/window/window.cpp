@@ -35,9 +35,11 @@ class Sensors {
       const double since = stamp - static_cast<double>(end.keyframe) / kKeyframesPerSecond;
       const TurnSource source = member_.segment->turn_source(end.gyro, stamp);
       twist_ = delay_ > 0.0 ? member_.segment->recent_twist(stamp - delay_) : end.twist;
-      body_ = calibration_ ? calibration_->with_turn_from(source).sensor_pose(end.offset, since, twist_)
-                           : end.offset;
-      if (delay_ > 0.0)
+      const bool stands = is_stalled(member_.accidents, end.keyframe);
+      const Vector3 offset = stands ? in_stall(end.offset, end.gyro) : end.offset;
+      if (stands) twist_ = in_stall(twist_, end.gyro);
+      body_ = calibration_ ? calibration_->with_turn_from(source).sensor_pose(offset, since, twist_) : offset;
+      if (delay_ > 0.0 && !stands)
         body_ = (Pose(body_.data()) * member_.segment->earlier_pose(stamp, stamp - delay_)).vec();
       stamp_ = stamp;
     }
@@ -159,6 +161,7 @@ void Window::add_member(const Member& member) {
                         ? member.segment->corrected_motion(span.first + k - 1, *member.calibration)
                         : step.delta);
     information.push_back(member.noise ? step.information_with(*member.noise) : step.information);
+    apply_accidents(member.accidents, span.first + k - 1, step.gyro, delta.back(), information.back());
   }
 }
 
@@ -170,10 +173,12 @@ void Window::add_link(std::size_t number, double limit) {
     if (k < 0) return {index(k, 0), Vector3::Zero()};
     const Member& member = component->members.at(k);
     const Segment& segment = *member.segment;
-    const auto [keyframe, offset] = segment.locate(stamp);
+    auto [keyframe, offset] = segment.locate(stamp);
+    const bool stands = is_stalled(member.accidents, keyframe);
+    if (stands) offset = Pose(in_stall(offset.vec(), segment.uses_gyro(stamp)).data());
     if (stamp > limit || keyframe < spans[k].first || keyframe >= spans[k].first + spans[k].count)
       return {-1, offset.vec()};
-    if (!member.calibration) return {index(k, keyframe), offset.vec()};
+    if (!member.calibration || stands) return {index(k, keyframe), offset.vec()};
     OdometryCalibration calibration =
         member.calibration->with_turn_from(segment.turn_source(segment.uses_gyro(stamp), stamp));
     calibration.lever_arm.setZero();  // A relative pose refers to the body frame.

@@ -116,7 +116,7 @@ def _replace_solution(checkpoint: Checkpoint, track: Track, found: Contradiction
     # The wrong solution has blamed robots and distorted the sensor models.
     cleared, robots = apart.union(*(each.segments for each in outdated if is_whole)), {key.robot for key in apart}
     return replace(
-        checkpoint,
+        checkpoint.without_accidents_of(apart),
         tracks=tracks,
         hypothesis_sets=tuple(sets if kept else [*sets, found.hypothesis_set]),
         health=Health({key: each for key, each in checkpoint.health.conditions.items() if key not in cleared}),

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from math import inf
 from typing import NamedTuple
 
 from dgorl.configuration import Configuration
@@ -12,11 +13,13 @@ from dgorl.estimator.calibration.priors import typical_rssi_noise
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.graph.component import Component, Group
 from dgorl.estimator.health.state import Health
+from dgorl.estimator.sensors.accidents import Accidents, revise_accidents
 from dgorl.estimator.sensors.models import Calibration, Sensors, Source
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.times import window_start
 from dgorl.estimator.tracking.follow import Follower, left_out_of
+from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
 
@@ -67,6 +70,8 @@ class Checkpoint:
     """The robots that have lost their odometry and are not merged again yet."""
     alone: tuple[Track, ...] = ()
     """A track for each robot without a team that can locate tags by itself."""
+    accidents: Accidents = field(default_factory=dict)
+    """The accidents that the tracker has found within the stored history."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
     _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
 
@@ -84,6 +89,34 @@ class Checkpoint:
     def best_components(self) -> list[Component]:
         """The trajectories of each component, followed by the best hypotheses for the other robots."""
         return [*self.components, *(hypothesis_set.hypotheses[0].component for hypothesis_set in self.hypothesis_sets)]
+
+    def with_accidents_of(self, tracks: Iterable[Track], horizon: float) -> Checkpoint:
+        """Return the checkpoint with the verdict of some tracks, and no accidents before ``horizon`` seconds."""
+        tracked = {robot: own for track in tracks for robot, own in track.accidents.items()}
+        accidents = revise_accidents(self.accidents, tracked, kept=horizon, settled=self._settled, now=self.stamp)
+        return replace(self, accidents=accidents)
+
+    def without_accidents_of(self, keys: Iterable[SegmentKey]) -> Checkpoint:
+        """Return the checkpoint without some robots' recent accidents, which may only have excused wrong poses."""
+        robots = {key.robot for key in keys}
+        kept = {
+            robot: tuple(each for each in own if robot not in robots or each.end < self._settled)
+            for robot, own in self.accidents.items()
+        }
+        return replace(self, accidents={robot: own for robot, own in kept.items() if own})
+
+    def accidents_after(self, earlier: Accidents) -> Accidents:
+        """Return all accidents of a run so far, given that result for the previous checkpoint."""
+        recent = {
+            robot: tuple(each for each in self.accidents.get(robot, ()) if each.end >= self._settled)
+            for robot in {*earlier, *self.accidents}
+        }
+        return revise_accidents(earlier, recent, kept=-inf, settled=self._settled, now=self.stamp)
+
+    @property
+    def _settled(self) -> float:
+        """The tracker no longer revises the accidents that have ended before this time in seconds."""
+        return self.stamp - STATISTICS.filter.accident_memory_s
 
     def follower(self, configuration: Configuration) -> Follower:
         """Return what follows the tracks from this checkpoint on. It keeps the work that its callers share."""
@@ -107,8 +140,6 @@ class Checkpoint:
                 factors["rssi",] = (fading + shadowing) / configuration.radio.sigma_db**2
                 share = shadowing / (fading + shadowing)
             odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
-            left_out = left_out_of(self.tracks)
-            self._sensors.append(
-                Sensors(self.calibration, factors, share, left_out, odometry, self.noise, self.tagged_robots)
-            )
+            noises = factors, share, left_out_of(self.tracks), odometry, self.noise
+            self._sensors.append(Sensors(self.calibration, *noises, self.tagged_robots, self.accidents))
         return self._sensors[0]

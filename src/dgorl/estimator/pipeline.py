@@ -93,6 +93,7 @@ def _conclude(checkpoint: Checkpoint, runs: list[Run], step: Step) -> tuple[Chec
         jumps=add_jumps(checkpoint, runs, step.store.configuration.status),
         displaced=frozenset(),
     )
+    new = new.with_accidents_of(tracks, step.store.horizon(g)).without_accidents_of(removed)
     return new, [track.component for track in tracks]
 
 
@@ -120,7 +121,8 @@ def _search(
     finished = filter(None, (_finish(track, checkpoint, step) for track in tracks))
     tracks = sorted(finished, key=lambda track: track.members)
     health = health.after_search(sets, {key for track in tracks for key in track.members}, g)
-    return calibrate(replace(checkpoint, tracks=tuple(tracks), hypothesis_sets=tuple(sets), health=health), store)
+    checkpoint = replace(checkpoint, tracks=tuple(tracks), hypothesis_sets=tuple(sets), health=health)
+    return calibrate(checkpoint.with_accidents_of(tracks, store.horizon(g)), store)
 
 
 def _finish(track: Track, checkpoint: Checkpoint, step: Step) -> Track | None:

@@ -13,6 +13,7 @@ from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.graph.component import PoseSequence
+from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
@@ -86,6 +87,7 @@ class CausalRun:
         self.last = Checkpoint(-inf)
         self.calibrated = self.last
         """The newest checkpoint that had a component, and so the best calibration of the replay."""
+        self.accidents: Accidents = {}
         self._accepted: list[tuple[float, _Sequences]] = []
         self._hypotheses: list[tuple[float, _Sequences]] = []
         self._faults: dict[SegmentKey, list[Fault]] = {}
@@ -107,7 +109,7 @@ class CausalRun:
         self._accepted += [(stamp, each) for each in found if len(each) > 1]
         self._linked = [frozenset(each) for each in found]
         self._note_faults(checkpoint)
-        self.last = checkpoint
+        self.last, self.accidents = checkpoint, checkpoint.accidents_after(self.accidents)
         if checkpoint.components or not self.calibrated.components:
             self.calibrated = checkpoint
 
@@ -186,7 +188,7 @@ class _Pieces:
     def __init__(self, store: MeasurementStore, faults: Mapping[SegmentKey, Sequence[Fault]]) -> None:
         self._pieces: dict[str, list[tuple[float, Piece]]] = {}
         """The pieces of each robot in time order, each with the time from which checkpoints describe it."""
-        for key, core, _ in store.segments:
+        for key, core, *_ in store.segments:
             own = [fault for other, each in faults.items() if other.robot == key.robot for fault in each]
             overlapping = sorted(fault for fault in own if fault.start <= core.end and fault.end >= key.begin)
             self._pieces.setdefault(key.robot, []).extend(_split(Piece(key, core.first, core.last), overlapping))

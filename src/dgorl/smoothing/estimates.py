@@ -78,6 +78,11 @@ class GroupEstimates:
                             peer = replace(peer, z=live[name].z, z_sigma=live[name].z_sigma)
                         yield name, without_heading(peer) if pair.peer.key.beacon else peer
 
+    def motion_of(self, ego: str, update: int) -> tuple[tuple[float, ...], bool]:
+        """Return the twist of a robot that has peers at an update, and whether it is stalled."""
+        own = next(s for piece, s in self.samples.items() if piece.key.robot == ego and s.start <= update < s.stop)
+        return tuple(own.twists[update - own.start].tolist()), bool(own.stalled[update - own.start])
+
     def _peer(self, ego: Piece, pair: Pair, update: int) -> PeerEstimate:
         k, own, other = update - pair.ego_samples.start, pair.ego_samples, pair.peer_samples
         seen = limit_to_uniform_heading(Relative(pair.poses[k], pair.covariances[k], pair.tangents[k]))
@@ -94,6 +99,7 @@ class GroupEstimates:
             tangent_covariance=seen.tangent,
             velocity=relative_velocity(seen.pose, own.twists[k].tolist(), other.twists[k].tolist()),
             reason_code=reason.code,
+            stalled=bool(other.stalled[k]),
         )
 
     def _classify(self, ego: Piece, peer: Piece, seen: Relative) -> tuple[Status, Reason]:

@@ -6,13 +6,14 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from dgorl import _core, se2
 from dgorl.estimator.graph.component import locate
 from dgorl.estimator.graph.propagation import first_order, with_second_order
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices
-from dgorl.estimator.output.dead_reckoning import calibrated_twist, move_covariance
+from dgorl.estimator.output.dead_reckoning import actual_twist, move_covariance
 from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.sensors.range import RANGE_SCALE
 from dgorl.estimator.store.segments import Segment
@@ -33,6 +34,7 @@ class Samples(NamedTuple):
     offsets: Array
     poses: Array
     twists: Array
+    stalled: NDArray[np.bool_]
 
     @property
     def stop(self) -> int:
@@ -42,7 +44,7 @@ class Samples(NamedTuple):
     def during(self, start: int, stop: int) -> Samples:
         """Return the samples of the updates from the index ``start`` to before ``stop``."""
         own = slice(start - self.start, stop - self.start)
-        return Samples(start, self.rows[own], self.offsets[own], self.poses[own], self.twists[own])
+        return Samples(start, self.rows[own], self.offsets[own], self.poses[own], self.twists[own], self.stalled[own])
 
 
 class Pair(NamedTuple):
@@ -68,7 +70,9 @@ class RelativePoses:
         self.samples = {piece: self._sample(piece, segments[piece.key], stamps) for piece in solution.graph.rows}
         if solution.builder.group.has_world:
             zeros = np.zeros((len(stamps), 3))
-            self.samples[WORLD_PIECE] = Samples(0, np.full(len(stamps), window.world), zeros, zeros, zeros)
+            self.samples[WORLD_PIECE] = Samples(
+                0, np.full(len(stamps), window.world), zeros, zeros, zeros, zeros[:, 0] > 0
+            )
         # Measurements are attached to the keyframe before them, which therefore absorbs part of the next step's noise.
         # A constant that is fitted to a random walk misses its start by a third of its variance.
         i, j, _, information = window.problem.robot_odometry
@@ -88,11 +92,12 @@ class RelativePoses:
             np.searchsorted(stamps, segment.end, "right"),
         )
         own, calibration = stamps[start:stop], self._store.sensors.calibration
-        offsets, twists = np.zeros((2, len(own), 3))
+        (offsets, twists), is_stalled = np.zeros((2, len(own), 3)), np.zeros(len(own), bool)
         for k, stamp in enumerate(() if piece.key.beacon else own.tolist()):
-            offsets[k], twists[k] = locate(segment, stamp)[1], calibrated_twist(segment, calibration, stamp)
+            offsets[k] = locate(segment, stamp)[1]
+            twists[k], is_stalled[k] = actual_twist(segment, calibration, stamp, is_stalled=segment.is_stalled(stamp))
         rows = self._solution.graph.indices(piece, np.floor(own * KEYFRAMES_PER_SECOND).astype(np.int64))
-        return Samples(start, rows, offsets, se2.compose(self._solution.fit.poses[rows], offsets), twists)
+        return Samples(start, rows, offsets, se2.compose(self._solution.fit.poses[rows], offsets), twists, is_stalled)
 
     def seen_from(self, ego: Piece) -> Iterator[Pair]:
         """Yield every other piece relative to ``ego``, at the updates that both cover."""

@@ -84,6 +84,7 @@ class Smoothed:
             if found := dict(group.peers(live.robot, update, live.peers)):
                 smoothed |= found
                 changes["_graph"] = partial(group.graph, live.robot, live.stamp, found)
+                changes["twist"], changes["stalled"] = group.motion_of(live.robot, update)
         others = {name: self._without_faults(live, name) for name in live.peers if name not in smoothed}
         peers = {name: smoothed.get(name) or others[name] for name in {**live.peers, **smoothed}}
         calibration = self.calibration and replace(self.calibration, stamp=checkpoint_due(live.stamp))
@@ -198,6 +199,7 @@ class Smoother:
         # A replay can mistake unrecognized NLOS for noise, and so wide a kernel would never recognize it.
         noise = {source: min(level, 1.0) if source[0] == "range" else level for source, level in known.noise.items()}
         sensors = Sensors(known.calibration, noise, known.correlated_share, odometry_factors=known.odometry_factors)
+        sensors = replace(sensors, accidents=self._causal.accidents)
         builders = [GraphBuilder(store, group) for group in self._causal.groups(store)]
         guesses = [(builder, find_initial_guess(store.with_calibration(sensors), builder)) for builder in builders]
         for _ in range(SMOOTHING.max_searches):

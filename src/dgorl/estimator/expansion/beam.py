@@ -43,6 +43,7 @@ from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, 
 from dgorl.estimator.expansion.idle import idle_hypothesis_set
 from dgorl.estimator.expansion.own_calibration import with_own_calibration
 from dgorl.estimator.expansion.propagation import propagate_hypotheses
+from dgorl.estimator.expansion.standing import find_standing
 from dgorl.estimator.expansion.straight import explain_ambiguity, find_curved_paths, needs_path_loss
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.relative_motion import Connectivity, find_connectivity
@@ -253,6 +254,8 @@ def _find_agreed_pairs(
         )
         and is_well_determined(optima, a, b)
     ]
+    standing = find_standing(graph, optima, {keys[k] for pair in agreed for k in pair})
+    agreed = [(a, b) for a, b in agreed if standing.isdisjoint((keys[a], keys[b]))]
     world = None if graph.window.world is None else int(graph.body[graph.window.world])
     return [(keys[a], keys[b]) for a, b in select_rigid_pairs(optima, body, world, agreed)]
 

@@ -131,6 +131,9 @@ class SearchTuning:
     max_group_sigma_ratio: float = 0.5
     """Two components may still rotate freely if a position σ is larger than this fraction of the distance."""
 
+    doubted_travel_m: float = 3.0
+    """A shorter path is compared with standing still. The ranges would not fit a longer one that did not happen."""
+
     max_excerpt_segments: int = 6
     """When a large team is searched in subsets, at most this many robots represent a group that is already merged."""
     part_confirmations: int = 4

@@ -15,6 +15,7 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.sensors.accidents import in_stall
 from dgorl.estimator.sensors.models import with_gyro_turn
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey, odometry
 from dgorl.estimator.store.selection import pose_order, sample
@@ -207,6 +208,8 @@ def pose_at(component: Component, key: SegmentKey, stamp: float, segments: Mappi
 def locate(segment: Segment, stamp: float) -> tuple[int, Array]:
     """Return the keyframe that precedes ``stamp``, and the pose (3,) at ``stamp`` relative to that keyframe."""
     keyframe, offset = segment.core.locate(stamp)
+    if segment.is_stalled(stamp):
+        return keyframe, np.array(in_stall(offset, has_gyro=segment.core.uses_gyro(stamp)))
     if segment.calibration is not None:  # Relative poses refer to the body frame, so the lever arm does not apply.
         since, calibration = stamp - keyframe / KEYFRAMES_PER_SECOND, np.append(segment.calibration[:-2], (0.0, 0.0))
         if segment.core.uses_gyro(stamp):

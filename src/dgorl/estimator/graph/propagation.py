@@ -134,6 +134,8 @@ class TeamState:
     contradicted: frozenset[str] = frozenset()
     """The robots whose odometry is missing, and whose predicted position the ranges rule out."""
     tags: Tags | None = None
+    stalled: frozenset[SegmentKey] = frozenset()
+    """The members that more likely stand than move as their wheels report."""
 
     @cached_property
     def window(self) -> Window:

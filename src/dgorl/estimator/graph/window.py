@@ -127,9 +127,8 @@ def load_into_core(store: MeasurementStore, component: Component) -> _core.Compo
         antennas = list(store.mounted(robot).values()) if configuration.antennas else []
         calibration, noise = sensors.odometry_parameters.get(robot), sensors.odometry_noise(robot)
         heights = store.heights[robot].since(start) if robot in store.heights else None
-        core.add_member(
-            store.core_of(key), *component.sequences[key], key.beacon, calibration, noise, antennas, heights
-        )
+        (first, poses), accidents = component.sequences[key], sensors.accidents.get(robot, ())
+        core.add_member(store.core_of(key), first, poses, key.beacon, calibration, noise, antennas, heights, accidents)
     robots = tuple(key.robot for key in keys)
     for kind in KINDS:
         name, sensor, model = kind.name, kind.sensor(configuration), MODELS[kind.name]

@@ -6,9 +6,9 @@ that it needs into an ``Anchor``, and the newer odometry is integrated in a traj
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
-from math import cos, exp, inf, remainder, sin, tau
+from math import cos, dist, exp, expm1, inf, remainder, sin, tau
 from typing import NamedTuple
 
 import numpy as np
@@ -16,12 +16,14 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.sensors.accidents import in_stall
 from dgorl.estimator.sensors.gyro import GYRO
 from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY, ODOMETRY_PARAMETERS, Calibration, Sensors
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.store.segments import Row, Segment, SegmentKey, motion_values, odometry_row
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.measurements import Movement, YawRate
 from dgorl.se2 import Array
 
@@ -79,6 +81,13 @@ def _calibrate(twist: Twist, segment: Segment, calibration: Calibration, now: fl
     return speed * vx, speed * vy, turn * omega
 
 
+def actual_twist(segment: Segment, calibration: Calibration, now: float, *, is_stalled: bool) -> tuple[Twist, bool]:
+    """Return a robot's latest twist, and whether it is stalled with wheels that still report motion."""
+    reported = calibrated_twist(segment, calibration, now)
+    twist = in_stall(reported, has_gyro=segment.core.uses_gyro(now)) if is_stalled else reported
+    return twist, dist(twist, reported) > STATISTICS.filter.least_stall_speed
+
+
 def is_missing(segment: Segment, now: float) -> bool:
     """Return whether a segment's odometry is later at ``now`` seconds than an ordinary network makes it."""
     return now - segment.core.covered_until(now) > OUTPUT.missing_odometry_s
@@ -93,7 +102,8 @@ def move_covariance(covariance: Array, motion: Array) -> Array:
 class DeadReckoning:
     """Continues each robot's trajectory from the update at ``stamp`` seconds. Only the constructor reads ``store``.
 
-    ``offsets`` holds the seconds to add to the timestamps of each robot in ``recent``, if its clock differs.
+    ``offsets`` holds the seconds to add to the timestamps of each robot in ``recent``, if its clock differs. The robots
+    that are ``stalled`` stay where they are.
     """
 
     def __init__(
@@ -103,7 +113,9 @@ class DeadReckoning:
         stamp: float,
         recent: RecentOdometry,
         offsets: Mapping[str, float],
+        stalled: Collection[str] = (),
     ) -> None:
+        self._stalled = stalled
         self._configuration, self._sensors, self._recent, self._offsets = store.configuration, sensors, recent, offsets
         self._limits = store.motion
         self._integrated: dict[str, tuple[int, _core.Trajectory]] = {}
@@ -122,6 +134,18 @@ class DeadReckoning:
 
         ``twist`` is the one that the update published, ``elapsed`` seconds ago.
         """
+        step = self._reported_step(robot, now, twist, elapsed)
+        if step is None or robot not in self._stalled or robot not in self._anchors:
+            return step
+        has_gyro, statistics = self._anchors[robot].gyro_turn is not None, STATISTICS.filter
+        motion = np.array(in_stall(step.motion, has_gyro=has_gyro))
+        # The robot may get free at any time, and would then move as its wheels report.
+        doubted, free = step.motion - motion, -expm1(-elapsed * exp(-statistics.stall_end_cost))
+        shaking = np.diag([statistics.stall_position_noise] * 2 + [statistics.stall_heading_noise * (not has_gyro)])
+        noise = step.noise + free * np.outer(doubted, doubted) + elapsed * shaking**2
+        return step._replace(motion=motion, twist=in_stall(step.twist, has_gyro=has_gyro), noise=noise)
+
+    def _reported_step(self, robot: str, now: float, twist: Twist, elapsed: float) -> Step | None:
         anchor = self._anchors.get(robot)
         if anchor is None:
             motion, noise = _core.unknown_motion(twist, elapsed, self._limits)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from types import MappingProxyType
 
 import numpy as np
@@ -77,6 +78,11 @@ class TeamNow(Deferring):
     """How robots should move in order to localize the team, by name."""
     tags: tuple[Tags, ...] = ()
     """The tags of each merged component, followed by those that single robots have located."""
+
+    @cached_property
+    def stalled(self) -> frozenset[SegmentKey]:
+        """The tracked robots that stand, whatever their wheels report."""
+        return frozenset(key for state in self.merged for key in state.stalled)
 
     @property
     def exchanges(self) -> tuple[Exchange, ...]:

@@ -121,8 +121,9 @@ def _optimize(step: Step, run: Run, tracked: TeamState) -> TeamState:
     """Return the optimum of a track's last seconds, or the ``tracked`` state if there is none."""
     track = run.conclude()
     component = with_links(step, track.recent_window(run.track.stamp - TRACKING.graph_update_s))
+    sensors = replace(step.store.sensors, left_out=track.left_out, accidents=track.accidents)
     try:
-        optimum = team_state(step.store.leaving_out(track.left_out), component, component.start, step.g)
+        optimum = team_state(step.store.with_calibration(sensors), component, component.start, step.g)
     except Undetermined:  # The tracker's poses are then the only ones.
         return tracked
     return _widen(optimum, tracked)
@@ -140,4 +141,5 @@ def _widen(optimum: TeamState, tracked: TeamState) -> TeamState:
         close_pass=tracked.close_pass,
         contradicted=tracked.contradicted,
         tags=tracked.tags,
+        stalled=tracked.stalled,
     )

@@ -17,8 +17,9 @@ from dgorl.estimator.graph.propagation import Relative, first_order
 from dgorl.estimator.maneuvers.text import describe
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.data_faults import clock_mismatch, last_discontinuity, rejected_odometry
+from dgorl.estimator.output.dead_reckoning import actual_twist
 from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
-from dgorl.estimator.output.prediction import Twist, calibrated_twist, relative_velocity, twist_of
+from dgorl.estimator.output.prediction import Twist, relative_velocity, twist_of
 from dgorl.estimator.output.range_bounds import RecentRanges
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
@@ -61,7 +62,7 @@ class View:
         self._store, self._team, self._robot, self._now = store, team, robot, now
         self._own = _current(store, robot, now)
         own = self._own.key if self._own is not None else None
-        self._twist = calibrated_twist(self._own, team.parameters, now) if self._own is not None else _AT_REST
+        self._twist, self._is_stalled = self._motion_of(self._own)
         self._state = next((state for state in team.merged if own in state.members), None)
         relative: Peers = {}
         self._contradicted = frozenset[str]()
@@ -102,10 +103,14 @@ class View:
             peers = {name: self._with_height(name, peer) for name, peer in peers.items()}
         peers |= self._with_range_bounds(peers)
         graph = partial(optimized_graph, self._robot, self._own, self._state, self._relative)
-        estimate = Estimate(
-            self._robot, self._now, peers, dict(store.rejected), graph, team.clocks, team.formation, twist=self._twist
-        )
+        about_team = dict(store.rejected), graph, team.clocks, team.formation
+        estimate = Estimate(self._robot, self._now, peers, *about_team, twist=self._twist, stalled=self._is_stalled)
         return defer(estimate, calibration=lambda: team.calibration, maneuvers=lambda: dict(team.maneuvers))
+
+    def _motion_of(self, segment: Segment | None) -> tuple[Twist, bool]:
+        if segment is None:
+            return _AT_REST, False
+        return actual_twist(segment, self._team.parameters, self._now, is_stalled=segment.key in self._team.stalled)
 
     def _lacking_odometry(self, name: str) -> Reason:
         """Return why a peer has no trajectory. That of a beacon begins with the odometry of any robot."""
@@ -307,7 +312,7 @@ class View:
     def _with_pose(
         self, segment: Segment | None, seen: Relative, status: Status, reason: Reason, age: float
     ) -> PeerEstimate:
-        twist = _AT_REST if segment is None else calibrated_twist(segment, self._team.parameters, self._now)
+        twist, is_stalled = self._motion_of(segment)
         peer = changed(  # This is faster than the constructor of a frozen dataclass.
             _TRACKED,
             pose=seen.pose,
@@ -318,6 +323,7 @@ class View:
             velocity=relative_velocity(seen.pose, self._twist, twist),
             reason_code=reason.code,
             jumps=0 if segment is None else self._jumps(segment.key.robot),
+            stalled=is_stalled,
         )
         return self._with_texts(peer, WORLD if segment is None else segment.key.robot, reason)
 

@@ -20,6 +20,7 @@ from numpy.typing import NDArray
 from dgorl.configuration import Configuration, Priors, Radio, supplied_names
 from dgorl.estimator.sensors import bearing, gyro, odometry, rssi
 from dgorl.estimator.sensors import range as ranging
+from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.parameter import Offset, ParameterModel
@@ -250,6 +251,7 @@ class Sensors:
     """The estimates behind ``noise``, by kind of measurement."""
     tagged_robots: frozenset[str] = frozenset()
     """The robots that have lost their odometry and are not merged again yet. The tracker follows them as tags."""
+    accidents: Accidents = field(default_factory=dict)
     _tables: dict[tuple[str, tuple[str, ...]], Array] = field(default_factory=dict, repr=False, compare=False)
     _applied: list[Configuration] = field(default_factory=list, repr=False, compare=False)
 

@@ -18,6 +18,7 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.configuration import Motion
+from dgorl.estimator.sensors.accidents import Accident
 from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
@@ -67,20 +68,26 @@ class Segment(NamedTuple):
     key: SegmentKey
     core: _core.Segment
     calibration: Array | None = None
+    accidents: tuple[Accident, ...] = ()
 
     @property
     def end(self) -> float:
         """The time in seconds up to which odometry is known."""
         return self.core.end
 
+    def is_stalled(self, stamp: float) -> bool:
+        """Return whether the known accidents include a stall just before ``stamp`` seconds."""
+        return any(each.is_stall and each.start < stamp <= each.end for each in self.accidents)
+
 
 def odometry(segments: Sequence[Segment], first: Sequence[int], last: Sequence[int]) -> tuple[Array, Array]:
     """Return the motions (K, 3) between consecutive keyframes, and their information matrices (K, 3, 3).
 
     Each trajectory segment contributes its steps from keyframe ``first`` to keyframe ``last``, one segment after
-    another. The odometry calibration is applied where it is known.
+    another. The odometry calibration and the accidents are applied where they are known.
     """
-    return _core.odometry([segment.core for segment in segments], first, last, odometry_calibration_of(segments))
+    cores, accidents = [segment.core for segment in segments], [segment.accidents for segment in segments]
+    return _core.odometry(cores, first, last, odometry_calibration_of(segments), None, accidents)
 
 
 def odometry_calibration_of(segments: Sequence[Segment]) -> Array | None:

@@ -215,8 +215,12 @@ class MeasurementStore:
     def segments(self) -> list[Segment]:
         """All trajectory segments in sorted order, with robots before beacons."""
         found = sorted(segment for trajectory in self.trajectories.values() for segment in trajectory.segments)
-        calibrations = self.sensors.odometry_parameters
-        return [Segment(key, core, calibrations.get(key.robot)) for key, core, _ in found] if calibrations else found
+        calibrations, accidents = self.sensors.odometry_parameters, self.sensors.accidents
+        if not (calibrations or accidents):
+            return found
+        return [
+            Segment(key, core, calibrations.get(key.robot), accidents.get(key.robot, ())) for key, core, *_ in found
+        ]
 
     @property
     def is_path_loss_known(self) -> bool:

@@ -172,6 +172,21 @@ class FilterStatistics:
     failure_position_noise: float = 0.2
     failure_heading_noise: float = 0.2
     """The noise of such odometry, in m/√s and rad/√s."""
+    stall_cost: float = 9.0
+    stall_end_cost: float = 2.0
+    """The cost of the start and the end of a stall in any one second."""
+    accident_change_cost: float = 2.0
+    """That of a change from a stall to a failure, or back."""
+    least_stall_speed: float = 0.05
+    """No stall begins below this reported speed in m/s, because the ranges could not disprove it."""
+    stall_position_noise: float = 0.05
+    stall_heading_noise: float = 0.1
+    """The noise of a stalled robot in m/√s and rad/√s, as measured on robots in a physics engine."""
+    creep_speed: float = 0.04
+    creep_cost: float = 1.0
+    """Below this reported speed in m/s, a robot may stand at this cost. Some odometry has an offset at rest."""
+    accident_memory_s: float = 30.0
+    """The tracker can revise an accident until this long after its end."""
 
     short_shadowing_m: float = 1.5
     long_shadowing_m: float = 5.0

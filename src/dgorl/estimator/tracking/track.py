@@ -18,6 +18,7 @@ from dgorl.estimator.graph.propagation import Tags, TagState, TeamState
 from dgorl.estimator.graph.window import load_into_core, window_of
 from dgorl.estimator.optimization.problem import Solution
 from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.sensors.accidents import Accident, Accidents
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.noise import Noise
@@ -78,6 +79,15 @@ class Track:
         """The estimated noise of each kind of measurement that the track has used."""
         found = (Noise(*each) for each in self.core.start().noise())
         return {kind.name: noise for kind, noise in zip(KINDS, found, strict=True) if noise.stated > 0.0}
+
+    @property
+    def accidents(self) -> Accidents:
+        """The recent accidents of each robot according to the best hypothesis. Robots without any are listed too."""
+        keys, found = self.component.segments, self.core.start().accidents()
+        return {
+            robot: tuple(sorted(Accident(*row[1:]) for row in found if keys[row[0]].robot == robot))
+            for robot in {key.robot for key in keys}
+        }
 
     def run(self, store: MeasurementStore, links: Sequence[Link], now: float) -> Run:
         """Follow the component to ``now`` seconds. ``links`` holds the relative poses since this track's time."""
@@ -243,6 +253,8 @@ class Run:
         solution = Solution(window.poses()[2], 0.0, 0, "tracked", covariance[: 3 * len(keys), : 3 * len(keys)])
         make_window = partial(window_of, store, Component(track.component.sequences), window)
         state = TeamState(now, track.members, poses, factor * covariance, window, solution, make_window, factor)
+        if stalled := {key for key, p in zip(keys, self.core.stall_probabilities(), strict=True) if p > 0.5}:
+            state = replace(state, stalled=frozenset(stalled))
         if modes:
             layout = dict(zip(keys, window.spans, strict=True))
             passes = find_close_passes(layout, solution.poses, window.base)

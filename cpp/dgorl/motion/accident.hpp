@@ -1,0 +1,39 @@
+// Accidents: the times in which a robot does not move as its odometry reports. The tracker finds them, and
+// every factor graph uses them.
+#pragma once
+
+#include <vector>
+
+#include "dgorl/motion/segment.hpp"
+
+namespace dgorl {
+
+// A stalled robot stands, whatever its wheels report. One whose odometry is lost slips, or is pushed.
+enum class Wheels : std::uint8_t { kRolling, kStalled, kLost };
+
+struct Accident {
+  double start, end;  // [s]; the end is infinite while it lasts
+  Wheels wheels;
+  double position_noise, heading_noise;  // in addition to that of the odometry [m/sqrt(s), rad/sqrt(s)]
+
+  // Returns the variances that it adds to a step. A gyro holds the heading in every accident.
+  Vector3 variances(double duration, bool has_gyro) const {
+    return duration * Vector3(position_noise, position_noise, has_gyro ? 0.0 : heading_noise).cwiseAbs2();
+  }
+};
+
+using Accidents = std::vector<Accident>;
+
+// Returns what remains of a reported motion or twist in a stall.
+inline Vector3 in_stall(const Vector3& reported, bool has_gyro) {
+  return {0.0, 0.0, has_gyro ? reported.z() : 0.0};
+}
+
+// Returns whether a robot is stalled from a keyframe to the next.
+bool is_stalled(const Accidents& accidents, std::int64_t keyframe);
+
+// Corrects the motion and the information of the odometry from a keyframe to the next.
+void apply_accidents(const Accidents& accidents, std::int64_t keyframe, bool has_gyro, Vector3& motion,
+                     Matrix3& information);
+
+}  // namespace dgorl
