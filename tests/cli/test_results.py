@@ -205,7 +205,7 @@ def test_heights_are_empty_for_a_peer_that_reports_none(workdir: Path) -> None:
     assert run("log") == 0
     for peer, is_drone in (("r2", False), ("r3", True)):
         header, *rows = (workdir / f"out/log/relative/r1/{peer}.csv").read_text(encoding="utf-8").splitlines()
-        polar = "distance,distance_sigma,bearing,bearing_sigma"
+        polar = "distance,distance_sigma,bearing,bearing_sigma,stalled,ego_stalled"
         assert header.endswith(f",var_tangent_tt,z,z_sigma,vx,vy,omega,reason_code,jumps,measurement_age,{polar}")
         z, sigma = rows[-1].split(",")[-12:-10]
         assert (0.5 < float(z) < 4.5 and float(sigma) == 0.1) if is_drone else (z, sigma) == ("", "")

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Any
 
-from dgorl.cli.watch_table import describe_reporting, format_clock, number, remarks
+from dgorl.cli.watch_table import STALLED, describe_reporting, format_clock, number, remarks
 from dgorl.cli.watcher import Watcher
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import estimates_of
@@ -83,7 +83,8 @@ def serve_replay(
                         ego: RobotView(estimate, anchors=anchors if ego == WORLD else None)
                         for ego, estimate in tick.estimates.items()
                     }
-                    page.show(snapshot(title, robots, views, f"{tick.stamp:.1f} s of the log"))
+                    stalls = [f"{ego}: {STALLED}" for ego, estimate in tick.estimates.items() if estimate.stalled]
+                    page.show(snapshot(title, robots, views, f"{tick.stamp:.1f} s of the log", stalls))
                 yield tick
 
         yield show_and_yield()

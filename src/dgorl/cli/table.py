@@ -19,6 +19,7 @@ from dgorl.evaluation.sensors import (
     describe_odometry,
     describe_unexpected_noise,
 )
+from dgorl.evaluation.stalls import describe_stalls
 from dgorl.evaluation.suspicions import describe_suspicions
 from dgorl.io.text import counted
 
@@ -85,7 +86,7 @@ def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:
     yield from (f"{line}." for line in describe_outlier_links(summary.get("links", ())))
     yield from (f"Warning: {what}; {CALIBRATE}." for what in summary.get("wrong_settings", ()))
     suspicions = describe_suspicions(summary.get("faulty", {}), summary.get("configuration", {}).get("beacons", ()))
-    for what, advice in (*describe_late_ranges(calibration), *suspicions):
+    for what, advice in (*describe_late_ranges(calibration), *suspicions, *describe_stalls(summary.get("stalls", {}))):
         yield f"Warning: {what}. {as_sentences(advice)}"
 
 

@@ -18,6 +18,7 @@ from dgorl.cli.table import LOCATED
 from dgorl.cli.terminal import plain_text
 
 COLORS = {"tracked": "green", "position": "cyan", "unobservable": "yellow", "ambiguous": "magenta", "isolated": "red"}
+STALLED = "is stalled: it stands while its wheels report motion"
 LINK_FAULTS = {"nlos": "are NLOS (non-line-of-sight)", "stale": "repeat a stale value"}
 STALE_S = 3.0
 """Rows whose data is older than this many seconds are shown in gray."""
@@ -103,6 +104,7 @@ def remarks(state: Mapping[str, Any]) -> list[str]:
         what.extend(robot["lives_twice"])
         if robot["says"] is not None:
             what.extend(_describe_calibration(name, value) for name, value in robot["says"].get("odd", {}).items())
+            what += [STALLED] * (_is_reporting(robot) and robot["says"].get("stalled", False))
             links = robot["says"].get("links", {}) if _is_reporting(robot) else {}
             what.extend(
                 f"its ranges to {peer} {LINK_FAULTS[state]}" for peer, state in links.items() if state in LINK_FAULTS

@@ -19,6 +19,7 @@ from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import FitReport, try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
+from dgorl.diagnostics.stalls import check_stalls
 from dgorl.diagnostics.tags import check_tags
 from dgorl.diagnostics.timing import check_clocks
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
@@ -91,6 +92,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
         what = f"the recording has {counted(len(pauses), 'pause')}; the longest lasts {end - start:.0f} s"
         yield note(AREA, f"{what} from t = {start:.12g} s", "a replay skips pauses, so no action is needed")
     yield from check_heights(log, configuration) if is_shared and not report.mistakes else ()
+    yield from check_stalls(log, configuration) if is_shared and not (is_unusable or report.mistakes) else ()
     yield from conventions
     yield from check_tags(log, configuration)
     yield from check_anchors(log, repaired) if is_shared else ()

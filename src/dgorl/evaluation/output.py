@@ -28,6 +28,7 @@ from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.evaluation.sensors import as_rows, describe_wrong_settings
+from dgorl.evaluation.stalls import find_stalls
 from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.io.text import as_dict
 from dgorl.logs.convert.tum import tum_stem
@@ -43,6 +44,7 @@ FORMATION_HEADER = "t,robot_a,robot_b,weight,erpmg,components,rank,needed_rank"
 TANGENT_HEADER = "var_tangent_xx,var_tangent_xy,var_tangent_xt,var_tangent_yy,var_tangent_yt,var_tangent_tt"
 HEIGHT_HEADER = "z,z_sigma"
 CONTROL_HEADER = "vx,vy,omega,reason_code,jumps,measurement_age,distance,distance_sigma,bearing,bearing_sigma"
+STALL_HEADER = "stalled,ego_stalled"
 TEAM_FRAME_HEADER = "t,robot,frame,x,y,theta,var_xx,var_xy,var_xt,var_yy,var_yt,var_tt,jumps"
 _LINES_PER_WRITE = 1000
 _UPPER = np.triu_indices(3)
@@ -93,6 +95,7 @@ def write(
         "odometry": dict(records.calibrations[-1].odometry) if records.calibrations else {},
         "suspected": find_suspicions(records.between_robots()),
         "faulty": find_suspicions(records.between_robots(), with_cleared=False),
+        "stalls": find_stalls(records.between_robots()),
         "links": link_rows,
         **_distribution(records, configuration),
         "process": {"cpu_s": time.process_time(), "peak_rss_mb": peak_rss_mb()},
@@ -122,7 +125,7 @@ def csv_lines(record: PairRecord, heights: bool = False) -> Iterator[str]:
     ``heights`` adds the columns ``z`` and ``z_sigma``.
     """
     optional = [] if record.data is None else ["data"], [HEIGHT_HEADER] if heights else []
-    yield ",".join([HEADER, *optional[0], TANGENT_HEADER, *optional[1], CONTROL_HEADER])
+    yield ",".join([HEADER, *optional[0], TANGENT_HEADER, *optional[1], CONTROL_HEADER, STALL_HEADER])
     count = len(record.t)
     tangent = None if record.tangent is None else record.tangent[:, *_UPPER]
     columns: list[Iterable[str]] = [
@@ -138,6 +141,7 @@ def csv_lines(record: PairRecord, heights: bool = False) -> Iterator[str]:
         *([""] * count if column is None else map(str, column) for column in (record.reason_code, record.jumps)),
         [""] * count if record.measurement_age is None else _rows(record.measurement_age[:, None], missing=""),
         [",,,"] * count if record.polar is None else _rows(record.polar, missing=""),
+        ["0,0"] * count if record.stalled is None else (f"{peer:d},{ego:d}" for peer, ego in record.stalled.tolist()),
     ]
     yield from map(",".join, zip(*columns, strict=True))
 

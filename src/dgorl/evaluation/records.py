@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 import numpy as np
@@ -54,6 +54,7 @@ class PairRecord:
         jumps: In each row, a counter that rises when a relocalization or a new hypothesis makes the pose jump.
         measurement_age: The time in seconds since a peer that is estimated as a tag was last measured, shape (T,).
         polar: The distance, the bearing and their standard deviations in the order of ``Polar``, shape (T, 4).
+        stalled: Whether the peer is stalled, and whether the ego is, shape (T, 2).
     """
 
     ego: str
@@ -76,6 +77,7 @@ class PairRecord:
     jumps: tuple[int, ...] | None = None
     measurement_age: Array | None = None
     polar: Array | None = None
+    stalled: NDArray[np.bool_] | None = None
 
     @property
     def located(self) -> NDArray[np.bool_]:
@@ -162,6 +164,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
     left_out: list[tuple[float, str, str, LinkState]] = []
     exchanges: list[Exchange] = []
     team_poses: dict[str, dict[float, TeamPose]] = {}
+    stalled: dict[str, set[int]] = {}
     for tick in ticks:
         stamps.append(tick.stamp)
         exchanges += tick.exchanges
@@ -175,6 +178,8 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
             left_out += (row for graph in graphs for row in graph.left_out)
         for ego, estimate in tick.estimates.items():
             tick_s.setdefault(ego, []).append(tick.cpu_s[ego])
+            if estimate.stalled:
+                stalled.setdefault(ego, set()).add(len(stamps) - 1)
             if estimate.team_pose is not None:
                 team_poses.setdefault(ego, {})[tick.stamp] = estimate.team_pose
             if estimate.formation is not None:
@@ -186,7 +191,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
                 vars(peer_estimate)  # This computes its texts. Unread, they would keep the whole update in memory.
     t = np.array(stamps)
     pairs = {
-        (a, b): _record(a, b, t, [estimates.get(k, NO_DATA_ESTIMATE) for k in range(len(t))], truth)
+        (a, b): _record(a, b, t, [estimates.get(k, NO_DATA_ESTIMATE) for k in range(len(t))], truth, stalled.get(a, ()))
         for (a, b), estimates in sorted(rows.items())
     }
     cpu = {ego: np.array(seconds) for ego, seconds in sorted(tick_s.items())}
@@ -246,7 +251,14 @@ def truth_at(truth: Mapping[str, Array], robot: str, t: Array) -> Array:
     return np.asarray(pose)
 
 
-def _record(ego: str, peer: str, t: Array, estimates: Sequence[PeerEstimate], truth: Mapping[str, Array]) -> PairRecord:
+def _record(
+    ego: str,
+    peer: str,
+    t: Array,
+    estimates: Sequence[PeerEstimate],
+    truth: Mapping[str, Array],
+    own_stalls: Container[int],
+) -> PairRecord:
     none, no_covariance = np.full(3, np.nan), np.full((3, 3), np.nan)
     return PairRecord(
         ego=ego,
@@ -270,4 +282,5 @@ def _record(ego: str, peer: str, t: Array, estimates: Sequence[PeerEstimate], tr
         jumps=tuple(e.jumps for e in estimates),
         measurement_age=np.array([e.measurement_age for e in estimates], dtype=float),
         polar=np.array(list(map(polar_of, estimates)), dtype=float),
+        stalled=np.array([(e.stalled, k in own_stalls) for k, e in enumerate(estimates)], dtype=bool),
     )

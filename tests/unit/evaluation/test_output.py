@@ -53,7 +53,7 @@ def write(record: PairRecord, folder: Path) -> dict[str, object]:
 def test_csv_reads_back_to_the_last_bit(record: PairRecord, tmp_path: Path) -> None:
     write(record, tmp_path)
     text = (tmp_path / "relative/r1/r2.csv").read_text(encoding="utf-8")
-    polar = "distance,distance_sigma,bearing,bearing_sigma"
+    polar = "distance,distance_sigma,bearing,bearing_sigma,stalled,ego_stalled"
     assert text.splitlines()[0] == f"{HEADER},{TANGENT},vx,vy,omega,reason_code,jumps,measurement_age,{polar}"
     rows = list(csv.DictReader(text.splitlines()))
     assert [r["status"] for r in rows] == ["isolated", "ambiguous", "position", "tracked"]
@@ -115,7 +115,7 @@ def test_summary_has_the_documented_keys(record: PairRecord, tmp_path: Path) -> 
     summary = write(record, tmp_path)
     assert json.loads((tmp_path / "summary.json").read_text(encoding="utf-8")) == summary
     names = {"log", "robots", "ticks", "team", "egos", "calibration", "links", "process", "configuration", "versions"}
-    assert set(summary) == names | {"odometry", "suspected", "faulty"}
+    assert set(summary) == names | {"odometry", "suspected", "faulty", "stalls"}
     assert summary["configuration"] == as_dict(Configuration())
     assert summary["versions"].keys() == {"dgorl", "python", "numpy"}  # type: ignore[attr-defined]
     assert summary["process"]["cpu_s"] > 0  # type: ignore[index]

@@ -57,6 +57,8 @@ _STATISTICS = replace(
     filter=replace(
         STATISTICS.filter,
         failure_cost=np.inf,
+        stall_cost=np.inf,
+        creep_cost=np.inf,
         odd_robot_cost=np.inf,
         raising_cost=1.5,
         slow_time_s=2.0,

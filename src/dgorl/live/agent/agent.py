@@ -409,6 +409,7 @@ class Agent:
             team_frame_status=frame_status,
             dead_reckoning=self._continuity.dead_reckoning,
             frame=WORLD if self.team.frame_of(self.robot) == WORLD else UNSET,
+            stalled=self.latest is not None and self.latest.estimate.stalled,
         )
 
     def close(self) -> None:
@@ -469,7 +470,10 @@ class Agent:
             return
         links, self._link_states = self._link_states or {}, None
         if is_watched(self.transport):
-            self.transport.send(DETAILS, write_details(self._telemetry.head(now), report.peers, links, self._signer))
+            self.transport.send(
+                DETAILS,
+                write_details(self._telemetry.head(now), report.peers, links, self._signer, is_stalled=report.stalled),
+            )
         self.transport.send(TELEMETRY, bulletin)
 
     def _all_rejected(self) -> dict[str, int]:

@@ -48,7 +48,9 @@ class LatestEstimate:
         peers, maneuvers = peers_of(predicted), maneuvers_of(predicted)
         own, status = self._own_pose_in(predicted)
         robot, frame = self.tag or predicted.robot, WORLD if predicted.robot == WORLD else UNSET
-        return Prediction(robot, now, peers, self.stamp, maneuvers, own, status, predicted.twist, frame)
+        return Prediction(
+            robot, now, peers, self.stamp, maneuvers, own, status, predicted.twist, frame, predicted.stalled
+        )
 
     def own_pose(self) -> tuple[OwnPose | None, TeamFrameStatus | None]:
         """Return the agent's own pose in the team frame, and its status. A gateway has neither."""

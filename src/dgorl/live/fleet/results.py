@@ -187,7 +187,8 @@ def _tick(report: Report, pace: RecordingClock) -> Tick:
 def _estimate(report: Report, stamp: float) -> Estimate:
     maneuvers = {name: Maneuver(move.v, move.omega, move.duration) for name, move in report.maneuvers.items()}
     peers, own = estimates_of(report.peers), None if report.team_pose is None else report.team_pose.to_team_pose()
-    return Estimate(report.robot, stamp, peers, report.rejected, _no_graph, maneuvers=maneuvers, team_pose=own)
+    estimate = Estimate(report.robot, stamp, peers, report.rejected, _no_graph, maneuvers=maneuvers, team_pose=own)
+    return replace(estimate, stalled=report.stalled)
 
 
 def _no_graph() -> OptimizedGraph:

@@ -154,6 +154,7 @@ def status(
                 would_help=peer.resolve_by,
                 reason_code=peer.reason_code,
                 jumps=peer.jumps,
+                stalled="yes" if peer.stalled else "no",
                 kept_as_obstacle="yes" if name in lost else "no",
                 measurement_age="" if peer.measurement_age is None else f"{peer.measurement_age:.1f}",
                 **{key: "" if (value := getattr(peer, key)) is None else f"{value:.3f}" for key in Polar._fields},
@@ -170,16 +171,18 @@ def status(
     frame = report.team_frame_status or (TeamFrameStatus.VALID if report.team_pose else TeamFrameStatus.NO_REFERENCE)
     frame = TeamFrameStatus.VALID if report.robot == WORLD else frame
     is_valid = frame is TeamFrameStatus.VALID
+    remarks = [f"team frame: {frame}"] * (not is_valid) + ["stalled"] * report.stalled
     agent = {
-        "level": OK if is_valid else WARN,
+        "level": OK if is_valid and not report.stalled else WARN,
         "name": f"dgorl/{report.robot}",
-        "message": f"{located} of {len(report.peers)} peers located" + ("" if is_valid else f"; team frame: {frame}"),
+        "message": "; ".join([f"{located} of {len(report.peers)} peers located", *remarks]),
         "hardware_id": report.robot,
         "values": _key_values(
             tick_ms=f"{report.tick_s * 1e3:.1f}",
             **own_maneuver,
             **counts,
             team_frame_status=frame,
+            stalled="yes" if report.stalled else "no",
             **_frame_values(report.team_pose),
         ),
     }

@@ -1,4 +1,4 @@
-"""An addition to each telemetry message: each peer's reason code and velocity, and the state of each ranging link.
+"""An addition to each telemetry message: reason codes, velocities, each ranging link's state, and the stalls.
 
 These details travel in a message of their own, just before the telemetry, because older monitors reject telemetry with
 more fields.
@@ -28,7 +28,8 @@ class Details(Head, frozen=True):
     """A message with each peer's reason code and velocity (mm/s, mrad/s), and the state of each ranging link.
 
     Its header equals that of the telemetry message that it belongs to. Reason codes and link states are text, so that a
-    monitor can skip those that a later version adds.
+    monitor can skip those that a later version adds. For the same reason, ``links`` also holds a row with the state
+    ``stalled`` for each stalled robot, which may be the sender.
     """
 
     peers: Annotated[list[tuple[Text, Text, tuple[Small, Small, Small] | None]], Meta(max_length=NAMES)]
@@ -37,16 +38,21 @@ class Details(Head, frozen=True):
 
 _decoder = msgspec.msgpack.Decoder(Details)
 _CODES = {code.value: code for code in ReasonCode}
+_STALLED = "stalled"
 _STATES = {state.value: state for state in LinkState}
 
 
-def write_details(head: Head, peers: Mapping[str, Peer], links: Mapping[str, LinkState], signer: Signer) -> bytes:
+def write_details(
+    head: Head, peers: Mapping[str, Peer], links: Mapping[str, LinkState], signer: Signer, *, is_stalled: bool = False
+) -> bytes:
     """Encode and sign the peers' reason codes and velocities, and the states of this robot's ranging ``links``.
 
     ``head`` is the header of the telemetry message that they belong to.
     """
     rows = [(name, peer.reason_code.value, _thousandths(peer.velocity)) for name, peer in peers.items()]
     states = [(name, state.value) for name, state in links.items()]
+    stalled = [head.robot] * is_stalled + [name for name, peer in peers.items() if peer.stalled]
+    states += [(name, _STALLED) for name in stalled]
     body = Details(*msgspec.structs.astuple(head), rows[:NAMES], states[:NAMES])  # type: ignore[call-arg]
     return wrap(DETAILS, msgspec.msgpack.encode(body), signer)
 
@@ -70,11 +76,15 @@ def with_details(bulletin: Telemetry, details: Details | None) -> Telemetry:
     known = [
         (name, _CODES[code], velocity) for name, code, velocity in details.peers if name in peers and code in _CODES
     ]
+    stalled = {name for name, state in details.links if state == _STALLED}
     for name, code, velocity in known:
         per_second = velocity and tuple(1e-3 * value for value in velocity)
-        peers[name] = msgspec.structs.replace(peers[name], reason_code=code, velocity=per_second)
+        peers[name] = msgspec.structs.replace(
+            peers[name], reason_code=code, velocity=per_second, stalled=name in stalled
+        )
     links = {name: _STATES[state] for name, state in details.links if state in _STATES}
-    return replace(bulletin, peers=peers, detailed=frozenset(name for name, _, _ in known), links=links)
+    detailed = frozenset(name for name, _, _ in known)
+    return replace(bulletin, peers=peers, detailed=detailed, links=links, stalled=bulletin.robot in stalled)
 
 
 def _thousandths(velocity: tuple[float, float, float] | None) -> tuple[int, int, int] | None:

@@ -68,6 +68,7 @@ class Peer(msgspec.Struct, frozen=True):
     bearing: float | None = None
     bearing_sigma: float | None = None
     range_bounds: tuple[float, float] | None = None
+    stalled: bool = False
 
 
 class OwnPose(msgspec.Struct, frozen=True):
@@ -186,6 +187,7 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     """The robot's motion since the agent started, by its calibrated odometry and gyro alone."""
     frame: str | msgspec.UnsetType = msgspec.UNSET
     """It is ``world`` if the peers are tags in the world frame, and omitted if they are in the robot's own."""
+    stalled: bool = False
 
     @property
     def updated(self) -> float:
@@ -212,6 +214,7 @@ class Prediction(msgspec.Struct, frozen=True, tag_field="type", tag="prediction"
     team_frame_status: TeamFrameStatus | None = None
     twist: tuple[float, float, float] = (0.0, 0.0, 0.0)
     frame: str | msgspec.UnsetType = msgspec.UNSET
+    stalled: bool = False
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""
@@ -311,6 +314,7 @@ def estimates_of(peers: Mapping[str, Peer]) -> dict[str, PeerEstimate]:
             jumps=p.jumps,
             measurement_age=p.measurement_age,
             range_bounds=p.range_bounds,
+            stalled=p.stalled,
         )
         for name, p in peers.items()
     }
@@ -335,6 +339,7 @@ def _peer(peer: PeerEstimate) -> Peer:
         None if peer.measurement_age is None else float(peer.measurement_age),
         *polar_of(peer),
         peer.range_bounds,
+        peer.stalled,
     )
 
 

@@ -97,6 +97,7 @@ def _bulletin(bulletin: Telemetry, ago: float) -> dict[str, Any]:
         "odd": dict(bulletin.odd),
         "peers": {name: _peer(peer, ago, name in bulletin.detailed) for name, peer in sorted(bulletin.peers.items())},
         "links": {name: str(state) for name, state in sorted(bulletin.links.items())},
+        "stalled": bulletin.stalled,
     }
 
 
@@ -113,6 +114,7 @@ def _peer(peer: Peer, ago: float, is_detailed: bool) -> dict[str, Any]:
         "resolve_by": peer.resolve_by,
         "reason_code": str(peer.reason_code) if is_detailed else None,
         "velocity": None if peer.velocity is None else [round(value, 3) for value in peer.velocity],
+        "stalled": peer.stalled,
     }
 
 

@@ -96,7 +96,7 @@ class Telemetry:
     CPU time of an update in seconds. ``odd`` holds its calibration parameters that are outside the normal range.
 
     ``detailed`` names the peers whose reason code and velocity are known, and ``links`` gives the state of the robot's
-    ranging links by peer. Both come from a second message, and are empty if that was lost.
+    ranging links by peer. They and ``stalled`` come from a second message, and are empty or False if that was lost.
     """
 
     robot: str
@@ -117,6 +117,7 @@ class Telemetry:
     odd: Mapping[str, float]
     detailed: frozenset[str] = frozenset()
     links: Mapping[str, LinkState] = field(default_factory=dict)
+    stalled: bool = False
 
 
 class TelemetryWriter:

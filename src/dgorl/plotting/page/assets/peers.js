@@ -52,13 +52,14 @@ function formatAngle(angle) {
 }
 
 /** Return lines of text that give a peer's pose and, separately, its uncertainty. */
-function describePose({ pose, ellipse, candidates, has_heading, heading_bound, speed, is_tag }) {
+function describePose({ pose, ellipse, candidates, has_heading, heading_bound, speed, is_tag, stalled }) {
   if (candidates.length > 1) return ["Several candidate poses"];
   if (!hasPosition(pose)) return ["No pose estimate"];
   const lines = [`Distance ${Math.hypot(pose[0], pose[1]).toFixed(1)} m, bearing ${formatAngle(Math.atan2(pose[1], pose[0]))}`];
   const radius = ellipse[0];
   if (radius != null) lines.push(`Position within ${radius.toFixed(radius < 1 ? 2 : radius < 10 ? 1 : 0)} m (95 %)`);
   if (speed != null) lines.push(`Relative speed ${speed.toFixed(2)} m/s`);
+  if (stalled) lines.push("Stalled: it stands while its wheels report motion");
   if (is_tag) return lines;
   const bound = heading_bound == null ? "" : `, within ${Math.ceil(heading_bound)}° (95 %)`;
   return [...lines, has_heading ? `Heading ${formatAngle(pose[2])}${bound}` : "Heading unknown"];
