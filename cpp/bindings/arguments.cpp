@@ -118,10 +118,11 @@ MotionModel motion_model(nb::handle values) {
 Accidents accidents_of(nb::handle rows) {
   Accidents out;
   if (nb::len(rows) == 0) return out;
-  const RowArgument<5> given("accidents", rows);
-  for (const double* p = given.data(); p != given.data() + 5 * given.rows(); p += 5) {
-    if (!std::isfinite(p[3] + p[4])) throw std::invalid_argument("accidents: the noise must be finite");
-    out.push_back({p[0], p[1], p[2] != 0.0 ? Wheels::kStalled : Wheels::kLost, p[3], p[4]});
+  const RowArgument<6> given("accidents", rows);
+  for (const double* p = given.data(); p != given.data() + 6 * given.rows(); p += 6) {
+    if (!std::isfinite(p[3] + p[4] + p[5]))
+      throw std::invalid_argument("accidents: the noise must be finite");
+    out.push_back({p[0], p[1], p[2] != 0.0 ? Wheels::kStalled : Wheels::kLost, p[3], p[4], p[5]});
   }
   return out;
 }

@@ -240,7 +240,7 @@ nb::list accidents_in(const Run& run) {
   nb::list out;
   for (const auto& [member, a] : run.track->mixture.best().accidents)
     out.append(nb::make_tuple(member, a.start, a.end, a.wheels == Wheels::kStalled, a.position_noise,
-                              a.heading_noise));
+                              a.heading_noise, a.gyro_noise));
   return out;
 }
 

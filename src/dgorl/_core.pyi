@@ -688,7 +688,7 @@ class TrackerRun:
         """Return the shares of the H hypotheses, and the factors (H n, 3) on each member's odometry noise."""
     def doubts_odometry(self) -> bool:
         """Return whether the best hypothesis gives any robot more noise than the team's class has, or an accident."""
-    def accidents(self) -> list[tuple[int, float, float, bool, float, float]]:
+    def accidents(self) -> list[tuple[int, float, float, bool, float, float, float]]:
         """Return the best hypothesis's recent accidents, each as its member and the fields of ``Accident``."""
     def stall_probabilities(self) -> list[float]:
         """Return for each member the probability that it is stalled."""

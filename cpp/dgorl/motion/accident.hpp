@@ -8,17 +8,21 @@
 
 namespace dgorl {
 
-// A stalled robot stands, whatever its wheels report. One whose odometry is lost slips, or is pushed.
-enum class Wheels : std::uint8_t { kRolling, kStalled, kLost };
+// A stalled robot stands, whatever its wheels report. One whose odometry is lost slips, or is pushed. One
+// that is lifted or hit hard also turns in ways that its gyro misses.
+enum class Wheels : std::uint8_t { kRolling, kStalled, kLost, kLifted };
 
 struct Accident {
   double start, end;  // [s]; the end is infinite while it lasts
   Wheels wheels;
-  double position_noise, heading_noise;  // in addition to that of the odometry [m/sqrt(s), rad/sqrt(s)]
+  // The noise that it adds to the position [m/sqrt(s)], and to the heading without and with a gyro
+  // [rad/sqrt(s)].
+  double position_noise, heading_noise, gyro_noise;
 
-  // Returns the variances that it adds to a step. A gyro holds the heading in every accident.
+  // Returns the variances that it adds to a step.
   Vector3 variances(double duration, bool has_gyro) const {
-    return duration * Vector3(position_noise, position_noise, has_gyro ? 0.0 : heading_noise).cwiseAbs2();
+    return duration *
+           Vector3(position_noise, position_noise, has_gyro ? gyro_noise : heading_noise).cwiseAbs2();
   }
 };
 

@@ -81,9 +81,10 @@ constexpr int kMaxOddRobots = 64;  // Only this many robots have choices of thei
 // The discrete choices that last. Hypotheses that differ in them are never merged.
 struct Choices {
   int team_class = 0;
-  std::bitset<kMaxOddRobots> odd = {};                 // the robots that have the class kWideClass instead
-  std::bitset<kMaxOddRobots> stalled = {}, lost = {};  // the members whose wheels are in these states
-  std::bitset<kMaxOddRobots> creeping = {};            // those whose odometry reports a tiny speed at rest
+  std::bitset<kMaxOddRobots> odd = {};  // the robots that have the class kWideClass instead
+  std::bitset<kMaxOddRobots> stalled = {}, lost = {},
+                             lifted = {};    // the members whose wheels are in these states
+  std::bitset<kMaxOddRobots> creeping = {};  // those whose odometry reports a tiny speed at rest
   // The standard deviations in position and in heading are 2^level times those of the classes.
   std::array<int, 2> levels = {};
   bool has_long_shadows = false;  // selects the correlation distance of shadowing
@@ -92,15 +93,18 @@ struct Choices {
   int class_of(int robot) const { return is_odd(robot) ? kWideClass : team_class; }
   bool is_stalled(int member) const { return member < kMaxOddRobots && stalled[member]; }
   Wheels wheels_of(int member) const {
-    return is_stalled(member)                       ? Wheels::kStalled
-           : member < kMaxOddRobots && lost[member] ? Wheels::kLost
-                                                    : Wheels::kRolling;
+    if (member >= kMaxOddRobots) return Wheels::kRolling;
+    if (stalled[member]) return Wheels::kStalled;
+    return lost[member] ? Wheels::kLost : lifted[member] ? Wheels::kLifted : Wheels::kRolling;
   }
   void set_wheels(int member, Wheels wheels) {
     stalled[member] = wheels == Wheels::kStalled;
     lost[member] = wheels == Wheels::kLost;
+    lifted[member] = wheels == Wheels::kLifted;
   }
-  bool has_wheels_of(const Choices& other) const { return stalled == other.stalled && lost == other.lost; }
+  bool has_wheels_of(const Choices& other) const {
+    return stalled == other.stalled && lost == other.lost && lifted == other.lifted;
+  }
   bool operator==(const Choices& other) const {
     return team_class == other.team_class && odd == other.odd && has_wheels_of(other) &&
            creeping == other.creeping && levels == other.levels && has_long_shadows == other.has_long_shadows;

@@ -21,9 +21,9 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
   X(nlos_report_time_s) X(raising_cost) X(lowering_cost) X(supplied_noise_cost) X(odd_robot_cost) \
   X(team_change_cost) X(first_turn_cost) X(first_turn_rad) X(failure_cost) X(recovery_cost) \
   X(failure_position_noise) X(failure_heading_noise) X(stall_cost) X(stall_end_cost) \
-  X(accident_change_cost) X(least_stall_speed) X(stall_position_noise) X(stall_heading_noise) \
-  X(creep_speed) X(creep_cost) X(accident_memory_s) X(short_shadowing_m) X(long_shadowing_m) \
-  X(shadowing_cost) X(tempering) \
+  X(accident_change_cost) X(lifting_cost) X(least_stall_speed) X(stall_position_noise) \
+  X(stall_heading_noise) X(creep_speed) X(creep_cost) X(accident_memory_s) X(short_shadowing_m) \
+  X(long_shadowing_m) X(shadowing_cost) X(tempering) \
   X(tag_velocity_time_s) X(tag_rebirth_cost) X(tag_turn_cost) X(tag_turn_time_s) X(tag_single_antenna_share) \
   X(tag_antenna_time_s) X(tag_body_excess_m) X(tag_body_sigma_m) X(tag_bearing_walk_rad)
 // clang-format on

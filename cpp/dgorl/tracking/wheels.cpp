@@ -41,8 +41,11 @@ bool may_stall(const Mixture& mixture, const Vector3& twist) {
 
 Accident accident_of(const FilterStatistics& statistics, Wheels wheels, double start) {
   if (wheels == Wheels::kStalled)
-    return {start, INFINITY, wheels, statistics.stall_position_noise, statistics.stall_heading_noise};
-  return {start, INFINITY, wheels, statistics.failure_position_noise, statistics.failure_heading_noise};
+    return {start, INFINITY, wheels, statistics.stall_position_noise, statistics.stall_heading_noise, 0.0};
+  const double heading = statistics.failure_heading_noise;
+  return {start,   INFINITY,
+          wheels,  statistics.failure_position_noise,
+          heading, wheels == Wheels::kLifted ? heading : 0.0};
 }
 
 void try_accidents(Mixture& mixture, int member, const Vector3& twist) {
@@ -76,6 +79,8 @@ void try_recoveries(Mixture& mixture, int member, const Vector3& twist) {
     branch(Wheels::kRolling, cost);
     if (is_stalled ? may_be_lost(mixture) : may_stall(mixture, twist))
       branch(is_stalled ? Wheels::kLost : Wheels::kStalled, statistics.accident_change_cost);
+    if (before == Wheels::kLost && mixture.members[member].odometry_record.has_gyro)
+      branch(Wheels::kLifted, statistics.lifting_cost);
     // Without this, an accident would last for as long as nothing measures the robot.
     mixture.hypotheses[k].weight += std::log1p(-std::exp(-cost));
   }

@@ -10,7 +10,7 @@ namespace dgorl {
 // the one that its odometry reports.
 void try_accidents(Mixture& mixture, int member, const Vector3& twist);
 
-// Adds copies of the likely hypotheses in which a member's accident ends, or becomes one of the other kind.
+// Adds copies of the likely hypotheses in which a member's accident ends, or becomes one of another kind.
 void try_recoveries(Mixture& mixture, int member, const Vector3& twist);
 
 // Adds a copy of the best hypothesis in which a member stands although its odometry reports a tiny speed, or

@@ -12,7 +12,7 @@ from typing import NamedTuple
 class Accident(NamedTuple):
     """A stall, or else a slip or a push, from ``start`` to ``end`` seconds. The end is infinite while it lasts.
 
-    It adds ``position_noise`` in m/√s to the odometry, and ``heading_noise`` in rad/√s unless a gyro measures the turn.
+    It adds ``position_noise`` in m/√s to the odometry, and ``heading_noise`` or, with a gyro, ``gyro_noise`` in rad/√s.
     """
 
     start: float
@@ -20,6 +20,7 @@ class Accident(NamedTuple):
     is_stall: bool
     position_noise: float
     heading_noise: float
+    gyro_noise: float = 0.0
 
 
 Accidents = Mapping[str, tuple[Accident, ...]]

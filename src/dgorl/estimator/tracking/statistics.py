@@ -177,6 +177,8 @@ class FilterStatistics:
     """The cost of the start and the end of a stall in any one second."""
     accident_change_cost: float = 2.0
     """That of a change from a stall to a failure, or back."""
+    lifting_cost: float = 2.0
+    """That of a gyro missing turns during a failure, as when its robot is lifted or hit hard."""
     least_stall_speed: float = 0.05
     """No stall begins below this reported speed in m/s, because the ranges could not disprove it."""
     stall_position_noise: float = 0.05

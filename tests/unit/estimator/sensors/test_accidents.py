@@ -31,12 +31,13 @@ def test_an_accident_changes_only_the_steps_that_it_covers_or_borders_on(has_gyr
     trajectory.add([Odometry("r1", k / 2, (k + 1) / 2, 1.0, 0.2, gyro_aided=has_gyro) for k in range(10)])
     (segment,) = trajectory.segments
     reported, usual = odometry([segment], [0], [10])
-    delta, information = odometry([segment._replace(accidents=(Accident(1.0, 4.0, is_stall, 0.2, 0.1),))], [0], [10])
+    accident = Accident(1.0, 4.0, is_stall, position_noise=0.2, heading_noise=0.1, gyro_noise=0.04)
+    delta, information = odometry([segment._replace(accidents=(accident,))], [0], [10])
     expected = reported.copy()
     expected[2:8] *= (0.0, 0.0, has_gyro) if is_stall else 1.0
     assert delta == pytest.approx(expected)
     added = np.diagonal(np.linalg.inv(information) - np.linalg.inv(usual), axis1=1, axis2=2)
-    assert added[3:7] == pytest.approx(np.tile([0.02, 0.02, 0.0 if has_gyro else 0.005], (4, 1)), abs=1e-9)
+    assert added[3:7] == pytest.approx(np.tile([0.02, 0.02, 0.0008 if has_gyro else 0.005], (4, 1)), abs=1e-9)
     assert added[[0, 9]] == pytest.approx(0.0, abs=1e-12)
     assert added[[1, 8], 0] == pytest.approx(is_stall * reported[0, 0] ** 2 / 3, abs=1e-9)
 
