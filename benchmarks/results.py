@@ -28,6 +28,7 @@ from benchmarks import (
     recordings,
     smoothing,
     speed,
+    stalls,
     tags,
     teams,
 )
@@ -44,6 +45,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "every_update": every_update.measure,
     "paper": paper.measure,
     "faults": faults.measure,
+    "stalls": stalls.measure,
     "tags": tags.measure,
     "active": active.measure,
     "speed": speed.measure,

@@ -126,6 +126,13 @@ def _kidnapped(number: int) -> Log:
     return replace(log, configuration={}) if number % 2 else log
 
 
+def _stalled(number: int) -> Log:
+    """Two of three teams have gyros, and every sixth is too large to keep hypotheses about the wheels of each robot."""
+    stall = f"r2@{35 + number % 4 * 1.3:g}:{(4, 8, 20)[number // 2 % 3]}"
+    size = {"robots": 9, "area": 24.0, "period": 0.5, "steps": 130} if number % 12 in (4, 7) else {}
+    return _varied(number, route="warehouse", gyro=number % 3 > 0, stall=stall, **size).simulate()
+
+
 def _large(number: int) -> Log:
     robots = LARGE_TEAMS[number % len(LARGE_TEAMS)]
     scenario = replace(teams.UWB, seed=number, robots=robots, area=2.0 * robots + 12.0, period=0.5, steps=120)
@@ -143,6 +150,7 @@ FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "tags": lambda number: tag_population.draw_case(number).simulate(),
     "faulty": _faulty,
     "kidnapped": _kidnapped,
+    "stalled": _stalled,
     "large": _large,
 }
 
@@ -166,4 +174,5 @@ TEAMS = (
     *(GateTeam("tags", number, "known") for number in range(20)),
     *_alternating("faulty", 1600, 16),
     *_alternating("kidnapped", 200, 16),
+    *_alternating("stalled", 1704, 12),
 )
