@@ -16,6 +16,8 @@ constexpr double kShortTolerance = 0.3, kLongTolerance = 0.75;
 constexpr double kOwnOffset = 0.15;  // The offsets of the anchors differ by this much [m].
 // A misfit is lasting after this time [s]. It stops counting at the second, so that it can end.
 constexpr double kLastingMisfit = 2.0, kLongestMisfit = 7.0;
+// Until a survey has been tested for long, a misfit is also lasting in this share of that time.
+constexpr double kLastingShare = 0.3;
 // The time of a single range that is too long counts with this weight, because obstacles do that for a while.
 constexpr double kObstacleWeight = 0.1;
 // A wrong survey fits by chance in some places, so the time in which a range fits counts with this weight.
@@ -79,6 +81,7 @@ void TagChecks::test_fit(Link& link, const Sighting& range, double residual) {
   link.residual = is_too_fast() ? NAN : residual;
   link.fit = classify(z, link.residual);
   if (link.fit == Fit::kUnknown) return;
+  first_tested_ = std::min(first_tested_, z.stamp);
   double weight = link.fit == Fit::kFits ? -kRecoveryWeight : 1.0;
   if (link.fit == Fit::kLong) {
     int fitting = 0, long_ones = 0;
@@ -95,11 +98,12 @@ void TagChecks::test_fit(Link& link, const Sighting& range, double residual) {
 bool TagChecks::is_current(const Link& link) const { return newest_ - link.stamp <= kCurrentLink; }
 
 bool TagChecks::has_anchor_misfit() const {
+  const double lasting = std::clamp(kLastingShare * (newest_ - first_tested_), 0.0, kLastingMisfit);
   int misfits = 0, confirming = 0;
   for (const Link& each : links_) {
     if (!is_current(each)) continue;
-    misfits += each.misfit_s > kLastingMisfit;
-    confirming += each.misfit_s <= kLastingMisfit && each.fit == Fit::kFits;
+    misfits += each.misfit_s > lasting;
+    confirming += each.misfit_s <= lasting && each.fit == Fit::kFits;
   }
   return misfits > 0 && confirming < kExcludingLinks;
 }

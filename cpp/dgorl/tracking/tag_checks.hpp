@@ -49,7 +49,7 @@ class TagChecks {
   bool is_current(const Link& link) const;
 
   std::vector<Link> links_;
-  double top_speed_, newest_ = -INFINITY, too_fast_until_ = -INFINITY;
+  double top_speed_, newest_ = -INFINITY, too_fast_until_ = -INFINITY, first_tested_ = INFINITY;
 };
 
 }  // namespace dgorl
