@@ -58,8 +58,10 @@ _FIT_SIGMAS, _MOST_MISFITS = 3.0, 0.4
 """A range fits within this many σ. The survey is doubted if a larger share of the rounds has no three that fit."""
 _PROOF_S, _PROOF_TAGS, _SETTLING_S, _LEAST_LOCATED = 60.0, 4, 7.0, 0.7
 """The proof replays this time of this many tags. After the first seconds, this share must be located."""
-_SPEED_STEP_S, _SPEED_STEPS, _SPEED_MARGIN, _FAST_PERCENTILE = 0.35, 3, 0.3, 98.0
-"""A tag is too fast if its ranges often exceed its top speed by this many m/s, in several steps in a row."""
+_SPEED_STEP_S, _SPEED_STEPS = 0.35, 3
+"""As in the estimator, a tag is too fast if a range exceeds its top speed beyond the noise in these steps in a row."""
+_FAST_SPAN_S, _FAST_SHARE = 3.0, 0.05
+"""That costs its status for this time. It is reported if it happens in several such spans, and in this share of all."""
 
 
 class _Mistake(Enum):
@@ -80,6 +82,14 @@ class _Repair(NamedTuple):
     fit: Fit
 
 
+class _Claim(NamedTuple):
+    """A finding whose settings, if it has any, should locate some ``tags`` from ``since`` seconds on."""
+
+    finding: Finding
+    tags: Sequence[str]
+    since: float
+
+
 @one_blas_thread
 def check_anchors(log: Log, configuration: Configuration, *, proves: bool = True) -> list[Finding]:
     """Report anchors whose positions contradict the ranges of tags, and tags that exceed their top speed.
@@ -91,24 +101,20 @@ def check_anchors(log: Log, configuration: Configuration, *, proves: bool = True
     if not tags or not (links := split_into_links(ranges, configuration)):
         return []
     heights = heights_of(log.measurements)
-    rounds, findings = collect_rounds(links, heights, configuration), []
+    rounds, claims, is_in_meters = collect_rounds(links, heights, configuration), [], True
     if rounds is not None and len(rounds.stamps) >= _LEAST_ROUNDS:
         finding, repair = _judge_survey(rounds, configuration)
-        if repair is not None and finding.settings:
-            changed = _rounds_of(rounds, repair.anchors)
-            since = float(rounds.stamps[changed].min())
-            used = [
-                tag
-                for tag, is_used in zip(rounds.tags, changed & (rounds.stamps < since + _PROOF_S), strict=True)
-                if is_used
-            ]
-            finding = _with_proof(finding, log if proves else None, configuration, used, since)
-        findings.append(finding)
-        if repair is not None and repair.mistake is _Mistake.RANGE_UNIT:
-            return findings
-    for tag, since, finding in _find_fast_tags(links, heights, configuration):
-        findings.append(_with_proof(finding, log if proves else None, configuration, [tag], since))
-    return findings
+        changed = _rounds_of(rounds, repair.anchors if repair else ())
+        since = float(rounds.stamps[changed].min())
+        used = [rounds.tags[k] for k in np.flatnonzero(changed & (rounds.stamps < since + _PROOF_S))]
+        claims.append(_Claim(finding, used, since))
+        is_in_meters = repair is None or repair.mistake is not _Mistake.RANGE_UNIT
+    claims += _find_fast_tags(links, heights, configuration) if is_in_meters else ()
+    if not proves:
+        return [replace(claim.finding, settings={}) for claim in claims]
+    for claim in claims:  # One mistake that remains would spoil the proof of another.
+        configuration = merge(configuration, claim.finding.settings, "the repair")
+    return [_with_proof(claim, log, configuration) if claim.finding.settings else claim.finding for claim in claims]
 
 
 def _judge_survey(rounds: Rounds, configuration: Configuration) -> tuple[Finding, _Repair | None]:
@@ -227,38 +233,48 @@ def _describe(rivals: Sequence[_Repair], rounds: Rounds) -> Finding:
 
 def _find_fast_tags(
     links: Sequence[Link], heights: Mapping[str, Heights], configuration: Configuration
-) -> Iterator[tuple[str, float, Finding]]:
-    """Yield each tag whose ranges change faster than its top speed, the time at which that begins, and the finding."""
+) -> Iterator[_Claim]:
+    """Yield a finding for each tag whose ranges often change faster than its top speed allows."""
     tags, by_tag = configuration.tags, defaultdict[str, list[Array]](list)
     for link in links:
         tag, other = link.ends if link.ends[0] in tags else link.ends[::-1]
-        kept = np.unique(np.floor(link.stamp / _SPEED_STEP_S), return_index=True)[1]
-        if len(kept) > _SPEED_STEPS:
+        if len(kept := _choose_steps(link.stamp)) > _SPEED_STEPS:
             stamps, steps = link.stamp[kept], np.diff(link.meters[kept])
+            times, limit = np.diff(stamps), top_speed(configuration, tag)
             climbs = np.abs(np.diff(height_gap(configuration, heights, link.ends, stamps)))
-            rates = (
-                np.sign(steps) * np.maximum(np.abs(steps) - climbs, 0.0) / np.maximum(np.diff(stamps), _SPEED_STEP_S)
-            )
-            runs = sliding_window_view(rates, _SPEED_STEPS)
             own = 0.0 if other in configuration.beacons else configuration.motion.maximum_speed
-            by_tag[tag].append(np.array([stamps[: len(runs)], np.maximum(runs.min(axis=1), -runs.max(axis=1)) - own]))
+            rates = (np.abs(steps) - climbs) / times - own
+            speeds, excesses, signs = (
+                sliding_window_view(each, _SPEED_STEPS) for each in (rates, (rates - limit) * times, np.sign(steps))
+            )
+            is_fast = (excesses > 0.0).all(axis=1) & (np.ptp(signs, axis=1) == 0.0)
+            noise = np.median(link.sigma) if np.isnan(link.scatter) else link.scatter
+            is_fast &= excesses.sum(axis=1) - excesses.max(axis=1) > _FIT_SIGMAS * noise
+            by_tag[tag].append(np.array([stamps[: len(speeds)], np.where(is_fast, speeds.min(axis=1), 0.0)]))
     for tag, tables in sorted(by_tag.items()):
-        (stamps, speeds), limit = np.hstack(tables), top_speed(configuration, tag)
-        if (speed := float(np.percentile(speeds, _FAST_PERCENTILE))) > limit + _SPEED_MARGIN:
+        stamps, speeds = np.hstack(tables)
+        fast, spans = (len(np.unique(each // _FAST_SPAN_S)) for each in (stamps[speeds > 0.0], stamps))
+        if fast > max(1.0, _FAST_SHARE * spans):
+            speed, limit = float(np.percentile(speeds[speeds > 0.0], 90.0)), top_speed(configuration, tag)
             what = f"the tag {tag} moves at {speed:.1f} m/s or more, but its `maximum_speed` is {limit:g} m/s"
             # A range shows only the part of the velocity along its line.
             settings = {"devices": {tag: {"maximum_speed": float(ceil(1.5 * speed))}}}
             advice = f"it is not located meanwhile; if the ranges are in meters, set `{yaml_line(settings)}`"
-            since = float(stamps[speeds > limit + _SPEED_MARGIN].min())
-            yield tag, since, Finding("log", Level.WARNING, what, advice, settings)
+            finding = Finding("log", Level.WARNING, what, advice, settings)
+            yield _Claim(finding, [tag], float(stamps[speeds > 0.0].min()))
 
 
-def _with_proof(
-    finding: Finding, log: Log | None, configuration: Configuration, tags: Sequence[str], since: float
-) -> Finding:
-    """Return the finding with its settings only if they locate some tags from ``since`` seconds on."""
-    if log is None:
-        return replace(finding, settings={})
+def _choose_steps(stamps: Array) -> list[int]:
+    """Return the indices of ordered times of which each is a step of the speed test after the one before."""
+    following, kept = np.searchsorted(stamps, stamps + _SPEED_STEP_S).tolist(), [0]
+    while kept[-1] < following[kept[-1]] < len(stamps):
+        kept.append(following[kept[-1]])
+    return kept
+
+
+def _with_proof(claim: _Claim, log: Log, configuration: Configuration) -> Finding:
+    """Return a finding with its settings only if the repaired ``configuration`` locates its tags."""
+    finding, tags, since = claim
     chosen = list(dict.fromkeys(tags))[:_PROOF_TAGS]
     names = {*chosen, *configuration.beacons}
     measurements = tuple(
@@ -269,7 +285,7 @@ def _with_proof(
     located = []
     if any(isinstance(m, Range) for m in measurements):
         roles = {"reference": None, "maneuvers": {"leader": None}, "clock": "shared", "period": 1.0}
-        repaired = merge(configuration, {**finding.settings, **roles}, "the repair")
+        repaired = merge(configuration, roles, "the repair")
         for tick in replay(Log(Path("repairs"), (), measurements), repaired, initial="unknown", egos=[WORLD]):
             peers = (tick.estimates[WORLD][tag] for tag in chosen if tick.stamp >= since + _SETTLING_S)
             located += [

@@ -64,7 +64,7 @@ def check_journal(path: Path, config: Path | None = None) -> Iterator[Finding]:
         log = journal_as_log(path, replace(found, runs=tuple(reversed(latest))))
         settings = log.settings(config)
         report = try_repairs(log, settings)
-        yield from (*report.mistakes, *report.remarks, *report.untested)
+        yield from (*report.mistakes, *report.remarks, *(report.untested if log.robots else ()))
         yield from check_anchors(*apply_corrections(log, settings)) if settings.clock == "shared" else ()
     if not path.with_name(path.name + "-mark").is_file():
         what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"

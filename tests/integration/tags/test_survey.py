@@ -7,6 +7,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+import yaml
 
 import dgorl
 from dgorl import WORLD, Bearing, Configuration, Localizer, Odometry, Range, Ranging, ReasonCode, Status
@@ -51,6 +52,11 @@ def test_a_wrong_survey_lowers_the_status(stated):
     found = estimates(log_of(), settings(SITE | stated))
     assert not any(each.status is Status.POSITION for each in found)
     assert "`beacons`" in next(each for each in found if each.reason_code is ReasonCode.ANCHOR_MISMATCH).resolve_by
+
+
+def test_a_survey_that_misfits_from_the_start_gives_no_first_fix():
+    log = log_of(route=lambda t: stroll(t + 14.0), seconds=6)
+    assert not any(each.status is Status.POSITION for each in estimates(log, settings(SITE | SWAPPED), after=0.0))
 
 
 @pytest.mark.long
@@ -107,6 +113,28 @@ def test_a_tag_above_its_top_speed_loses_its_status_until_that_is_raised():
     _, finding = check_anchors(log, given)
     assert finding.settings["devices"]["badge"]["maximum_speed"] >= 6.0
     assert {each.status for each in estimates(log, merge(given, finding.settings, ""))} == {Status.POSITION}
+
+
+@pytest.mark.long
+def test_the_doctor_names_a_tag_that_is_only_sometimes_too_fast():
+    log = log_of(HALL, lambda t: race(0.35 * t + 0.35 * sin(0.7 * t)))
+    codes = [each.reason_code for each in estimates(log, settings(HALL), after=4.0)]
+    assert 0 < codes.count(ReasonCode.TAG_TOO_FAST) < len(codes)
+    assert check_anchors(log, settings(HALL))[-1].settings["devices"]["badge"]["maximum_speed"] >= 3.6
+
+
+@pytest.mark.long
+def test_the_doctor_repairs_a_swap_and_a_top_speed_together(tmp_path):
+    (tmp_path / "log").mkdir()
+    rows = (f"{m.stamp},{m.robot},{m.peer},{m.range}\n" for m in log_of(route=lambda t: stroll(5 * t)).measurements)
+    (tmp_path / "log/ranges.csv").write_text("t,from,to,range\n" + "".join(rows))
+    stated = {name: list(at) for name, at in (SITE | SWAPPED).items()}
+    (config := tmp_path / "site.yaml").write_text(f"beacons: {stated}\nantennas: {{badge: [0, 0, 1.2]}}\n")
+    main(["doctor", str(tmp_path / "log"), "--config", str(config), "--write", str(tmp_path / "repairs.yaml")])
+    written = yaml.safe_load((tmp_path / "repairs.yaml").read_text())
+    assert written["beacons"] == {name: list(at) for name, at in SITE.items()}
+    assert list(written["antennas"]) == ["badge"]
+    assert written["devices"]["badge"]["maximum_speed"] > 2.0
 
 
 @pytest.mark.parametrize("bearing_thinning", [0.0, 0.2])

@@ -110,7 +110,7 @@ def main(options: Options) -> None:
 
 def _write_settings(findings: Sequence[Finding], path: Path, config: Path | None, console: Console) -> None:
     """Write the settings of ``config``, changed by those of the findings, with each mistake as a comment."""
-    settings: Settings = {} if config is None else supplied_settings(Configuration.load(config))
+    settings: Settings = {} if config is None else _as_written(Configuration.load(config))
     mistakes = [finding for finding in findings if finding.settings]
     for finding in mistakes:
         settings = overlay(settings, finding.settings)
@@ -121,6 +121,17 @@ def _write_settings(findings: Sequence[Finding], path: Path, config: Path | None
     unchanged = "only the settings of --config" if settings else "no correction, because none is needed or proved"
     done = f"the settings for {counted(len(mistakes), 'mistake')}" if mistakes else unchanged
     print_line(console, f"Wrote {done}: {path}")
+
+
+def _as_written(configuration: Configuration) -> Settings:
+    """Return the supplied settings, with the height of each surveyed beacon as its third coordinate."""
+    settings = supplied_settings(configuration)
+    for name, place in settings.get("beacons", {}).items():
+        if place and isinstance(antenna := settings.get("antennas", {}).get(name), list) and not any(antenna[:2]):
+            settings["beacons"][name] = [*place, *settings["antennas"].pop(name)[2:]]
+    return {
+        name: value for name, value in settings.items() if name != "antennas" or value or not configuration.antennas
+    }
 
 
 def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:
