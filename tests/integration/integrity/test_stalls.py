@@ -16,7 +16,7 @@ from dgorl.cli.main import main
 from dgorl.cli.watch_table import remarks
 from dgorl.diagnostics.stalls import check_stalls
 from dgorl.estimator.output.prediction import twist_of
-from dgorl.evaluation.records import truth_at
+from dgorl.evaluation.records import collect, truth_at
 from dgorl.live.ros2 import messages
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.report import estimates_of
@@ -24,6 +24,7 @@ from dgorl.live.telemetry.snapshot import snapshot
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import known_at, start_priors
 from dgorl.plotting.page import snapshot as page
+from dgorl.plotting.page.contents import contents
 from tests.support.driven import LOCATED, exact_values
 from tests.support.live.lab import Lab
 from tests.support.live.memory import MemoryTransport
@@ -132,6 +133,16 @@ def test_run_names_the_robot_and_the_times_and_writes_them(tmp_path, capsys):
         with (tmp_path / "out" / "relative" / ego / f"{peer}.csv").open() as file:
             (row,) = (row for row in csv.DictReader(file) if float(row["t"]) == END - 1)
         assert (row["stalled"], row["ego_stalled"]) == expected
+
+
+def test_the_report_shows_a_stall():
+    log, ticks = replayed()
+    records = collect(ticks, log.truth)
+    data = contents(records, {"robots": list(log.robots)})
+    assert [
+        data["pairs"]["r1"][peer]["stalled"][data["t"].index(END - 1 - data["start"])] for peer in ("r2", "r3")
+    ] == ["1", "0"]
+    assert any("r2 was stalled from" in note for note in data["calibration"]["notes"])
 
 
 @pytest.mark.long

@@ -16,6 +16,7 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.records import PairRecord, Records, truth_at
 from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_odometry
+from dgorl.evaluation.stalls import describe_stalls, find_stalls
 from dgorl.io.text import printable
 from dgorl.measurements import WORLD
 from dgorl.plotting.frames import team_view
@@ -170,9 +171,9 @@ def _encode_view(records: Records, ego: str, rows: Rows) -> dict[str, Any]:
 def _encode_pair(record: PairRecord, rows: Rows, messages: dict[tuple[str, str], int]) -> dict[str, Any]:
     """Encode one robot's estimates of one peer as columns for the report.
 
-    Its (reason, advice) texts are added to the shared index ``messages``. ``status``, ``has_heading`` and
-    ``as_tag`` are strings with one digit per update. ``message_changes`` holds a pair of update index and message index
-    for every change of the message.
+    Its (reason, advice) texts are added to the shared index ``messages``. ``status``, ``has_heading``, ``as_tag`` and
+    ``stalled`` are strings with one digit per update. ``message_changes`` holds a pair of update index and message
+    index for every change of the message.
     """
     message_changes: list[list[int]] = []
     for k, row in enumerate(rows):
@@ -183,11 +184,13 @@ def _encode_pair(record: PairRecord, rows: Rows, messages: dict[tuple[str, str],
     covariance = _take(record.covariance, rows)
     statuses = [record.status[row] if row >= 0 else Status.ISOLATED for row in rows]
     as_tag = record.as_tag[rows] & (rows >= 0)
+    stalled = (rows >= 0) & (record.stalled is not None and record.stalled[rows, 0])
     return {
         "pose": _columns(_take(record.pose, rows)),
         "ellipse": _columns(ellipse(covariance)),
         "heading_bound": column(np.where(as_tag, np.nan, heading_bound(covariance)), 1),
         "as_tag": "".join("01"[each] for each in as_tag.tolist()),
+        "stalled": "".join("01"[each] for each in stalled.tolist()),
         "is_tag": record.is_tag,
         "has_heading": "".join("01"[known] for known in map(has_heading, covariance, statuses)),
         "position_error": column(_take(np.hypot(*position_error(record).T), rows)),
@@ -274,6 +277,7 @@ def _encode_calibration(records: Records, start: float) -> dict[str, Any]:
     last = records.calibrations[-1:]
     notes = [note for c in last for note in describe_odometry(c.odometry)]
     notes += [f"Warning: {what}; {advice}." for c in last for what, advice in describe_late_ranges(as_rows(c))]
+    notes += [f"Warning: {what}." for what, _ in describe_stalls(find_stalls(records.pairs.values()))]
     return {
         "t": [round(calibration.stamp - start, 3) for calibration in records.calibrations],
         "parameters": parameters,

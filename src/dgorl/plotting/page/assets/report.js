@@ -382,7 +382,7 @@ class Report {
       return [name, {
         pose: rowAt(pair.pose, index), ellipse: rowAt(pair.ellipse, index), heading_bound: pair.heading_bound[index],
         has_heading: pair.has_heading[index] === "1", is_tag: pair.as_tag[index] === "1", candidates: pair.candidates[index] ?? [], reason, advice,
-        status: Object.keys(data.statuses)[pair.status[index]],
+        status: Object.keys(data.statuses)[pair.status[index]], stalled: pair.stalled[index] === "1",
       }];
     }));
     const showsCandidates = Object.values(peers).some(({ candidates }) => candidates.length > 0);
