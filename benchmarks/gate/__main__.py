@@ -23,6 +23,8 @@ from dgorl import DgorlError
 from dgorl.logs.writer import write_folder
 
 SHOWN_TEAMS = 10
+LEAST_TEAMS = 8
+"""With fewer teams, the permutation test can find no loss significant."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -67,6 +69,8 @@ def _run(teams: Sequence[GateTeam], path: Path, jobs: int, *, renews: bool) -> i
         print(f"The results of {len(results)} teams are stored in {path}.")
         return 0
     print("The gate fails." if losses else "The gate passes: no loss is significant.")
+    if len(teams) < LEAST_TEAMS:
+        print(f"Fewer than {LEAST_TEAMS} teams can never fail it, so read their figures.")
     return int(bool(losses))
 
 
@@ -77,7 +81,7 @@ def report(before: Results, after: Results) -> list[Change]:
         [family, *(_cell(each.before, each.after) + " LOSS" * each.is_loss for each in group)]
         for family, group in groupby(changes, lambda each: each.family)
     ]
-    print(_aligned(["family", *titles], rows))
+    print("A changed figure is shown as stored → present.\n", _aligned(["family", *titles], rows), sep="\n")
     changed = most_changed(before, after)
     print(f"\n{len(changed)} of {len(after)} teams have changed.")
     if changed:
