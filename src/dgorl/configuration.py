@@ -311,7 +311,7 @@ class Configuration:
     devices: Mapping[str, Mapping[str, float]] = field(default_factory=lambda: MappingProxyType({}))
     """Values for single devices: linear_scale, angular_scale, range_offset in meters, and a tag's maximum_speed.
 
-    A name such as `r1:front` gives the range_offset of one antenna.
+    The latter is 2 m/s by default. A name such as `r1:front` gives the range_offset of one antenna.
     """
     reference: str | None = None
     """The robot whose odometry frame is the team frame, unless there is a world frame. Null selects the first name."""

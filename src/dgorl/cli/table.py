@@ -153,8 +153,8 @@ def _print_unlocated(egos: Mapping[str, Any], console: Console) -> None:
         table = Table(box=box.SIMPLE_HEAD, title="Not located at the end", title_justify="left")
         for name in ("ego", "peers", "status"):
             table.add_column(name, no_wrap=True)
-        table.add_column("reason", ratio=3)
-        table.add_column("remedy", ratio=2)
+        table.add_column("reason", ratio=3, overflow="fold")
+        table.add_column("remedy", ratio=2, overflow="fold")
         for row in listed:
             table.add_row(*map(plain_text, row))
         console.print(table)

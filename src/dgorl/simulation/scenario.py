@@ -352,7 +352,8 @@ class Scenario:
         except ValueError:
             raise ConfigurationError(f"{option} must be NAME@T:{size}, like r2@20:5, got {text!r}") from None
         if robot not in self.names:
-            raise ConfigurationError(f"{option}: no robot is called `{robot}`{nearest(robot, self.names)}")
+            hint = nearest(robot, self.names) or f"; the robots are {self.names[0]} to {self.names[self.robots - 1]}"
+            raise ConfigurationError(f"{option}: no robot is called `{robot}`{hint}")
         _require(0 < stamp <= self.duration, option, f"at a time from 0 to {self.duration:g} s", text)
         return robot, stamp, value
 

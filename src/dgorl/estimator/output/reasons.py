@@ -124,7 +124,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "check `beacons`, and the tag's height and `maximum_speed`; `dgorl doctor` looks for the wrong anchor",
     ),
     ReasonCode.OBSERVERS_NOT_LOCATED: (
-        "the robots or beacons that measure {robot} are not located in this frame yet, or too close together",
+        "the robots or beacons that measure {robot} are not located in this frame yet, or do not fix its position",
         "keep moving within range, and enter the positions of any beacons that have none",
     ),
 }
