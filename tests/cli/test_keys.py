@@ -36,11 +36,17 @@ def test_the_line_for_the_team_file_is_printed(dgorl: Dgorl, tmp_path: Path) -> 
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", ["world", "a/b", "", "../r1"])
+@pytest.mark.parametrize("name", ["a/b", "", "../r1"])
 def test_invalid_robot_names_are_refused(dgorl: Dgorl, tmp_path: Path, name: str) -> None:
     done = dgorl("keys", "--robot", name, "--out", str(tmp_path / "x.key"))
     assert "cannot be a robot's name" in error_line(done)
     assert not (tmp_path / "x.key").exists()
+
+
+@pytest.mark.long
+def test_a_gateway_gets_a_key_with_the_name_world(dgorl: Dgorl, tmp_path: Path) -> None:
+    done = dgorl("keys", "--robot", "world", "--out", str(path := tmp_path / "world.key"))
+    assert f"world: {{key: {load_key(path).public}}}" in done.stdout
 
 
 @pytest.mark.long

@@ -158,7 +158,7 @@ def test_the_doctor_names_a_stall_and_none_in_a_healthy_team():
 
 @pytest.mark.long
 def test_agents_report_a_stall_in_their_lines_in_ros_and_to_a_monitor(tmp_path, monkeypatch):
-    monkeypatch.setattr(MemoryTransport, "is_watched", lambda _: True, raising=False)
+    monkeypatch.setattr(MemoryTransport, "is_watched", lambda _: True)
     lab = Lab(simulate(replace(TEAM, robots=3, steps=22, stall="r2@4:7")), tmp_path)
     monitor, observer = lab.air.transport("monitor"), Observer(lab.team.roster)
     for robot in lab.log.robots:

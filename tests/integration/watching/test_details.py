@@ -43,7 +43,7 @@ def state_of(lab: Lab, messages):
 
 
 def test_details_reach_the_monitor_and_belong_to_one_telemetry_message(tmp_path, monkeypatch):
-    monkeypatch.setattr(MemoryTransport, "is_watched", lambda _: True, raising=False)
+    monkeypatch.setattr(MemoryTransport, "is_watched", lambda _: True)
     lab, messages = watch(tmp_path, 5.0)
     state, exact = state_of(lab, messages), lab.reports["r1"][-1].peers["r2"]
     telemetry = state["robots"]["r1"]["says"]

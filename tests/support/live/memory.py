@@ -98,6 +98,10 @@ class MemoryTransport:
         """Return the other robots in range."""
         return self._air.others(self)
 
+    def is_watched(self) -> bool:
+        """Return False. Tests replace this method instead of adding it, because `isinstance` caches its answer."""
+        return False
+
     @property
     def traffic(self) -> Traffic:
         """The traffic counters so far."""
