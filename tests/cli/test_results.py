@@ -207,7 +207,8 @@ def test_heights_are_empty_for_a_peer_that_reports_none(workdir: Path) -> None:
         header, *rows = (workdir / f"out/log/relative/r1/{peer}.csv").read_text(encoding="utf-8").splitlines()
         polar = "distance,distance_sigma,bearing,bearing_sigma,stalled,ego_stalled"
         assert header.endswith(f",var_tangent_tt,z,z_sigma,vx,vy,omega,reason_code,jumps,measurement_age,{polar}")
-        z, sigma = rows[-1].split(",")[-12:-10]
+        last = dict(zip(header.split(","), rows[-1].split(","), strict=True))
+        z, sigma = last["z"], last["z_sigma"]
         assert (0.5 < float(z) < 4.5 and float(sigma) == 0.1) if is_drone else (z, sigma) == ("", "")
 
 
