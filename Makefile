@@ -9,7 +9,9 @@
 # make test-minimum    Test with the oldest versions of the dependencies that pyproject.toml allows.
 # make check           Check style, formatting and types.
 # make docs            Build the manual into out/site. Any warning fails the build.
-# make results         Regenerate docs/results.md. DATA=folder adds recordings; ARGS='--only speed' selects parts.
+# make data            Download and convert the public recordings behind the README's table.
+# make results         Regenerate that table and docs/results.md. DATA=folder adds other recordings;
+#                      ARGS='--only speed' selects parts.
 # make wheel           Build and test a wheel in dist/, which installs on a fleet of such machines without a compiler.
 # make sanitize        Run the tests with a core built with AddressSanitizer and UBSan.
 
@@ -17,6 +19,10 @@ PYTHON ?= python3
 VENV ?= .venv
 LOG ?=
 DATA ?=
+# The folder that `make data` fills and `make results` reads. The default is dgorl-benchmark in your cache folder.
+TRACKS ?=
+# The URL or folder from which `make data` clones OWNER/NAME. The default is https://github.com.
+DATA_HOST ?=
 ARGS ?=
 PYTEST_ARGS ?=
 # The extra that `make sanitize` installs. `pytest` is enough for the tests of the C++ core.
@@ -52,7 +58,7 @@ MINIMUM_TESTS ?= tests/cli/test_completion.py tests/cli/test_run.py tests/integr
 SOURCES := pyproject.toml CMakeLists.txt $(shell find src cpp -type f -not -name '*.pyc' -not -name '*.so')
 FORMATTED := $(shell find cpp -name '*.cpp' -o -name '*.hpp')
 
-.PHONY: demo test test-long test-slow test-ros2 test-minimum gate gate-renew check docs results wheel sanitize clean
+.PHONY: demo test test-long test-slow test-ros2 test-minimum gate gate-renew check docs data results wheel sanitize clean
 
 demo: $(VENV)/.demo
 	$(VENV)/bin/dgorl demo $(if $(LOG),--log "$(LOG)")
@@ -89,8 +95,11 @@ check: $(VENV)/.dev
 docs: $(VENV)/.dev
 	NO_MKDOCS_2_WARNING=1 $(VENV)/bin/mkdocs build --strict
 
+data: $(VENV)/.dev
+	$(VENV)/bin/python -m benchmarks.data $(if $(TRACKS),--tracks "$(TRACKS)") $(if $(DATA_HOST),--host "$(DATA_HOST)") $(ARGS)
+
 results: $(VENV)/.dev
-	$(VENV)/bin/python -m benchmarks.results $(if $(DATA),--data "$(DATA)") $(ARGS)
+	$(VENV)/bin/python -m benchmarks.results $(if $(TRACKS),--tracks "$(TRACKS)") $(if $(DATA),--data "$(DATA)") $(ARGS)
 
 wheel:
 	test -x $(VENV)/bin/python || $(PYTHON) -m venv $(VENV)

@@ -1,40 +1,56 @@
-"""Teams that replay the recorded odometry of real robots, by platform. A platform is one kind of robot."""
+"""Teams that replay the public recordings of ``make data``. Their summary is the README's table."""
 
 from __future__ import annotations
 
-from benchmarks import recordings
-from benchmarks.population import Outcome, judge, summarize
-from benchmarks.scoring import Options, number, run, table
-from dgorl import DgorlError
+import sys
+from collections.abc import Iterator
+from dataclasses import replace
 
-FOLDER = "teams"
-"""The folder within the data folder, which holds one log folder PLATFORM/TEAM for each team."""
-INITIAL_POSES = ("unknown", "known")
-COLUMNS = ("Platform", "Teams", "Median RMSE (m)", "Located (%)", "Coverage (%)", "Teams misled", "Longest (s)")
+from benchmarks.assemble import SIZES, assemble_team, read_radio, read_segments
+from benchmarks.data import PLATFORMS_FOLDER, RADIOS_FOLDER
+from benchmarks.data.platforms import PLATFORMS
+from benchmarks.data.range_errors import RADIOS
+from benchmarks.scoring import Options, number
+from benchmarks.team_scores import Outcomes, format_scores, judge_team
+from dgorl import DgorlError, Log
+
+DETAILS = "\n\nThese are the same teams by platform:\n\n"
 
 
 def measure(options: Options) -> str:
-    """Return the table of all platforms. Each cell has the figure for unknown, and then for known initial poses."""
-    assert options.data is not None
-    folders = sorted(path for path in options.data.glob(f"{FOLDER}/*/*") if path.is_dir())
-    if not folders:
-        raise DgorlError(f"{options.data}: this folder contains no log {FOLDER}/PLATFORM/TEAM")
-    outcomes: dict[str, dict[int, Outcome]] = {initial: {} for initial in INITIAL_POSES}
-    platforms: dict[str, list[int]] = {}
-    for team, folder in enumerate(folders):
-        platforms.setdefault(folder.parent.name, []).append(team)
-        log = recordings.load(recordings.Recording(folder.name, str(folder.relative_to(options.data)), "UWB"), options)
-        for initial, by_team in outcomes.items():
-            by_team[team] = judge(run(log, initial).between_robots())
-    rows = []
-    for title, teams in {**platforms, "**All**": list(range(len(folders)))}.items():
-        both = (_cells({team: by_team[team] for team in teams}) for by_team in outcomes.values())
-        rows.append([title, str(len(teams)), *map(" / ".join, zip(*both, strict=True))])
-    largest = max(outcome.wrong_m for by_team in outcomes.values() for outcome in by_team.values())
-    return f"{table(COLUMNS, rows)}\n\nThe largest error of a wrong pose is {number(largest, 1)} m."
+    """Return the summary of all teams, followed by the table of platforms."""
+    groups: dict[str, list[Outcomes]] = {}
+    platforms: dict[str, list[Outcomes]] = {}
+    for name, log in assemble_teams(options):
+        print(f"  {log.path}", file=sys.stderr, flush=True)
+        platform, team = PLATFORMS[name], judge_team(log)
+        sensors = "Gyro or camera" if platform.has_gyro_or_camera else "Wheels only"
+        group = f"{sensors}, {'fitted' if platform.is_fitted else 'held out'}"
+        groups.setdefault(group, []).append(team)
+        platforms.setdefault(f"`{name}` ({group.lower()})", []).append(team)
+    teams = [team for group in groups.values() for team in group]
+    largest_m = max(outcome.wrong_m for team in teams for outcome in team)
+    summary = format_scores("Platforms", {**groups, "**All**": teams})
+    note = f"Each of the {len(platforms)} platforms has {len(teams) // len(platforms)} teams. "
+    note += f"The largest error of a wrong pose is {number(largest_m, 1)} m." if largest_m else "No pose is wrong."
+    return f"{summary}\n\n{note}{DETAILS}{format_scores('Platform', platforms)}"
 
 
-def _cells(outcomes: dict[int, Outcome]) -> list[str]:
-    found = summarize(outcomes)
-    shares = (number(100 * share, 0) for share in (found.located, found.coverage))
-    return [number(found.median_rmse_m), *shares, str(len(found.misled)), number(found.longest_misled_s, 1)]
+def extract_summary(section: str) -> str:
+    """Return the part of the section that the README repeats."""
+    return section.partition(DETAILS)[0].strip()
+
+
+def assemble_teams(options: Options) -> Iterator[tuple[str, Log]]:
+    """Yield the platform and the log of each team. Raises DgorlError unless all recordings are converted."""
+    runs = {name: sorted(options.tracks.glob(f"{PLATFORMS_FOLDER}/{name}/[!.]*/odometry.csv")) for name in PLATFORMS}
+    if missing := ", ".join(name for name, files in runs.items() if not files):
+        raise DgorlError(f"{options.tracks}: these platforms are missing: {missing}. Run `make data`.")
+    radios = [read_radio(options.tracks / RADIOS_FOLDER / name) for name in RADIOS]
+    for index, (name, platform) in enumerate(PLATFORMS.items()):
+        segments, seconds = read_segments([file.parent for file in runs[name]]), min(platform.seconds, options.seconds)
+        for team in options.seed_range(len(SIZES)):
+            log = assemble_team(segments, radios, team, seconds=seconds, area_m=platform.area_m, name=name)
+            # Half of the teams of each platform, and about half of each size, declare their odometry type.
+            is_declared = (index + team + team // len(SIZES)) % 2 == 0
+            yield name, log if is_declared else replace(log, configuration={})

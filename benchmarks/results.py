@@ -1,4 +1,4 @@
-"""Measure DGORL and rewrite docs/results.md.
+"""Measure DGORL and rewrite docs/results.md, and the README's table.
 
 Each section is saved as soon as it is finished. Sections that are not measured keep their text.
 """
@@ -36,6 +36,7 @@ from benchmarks.scoring import Options
 from dgorl.io.output_files import atomic_file
 
 PAGE = Path(__file__).parents[1] / "docs" / "results.md"
+README = Path(__file__).parents[1] / "README.md"
 SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "real": real_teams.measure,
     "recordings": recordings.measure,
@@ -54,7 +55,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "fleet": live.measure_fleet,
     "reading": reading.measure,
 }
-NEEDS_DATA = {"real", "recordings", "smoothing", "every_update", "fleet", "reading"}
+NEEDS_DATA = {"recordings", "smoothing", "every_update", "fleet", "reading"}
 TIMED = {"smoothing", "every_update", "tags", "speed", "latency", "memory", "fleet", "reading"}
 """The sections whose figures depend on the machine."""
 
@@ -63,6 +64,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     """Measure the selected sections of the results page, and write them into it."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.results", description=__doc__)
     parser.add_argument("--data", type=Path, help="Folder of recordings. Sections that need it are skipped otherwise.")
+    parser.add_argument("--tracks", type=Path, default=Options.tracks, help="The folder that `make data` filled.")
     parser.add_argument("--only", nargs="+", choices=list(SECTIONS), help="Measure only these sections.")
     parser.add_argument("--seeds", type=int, help="Number of seeds or teams per row. Each section has a default.")
     parser.add_argument("--first-seed", type=int, default=0, help="The first random seed.")
@@ -74,11 +76,13 @@ def main(arguments: Sequence[str] | None = None) -> None:
         parser.error("--seeds must be at least 1, --first-seed at least 0, and --seconds at least 6")
     if given.data is None and (lacking := NEEDS_DATA.intersection(given.only or ())):
         parser.error(f"--data is needed for the sections {', '.join(sorted(lacking))}")
-    options = Options(given.data, given.seeds, given.first_seed, given.seconds, given.peer)
+    options = Options(given.data, given.seeds, given.first_seed, given.seconds, given.peer, given.tracks.expanduser())
     try:
         for name in given.only or SECTIONS:
             if name in NEEDS_DATA and options.data is None:
                 print(f"The section `{name}` is not measured, because no data folder was given.", file=sys.stderr)
+            elif name == "real" and not given.only and not options.tracks.exists():
+                print(f"The section `real` is not measured: run `make data` to fill {options.tracks}.", file=sys.stderr)
             else:
                 rewrite_section(given.page, name, options)
     except (dgorl.DgorlError, OSError) as error:
@@ -94,10 +98,17 @@ def rewrite_section(page: Path, name: str, options: Options) -> None:
     cost = f"in {_cpu_seconds() - began:.0f} s of CPU time"
     text = f"{tables}\n\nDGORL {dgorl.__version__}, measured with `{_command(name, options)}` {cost}."
     text += f" {_environment()}" if name in TIMED else ""
+    _write_section(page, name, text)
+    if name == "real" and page.resolve() == PAGE.resolve():
+        recipe = f"`make data` downloads the public recordings, and `{_command(name, options)}` reproduces the table."
+        _write_section(README, name, f"{real_teams.extract_summary(text)}\n{recipe}")
+    print(text, flush=True)
+
+
+def _write_section(page: Path, name: str, text: str) -> None:
     before, after = _split_page(page, name)  # Another run may have rewritten other sections in the meantime.
     with atomic_file(page) as staged:
         staged.write_text(f"{before}\n\n{text}\n\n{after}", encoding="utf-8")
-    print(text, flush=True)
 
 
 def _split_page(page: Path, name: str) -> tuple[str, str]:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import numpy as np
 
+from benchmarks.data import FOLDER
 from dgorl import Log, Scenario
 from dgorl.evaluation.metrics import CHI2_95_2DOF, position_nees
 from dgorl.evaluation.records import PairRecord, Records, collect
@@ -32,6 +33,7 @@ class Options:
     first_seed: int = 0
     seconds: float = inf
     peer: Path | None = None
+    tracks: Path = FOLDER
 
     def seed_range(self, default_count: int) -> range:
         """Return the random seeds for one benchmark. ``default_count`` applies unless ``--seeds`` was given."""

@@ -58,24 +58,10 @@ def test_only_the_measured_section_is_rewritten(page: Path, tmp_path: Path) -> N
     assert str(tmp_path) not in section
 
 
-def test_real_teams_are_summarized_by_platform(page: Path, tmp_path: Path) -> None:
-    for seed, name in enumerate(("carts/a", "carts/b", "mowers/a")):
-        log = simulate(Scenario(seed=seed, robots=2, steps=8, area=20.0, sensors=("range",)))
-        write_folder(log, tmp_path / "teams" / name)
-    results.main(["--page", str(page), "--only", "real", "--data", str(tmp_path)])
-    section = page.read_text().split("generated: real -->")[1]
-    rows = {
-        cells[1]: cells[2:] for cells in (line.split("|") for line in section.replace(" ", "").split("\n")) if cells[1:]
-    }
-    assert [rows[name][0] for name in ("carts", "mowers", "**All**")] == ["2", "1", "3"]
-    unknown, known = map(float, rows["**All**"][2].split("/"))
-    assert unknown == 0 < known  # Nobody is located within 4 s from unknown poses.
-
-
 def test_a_folder_without_recordings_leaves_the_page_unchanged(page: Path, tmp_path: Path) -> None:
-    for section, message in (("recordings", "contains none of"), ("real", "contains no log teams/PLATFORM/TEAM")):
+    for section, message in (("recordings", "contains none of"), ("real", "Run `make data`")):
         with pytest.raises(SystemExit, match=message):
-            results.main(["--page", str(page), "--data", str(tmp_path), "--only", section])
+            results.main(["--page", str(page), "--data", str(tmp_path), "--tracks", str(tmp_path), "--only", section])
     assert page.read_text() == results.PAGE.read_text()
 
 

@@ -1,0 +1,34 @@
+"""Scores teams from unknown and from known initial poses, and shows both in one table."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from benchmarks.population import Outcome, judge, summarize
+from benchmarks.scoring import number, run, table
+from dgorl import Log
+
+COLUMNS = ("Teams", "Median RMSE (m)", "Located (%)", "Coverage (%)", "Teams misled", "Longest (s)")
+
+Outcomes = tuple[Outcome, ...]
+"""The outcomes of one team from unknown and from known initial poses."""
+
+
+def judge_team(log: Log) -> Outcomes:
+    """Replay a team from unknown and from known initial poses."""
+    return tuple(judge(run(log, initial).between_robots()) for initial in ("unknown", "known"))
+
+
+def format_scores(heading: str, groups: Mapping[str, Sequence[Outcomes]]) -> str:
+    """Return a table with one row for each group of teams."""
+    rows = []
+    for title, teams in groups.items():
+        both = map(_cells, zip(*teams, strict=True))
+        rows.append([title, str(len(teams)), *map(" / ".join, zip(*both, strict=True))])
+    return table((heading, *COLUMNS), rows)
+
+
+def _cells(outcomes: Sequence[Outcome]) -> list[str]:
+    found = summarize(dict(enumerate(outcomes)))
+    shares = (number(100 * share, 0) for share in (found.located, found.coverage))
+    return [number(found.median_rmse_m), *shares, str(len(found.misled)), number(found.longest_misled_s, 1)]
