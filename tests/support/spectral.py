@@ -9,8 +9,8 @@ from __future__ import annotations
 import numpy as np
 
 from dgorl.estimator.optimization.problem import Indices
+from dgorl.evaluation.theory.geometry import EXACT
 from dgorl.se2 import Array
-from tests.support.theory.geometry import EXACT
 
 
 def spectral_matrix(edges: Indices, positions: Array, velocities: Array) -> Array:

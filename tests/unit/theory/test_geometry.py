@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from dgorl import se2
+from dgorl.evaluation.theory.geometry import Bars, edge_information, edge_ranks, geometry, rank_of
 from tests.support.spectral import spectrally_observable
-from tests.support.theory.geometry import Bars, edge_information, edge_ranks, geometry, rank_of
 
 Array = np.ndarray
 

@@ -11,9 +11,8 @@ from dgorl import se2
 from dgorl.configuration import Motion
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import DensePrior, Problem, RelativePoses
-from tests.support import excitation
-from tests.support.theory.geometry import bars
-from tests.support.theory.information import (
+from dgorl.evaluation.theory.geometry import bars
+from dgorl.evaluation.theory.information import (
     Excitation,
     NewestPoseInformation,
     TrajectorySampler,
@@ -21,6 +20,7 @@ from tests.support.theory.information import (
     measured,
     sharper,
 )
+from tests.support import excitation
 
 Array = np.ndarray
 

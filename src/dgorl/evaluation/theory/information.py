@@ -19,8 +19,8 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Loss, Problem, RelativePoses
+from dgorl.evaluation.theory.geometry import Bars, bars, median
 from dgorl.se2 import Array
-from tests.support.theory.geometry import Bars, bars, median
 
 RESAMPLES = 6
 """The number of times that the odometry noise is sampled."""
