@@ -205,7 +205,8 @@ def polar_of(peer: PeerEstimate) -> Polar:
         return Polar()
     modes = peer.hypotheses or (PeerHypothesis(1.0, peer.pose, peer.covariance, peer.tangent_covariance),)
     polar = to_polar(peer.pose, [(h.probability, h.pose, h.covariance, h.tangent_covariance) for h in modes])
-    return check_against_ranges(polar, peer.range_bounds, is_located=peer.status in (Status.POSITION, Status.TRACKED))
+    is_located, is_tag = peer.status in (Status.POSITION, Status.TRACKED), peer.measurement_age is not None
+    return check_against_ranges(polar, peer.range_bounds, is_located=is_located, is_tag=is_tag)
 
 
 def data_age(peer: PeerEstimate) -> float:

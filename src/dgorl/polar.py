@@ -13,18 +13,31 @@ _ANY_DIRECTION = pi**2 / 3
 
 
 class _Doubts(NamedTuple):
-    """How often the pose rather than the radio was wrong if they differed by over 1.5 m, in the gate's teams."""
+    """How often the pose rather than the radio was wrong if they differed by over 1.5 m.
+
+    The first share is that of teams with real radios, which have short outliers. The next two are of the gate's teams.
+    """
 
     shorter_ranges: float
     within_bounds: float
     longer_ranges: float
     without_ranges: float
     """The RMS error of the distances of such poses, as a share of the distance. It applies if no range can show it."""
+    unnoticed_excess_m: float
+    """The variance per meter of distance from an excess that the pose has absorbed. A longer link meets more obstacles.
+
+    It is fitted by maximum likelihood to the links that were over 0.5 m too long, in 50 simulated teams among racks and
+    36 teams with real radios. Such an excess lasts, so an average with clear links would not cover it.
+    """
 
 
-# A located pose was too far in only two updates, so its first value is chosen. Its second and its last are negligible.
-_OF_LOCATED = _Doubts(shorter_ranges=0.5, within_bounds=0.0, longer_ranges=0.16, without_ranges=0.0)
-_OF_OTHERS = _Doubts(shorter_ranges=0.99, within_bounds=0.04, longer_ranges=0.67, without_ranges=0.14)
+# A located pose was too far in only two updates, so its first value is chosen. Its second and its fourth are negligible.
+_OF_LOCATED = _Doubts(
+    shorter_ranges=0.5, within_bounds=0.0, longer_ranges=0.16, without_ranges=0.0, unnoticed_excess_m=0.02
+)
+_OF_OTHERS = _Doubts(
+    shorter_ranges=0.9, within_bounds=0.04, longer_ranges=0.67, without_ranges=0.14, unnoticed_excess_m=0.04
+)
 
 
 class Polar(NamedTuple):
@@ -62,12 +75,13 @@ def to_polar(pose: Array, modes: Iterable[tuple[float, Array, Array, Array | Non
     return Polar(distance, sqrt(of_distance / total), *((bearing, sqrt(of_bearing)) if distance else (None, None)))
 
 
-def check_against_ranges(polar: Polar, bounds: tuple[float, float] | None, *, is_located: bool) -> Polar:
+def check_against_ranges(polar: Polar, bounds: tuple[float, float] | None, *, is_located: bool, is_tag: bool) -> Polar:
     """Return a pose's distance and bearing, allowing for the chance that all hypotheses are wrong.
 
     ``bounds`` are the shortest and the longest distance that the newest ranges allow on a clear link. An obstacle
     lengthens a range but never shortens it. Ranges that are too short for the pose therefore replace its distance,
-    whereas longer ones only widen its standard deviation.
+    whereas longer ones only widen its standard deviation. Ranges that agree may have misled the pose of a robot, because
+    the search recognizes an excess by its start. A tag's hypotheses include blocked links from its first range on.
     """
     distance, sigma, bearing, bearing_sigma = polar
     if distance is None or sigma is None:
@@ -78,10 +92,11 @@ def check_against_ranges(polar: Polar, bounds: tuple[float, float] | None, *, is
     shortest, longest = bounds
     measured = (shortest + longest) / 2
     gap = distance - measured
+    unnoticed = 0.0 if is_tag else doubts.unnoticed_excess_m * min(distance, measured)
     if distance <= longest:
         doubt = doubts.longer_ranges if distance < shortest else doubts.within_bounds
-        return Polar(distance, hypot(sigma, sqrt(doubt) * gap), bearing, bearing_sigma)
-    variance = (longest - shortest) ** 2 / 12 + (1.0 - doubts.shorter_ranges) * gap**2
+        return Polar(distance, sqrt(sigma**2 + doubt * gap**2 + unnoticed), bearing, bearing_sigma)
+    variance = (longest - shortest) ** 2 / 12 + (1.0 - doubts.shorter_ranges) * gap**2 + unnoticed
     if bearing_sigma is not None:  # A wrong pose says nothing about the direction.
         bearing_sigma = sqrt((1.0 - doubts.shorter_ranges) * bearing_sigma**2 + doubts.shorter_ranges * _ANY_DIRECTION)
     return Polar(measured, sqrt(variance), bearing, bearing_sigma)

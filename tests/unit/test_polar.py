@@ -38,8 +38,9 @@ def test_there_is_no_bearing_at_the_origin_and_nothing_of_a_contradicted_pose():
 def test_shorter_ranges_overrule_all_hypotheses():
     wrong = replace(peer(5.46, 0.0, range_bounds=(0.9, 1.9)), status=Status.AMBIGUOUS)
     assert wrong.distance == pytest.approx(1.4)
-    assert 0.3 < wrong.distance_sigma < 0.6
-    assert wrong.bearing_sigma == pytest.approx(pi / sqrt(3), rel=0.01)
+    # With real radios, one such conflict in ten is a short outlier. A σ that rules out the pose is then wrong.
+    assert wrong.distance_sigma == pytest.approx(sqrt(1 / 12 + 0.1 * 4.06**2 + 0.04 * 1.4))
+    assert wrong.bearing_sigma == pytest.approx(pi * sqrt(0.9 / 3), rel=0.01)
 
 
 def test_a_single_short_range_leaves_the_distance_of_a_located_pose_within_two_sigma():
@@ -55,10 +56,15 @@ def test_longer_ranges_may_be_blocked_and_only_widen_the_distance(status, sigmas
     assert (10.0 - near.distance) / near.distance_sigma == pytest.approx(sigmas, abs=0.02)
 
 
-@pytest.mark.parametrize("bounds", [None, (2.2, 3.4)])
-def test_a_located_pose_that_no_range_contradicts_keeps_its_distance(bounds):
+@pytest.mark.parametrize(("bounds", "sigma"), [(None, 0.1), ((2.4, 3.6), sqrt(0.01 + 0.02 * 3.0))])
+def test_a_located_pose_that_no_range_contradicts_keeps_its_distance(bounds, sigma):
+    """Ranges that agree do not confirm the pose's own σ, because it may have absorbed their excess."""
     located = peer(0.0, 3.0, range_bounds=bounds)
-    assert (located.distance, located.distance_sigma) == pytest.approx((3.0, 0.1))
+    assert (located.distance, located.distance_sigma) == pytest.approx((3.0, sigma))
+
+
+def test_a_tag_that_agrees_with_its_ranges_keeps_the_sigma_of_its_hypotheses():
+    assert peer(0.0, 3.0, range_bounds=(2.2, 3.4), measurement_age=0.1).distance_sigma == pytest.approx(0.1)
 
 
 def test_without_a_fresh_range_the_distance_of_hypotheses_is_widened():

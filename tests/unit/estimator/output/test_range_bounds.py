@@ -60,6 +60,17 @@ def test_the_bounds_are_horizontal_and_allow_for_the_antennas():
     assert peer.range_bounds == pytest.approx(expected)
 
 
+def test_the_distance_covers_an_obstacle_that_was_there_from_the_start():
+    localizer = Localizer("a")
+    for k in range(1, 41):
+        for robot in "ab":
+            localizer.add(Odometry(robot, (k - 1) / 5, k / 5, 0.0, 0.0))
+        localizer.add(Range("a", "b", k / 5, 12.0 + 2.0 + 0.02 * (-1) ** k, 0.1))
+    peer = localizer.update(8.0)["b"]
+    assert peer.distance == pytest.approx(14.0, abs=0.1)
+    assert 2.0 / 3 < peer.distance_sigma < 1.0
+
+
 def test_the_json_form_and_a_pickle_keep_the_distance():
     estimate = pair({3.0: 1.4}).update(3.0)
     encoded = peers_of(estimate)
