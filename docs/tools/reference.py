@@ -69,6 +69,10 @@ its settings in the [team file](agent.md). An unknown key is an error, and the m
 Mappings are merged by name at every level. `odometry: differential` therefore sets only the default type, and keeps the
 log's tags and the types of single robots. A list, such as `corrections`, is replaced as a whole.
 
+Under `devices`, `antennas`, `odometry` and `beacons`, an empty mapping removes all of the log's entries, as in
+`devices: {}`. Beacons keep their heights after `antennas: {}`. `null` removes one entry that the log has, as in
+`devices: {r2: null}`. The exception is `beacons: {door: null}`, which declares a beacon of unknown position.
+
 Supply only the values that you know. The estimator trusts a supplied sensor setting more than a default, even if the
 two are equal. [`dgorl calibrate`](../how-to/calibrate.md) fits the sensor settings to a recording, and `dgorl config`
 prints all settings with their defaults.

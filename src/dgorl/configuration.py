@@ -43,6 +43,8 @@ Place = tuple[float, float, float]
 ANTENNA_MARK = ":"
 """Separates a robot from one of its antennas in a name under `devices`."""
 SensorName = Literal["odometry", "gyro", "range", "rssi", "bearing"]
+NAMED_SECTIONS = ("antennas", "beacons", "devices", "odometry")
+"""The settings that hold one entry for each name."""
 
 
 @dataclass(frozen=True)
@@ -409,6 +411,9 @@ class Configuration:
 def merge(base: Configuration, changes: Mapping[str, Any], source: str) -> Configuration:
     """Return a copy of ``base`` with the settings in the nested mapping ``changes`` applied, as by :func:`overlay`.
 
+    In ``NAMED_SECTIONS``, an empty mapping removes all entries, and None removes one. A beacon that is None stays,
+    and has an unknown position.
+
     Raises ConfigurationError for an invalid setting. The message starts with ``source``, such as the name of a file.
     """
     # In YAML, a section whose settings are all commented out is null.
@@ -420,9 +425,60 @@ def merge(base: Configuration, changes: Mapping[str, Any], source: str) -> Confi
     present = {k: vars(v) if dataclasses.is_dataclass(v) else v for k, v in vars(base).items() if k in changes}
     try:
         supplied = supplied_names(base).union(_names(changes))
-        return dataclasses.replace(base, **typed(Configuration, overlay(present, changes)), supplied=supplied)
+        merged = overlay(present, changes)
+        for section in NAMED_SECTIONS:
+            if isinstance(entries := changes.get(section), Mapping) and not (section == "beacons" and entries):
+                merged[section] = _merge_entries(present[section], entries, section)
+        if changes.get("antennas") == {} and "beacons" not in changes:  # Beacons keep their heights.
+            merged["antennas"] = {name: at for name, at in base.antennas.items() if name in base.beacons}
+        return dataclasses.replace(base, **typed(Configuration, merged), supplied=supplied)
     except ConfigurationError as error:
         raise ConfigurationError(f"{source}: {error}") from error
+
+
+def _merge_entries(base: Mapping[str, Any], changes: Mapping[str, Any], section: str) -> dict[str, Any]:
+    """Return the entries of a section after some changes, which may remove them. Raises ConfigurationError."""
+    merged = dict(base) if changes else {}
+    for name, value in changes.items():
+        if value is None and name in base:
+            del merged[name]
+        elif value is None and section != "odometry":  # There it is probably meant as a tag, which has its own error.
+            what = f"`{section}.{brief(name)}` is empty, but there is no such entry to remove"
+            raise ConfigurationError(f"{what}; give it a value, or leave it out")
+        elif isinstance(value, Mapping) and isinstance(base.get(name), Mapping):
+            merged[name] = _merge_entries(base[name], value, f"{section}.{name}")
+            if section == "antennas" and not merged[name]:
+                del merged[name]
+        else:
+            merged[name] = value
+    return merged
+
+
+def without_removals(settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Return nested settings without the values that remove entries, so that they are valid without their log."""
+
+    def strip(entries: Any) -> Any:
+        if not isinstance(entries, Mapping):
+            return entries
+        return {name: kept for name, value in entries.items() if (kept := strip(value)) not in (None, {})}
+
+    stripped = {k: strip(v) if k in NAMED_SECTIONS and k != "beacons" else v for k, v in settings.items()}
+    return {k: v for k, v in stripped.items() if k not in NAMED_SECTIONS or v != {}}
+
+
+def find_removals(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the entries that the nested settings ``after`` lack, each as None, or ``{}`` if a mapping has lost all."""
+
+    def compare(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:
+        found: dict[str, Any] = {}
+        for name, value in old.items():
+            if name not in new:
+                found[name] = None
+            elif isinstance(value, Mapping) and isinstance(new[name], Mapping) and (lost := compare(value, new[name])):
+                found[name] = lost if new[name] else {}
+        return found
+
+    return compare({k: v for k, v in before.items() if k in NAMED_SECTIONS and k in after}, after)
 
 
 def overlay(base: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
@@ -519,8 +575,8 @@ def load(path: str | Path) -> Mapping[str, Any]:
 
 
 def load_members(path: Path | None) -> dict[str, Any]:
-    """Return the sections of a YAML file that name beacons and tags, as they are written. Raises ConfigurationError."""
-    settings = {} if path is None else load(path)
+    """Return the sections of a YAML file that name beacons and tags, without removals. Raises ConfigurationError."""
+    settings = {} if path is None else without_removals(load(path))
     sections = {key: settings[key] for key in ("beacons", "odometry", "antennas") if settings.get(key)}
     merge(Configuration(), sections, str(path))
     return sections

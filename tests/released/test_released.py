@@ -45,7 +45,8 @@ DOCUMENTED = {
     "TeamCalibration LearnedParameter ClockState",
     ".evaluation.records": "LOCATED truth_at",
     ".evaluation.theory.geometry": "median Bars bars bodies edge_information rank_of edge_ranks Geometry geometry",
-    ".evaluation.theory.information": "UnobservableMotion Excitation excited sharper measured NewestPoseInformation TrajectorySampler",
+    ".evaluation.theory.information": "UnobservableMotion Excitation excited sharper measured "
+    "NewestPoseInformation TrajectorySampler",
     ".evaluation.theory.structure": "Structure structure spanning_trees lemma_1",
     ".journal.recompute": "recompute",
     ".live.team_file": "TeamFile",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -10,6 +11,8 @@ import pytest
 from dgorl import Configuration
 from dgorl.configuration import Limits, Ranging, merge, supplied_settings
 from dgorl.errors import ConfigurationError
+from dgorl.logs.journal import RunStart, run_configuration
+from dgorl.logs.log import Log
 from dgorl.protocol.releases import difference
 
 
@@ -78,7 +81,18 @@ BASE: dict[str, Any] = {
     [
         ({"odometry": "differential"}, {"r1": "skid_steer", "p1": "none", "default": "differential"}),
         ({"odometry": {"r1": "ackermann"}}, {"r1": "ackermann", "p1": "none"}),
-        ({"odometry": {}}, BASE["odometry"]),
+        ({"odometry": {}}, {}),
+        ({"odometry": {"p1": None}}, {"r1": "skid_steer"}),
+        ({"devices": {}}, {}),
+        ({"devices": {"p1": None, "r1": {"linear_scale": 1.1}}}, {"r1": {"linear_scale": 1.1}}),
+        ({"devices": {"p1": {}}}, {"p1": {}}),
+        ({"devices": {"p1": {"maximum_speed": None}}}, {"p1": {}}),
+        ({"beacons": {}}, {}),
+        ({"antennas": {}}, {"door": [0.0, 0.0, 2.0]}),
+        ({"antennas": {"r1": None}}, {"door": [0.0, 0.0, 2.0]}),
+        ({"antennas": {"r1": {"left": None, "right": None}}}, {"door": [0.0, 0.0, 2.0]}),
+        ({"antennas": {"r1": {"left": None}, "door": None}}, {"r1": {"right": [0.0, -0.2, 0.0]}}),
+        ({"ranging": {}}, BASE["ranging"]),
         ({"devices": {"r1": {"linear_scale": 1.1}}}, {"p1": {"maximum_speed": 3.0}, "r1": {"linear_scale": 1.1}}),
         ({"devices": {"p1": {"range_offset": 0.1}}}, {"p1": {"maximum_speed": 3.0, "range_offset": 0.1}}),
         ({"beacons": {"crate": None}}, {"door": [1.0, 2.0], "crate": None}),
@@ -100,3 +114,27 @@ def test_an_override_of_one_device_differs_only_in_that_device() -> None:
     """The other entries of a journal's last run must not override those of its earlier runs."""
     changes = {"devices": {"r1": {"linear_scale": 1.1}}}
     assert difference(supplied_settings(merge(Configuration(**BASE), changes, "file")), BASE) == changes
+
+
+@pytest.mark.parametrize("section", ["devices", "antennas", "odometry"])
+def test_removing_an_unknown_name_is_refused(section: str) -> None:
+    with pytest.raises(ConfigurationError, match=f"file: `{section}.r9` is empty"):
+        merge(Configuration(**BASE), {section: {"r9": None}}, "file")
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        *({section: {}} for section in ("devices", "antennas", "beacons", "odometry")),
+        {"odometry": {"p1": None}},
+        {"antennas": {"r1": {"left": None}}},
+        {"devices": {"p1": None, "r1": {"linear_scale": 1.1}}},
+        {"beacons": {"door": None}},
+    ],
+)
+def test_a_removal_applies_to_the_earlier_runs_of_a_journal(changes: dict[str, Any]) -> None:
+    more = {"devices": {"r2": {"range_offset": 0.1}}, "antennas": {"r2": [0, 0, 1]}, "odometry": {"r2": "ackermann"}}
+    earlier = merge(Configuration(**BASE), more, "file")
+    log = Log(Path("r1.journal"), ("r1", "r2"), (), configuration=BASE)
+    step = RunStart(0.0, (), ("r1", 0), settings=supplied_settings(earlier))
+    assert run_configuration(log, step, log.settings(changes)) == merge(earlier, changes, "file")

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from dgorl.configuration import Configuration, merge, supplied_settings, tags_in
+from dgorl.configuration import Configuration, find_removals, merge, supplied_settings, tags_in
 from dgorl.errors import LogError
 from dgorl.io.text import as_dict
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
@@ -68,12 +69,29 @@ def run_configuration(log: Log, step: LiveStep, configuration: Configuration) ->
     """Return the settings for replaying a live robot's recording from ``step`` on, where its agent was (re)started.
 
     These are the settings that the agent had then, plus the user's overrides. The overrides are the values in which
-    ``configuration`` differs from the log's own settings. Raises ConfigurationError for invalid stored settings.
+    ``configuration`` differs from the log's own settings, and the entries that it has removed from them.
+
+    Raises ConfigurationError for invalid stored settings.
     """
     if not isinstance(step, RunStart) or step.settings == log.configuration:
         return configuration
-    overrides = difference(supplied_settings(configuration), supplied_settings(log.settings()))
-    return merge(merge(Configuration(), step.settings, str(log.path)), overrides, "settings")
+    wanted, last = supplied_settings(configuration), supplied_settings(log.settings())
+    own, removals = merge(Configuration(), step.settings, str(log.path)), find_removals(last, wanted)
+    kept = merge(Configuration(), _remove_entries(supplied_settings(own), removals), str(log.path))
+    if removals.get("antennas") and configuration.antennas.keys() <= configuration.beacons.keys():
+        kept = merge(kept, {"antennas": {}}, "settings")  # That setting leaves only the heights of beacons.
+    return merge(kept, difference(wanted, _remove_entries(last, removals)), "settings")
+
+
+def _remove_entries(settings: Settings, removals: Settings) -> Settings:
+    """Return nested settings without the result of :func:`find_removals`, which may name entries that they lack."""
+    kept = dict(settings)
+    for name in removals.keys() & settings.keys():
+        if removals[name] and isinstance(kept[name], Mapping):
+            kept[name] = _remove_entries(kept[name], removals[name])
+        if not removals[name] or not kept[name]:
+            del kept[name]
+    return kept
 
 
 def _steps(robot: str, story: RecordedRun) -> list[LiveStep]:

@@ -24,7 +24,7 @@ from tyro.conf import Positional, arg
 from dgorl.cli.parsing import File, Folder
 from dgorl.cli.reading import read
 from dgorl.cli.terminal import plain_text, print_line, terminal
-from dgorl.configuration import Configuration, overlay, supplied_settings
+from dgorl.configuration import Configuration, find_removals, load, merge, overlay, supplied_settings, without_removals
 from dgorl.diagnostics.findings import Finding, Level, problem
 from dgorl.diagnostics.installation import installation
 from dgorl.diagnostics.log import check_log
@@ -94,7 +94,7 @@ def main(options: Options) -> None:
             _show(finding, console)
     counts = Counter(finding.level for finding in findings)
     if options.write is not None and not any(finding.advice == UNREADABLE for finding in findings):
-        _write_settings(findings, options.write, options.config, terminal(stderr=True) if options.json else console)
+        _write_settings(findings, options.write, options, terminal(stderr=True) if options.json else console)
     if options.json:
         found = [dataclasses.asdict(finding) for finding in findings]
         print(json_line({"well": not counts[Level.PROBLEM] and not counts[Level.WARNING], "findings": found}))
@@ -108,12 +108,15 @@ def main(options: Options) -> None:
         console.print(_verdict(counts, findings))
 
 
-def _write_settings(findings: Sequence[Finding], path: Path, config: Path | None, console: Console) -> None:
-    """Write the settings of ``config``, changed by those of the findings, with each mistake as a comment."""
-    settings: Settings = {} if config is None else _as_written(Configuration.load(config))
+def _write_settings(findings: Sequence[Finding], path: Path, options: Options, console: Console) -> None:
+    """Write the settings of --config, changed by those of the findings, with each mistake as a comment."""
+    given = {} if options.config is None else load(options.config)
+    settings = _as_written(merge(Configuration(), without_removals(given), str(options.config)))
     mistakes = [finding for finding in findings if finding.settings]
     for finding in mistakes:
         settings = overlay(settings, finding.settings)
+    if given != without_removals(given):
+        settings = _with_removals(settings, options)
     comments = ["Written by `dgorl doctor`, for --config or for team.yaml.", *(finding.what for finding in mistakes)]
     text = "".join(f"# {printable(line)}\n" for line in comments) + (yaml_text(settings) if settings else "")
     with output_file(path, remedy=OTHER_PATH) as staged:
@@ -121,6 +124,15 @@ def _write_settings(findings: Sequence[Finding], path: Path, config: Path | None
     unchanged = "only the settings of --config" if settings else "no correction, because none is needed or proved"
     done = f"the settings for {counted(len(mistakes), 'mistake')}" if mistakes else unchanged
     print_line(console, f"Wrote {done}: {path}")
+
+
+def _with_removals(settings: Settings, options: Options) -> Settings:
+    """Return settings that also remove the log's entries that --config removes, even if a repair adds others."""
+    source = (options.log, *options.more_logs) if options.log else options.journal
+    assert source is not None
+    log = read(source, options.map, options.msgs, config=options.config)
+    wanted = merge(log.settings(options.config), settings, "the repairs")
+    return overlay(settings, find_removals(supplied_settings(log.settings(settings)), supplied_settings(wanted)))
 
 
 def _as_written(configuration: Configuration) -> Settings:

@@ -76,7 +76,7 @@ def read_bag(path: Path, options: BagOptions = GUESSED) -> Log:
             account.unread |= _unknown_radios(bag, bag_map) | guessed.passed_over
         size_limits.ROBOTS.check(len(bag_map.robots), bag_map.path, "name fewer robots in a map")
         if options.config is not None:
-            bag_map = with_configured_antennas(bag_map, Configuration.load(options.config))
+            bag_map = with_configured_antennas(bag_map, Configuration(**members))
         return apply_map(bag, replace(bag_map, beacons={**bag_map.beacons, **beacons}), account, options)[0]
 
 
