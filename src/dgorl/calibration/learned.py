@@ -120,7 +120,9 @@ def _odometry_settings(
     found: dict[str, Value | None] = {}
     for setting, names in (("linear_scale", ("speed_scale",)), ("angular_scale", ("turn_scale", "spot_turn_scale"))):
         configured = {getattr(motion_settings(configuration, robot), setting) for robot in robots}
-        if len(configured) == 1:  # Robots that are configured differently share no scale.
+        measured = {robot for p in calibration.parameters if p.name in names and p.released for robot in p.robots}
+        # A value for the team would also apply to robots that are configured differently, or were not measured.
+        if len(configured) == 1 and measured.issuperset(robots):
             found[setting] = weighted_mean(calibration, names, configured.pop())
     if lag := weighted_mean(calibration, ("lag",)):
         found["lag"] = shifted(lag, configuration.motion.lag)

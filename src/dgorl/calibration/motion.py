@@ -77,7 +77,9 @@ def _fit_odometry(rows: Rows, truth: Mapping[str, Array]) -> tuple[Fit, dict[str
     own = _fit_own_scales(rows, truth)
     scales: dict[str, dict[str, Any]] = {robot: {k: v.value for k, v in own[robot].items()} for robot in rows}
     long = spans(rows, truth, {robot: replace(motion, **scales[robot]) for robot in rows}, LONG_INTERVAL_S)
-    return _with_noise(values, long), own
+    # If the robots differ, the team's mean does not hold for a robot whose own scale is unknown.
+    partial = {name for each in own.values() for name in each if not all(name in other for other in own.values())}
+    return _with_noise({name: value for name, value in values.items() if name not in partial}, long), own
 
 
 def _fit_own_scales(rows: Rows, truth: Mapping[str, Array]) -> dict[str, dict[str, Value]]:

@@ -12,14 +12,15 @@ from dgorl.estimate import TeamCalibration
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.sensing.kinds import BY_NAME
 
-NORMAL_NOISE_FACTORS = 0.5, 1.5
-"""A sensor's noise is not reported if its ratio to the configured noise lies within this range."""
-LOW_NOISE_ADVICE = "the estimator adapts to this, so no action is needed"
+NORMAL_NOISE_FACTOR = 1.5
+"""A sensor's noise is reported if its ratio to the configured noise exceeds this."""
+OBSTRUCTED_NOISE_FACTOR, OBSTRUCTED_SHARE = 3.0, 0.05
+"""The same limit for ranges of which this share is NLOS. Slightly blocked ranges pass as clear, and add noise."""
 HIGH_NOISE_ADVICE = "the estimator adapts to this; if you expected better, check the sensor or run `dgorl calibrate`"
 HIGH_RADIO_NOISE_ADVICE = (
     "the estimator adapts to this; look for obstacles between the robots, and run `dgorl calibrate` if there are none"
 )
-CALIBRATE = "let `dgorl calibrate` measure it over the whole log"
+CALIBRATE = "let `dgorl calibrate` measure that over the whole log"
 PLURALS = {"position": "odometry positions", "heading": "odometry headings", "rssi": "RSSI measurements"}
 MAX_UNREPORTED_DELAY_S = 0.25
 """The user is told if ranges lag the odometry by more than this, which is more than a driver's usual latency."""
@@ -44,8 +45,8 @@ class Setting(NamedTuple):
 SETTINGS: Mapping[str, Setting] = {
     "range_bias": Setting("ranging", "offset", 0.4, " m", sub),
     "rssi_at_1m": Setting("radio", "rssi_at_1m_dbm", 18.0, " dBm", lambda _, learned: learned),
-    "speed_scale": Setting("motion", "linear_scale", 0.25, "", mul),
-    "turn_scale": Setting("motion", "angular_scale", 0.25, "", mul),
+    "speed_scale": Setting("devices", "linear_scale", 0.25, "", mul),
+    "turn_scale": Setting("devices", "angular_scale", 0.25, "", mul),
     "bearing_offset": Setting("bearings", "offset", 0.4, " rad", sub),
 }
 """The setting that each calibration parameter corrects. The thresholds are 1.5σ to 5σ of the parameter's prior.
@@ -74,11 +75,13 @@ def plural_name(kind: str) -> str:
     return PLURALS.get(kind) or BY_NAME[kind].plural
 
 
-def describe_unexpected_noise(rows: Iterable[Mapping[str, Any]]) -> list[tuple[str, str]]:
-    """Return an observation and advice for each sensor whose noise is much higher or lower than the settings assume.
+def describe_unexpected_noise(
+    rows: Iterable[Mapping[str, Any]], links: Iterable[Mapping[str, Any]] = ()
+) -> list[tuple[str, str]]:
+    """Return an observation and advice for each sensor whose noise is much higher than the settings assume.
 
-    ``rows`` come from :func:`as_rows`. Each kind of sensor is judged by its median ratio of estimated to configured
-    noise.
+    ``rows`` come from :func:`as_rows`, and ``links`` are the rows of links.csv. Each kind of sensor is judged by its
+    median ratio of estimated to configured noise.
     """
     kinds: dict[str, list[tuple[float, float]]] = {}
     for row in rows:
@@ -88,15 +91,13 @@ def describe_unexpected_noise(rows: Iterable[Mapping[str, Any]]) -> list[tuple[s
     significant = {
         kind for kind, factors in kinds.items() if abs(found[kind] - 1) > 2 * median(sigma for _, sigma in factors)
     }
-    low, high = NORMAL_NOISE_FACTORS
+    ranges = [link for link in links if link["kind"] == "range"]
+    blocked, used = (sum(link.get(column, 0) for link in ranges) for column in ("nlos", "readings"))
+    limits = {"range": OBSTRUCTED_NOISE_FACTOR} if blocked > OBSTRUCTED_SHARE * (blocked + used) else {}
     return [
-        (
-            f"the noise of {plural_name(kind)} is {'lower' if factor < 1 else 'higher'} than assumed "
-            f"({factor:.1f} times)",
-            LOW_NOISE_ADVICE if factor < 1 else _advise_on_high_noise(kind),
-        )
+        (f"the noise of {plural_name(kind)} is higher than assumed ({factor:.1f} times)", _advise_on_high_noise(kind))
         for kind, factor in found.items()
-        if kind in significant and not low <= factor <= high
+        if kind in significant and factor > limits.get(kind, NORMAL_NOISE_FACTOR)
     ]
 
 
@@ -108,20 +109,21 @@ def describe_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Co
     """Return a clause for each sensor setting that online calibration found to be far from the truth.
 
     ``rows`` come from :func:`as_rows`. They are relative to the scales in effect, which an odometry type may set.
+    A scale is given for one robot, because a value under ``motion`` would also apply to robots of another kind.
     """
-    learned: dict[str, list[tuple[float, float]]] = {}
+    learned: dict[tuple[str, Setting], list[tuple[float, float]]] = {}
     for row in rows:
         setting, robot = SETTINGS.get(row["parameter"]), row["robot"]
         if row["released"] and setting and setting.name not in configuration.devices.get(robot, {}):
-            is_motion = setting.section == "motion"
-            section = motion_settings(configuration, robot) if is_motion else getattr(configuration, setting.section)
-            used = getattr(section, setting.name)
-            learned.setdefault(row["parameter"], []).append((used, setting.corrected(used, row["value"])))
+            is_own = setting.section == "devices"
+            section = motion_settings(configuration, robot) if is_own else getattr(configuration, setting.section)
+            used, owner = getattr(section, setting.name), f"devices.{robot}" if is_own else setting.section
+            learned.setdefault((owner, setting), []).append((used, setting.corrected(used, row["value"])))
     found = []
-    for parameter, values in learned.items():
-        setting, (used, suggested) = SETTINGS[parameter], map(median, zip(*values, strict=True))
+    for (owner, setting), values in learned.items():
+        used, suggested = map(median, zip(*values, strict=True))
         if abs(suggested - used) > setting.threshold * (used if setting.corrected is mul else 1.0):
-            found.append(f"{setting.section}.{setting.name} is about {suggested:.2g}{setting.unit}, not {used:g}")
+            found.append(f"{owner}.{setting.name} is about {suggested:.2g}{setting.unit}, not {used:g}")
     return found
 
 

@@ -8,10 +8,11 @@ import numpy as np
 import pytest
 import yaml
 
-from dgorl.calibration.learned import fit_estimated
+from dgorl.calibration.learned import _odometry_settings, fit_estimated
 from dgorl.calibration.settings import settings, yaml_lines
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import ConfigurationError, LogError
+from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.logs.log import Log
 from dgorl.measurements import Odometry, Range
 from dgorl.simulation.recording import simulate
@@ -123,3 +124,9 @@ def test_wheels_that_report_far_too_much_turning_are_skid_steering() -> None:
     skidding = [robot for robot, kind in written["odometry"].items() if kind == "skid_steer"]
     assert len(skidding) >= 2  # A robot may hardly turn on its random route.
     assert all(0.4 < written["devices"][robot]["angular_scale"] < 0.8 for robot in skidding)
+
+
+def test_the_scale_of_one_robot_is_not_written_for_the_team() -> None:
+    calibration = TeamCalibration(5.0, (LearnedParameter("turn_scale", ("r1",), 0.6, 1e-3, True),), (), np.eye(1) / 1e6)
+    assert "angular_scale" in _odometry_settings(calibration, Configuration(), ["r1"])
+    assert not _odometry_settings(calibration, Configuration(), ["r1", "r2"])

@@ -39,7 +39,7 @@ def test_there_is_one_row_per_checkpoint_and_parameter() -> None:
     ("rows", "expected"),
     [
         (noise("range", 2.0, 2.14, 9.0), ["the noise of ranges is higher than assumed (2.1 times)"]),
-        (noise("rssi", 0.4, 0.3, 1.0), ["the noise of RSSI measurements is lower than assumed (0.4 times)"]),
+        (noise("rssi", 0.4, 0.3, 1.0), []),
         (noise("heading", 1.6), ["the noise of odometry headings is higher than assumed (1.6 times)"]),
         (noise("heading", 1.6, sigma=0.4), []),
         (noise("bearing", 1.4, 0.6), []),
@@ -49,7 +49,13 @@ def test_there_is_one_row_per_checkpoint_and_parameter() -> None:
 def test_unexpected_noise_is_reported_once_per_sensor(rows: tuple[LearnedParameter, ...], expected: list[str]) -> None:
     found = describe_unexpected_noise(as_rows(TeamCalibration(5.0, (), rows)))
     assert [what for what, _ in found] == expected
-    assert all(("no action is needed" in advice) == ("lower" in what) for what, advice in found)
+    assert all("dgorl calibrate" in advice for _, advice in found)
+
+
+@pytest.mark.parametrize(("factor", "nlos", "is_reported"), [(2.0, 15, False), (2.0, 1, True), (4.0, 15, True)])
+def test_obstacles_explain_only_moderate_range_noise(factor: float, nlos: int, is_reported: bool) -> None:
+    rows = as_rows(TeamCalibration(5.0, (), noise("range", factor)))
+    assert bool(describe_unexpected_noise(rows, [{"kind": "range", "readings": 85, "nlos": nlos}])) == is_reported
 
 
 @pytest.mark.parametrize(
@@ -59,7 +65,7 @@ def test_unexpected_noise_is_reported_once_per_sensor(rows: tuple[LearnedParamet
         ("rssi_at_1m", (-57.0,), []),
         ("range_bias", (1.2, 1.1, 0.1), ["ranging.offset is about -1 m, not 0.1"]),
         ("range_bias", (1.2, 0.0, 0.1), []),
-        ("speed_scale", (0.7,), ["motion.linear_scale is about 0.35, not 0.5"]),
+        ("speed_scale", (0.7,), ["devices.r1.linear_scale is about 0.35, not 0.5"]),
         ("speed_scale", (0.8,), []),
         ("bearing_offset", (-0.5,), ["bearings.offset is about 0.5 rad, not 0"]),
         ("spot_turn_scale", (0.5,), []),
@@ -80,7 +86,7 @@ def test_settings_far_from_their_estimates_are_reported(
 def test_a_scale_is_advised_on_top_of_the_odometry_type() -> None:
     rows = as_rows(TeamCalibration(5.0, (LearnedParameter("turn_scale", ("r1",), 1.65, 0.1, True),), ()))
     skid = Configuration(odometry={"default": "skid_steer"})
-    assert describe_wrong_settings(rows, skid) == ["motion.angular_scale is about 0.99, not 0.6"]
+    assert describe_wrong_settings(rows, skid) == ["devices.r1.angular_scale is about 0.99, not 0.6"]
     assert not describe_wrong_settings(rows, merge(skid, {"devices": {"r1": {"angular_scale": 0.6}}}, "the test"))
 
 
@@ -91,3 +97,10 @@ def test_the_odometry_types_are_listed_by_robot() -> None:
     assert "all 3 robots is poor" in describe_odometry(dict.fromkeys("abc", "poor"))[0]
     assert not describe_odometry({"r1": "generic", "r2": "differential"})
     assert not describe_odometry({})
+
+
+@pytest.mark.parametrize("skidding", ["a", "ac"])
+def test_a_scale_is_advised_only_for_the_robots_that_have_it(skidding: str) -> None:
+    scales = tuple(LearnedParameter("turn_scale", (r,), 0.6 if r in skidding else 1.0, 0.02, True) for r in "abc")
+    found = describe_wrong_settings(as_rows(TeamCalibration(5.0, scales, ())), Configuration())
+    assert found == [f"devices.{robot}.angular_scale is about 0.6, not 1" for robot in skidding]

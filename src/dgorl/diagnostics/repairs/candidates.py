@@ -413,12 +413,15 @@ def _scales(streams: Streams, robot: str | None) -> Iterator[Repair]:
     turning = [name for name in (_only(robot) or streams.wheels) if _motion_sensors(streams, name) != _MOTION]
     is_declared = all(declared_type(streams.configuration, name) for name in turning)
     low, high = _USUAL_TURN_FACTORS if is_declared else _UNDECLARED_TURN_FACTORS
+    # The ranges say nothing about the turns of wheels that a gyro replaces, so those robots keep their scale.
+    is_mixed = robot is None and len(turning) < len(streams.wheels)
+    turners = ", ".join(turning) if is_mixed else robot
 
     def scale_speed(logarithm: float) -> Change:
         return Change(speed_scales=((robot, exp(logarithm)),))
 
     def scale_turns(logarithm: float) -> Change:
-        return Change(turn_scales=((robot, exp(logarithm)),))
+        return Change(turn_scales=tuple((name, exp(logarithm)) for name in (turning if is_mixed else [robot])))
 
     def describe_speed(logarithm: float) -> Verdict | None:
         if unit := _unit_of(factor := exp(logarithm), _SPEED_UNITS):
@@ -433,9 +436,11 @@ def _scales(streams: Streams, robot: str | None) -> Iterator[Repair]:
 
     def describe_turns(logarithm: float) -> Verdict | None:
         if unit := _unit_of(factor := exp(logarithm), _TURN_UNITS):
-            what = f"the ranges fit turn rates{whose} in {_TURN_UNITS[unit]}, not in rad/s"
+            what = (
+                f"the ranges fit turn rates{f' of {turners}' if turners else ''} in {_TURN_UNITS[unit]}, not in rad/s"
+            )
             return Verdict(what, "record turn rates in rad/s", scale_turns(log(unit)))
-        what = f"the wheels of {who} report {1 / factor:.2f} times the turn that fits the ranges"
+        what = f"the wheels of {turners or who} report {1 / factor:.2f} times the turn that fits the ranges"
         return None if low <= factor <= high else Verdict(what, "check the distance between the wheels")
 
     def describe_both(logarithm: float) -> Verdict | None:
