@@ -14,7 +14,6 @@ from benchmarks.scoring import (
     Options,
     Score,
     has_wrong_distance,
-    is_wrong,
     number,
     run,
     score,
@@ -23,6 +22,7 @@ from benchmarks.scoring import (
 )
 from dgorl import Log, Range, ReasonCode, Scenario
 from dgorl.configuration import MeasuredOdometry
+from dgorl.evaluation.metrics import is_wrong
 from dgorl.evaluation.records import PairRecord
 from dgorl.se2 import Array
 from dgorl.simulation.recording import record_motion

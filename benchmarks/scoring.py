@@ -11,14 +11,12 @@ import numpy as np
 
 from benchmarks.data import FOLDER
 from dgorl import Log, Scenario
-from dgorl.evaluation.metrics import CHI2_95_2DOF, position_nees
+from dgorl.evaluation.metrics import CHI2_95_2DOF, WRONG_SIGMAS, is_wrong, position_nees
 from dgorl.evaluation.records import PairRecord, Records, collect
 from dgorl.replay import replay
 from dgorl.runtime.resources import gc_frozen
 from dgorl.se2 import Array
 
-WRONG_SIGMAS, WRONG_M = 5.0, 2.0
-"""A located position is wrong if its error exceeds both this Mahalanobis distance and this distance in meters."""
 WRONG_DISTANCE_M = 1.5
 """A distance is wrong if its error exceeds both this and ``WRONG_SIGMAS`` standard deviations, whatever the status."""
 SCORE_COLUMNS = ("RMSE (m)", "Located (%)", "Wrong (%)", "Coverage (%)", "RMSE, all (m)")
@@ -90,11 +88,6 @@ def squared_errors(pair: PairRecord) -> Array:
     """Return the squared position error of each update. An update without a pose is scored with the previous pose."""
     latest = np.maximum.accumulate(np.where(np.isfinite(pair.pose[:, 0]), np.arange(len(pair.t)), 0))
     return np.sum((pair.pose[latest, :2] - pair.truth[:, :2]) ** 2, axis=1)
-
-
-def is_wrong(pair: PairRecord) -> Array:
-    """Return for each update whether the peer is reported as located at a wrong position."""
-    return pair.located & (position_nees(pair) > WRONG_SIGMAS**2) & (squared_errors(pair) > WRONG_M**2)
 
 
 def has_wrong_distance(pair: PairRecord) -> Array:

@@ -10,7 +10,6 @@ from typing import NamedTuple
 import numpy as np
 
 import dgorl
-from benchmarks.scoring import WRONG_M, WRONG_SIGMAS
 from dgorl import _core, se2
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
@@ -22,7 +21,7 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.model import build_model, judge_sensors
 from dgorl.estimator.tracking.statistics import TrackerStatistics
 from dgorl.estimator.tracking.track import Run, Track
-from dgorl.evaluation.metrics import CHI2_95_2DOF
+from dgorl.evaluation.metrics import CHI2_95_2DOF, WRONG_M, WRONG_SIGMAS
 from dgorl.localizer import Team
 from dgorl.measurements import known_at
 from dgorl.se2 import Array

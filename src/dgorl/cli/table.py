@@ -27,8 +27,9 @@ LOCATED = ("position", "tracked")
 MAX_ROWS = 12
 """The largest number of rows in the table that lists the peers that are not located."""
 WIDE_TERMINAL = 80
-"""A terminal with at least this many columns gets wider cell padding."""
-COLUMNS = ("position\nRMSE [m]", "heading\nRMSE [°]", "located\n[%]", "in 95 %\nellipse [%]", "update\n[ms]")
+"""A terminal with at least this many columns gets wider cell padding and wider headers."""
+COLUMNS = ("position\nRMSE [m]", "heading\nRMSE [°]", "located\n[%]", "in 95 %\nellipse [%]")
+WRONG_COLUMN, TIME_COLUMN = "wrong\n[s]", "update\n[ms]"
 
 
 def print_summary(summary: Mapping[str, Any], console: Console) -> None:
@@ -40,22 +41,23 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
     tags = tags_in(summary.get("configuration", {}))
     title = describe_team(len(robots), len(tags)) if robots else "Tags among beacons"
     title += f", {summary['ticks']} updates" + ", smoothed" * ("smoothed" in summary)
-    padding = (0, 1) if console.width >= WIDE_TERMINAL else (0, 1, 0, 0)
-    table = Table(box=box.SIMPLE_HEAD, title=title, title_justify="left", padding=padding)
+    is_wide, has_truth = console.width >= WIDE_TERMINAL, summary["team"].get("wrong_s") is not None
+    padding = (0, 1) if is_wide else (0, 1, 0, 0)
+    table = Table(box=box.SIMPLE_HEAD, title=title, title_justify="left", padding=padding, show_edge=is_wide)
     table.add_column("ego", overflow="fold")
-    for name in COLUMNS:
-        table.add_column(Text(name), justify="right", no_wrap=True)
+    for name in (*COLUMNS, *[WRONG_COLUMN] * has_truth, TIME_COLUMN):
+        table.add_column(Text(name if is_wide else name.replace(" [", "\n[")), justify="right", no_wrap=True)
     for ego, scores in egos.items():
-        table.add_row(plain_text(ego), *_row(scores, scores["tick_ms"]["median"]))
+        table.add_row(plain_text(ego), *_row(scores, scores["tick_ms"]["median"], has_truth=has_truth))
     if len(egos) > 1:
         table.add_section()
-        table.add_row("team", *_row(summary["team"], None), style="bold")
+        table.add_row("team", *_row(summary["team"], None, has_truth=has_truth), style="bold")
     console.print(table)
     if failed := summary.get("internal_errors"):
         what = f"warning: an `internal_error` of the estimator has cost poses in {counted(failed, 'update')}"
         print_line(console, as_sentences(what, "please report the traceback, together with the log"))
     # The estimator's reasons and warnings would blame the wrong sensor or robot for a known mistake.
-    is_explained = bool(summary.get("diagnosis"))
+    is_explained = any(finding["is_explained"] for finding in summary.get("diagnosis", ()))
     if not is_explained:
         _print_unlocated(egos, console)
     for line in _describe_smoothing(summary["smoothed"], robots) if "smoothed" in summary else ():
@@ -80,11 +82,12 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
 
 def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:
     """Yield sentences on what the online calibration and the fault detection found."""
-    calibration = summary.get("calibration", ())
+    calibration, links = summary.get("calibration", ()), summary.get("links", ())
     yield from describe_odometry(summary.get("odometry", {}))
-    yield from (as_sentences(what, advice) for what, advice in describe_unexpected_noise(calibration))
-    yield from (f"{line}." for line in describe_outlier_links(summary.get("links", ())))
-    yield from (f"Warning: {what}; {CALIBRATE}." for what in summary.get("wrong_settings", ()))
+    yield from (as_sentences(what, advice) for what, advice in describe_unexpected_noise(calibration, links))
+    yield from (f"{line}." for line in describe_outlier_links(links))
+    if wrong := summary.get("wrong_settings"):
+        yield f"Warning: {'; '.join(wrong)}; {CALIBRATE}."
     suspicions = describe_suspicions(summary.get("faulty", {}), summary.get("configuration", {}).get("beacons", ()))
     for what, advice in (*describe_late_ranges(calibration), *suspicions, *describe_stalls(summary.get("stalls", {}))):
         yield f"Warning: {what}. {as_sentences(advice)}"
@@ -162,12 +165,13 @@ def _print_unlocated(egos: Mapping[str, Any], console: Console) -> None:
         console.print(f"… and {len(rows) - MAX_ROWS} more. All are listed in summary.json.")
 
 
-def _row(scores: Mapping[str, Any], tick_ms: float | None) -> list[str]:
+def _row(scores: Mapping[str, Any], tick_ms: float | None, *, has_truth: bool) -> list[str]:
     return [
         _format_number(scores["position_rmse_m"], 2),
         _format_number(scores["heading_rmse_deg"], 1),
         _format_number(scores["tracked_fraction"], 1, 100),
         _format_number(scores["coverage_95"], 1, 100),
+        *[_format_number(scores.get("wrong_s"), 1)] * has_truth,
         _format_number(tick_ms, 1),
     ]
 

@@ -22,7 +22,9 @@ from dgorl.se2 import Array, wrap
 CHI2_95_2DOF = 5.991464547107979
 """The 95 % quantile of the chi-squared distribution with two degrees of freedom."""
 WRONG_ERROR_M = 1.5
-"""A located peer counts as wrong if its position error exceeds this many meters."""
+"""A located peer counts in ``wrong_fraction`` if its position error exceeds this many meters."""
+WRONG_SIGMAS, WRONG_M = 5.0, 2.0
+"""A located pose is wrong if its position error exceeds both this Mahalanobis distance and this distance in meters."""
 
 
 def position_error(record: PairRecord) -> Array:
@@ -38,6 +40,23 @@ def heading_error(record: PairRecord) -> Array:
 def position_nees(record: PairRecord) -> Array:
     """Return the normalized estimation error squared (T,) of the position, or NaN without estimate or ground truth."""
     return _mahalanobis(position_error(record), record.covariance[:, :2, :2])
+
+
+def is_wrong(record: PairRecord) -> NDArray[np.bool_]:
+    """Return for each update (T,) whether the peer is reported as located at a wrong position."""
+    return record.located & (position_nees(record) > WRONG_SIGMAS**2) & (_squared_position(record) > WRONG_M**2)
+
+
+def wrong_seconds(records: Sequence[PairRecord]) -> float | None:
+    """Return the time in which any of these pairs has a wrong pose, or None without ground truth.
+
+    Each update counts for at most the median period, so a pause in the log adds nothing.
+    """
+    if not any(np.isfinite(record.truth[:, 0]).any() for record in records):
+        return None
+    period = _median(np.concatenate([np.diff(record.t) for record in records]))
+    stamps = np.sort(np.concatenate([record.t[is_wrong(record)] for record in records]))
+    return period and float(np.minimum(np.diff(stamps, append=np.inf), period).sum())
 
 
 def nees(record: PairRecord) -> Array:
@@ -118,6 +137,7 @@ def figures(records: Sequence[PairRecord]) -> dict[str, float | None]:
         "nees_mean": _mean(consistency),
         "nees_median": _median(consistency),
         "truth_fraction": _mean(np.isfinite(np.concatenate([np.empty(0), *(r.truth[:, 0] for r in records)]))),
+        "wrong_s": wrong_seconds(records),
     }
 
 

@@ -10,7 +10,6 @@ from math import dist, sin
 
 import numpy as np
 import pytest
-from benchmarks.scoring import is_wrong
 from benchmarks.tags import TEAMS
 
 import dgorl
@@ -29,7 +28,7 @@ from dgorl import (
 )
 from dgorl.cli.main import main
 from dgorl.errors import ConfigurationError, LogError
-from dgorl.evaluation.metrics import position_error, position_nees
+from dgorl.evaluation.metrics import is_wrong, position_error, position_nees
 from dgorl.evaluation.records import collect, truth_at
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import estimates_of, peers_of

@@ -80,3 +80,10 @@ def test_unexpected_noise_is_reported() -> None:
     assert "The noise of ranges is higher than assumed (2.1 times). The estimator adapts" in printed(
         {}, calibration=[row]
     )
+
+
+def test_the_seconds_of_wrong_poses_need_ground_truth() -> None:
+    text = printed({"r1": {}, "r2": {}}, team={**FIGURES, "wrong_s": 12.5})
+    assert "wrong" in text
+    assert "team 0.50 0.5 50.0 50.0 12.5 –" in " ".join(text.split())
+    assert "wrong" not in printed({"r1": {}, "r2": {}}, team={**FIGURES, "wrong_s": None})

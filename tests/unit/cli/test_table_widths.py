@@ -31,7 +31,7 @@ def figures(peer: str) -> dict[str, Any]:
     peers = {peer: {"status": "unobservable", "reason": REASON, "resolve_by": "turtlebot-alpha-1: turn left"}}
     return {
         "position_rmse_m": 112.25, "heading_rmse_deg": 103.4, "tracked_fraction": 1.0, "coverage_95": 1.0,
-        "tick_ms": {"median": 12.2}, "truth_fraction": 1.0, "peers": peers,
+        "tick_ms": {"median": 12.2}, "truth_fraction": 1.0, "peers": peers, "wrong_s": 120.5,
     }  # fmt: skip
 
 

@@ -202,3 +202,12 @@ def tick(stamp: float, peer_result: Mapping[str, Mapping[str, PeerEstimate]]) ->
         ego: Estimate(ego, stamp, peers, {"too late": 2}, lambda: empty_graph) for ego, peers in peer_result.items()
     }
     return SimpleNamespace(stamp=stamp, estimates=estimates, cpu_s=dict.fromkeys(peer_result, 0.002), exchanges=())
+
+
+def test_wrong_seconds_count_each_update_once_and_no_pause() -> None:
+    far, near, t = (3.0, 0.0, 0.0), (1.9, 0.0, 0.0), np.array([0.0, 0.5, 100.0, 100.5])
+    first = record([far, far, near, far], [T, P, T, U], variance=0.01, t=t)
+    second = record([near, far, far, near], [T] * 4, variance=0.01, t=t)
+    assert [metrics.figures(pairs)["wrong_s"] for pairs in ([first], [first, second])] == [1.0, 1.5]
+    assert metrics.wrong_seconds([record([far, far], [T, T])]) == 0.0
+    assert metrics.wrong_seconds([record([far, far], [T, T], truth=np.full((2, 3), np.nan))]) is None
