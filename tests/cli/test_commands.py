@@ -127,6 +127,7 @@ def test_the_demo_finds_five_robots_from_unknown_poses(dgorl: Dgorl, tmp_path: P
     assert summary["team"]["position_rmse_m"] < 0.5
     assert all(shows_color(out / "figures/trajectories.png", color) for color in ROBOTS[:5])
     assert "out/demo/figures/trajectories.png" in done.stdout
+    assert not [word for word in ("calibrate", "doctor", "Warning") if word in done.stdout]
 
 
 @pytest.mark.slow

@@ -19,14 +19,17 @@ from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.findings import Level, finding_of
 from dgorl.diagnostics.initial_poses import check_initial_poses
+from dgorl.diagnostics.log import check_log_quickly
 from dgorl.diagnostics.plausibility import check_plausibility, odometry_by_robot
-from dgorl.diagnostics.repairs.advice import find_broken_sensors
+from dgorl.diagnostics.repairs.advice import FitReport
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.diagnostics.tags import check_tag_settings
 from dgorl.errors import DgorlError, MissingExtraError
+from dgorl.estimator.recovery import Failures
 from dgorl.evaluation import output
 from dgorl.evaluation.baselines.estimators import OURS
 from dgorl.evaluation.links import count_recorded, describe_left_out
+from dgorl.evaluation.metrics import is_wrong
 from dgorl.evaluation.records import Records, collect
 from dgorl.evaluation.result_folder import REPORT, RESULTS, planned_files, smoothed_files, unrecorded_results
 from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_wrong_settings
@@ -47,7 +50,9 @@ from dgorl.runtime.resources import gc_frozen
 from dgorl.smoothing.smoother import Smoother
 
 POORLY_LOCATED = 0.6
-"""A run looks for broken sensors if it located less than this share of the peers' updates."""
+"""A run looks for mistakes if it located less than this share of the peers' updates, or of one robot's pairs."""
+OFTEN_WRONG = 0.1
+"""It also does so if ground truth shows that more than this share of the located poses is wrong."""
 
 
 @dataclass(frozen=True)
@@ -75,6 +80,8 @@ class Session:
     """Rectangles that the report draws on its map, as x_min, y_min, x_max and y_max in the ground-truth frame."""
     is_smoothed: bool = False
     """Whether the results come from smoothing the whole log instead of from its replay."""
+    may_have_mistakes: bool = True
+    """Whether a poor result is a reason to check the log. The simulated log of the demo has no mistakes."""
 
     def configuration(self) -> Configuration:
         """Return the defaults, overridden by the log's settings, then the YAML file, then the command line."""
@@ -103,7 +110,7 @@ def run_session(session: Session, *, as_json: bool) -> None:
 
 
 def _print_diagnosis(summary: Mapping[str, Any], log: Log, console: Console) -> None:
-    """After a poor result, print the broken sensors and the command that searches for other mistakes."""
+    """After a poor result, print the mistakes that were found and the command that searches for others."""
     for finding in summary.get("diagnosis", ()):
         print_line(console, as_sentences(f"warning: {finding['what']}", finding["advice"]))
     if "diagnosis" in summary:
@@ -112,11 +119,18 @@ def _print_diagnosis(summary: Mapping[str, Any], log: Log, console: Console) -> 
 
 
 def _is_poor(records: Records, configuration: Configuration) -> bool:
-    """Return whether a run located little, excluded a robot, or estimated a sensor error that suggests a mistake."""
+    """Return whether a run located little or wrongly, excluded a robot, or estimated a large sensor error."""
     pairs, rows = list(records.between_robots()), [row for last in records.calibrations[-1:] for row in as_rows(last)]
     located = sum(int(pair.located.sum()) for pair in pairs)
+    shares: dict[str, list[float]] = {}
+    for pair in pairs:
+        if pair.peer not in configuration.beacons and pair.peer not in configuration.tags:
+            for robot in (pair.ego, pair.peer):
+                shares.setdefault(robot, []).append(float(pair.located.mean()))
     return bool(
         located < POORLY_LOCATED * sum(len(pair.located) for pair in pairs)
+        or any(sum(own) < POORLY_LOCATED * len(own) for own in shares.values())
+        or sum(int(is_wrong(pair).sum()) for pair in pairs) > OFTEN_WRONG * located
         or find_suspicions(pairs, with_cleared=False)
         or describe_late_ranges(rows)
         or describe_wrong_settings(rows, configuration)
@@ -124,9 +138,14 @@ def _is_poor(records: Records, configuration: Configuration) -> bool:
 
 
 def _diagnose(log: Log, configuration: Configuration) -> list[dict[str, Any]]:
-    """Return the entries of the summary's ``diagnosis``. A search for repairs would take longer than the run."""
-    found = find_broken_sensors(log, configuration)
-    return [{"what": each.what, "advice": each.advice, "is_explained": True, "settings": {}} for each in found]
+    """Return the entries of the summary's ``diagnosis``. Trying all repairs would take longer than the run."""
+    report = FitReport()
+    with Failures().guard(()):  # The checks use the estimator, whose internal errors must not cost the results.
+        report = check_log_quickly(log, configuration)
+    return [
+        {"what": each.what, "advice": each.advice, "is_explained": each in report.mistakes, "settings": {}}
+        for each in (*report.mistakes, *report.remarks)
+    ]
 
 
 def localize_log(log: Log, configuration: Configuration, errors: Console) -> Records:
@@ -231,7 +250,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
                 records, about["smoothed"] = _record_smoothed(smoother, live, log, folder)
         if configuration.clock == "shared":
             records = with_tag_readings(records, log.measurements, corrected)
-        if session.estimator in OURS and _is_poor(records, configuration):
+        if session.may_have_mistakes and session.estimator in OURS and _is_poor(records, configuration):
             about["diagnosis"] = _diagnose(session.log, configuration)
         with show_activity("writing results", errors):
             summary = output.write(records, configuration, about, folder, count_recorded(log.measurements))

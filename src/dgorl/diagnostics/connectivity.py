@@ -69,7 +69,7 @@ def _excess_rates(per_second: Counter[tuple[str, _Pair, int]]) -> Iterator[Findi
     for kind, (count, (a, b)) in busiest.items():
         if count > (limit := STORE.max_rate_per_pair):
             what = f"{kind}: {a} measured {b} up to {count} times in a second, but only {limit} per second are used"
-            yield note(AREA, what, "no action is needed, because the errors of such close measurements are shared")
+            yield ok(AREA, what)
 
 
 def _missing_links(robots: list[str], links: set[_Pair]) -> Iterator[Finding]:

@@ -17,7 +17,7 @@ from dgorl.diagnostics.findings import Finding, Level, finding_of, note, ok, pro
 from dgorl.diagnostics.heights import check_heights
 from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns, odometry_by_robot
-from dgorl.diagnostics.repairs.advice import FitReport, try_repairs
+from dgorl.diagnostics.repairs.advice import FitReport, find_quick_mistakes, try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.diagnostics.stalls import check_stalls
 from dgorl.diagnostics.tags import check_tags
@@ -49,6 +49,27 @@ def check_log(log: Log) -> tuple[Finding, ...]:
     return (*findings, *check_beacons(log, configuration))
 
 
+def check_log_quickly(log: Log, configuration: Configuration) -> FitReport:
+    """Make the checks that need no replay. The ``remarks`` on ground truth need not explain a poor estimate."""
+    corrected, remaining = apply_corrections(log, configuration)
+    odometry, is_shared = odometry_by_robot(corrected), remaining.clock == "shared"
+    clocks = check_clocks(_by_author(corrected), odometry) if is_shared and corrected.measurements else ()
+    checked = (*clocks, *check_uncertainties(corrected, odometry, remaining))
+    if unusable := tuple(finding for finding in checked if finding.level is Level.PROBLEM):
+        return FitReport(unusable)
+    bearings, truth, inverted = _check_against_odometry(corrected, odometry, remaining)
+    mistakes = find_quick_mistakes(log, configuration, inverted)
+    # Wrong odometry also disagrees with sound bearings and ground truth.
+    return FitReport(tuple(mistakes)) if mistakes else FitReport(tuple(bearings), tuple(truth))
+
+
+def _by_author(log: Log) -> dict[str, list[Measurement]]:
+    measured: dict[str, list[Measurement]] = {robot: [] for robot in log.robots}
+    for measurement in log.measurements:
+        measured.setdefault(robots_of(measurement)[0], []).append(measurement)
+    return measured
+
+
 def _has_problem(findings: Sequence[Finding]) -> bool:
     return any(finding.level == Level.PROBLEM for finding in findings)
 
@@ -58,9 +79,6 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
         yield problem(AREA, f"{log.path}: the log has no measurements", "record odometry, and ranges or RSSI")
         yield from _account(log)
         return
-    measured: dict[str, list[Measurement]] = {robot: [] for robot in log.robots}
-    for measurement in log.measurements:
-        measured.setdefault(robots_of(measurement)[0], []).append(measurement)
     odometry = odometry_by_robot(log)
     spans = active_spans(np.array([known_at(m) for m in log.measurements]))
     pauses = [(before[1], after[0]) for before, after in pairwise(spans)]
@@ -76,8 +94,8 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
             yield _missing_odometry(robot, log, [other for other in odometry if odometry[other]])
     is_shared = configuration.clock == "shared"
     uncertainties = list(check_uncertainties(log, odometry, configuration))
-    clocks = list(check_clocks(measured, odometry)) if is_shared else []
-    conventions, inverted = _check_against_odometry(log, odometry, configuration) if is_shared else ([], {})
+    clocks = list(check_clocks(_by_author(log), odometry)) if is_shared else []
+    bearings, truth, inverted = _check_against_odometry(log, odometry, configuration)
     is_unusable = _has_problem([*clocks, *uncertainties]) or any(map(has_wrapped_turns, odometry.values()))
     report = FitReport() if is_unusable or not log.robots else fit(inverted)
     yield from (*report.mistakes, *report.remarks, *report.untested)
@@ -90,10 +108,10 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     if pauses and not _has_problem(clocks):
         start, end = max(pauses, key=lambda pause: pause[1] - pause[0])
         what = f"the recording has {counted(len(pauses), 'pause')}; the longest lasts {end - start:.0f} s"
-        yield note(AREA, f"{what} from t = {start:.12g} s", "a replay skips pauses, so no action is needed")
+        yield ok(AREA, f"{what} from t = {start:.12g} s")
     yield from check_heights(log, configuration) if is_shared and not report.mistakes else ()
     yield from check_stalls(log, configuration) if is_shared and not (is_unusable or report.mistakes) else ()
-    yield from conventions
+    yield from (*bearings, *truth)
     yield from check_tags(log, configuration)
     yield from check_anchors(log, repaired) if is_shared else ()
 
@@ -151,11 +169,13 @@ def _initial_poses_and_truth(log: Log) -> Iterator[Finding]:
 
 def _check_against_odometry(
     log: Log, odometry: Mapping[str, Sequence[Movement]], configuration: Configuration
-) -> tuple[list[Finding], dict[Axis, list[str]]]:
+) -> tuple[list[Finding], list[Finding], dict[Axis, list[str]]]:
     """Return the findings on bearings and ground truth, and the robots whose axes point against the latter."""
+    if configuration.clock != "shared":
+        return [], [], {}
     scales = configuration.motion.linear_scale, configuration.motion.angular_scale
     bearings = [m for m in log.measurements if isinstance(m, Bearing)]
     bearings = [m for m in bearings if not configuration.bearings.is_mirrored(m.observer)]
     trajectories = {robot: dead_reckon(steps) for robot, steps in odometry.items() if steps and (bearings or log.truth)}
     findings, inverted = check_truth(log.truth, trajectories, scales)
-    return [*check_bearings(bearings, trajectories, scales[1], configuration.tags), *findings], inverted
+    return list(check_bearings(bearings, trajectories, scales[1], configuration.tags)), findings, inverted

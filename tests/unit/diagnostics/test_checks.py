@@ -60,7 +60,7 @@ JUMPED = log(
 def test_a_pause_of_the_team_is_not_a_clock_jump(pause: float) -> None:
     findings = check_log(log(*ODOMETRY, *RSSI, *(m for robot in ROBOTS for m in odometry(robot, pause, pause + 20))))
     assert texts(findings, Level.PROBLEM) == texts(findings, Level.WARNING) == []
-    assert any(line.startswith("the recording has 1 pause") for line in texts(findings, Level.NOTE))
+    assert any(line.startswith("the recording has 1 pause") for line in texts(findings, Level.OK))
 
 
 def test_a_clean_log_is_only_described() -> None:
@@ -78,7 +78,7 @@ def test_a_clean_log_is_only_described() -> None:
         (log(), Level.PROBLEM, "lab: the log has no measurements"),
         (
             log(*ODOMETRY, *RSSI, *(Rssi("r1", "r2", 3.0 + k / 80, -60.0 - k) for k in range(1, 80))),
-            Level.NOTE,
+            Level.OK,
             "rssi: r2 measured r1 up to 80 times in a second, but only 50 per second are used",
         ),
         (log(*odometry("r1"), robots=("r1",)), Level.PROBLEM, "the log has only one robot"),

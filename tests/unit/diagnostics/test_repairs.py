@@ -15,7 +15,7 @@ from dgorl import Configuration, Displacement, Odometry, Range, Scenario, YawRat
 from dgorl.cli.main import main
 from dgorl.configuration import Correction, merge
 from dgorl.diagnostics.findings import Level
-from dgorl.diagnostics.log import check_log
+from dgorl.diagnostics.log import check_log, check_log_quickly
 from dgorl.diagnostics.repairs import clues, proof, search
 from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.diagnostics.repairs.candidates import Repair, When, list_repairs
@@ -346,6 +346,40 @@ def test_a_poor_run_names_a_broken_sensor_without_any_search(tmp_path: Path, mon
 
 
 @pytest.mark.long
+def test_a_run_quickly_names_a_reversed_turn_rate(tmp_path: Path, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(search.Search, "run", lambda *_: pytest.fail("The run has tried all repairs."))
+    monkeypatch.setattr(proof, "_replay", lambda *_: pytest.fail("The run has replayed the log again."))
+    write_folder(replace(with_mistakes(TEAM, *clockwise("r2")), truth={}), tmp_path / "log")
+    assert main(["run", str(tmp_path / "log"), "--no-report", "--json", "--out", str(tmp_path / "out")]) == 0
+    (finding,) = json.loads(capsys.readouterr().out)["diagnosis"]
+    assert finding["what"].startswith("r2 turns in the opposite direction")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("mistakes", "expected"),
+    [
+        ([], ""),
+        ([swapped_radios("r1", "r3")], "the radios of r1 and r3 are swapped"),
+        ([*clockwise("r1"), *clockwise("r2"), *clockwise("r3")], "r1, r2, r3 turn in the opposite direction.*"),
+        ([late_odometry("r3", 4.0), late_gyro("r3", 4.0)], "(the timestamps .* of r3 are .* too late)?"),
+    ],
+)
+def test_a_mistake_that_is_named_quickly_is_the_true_one(mistakes: list[Mistake], expected: str) -> None:
+    log = with_mistakes(TEAM, *mistakes)
+    report = check_log_quickly(log if "opposite" in expected else replace(log, truth={}), Configuration())
+    assert re.fullmatch(expected, "\n".join(finding.what for finding in report.mistakes))
+
+
+def test_a_turn_scale_of_the_team_leaves_out_robots_with_a_gyro() -> None:
+    log = with_mistakes(TEAM, lambda m: None if isinstance(m, YawRate) and m.robot != "r1" else m)
+    repairs = list_repairs(Streams(log.measurements, Configuration()), 60.0, {})
+    (repair,) = (each for each in repairs if each.kind == "turns" and not each.robots)
+    settings = settings_for(repair.change(np.log(0.4)), Configuration(), log.robots)
+    assert settings == {"devices": {robot: {"angular_scale": 0.4} for robot in ("r2", "r3")}}
+
+
+@pytest.mark.long
 def test_a_frozen_speed_is_named() -> None:
     frozen = change(
         Displacement, "r2", dx=lambda m: 0.03 if m.start > 9.95 else m.dx, dy=lambda m: m.dy * (m.start < 9.95)
@@ -487,3 +521,11 @@ def test_a_journal_with_estimated_clocks_is_brought_onto_one() -> None:
     )
     log = replace(TEAM, live=Live("r1", (LiveStep(6.0, parts, ("r1", 7)),)))
     assert on_one_clock(log) == (YawRate("r1", 5.0, 0.1), YawRate("r2", 5.0, 0.2))
+
+
+def test_an_internal_error_of_the_quick_checks_does_not_end_a_run(tmp_path: Path, monkeypatch, capsys) -> None:
+    monkeypatch.delenv("DGORL_STRICT")
+    monkeypatch.setattr("dgorl.cli.session.check_log_quickly", lambda *_: 1 / 0)
+    write_folder(wired_team(seconds=3.0), tmp_path / "log")
+    assert main(["run", str(tmp_path / "log"), "--no-report", "--json", "--out", str(tmp_path / "out")]) == 0
+    assert json.loads(capsys.readouterr().out)["diagnosis"] == []

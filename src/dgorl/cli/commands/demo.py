@@ -76,7 +76,9 @@ def main(options: Options) -> None:
             simulate(replace(Scenario() if options.paper else WAREHOUSE, seed=options.seed)), path=out / "log"
         )
         check_replaceable(log.path)
-    session = Session(log, None, {}, "known", (), out, with_report=not options.no_report)
+    session = Session(
+        log, None, {}, "known", (), out, with_report=not options.no_report, may_have_mistakes=bool(options.log)
+    )
     if options.paper:
         session = replace(session, title="The paper's team, localized by RSSI")
     elif options.log is None:

@@ -14,7 +14,7 @@ from dgorl.diagnostics.conventions import Axis
 from dgorl.diagnostics.findings import Finding, Level, note, ok, problem, warning
 from dgorl.diagnostics.repairs import clues
 from dgorl.diagnostics.repairs.candidates import When, list_repairs
-from dgorl.diagnostics.repairs.excerpts import choose_windows
+from dgorl.diagnostics.repairs.excerpts import Window, choose_windows
 from dgorl.diagnostics.repairs.geometry import find_wrong_starts
 from dgorl.diagnostics.repairs.judge import HEALTHY, Grade, least_clear_share, overall_grade
 from dgorl.diagnostics.repairs.proof import survives_replay
@@ -95,9 +95,31 @@ def try_repairs(
     return FitReport((*faults, *mistakes), tuple(remarks), untested, settings)
 
 
-def find_broken_sensors(log: Log, configuration: Configuration) -> list[Finding]:
-    """Report frozen or copied data and shared addresses. Unlike the repairs, this is much faster than a replay."""
-    return [finding for finding, _ in _find_broken_streams(_streams_of(log, configuration))]
+@one_blas_thread
+def find_quick_mistakes(
+    log: Log, configuration: Configuration, inverted: Mapping[Axis, Collection[str]]
+) -> list[Finding]:
+    """Report broken sensors, or else a simple mistake, such as a wrong sign or two swapped radios.
+
+    The work is bounded, and no replay proves the repair, so the findings have no settings. ``inverted`` is as for
+    :func:`try_repairs`.
+    """
+    streams = _streams_of(log, configuration)
+    if broken := [finding for finding, _ in _find_broken_streams(streams)]:
+        return broken
+    windows = list[Window]()
+    for window in choose_windows(streams):
+        if window.members.difference(*(other.members for other in windows)):
+            windows.append(window)
+    if not windows:
+        return []
+    repairs = list(list_repairs(streams, max(window.ranges[-1].stamp for window in windows), inverted))
+    if facts := [fact for repair in repairs if repair.is_plain and (fact := repair.describe())]:
+        return list(dict.fromkeys(problem(AREA, fact.what, fact.remedy) for fact in facts))
+    search = Search(windows, repairs)
+    search.run_quickly()
+    given, mistakes = with_agent_corrections(log, configuration), search.mistakes if _is_healthy(search) else []
+    return [_describe_mistake(mistake, given, streams, is_written=False) for mistake in mistakes]
 
 
 def _streams_of(log: Log, configuration: Configuration) -> Streams:
@@ -130,12 +152,15 @@ def _has_settings(search: Search) -> bool:
     return not search.change.edits and not any(mistake.verdict.is_approximate for mistake in search.mistakes)
 
 
+def _is_healthy(search: Search) -> bool:
+    """Return whether the repaired windows fit as a healthy team's do."""
+    return overall_grade(search.fits) in HEALTHY and least_clear_share(search.fits) >= TUNING.least_clear_share
+
+
 def _prove(search: Search) -> bool:
     """Return whether the repaired data fit as a healthy team's do, in the windows and in a replay."""
     grade = overall_grade(search.fits)
-    if not search.mistakes or grade not in HEALTHY:
-        return False
-    if least_clear_share(search.fits) < TUNING.least_clear_share:
+    if not search.mistakes or not _is_healthy(search):
         return False
     if not _has_settings(search):  # There is nothing to replay.
         return True

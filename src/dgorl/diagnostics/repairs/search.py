@@ -77,6 +77,22 @@ class Search:
                 self.mistakes, self.fits = [each for each in self.mistakes if each is not mistake], fits
                 self._scores.clear()
 
+    def run_quickly(self) -> None:
+        """Accept at most one repair. Finding a size takes long, so repairs with one are tried only as rivals."""
+        self._most_work = self._work + TUNING.quick_work
+        fixed = [repair for repair in self._repairs if not repair.steps]
+        trials = self._try([repair for repair in fixed if repair.when <= When.ALWAYS], 0.0)
+        if any(fit.grade for fit in self.fits) and not any(map(_is_good, trials)):
+            trials += self._try([repair for repair in fixed if repair.when is When.STRAIN], 0.0)
+        if not (best := max(trials, key=self._merit, default=None)):
+            return
+        if best.repair.when > When.CLUE and overall_grade(best.fits) in HEALTHY and not _is_good(best):
+            # On a slalom, a wrong clock looks much like a mirror image.
+            self._most_work = self._work + TUNING.quick_work
+            rivals = [r for r in self._repairs if r.probe and r.steps and r.robots == best.repair.robots]
+            trials += self._try(rivals, best.evidence)
+        self._accept(trials)
+
     def untested(self) -> dict[str, list[str]]:
         """Return the common mistakes that would not make the ranges fit worse, each with its robots."""
         found = defaultdict[str, list[str]](list)

@@ -83,6 +83,8 @@ class Tuning:
     setup_work: int = 500
     tracker_work: int = 3
     """After this much work, only clues are followed. A search costs its ranges and the setup, and a fit more."""
+    quick_work: int = 50_000
+    """The same limit for the quick check of `dgorl run`. It allows about 30 searches of five robots."""
     most_repairs: int = 3
     most_suspects: int = 2
     """Repairs with parameters are tried for this many robots, whose ranges fit worst."""

@@ -148,7 +148,7 @@ class Observer:
             return
         if decoded.epoch != seen.epoch:
             if seen.live(message.at) and decoded.stamp < seen.stamp:
-                raise Rejected(Reason.REPLAYED, "the message is from an earlier epoch; no action is needed")
+                raise Rejected(Reason.REPLAYED, "the message is from an earlier epoch")
             seen = self.robots[seen.robot] = _in_new_epoch(seen, decoded.epoch, message.at)
         stamps = self._stamps[seen.robot, type(decoded)]
         stamps.check(decoded.epoch, decoded.stamp)
