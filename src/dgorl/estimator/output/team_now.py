@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
 from types import MappingProxyType
 
 import numpy as np
@@ -79,7 +78,7 @@ class TeamNow(Deferring):
     tags: tuple[Tags, ...] = ()
     """The tags of each merged component, followed by those that single robots have located."""
 
-    @cached_property
+    @property  # A cached property would compute every deferred field.
     def stalled(self) -> frozenset[SegmentKey]:
         """The tracked robots that stand, whatever their wheels report."""
         return frozenset(key for state in self.merged for key in state.stalled)

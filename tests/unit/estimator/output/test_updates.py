@@ -21,6 +21,17 @@ TEAMS: dict[str, dict[str, Any]] = {
 }
 
 
+def test_an_update_plans_no_maneuvers_until_they_are_read(monkeypatch: pytest.MonkeyPatch) -> None:
+    calls = []
+    monkeypatch.setattr("dgorl.estimator.maneuvers.planner._follow", lambda *given: calls.append(given) or {})
+    log, localizer = simulate(Scenario(robots=2, steps=4, sensors=("range",))), Localizer("r1")
+    for measurement in (*known_starts(log), *log.measurements):
+        localizer.add(measurement)
+    estimate = localizer.update(2.0)
+    assert (estimate["r2"].stalled, len(calls)) == (False, 0)
+    assert (estimate.maneuvers, len(calls)) == ({}, 1)
+
+
 def arrival(m: Measurement) -> float:
     """Return the arrival time. Some odometry of r3 is late, which rebuilds its segments between checkpoints."""
     return known_at(m) + 1.2 * (isinstance(m, Displacement) and m.robot == "r3" and m.start % 5 == 2.0)
