@@ -96,4 +96,12 @@ nb::object to_numpy(const std::vector<std::array<double, Columns>>& rows) {
 std::string bytes_of(nb::handle name);
 nb::object name_of(const std::string& bytes);
 
+// Returns the result of a long computation, during which other Python threads may run. They must not change
+// its inputs, which the lock of a team ensures.
+template <class Work>
+auto without_gil(const Work& work) {
+  const nb::gil_scoped_release unlocked;
+  return work();
+}
+
 }  // namespace dgorl::bindings

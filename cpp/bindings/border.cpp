@@ -91,7 +91,8 @@ nb::tuple eliminate(Border& border, nb::handle poses, nb::handle select) {
   const Layout& layout = border.graph().layout();
   const std::vector<Pose> x = border.graph().poses(RowArgument<3>("poses", poses, layout.poses()), "poses");
   border.set(Vector::Zero(border.size()));
-  const auto found = border.eliminate(x.data(), checked_selection(layout, IndexArgument("select", select)));
+  const std::vector<int> selected = checked_selection(layout, IndexArgument("select", select));
+  const auto found = without_gil([&] { return border.eliminate(x.data(), selected); });
   return nb::make_tuple(to_numpy(found.information), to_numpy(found.gradient), to_numpy(found.sensitivity));
 }
 

@@ -185,7 +185,8 @@ nb::tuple evidence_of(const Graph& graph, nb::handle poses, nb::handle select, n
 
 nb::tuple marginal_of(const Graph& graph, nb::handle poses, std::int64_t slot) {
   const std::vector<Pose> x = graph.poses(RowArgument<3>("poses", poses, graph.layout().poses()), "poses");
-  const Marginal found = marginalize(graph, x.data(), std::min(slot, kNoSlot - 1));  // Beacons always stay.
+  const Marginal found = without_gil(
+      [&] { return marginalize(graph, x.data(), std::min(slot, kNoSlot - 1)); });  // Beacons stay.
   return nb::make_tuple(to_numpy(std::vector<std::int64_t>(found.kept.begin(), found.kept.end())),
                         to_numpy(found.information), to_numpy(found.gradient));
 }

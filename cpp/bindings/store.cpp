@@ -102,7 +102,10 @@ nb::tuple rows_between(const Table& table, double low, double high, nb::handle n
   std::vector<double> stamp, value, sigma;
   std::vector<std::int64_t> segments[2], keyframes[2], antennas[2];
   std::vector<Vector3> offsets[2], twists[2];
-  for (auto [r, last] = table.between(low, high); r != last; ++r) {
+  const auto [first, last] = table.between(low, high);
+  for (auto* column : {&stamp, &value, &sigma}) column->reserve(last - first);
+  for (auto& column : segments) column.reserve(last - first);
+  for (auto r = first; r != last; ++r) {
     if (among && (segment(r->a) < 0 || segment(r->b) < 0)) continue;
     stamp.push_back(r->stamp);
     value.push_back(r->value);
@@ -131,7 +134,7 @@ void assign_segments(Table& table, nb::dict trajectories) {
     known.push_back(trajectories.contains(key) ? &nb::cast<const Odometry&>(trajectories[key]).trajectory()
                                                : nullptr);
   }
-  table.assign_segments(known);
+  without_gil([&] { table.assign_segments(known); });
 }
 
 LinkModel link_model(int number) {
@@ -172,7 +175,10 @@ void bind_store(nb::module_& m) {
           "__init__", [](Table* self, int model) { new (self) Table(link_model(model)); }, "link_model"_a = 0)
       .def("__len__", [](const Table& self) { return self.rows().size(); })
       .def(
-          "insert", [](Table& self, nb::iterable rows) { self.insert(measurements_of(self, rows)); },
+          "insert",
+          [](Table& self, nb::iterable rows) {
+            without_gil([&self, read = measurements_of(self, rows)] { self.insert(read); });
+          },
           "measurements"_a)
       .def(
           "remove", [](Table& self, nb::iterable rows) { self.remove(measurements_of(self, rows)); },

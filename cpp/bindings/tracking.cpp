@@ -164,7 +164,8 @@ nb::tuple team_of(const Team& team) {
 }
 
 nb::tuple publish_run(const Run& run, const Builder& builder) {
-  const Published found = publish(*run.track, matching(builder, run.track->mixture));
+  const Published found =
+      without_gil([&] { return publish(*run.track, matching(builder, run.track->mixture)); });
   nb::list modes, tags;
   for (const auto& [share, team] : found.modes) modes.append(nb::make_tuple(share, team_of(team)));
   for (std::size_t k = 0; k < found.tags.size(); ++k) {
@@ -189,7 +190,8 @@ nb::dict tag_jumps(const Run& run) {
 
 nb::tuple score(const Tracker& tracker, const Builder& builder, double now) {
   require(std::isfinite(now), "now: must be finite");
-  auto [track, scores] = tracker.score(matching(builder, tracker.start()->mixture), now);
+  auto [track, scores] =
+      without_gil([&] { return tracker.score(matching(builder, tracker.start()->mixture), now); });
   std::vector<std::tuple<int, int, double, bool, double>> rows;
   for (const Score& s : scores) rows.emplace_back(s.a, s.b, s.log_density, s.is_clear, s.level);
   return nb::make_tuple(Run{std::make_shared<const Track>(std::move(track))}, rows);
@@ -328,7 +330,7 @@ void bind_tracking(nb::module_& m) {
           "run",
           [](Tracker& self, const Builder& builder, double now) {
             require(std::isfinite(now), "now: must be finite");
-            return Run{self.run(matching(builder, self.start()->mixture), now)};
+            return without_gil([&] { return Run{self.run(matching(builder, self.start()->mixture), now)}; });
           },
           "component"_a, "now"_a)
       .def("score", &score, "component"_a, "now"_a)

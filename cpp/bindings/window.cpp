@@ -249,7 +249,10 @@ void bind_window(nb::module_& m) {
       .def("add_link", &add_link, "members"_a, "stamps"_a, "delta"_a, "information"_a, "is_measured"_a)
       .def("leave_out", &leave_out, "keys"_a)
       .def(
-          "window", [](const Builder& self, double low, double limit) { return self.window(low, limit); },
+          "window",
+          [](const Builder& self, double low, double limit) {
+            return without_gil([&] { return self.window(low, limit); });
+          },
           "low"_a, "limit"_a);
   m.def("heights_at", &heights_at, "heights"_a, "stamps"_a, "until"_a);
   m.def("find_close_passes", &close_passes_of, "spans"_a, "poses"_a, "oldest"_a, "close"_a);

@@ -62,7 +62,8 @@ def _refuse_copy(self: object) -> NoReturn:
 
 
 def _check_time(now: float) -> None:
-    expect(now, Real, "now is a time in seconds, as update(12.5)")
+    if not isinstance(now, float):  # The test for an abstract class is slow.
+        expect(now, Real, "now is a time in seconds, as update(12.5)")
     if not abs(now) <= LARGEST:
         raise ValueError(f"now must be a time in seconds, got {now}")
 
@@ -393,7 +394,7 @@ class Localizer:
         If this robot's odometry has less than 5 Hz, the estimate's ``stamp`` is the end of the newest step instead.
         It never decreases unless ``now`` does.
         """
-        with self.team.lock:
+        with self.team.lock, one_blas_thread:
             stamp = self._timestamps.choose(self.team.estimate_time(self.robot, now), now)
             estimate = self.view(self.team.update(stamp), stamp)
             self._predictor = self.team.predictor(estimate)
@@ -403,8 +404,8 @@ class Localizer:
         """Return the latest update's estimate, propagated to the time ``now`` in seconds with a grown covariance.
 
         It uses all odometry and gyro samples that have been added, but no other new measurements. The call is cheap and
-        never waits for another thread, so it suits a control loop. If ``now`` is not later than the latest update, that
-        update's estimate is returned unchanged.
+        takes no lock, so it suits a control loop. If ``now`` is not later than the latest update, that update's
+        estimate is returned unchanged.
         """
         _check_time(now)
         if self._predictor is None:
