@@ -5,6 +5,7 @@ set(CMAKE_CXX_STANDARD 17)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+set(CMAKE_CXX_VISIBILITY_PRESET hidden) # A function that another library could replace is never inlined.
 option(DGORL_SANITIZE "Build the core with AddressSanitizer and UBSan" OFF)
 option(CMAKE_UNITY_BUILD "Compile many sources at once, which instantiates their templates only once" ON)
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)

@@ -46,11 +46,10 @@ double change_rate(const FilterStatistics& statistics, const SourceBelief& belie
 }
 
 // Applies a Kalman update with the gain P h' / `variance`, except to the states that are held.
-void apply(const Mixture& mixture, Hypothesis& h, std::vector<double>& gain, double innovation,
-           double variance) {
-  h.gaussian.update(gain.data(), innovation, variance);
+void apply(const Mixture& mixture, Hypothesis& h, const double* gain, double innovation, double variance) {
+  h.gaussian.update(gain, innovation, variance);
   if (mixture.model->learns && !mixture.holds_offsets) return;
-  std::vector<double> part(gain.size());
+  std::vector<double> part(h.gaussian.size());
   const auto hold = [&](int state) {
     if (state != kNoState) part[state] = gain[state];
   };
@@ -77,7 +76,7 @@ bool is_less_likely(const Branch& a, const Branch& b) { return a.weight < b.weig
 
 // Replaces the hypotheses by their likely branches, which are listed by parent, and passes each to `follow`.
 template <class Follow>
-void branch_out(Mixture& mixture, std::vector<Branch> branches, const Follow& follow) {
+void branch_out(Mixture& mixture, Recycled<Branch> branches, const Follow& follow) {
   std::vector<double> best(mixture.hypotheses.size(), -INFINITY), weights;
   weights.reserve(branches.size());
   for (const Branch& b : branches) {
@@ -94,15 +93,22 @@ void branch_out(Mixture& mixture, std::vector<Branch> branches, const Follow& fo
            (b.weight < best[b.parent] && b.weight < std::max(best[b.parent] - kPruningAlike, *last));
   };
   branches.erase(std::remove_if(branches.begin(), branches.end(), is_unlikely), branches.end());
-  std::vector<Hypothesis> parents = std::exchange(mixture.hypotheses, {});
-  mixture.hypotheses.reserve(branches.size());
-  for (auto b = branches.begin(); b != branches.end(); ++b) {
-    if (b + 1 == branches.end() || b[1].parent != b->parent)
-      mixture.hypotheses.push_back(std::move(parents[b->parent]));
-    else
-      mixture.hypotheses.push_back(parents[b->parent]);
-    mixture.hypotheses.back().weight = b->weight;
-    follow(mixture.hypotheses.back(), *b);
+  std::size_t next = 0;
+  const bool is_one_each =
+      std::all_of(branches.begin(), branches.end(), [&](const Branch& b) { return b.parent == next++; });
+  if (!is_one_each || next < mixture.hypotheses.size()) {
+    std::vector<Hypothesis> parents = std::exchange(mixture.hypotheses, {});
+    mixture.hypotheses.reserve(branches.size());
+    for (auto b = branches.begin(); b != branches.end(); ++b) {
+      if (b + 1 == branches.end() || b[1].parent != b->parent)
+        mixture.hypotheses.push_back(std::move(parents[b->parent]));
+      else
+        mixture.hypotheses.push_back(parents[b->parent]);
+    }
+  }
+  for (std::size_t k = 0; k < branches.size(); ++k) {
+    mixture.hypotheses[k].weight = branches[k].weight;
+    follow(mixture.hypotheses[k], branches[k]);
   }
   mixture.reduce();
 }
@@ -118,22 +124,23 @@ class Correction {
         number_(mixture.find_link(z.link)),
         state_(mixture.links[number_].state),
         gap_(std::max(z.stamp - mixture.links[number_].stamp, 1e-3)) {
+    const std::size_t size = mixture.best().gaussian.size();
     parents_.reserve(mixture.hypotheses.size());
+    gains_.resize((mixture.hypotheses.size() + 1) * size);
     for (Hypothesis& h : mixture.hypotheses) {
       age_link(h);
-      Parent& parent =
-          parents_.emplace_back(Parent{expect(mixture, h, z), std::vector<double>(h.gaussian.size())});
+      Parent& parent = parents_.emplace_back(Parent{expect(mixture, h, z), &gains_[parents_.size() * size]});
       const int offset = mixture.links[number_].offset;
       parent.expected.residual -= h.gaussian.value(offset);
       parent.expected.row.add(offset, 1.0);
-      h.gaussian.times(parent.expected.row, parent.gain.data());
-      parent.of_poses = std::max(parent.expected.row.dot(parent.gain.data()), 0.0);
+      h.gaussian.times(parent.expected.row, parent.gain);
+      parent.of_poses = std::max(parent.expected.row.dot(parent.gain), 0.0);
       test_link(h, parent);
     }
   }
 
   Verdict run() {
-    std::vector<Branch> branches;
+    Recycled<Branch> branches;
     branches.reserve(4 * parents_.size());
     for (std::size_t k = 0; k < parents_.size(); ++k) add_branches(k, branches);
     const Branch likeliest = *std::max_element(branches.begin(), branches.end(), is_less_likely);
@@ -151,7 +158,7 @@ class Correction {
  private:
   struct Parent {
     Expectation expected;
-    std::vector<double> gain;           // P h', without the link's error
+    double* gain;                       // P h', without the link's error
     double of_poses = 0.0, unit = 1.0;  // h P h', and the standard deviation in which the fault test counts
   };
 
@@ -230,7 +237,7 @@ class Correction {
     return b;
   }
 
-  void add_branches(std::size_t k, std::vector<Branch>& out) const {
+  void add_branches(std::size_t k, Recycled<Branch>& out) const {
     const Hypothesis& h = mixture_.hypotheses[k];
     const SourceBelief& belief = h.sources[z_.source];
     const LinkBelief& link = h.links[number_];
@@ -317,10 +324,10 @@ class Correction {
   void update(Hypothesis& h, const Branch& b) const {
     const Parent& parent = parents_[b.parent];
     LinkBelief& link = h.links[number_];
-    std::vector<double> gain(parent.gain.size());
+    double* gain = parents_.back().gain + h.gaussian.size();
     double innovation = b.innovation, variance = b.variance;
     if (state_ != kNoState) {
-      h.gaussian.times(LinearForm().add(state_, 1.0), gain.data());
+      h.gaussian.times(LinearForm().add(state_, 1.0), gain);
       for (int k = 0; k < h.gaussian.size(); ++k)
         gain[k] += k == state_ && b.kind == Branch::kBegins ? 0.0 : parent.gain[k];
     } else {
@@ -339,7 +346,7 @@ class Correction {
     const double freedom = statistics_.freedom;
     const double widening = (freedom + square(innovation) / variance) / (freedom + 1.0);
     variance += std::max(widening - 1.0, 0.0) * std::max(variance - parent.of_poses, b.noise);
-    const double moved = parent.expected.row.dot(gain.data());
+    const double moved = parent.expected.row.dot(gain);
     link.test.absorb(
         moved * innovation / variance / parent.unit,
         (std::max(parent.of_poses - square(moved) / variance, 0.0) + parent.expected.second_order) /
@@ -349,7 +356,7 @@ class Correction {
     // This undoes the correction of the mean heading, which is the rotation of the formation in the shape
     // frame.
     const int n = mixture_.size();
-    std::vector<double> part(gain.size());
+    std::vector<double> part(h.gaussian.size());
     double mean = 0.0;
     for (int k = 0; k < n; ++k) mean += gain[3 * k + 2] / n;
     for (int k = 0; k < n; ++k) part[3 * k + 2] = mean;
@@ -388,7 +395,8 @@ class Correction {
   const SourceModel& model_;
   const int number_, state_;
   const double gap_;  // since the link's last measurement [s]
-  std::vector<Parent> parents_;
+  Recycled<Parent> parents_;
+  Recycled<double> gains_;  // those of the parents, followed by room for that of one branch
 };
 
 // Returns the covariance of the three whitened innovations of a relative pose.
@@ -436,7 +444,7 @@ void correct(Mixture& mixture, const PoseObservation& z, bool is_used) {
     mixture.links[links.back()].stamp = z.link.stamp_b;
   }
   std::vector<std::array<Expectation, 3>> expected;
-  std::vector<Branch> branches;
+  Recycled<Branch> branches;
   for (Hypothesis& h : mixture.hypotheses) {
     const auto& axes = expected.emplace_back(expect(mixture, h, z));
     const Matrix3 covariance = innovation_covariance(h, axes);
@@ -467,7 +475,7 @@ void correct(Mixture& mixture, const PoseObservation& z, bool is_used) {
       h.gaussian.times(axes[k].row, gain.data());
       const double innovation = axes[k].residual - moved[k], variance = axes[k].row.dot(gain.data()) + 1.0;
       for (int j = 0; j < 3; ++j) moved[j] += axes[j].row.dot(gain.data()) * innovation / variance;
-      apply(mixture, h, gain, innovation, variance);
+      apply(mixture, h, gain.data(), innovation, variance);
     }
     for (std::size_t k = 0; k < links.size(); ++k)
       h.links[links[k]].test.absorb(moved[k], h.gaussian.variance(axes[k].row));

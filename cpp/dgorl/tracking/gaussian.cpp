@@ -46,20 +46,40 @@ DGORL_CLONES void add_products(double* matrix, int stride, const double* roots, 
   }
 }
 
-// Writes a weighted sum of some padded rows to `out`, which has `size` entries.
+template <int kWidth>
+DGORL_INLINE void combine_columns(const double* const* rows, const double* factors, int count, int j,
+                                  double* out) {
+  Vector4 sums[kWidth];
+  for (int w = 0; w < kWidth; ++w) sums[w] = Vector4{};
+  for (int k = 0; k < count; ++k)
+    for (int w = 0; w < kWidth; ++w) sums[w] += factors[k] * load(rows[k] + j + 4 * w);
+  for (int w = 0; w < kWidth; ++w) store(out + j + 4 * w, sums[w]);
+}
+
+// Writes a weighted sum of some rows to `out`, which has `size` entries. The last block overlaps the one
+// before it.
 DGORL_CLONES void combine_rows(const double* const* rows, const double* factors, int count, int size,
                                double* out) {
   int j = 0;
-  for (; j + 16 <= size; j += 16) {
-    Vector4 sums[4] = {};
-    for (int k = 0; k < count; ++k)
-      for (int w = 0; w < 4; ++w) sums[w] += factors[k] * load(rows[k] + j + 4 * w);
-    for (int w = 0; w < 4; ++w) store(out + j + 4 * w, sums[w]);
+  for (; j + 32 <= size; j += 32) combine_columns<8>(rows, factors, count, j, out);
+  for (; j < size && size >= 16; j += 16)
+    combine_columns<4>(rows, factors, count, std::min(j, size - 16), out);
+  for (; j < size && size >= 4; j += 4) combine_columns<1>(rows, factors, count, std::min(j, size - 4), out);
+  for (; j < size; ++j) {
+    out[j] = 0.0;
+    for (int k = 0; k < count; ++k) out[j] += factors[k] * rows[k][j];
   }
-  for (; j < size; j += 4) {
-    Vector4 sum = {};
-    for (int k = 0; k < count; ++k) sum += factors[k] * load(rows[k] + j);
-    for (int w = 0; w < std::min(4, size - j); ++w) out[j + w] = sum[w];
+}
+
+// Copies the first rows of a padded matrix to its first columns. The rest must be symmetric.
+DGORL_CLONES void mirror_rows(double* matrix, int stride, int rows) {
+  for (int i = 0; i < rows; i += 4) {
+    double* top = matrix + i * stride;
+    for (int r = 1; r < 4; ++r)
+      for (int c = 0; c < r; ++c) top[r * stride + i + c] = top[c * stride + i + r];
+    for (int j = i + 4; j < stride; ++j)
+      store(matrix + j * stride + i,
+            Vector4{top[j], top[stride + j], top[2 * stride + j], top[3 * stride + j]});
   }
 }
 
@@ -79,6 +99,19 @@ void Gaussian::allocate(int size) {
   stride_ = (size + kRowMultiple - 1) / kRowMultiple * kRowMultiple;
   mean_.assign(size, 0.0);
   covariance_.assign(static_cast<std::size_t>(stride_) * stride_, 0.0);
+}
+
+Eigen::Matrix2d Gaussian::covariance_of_difference(int a, int b) const {
+  const auto apart = [&](const double* values) {
+    return Eigen::Vector2d(values[a] - values[b], values[a + 1] - values[b + 1]);
+  };
+  Eigen::Matrix2d sum;
+  for (int k = 0; k < 2; ++k) sum.col(k) = apart(row(a + k)) - apart(row(b + k));
+  for (int k = 0; k < pending_; ++k) {
+    const Eigen::Vector2d part = apart(root(k));
+    sum.noalias() += (signs_[k] * part) * part.transpose();
+  }
+  return sum;
 }
 
 double Gaussian::covariance(const LinearForm& a, const LinearForm& b) const {
@@ -123,7 +156,9 @@ void Gaussian::add_product(const double* g, double factor) {
   if (pending_ == kMaxPending) settle();
   roots_.reserve(kMaxPending * stride_);
   roots_.resize((pending_ + 1) * stride_);
-  add_scaled(&roots_[pending_ * stride_], g, std::sqrt(std::abs(factor)), size());
+  const double scale = std::sqrt(std::abs(factor));
+  store(&roots_[roots_.size() - kRowMultiple], Vector4{});
+  combine_rows(&g, &scale, 1, size(), &roots_[pending_ * stride_]);
   signs_[pending_++] = std::copysign(1.0, factor);
 }
 
@@ -132,7 +167,7 @@ void Gaussian::settle() {
   std::array<double, 4 * kMaxPending> factors;
   add_products(covariance_.data(), stride_, roots_.data(), signs_.data(), pending_, factors.data());
   pending_ = 0;
-  roots_.clear();
+  roots_ = Numbers();
 }
 
 void Gaussian::add_covariance(int a, int b, double amount) { open_row(b)[a] = open_row(a)[b] += amount; }
@@ -145,15 +180,12 @@ void Gaussian::fade(int state, double kept, double variance) {
   for (int k = 0; k < pending_; ++k) roots_[k * stride_ + state] *= kept;
 }
 
-void Gaussian::mirror(int rows) {
-  for (int j = 1; j < size(); ++j)
-    for (int i = 0; i < std::min(j, rows); ++i) open_row(j)[i] = row(i)[j];
-}
+void Gaussian::mirror(int rows) { mirror_rows(covariance_.data(), stride_, rows); }
 
 void Gaussian::transform(const std::vector<LinearForm>& rows) {
   settle();
   const int count = static_cast<int>(rows.size());
-  std::vector<double> products(static_cast<std::size_t>(count) * size());
+  Numbers products(static_cast<std::size_t>(count) * size());
   for (int i = 0; i < count; ++i) times(rows[i], &products[i * size()]);
   for (int i = 0; i < count; ++i) {
     const double* product = &products[i * size()];
@@ -165,7 +197,7 @@ void Gaussian::transform(const std::vector<LinearForm>& rows) {
 
 void Gaussian::shear(int state, const std::vector<double>& factors) {
   // With the state's variance v and its row r, P gains (r + v f)(r + v f)' / v - r r' / v.
-  std::vector<double> before(size()), after(size());
+  Numbers before(size()), after(size());
   times(LinearForm().add(state, 1.0), before.data());
   const double variance = before[state];
   if (!(variance > 0.0)) return;
@@ -179,15 +211,17 @@ void Gaussian::remove(const Eigen::MatrixX3d& motions, const Eigen::Matrix3Xd& f
   settle();
   const int count = static_cast<int>(motions.rows());
   Eigen::Matrix<double, 3, Eigen::Dynamic, Eigen::RowMajor> d(3, size());
-  d.setZero();
-  for (int i = 0; i < count; ++i)
-    for (int k = 0; k < 3; ++k) add_scaled(d.row(k).data(), row(i), fit(k, i), size());
+  std::vector<const double*> rows(count);
+  for (int i = 0; i < count; ++i) rows[i] = row(i);
+  const Eigen::MatrixX3d weights = fit.transpose();
+  for (int k = 0; k < 3; ++k)
+    combine_rows(rows.data(), weights.col(k).data(), count, size(), d.row(k).data());
   const Eigen::Matrix3d fitted = d.leftCols(count).lazyProduct(fit.transpose());
   d.leftCols(count) -= 0.5 * fitted.lazyProduct(motions.transpose());
   for (int i = 0; i < count; ++i)
     for (int k = 0; k < 3; ++k) {
-      add_scaled(open_row(i), d.row(k).data(), -motions(i, k), size());
-      add_scaled(open_row(i), motions.col(k).data(), -d(k, i), count);
+      if (motions(i, k) != 0.0) add_scaled(open_row(i), d.row(k).data(), -motions(i, k), size());
+      add_scaled(open_row(i) + i, &motions(i, k), -d(k, i), count - i);
     }
   mirror(count);
 }
@@ -230,15 +264,15 @@ Gaussian Gaussian::marginal(const std::vector<int>& states) const {
 }
 
 void Gaussian::pack() {
-  std::vector<double> triangle;
+  Numbers triangle;
   triangle.reserve(static_cast<std::size_t>(size()) * (size() + 1) / 2);
   for (int i = 0; i < size(); ++i) triangle.insert(triangle.end(), row(i) + i, row(i) + size());
   covariance_ = std::move(triangle);
 }
 
 void Gaussian::unpack() {
-  const std::vector<double> triangle =
-      std::exchange(covariance_, std::vector<double>(static_cast<std::size_t>(stride_) * stride_));
+  const Numbers triangle =
+      std::exchange(covariance_, Numbers(static_cast<std::size_t>(stride_) * stride_, 0.0));
   const double* next = triangle.data();
   for (int i = 0; i < size(); next += size() - i++) std::copy_n(next, size() - i, open_row(i) + i);
   mirror(size());

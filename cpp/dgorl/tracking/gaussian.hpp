@@ -5,6 +5,8 @@
 #include <array>
 #include <vector>
 
+#include "dgorl/tracking/recycled.hpp"
+
 namespace dgorl {
 
 // The index of a state that does not exist. Its value and its variance are zero.
@@ -53,6 +55,8 @@ class Gaussian {
   }
   double covariance(const LinearForm& a, const LinearForm& b) const;
   double variance(const LinearForm& form) const { return covariance(form, form); }
+  // Returns the covariance of the two states from `a` on minus the two from `b` on.
+  Eigen::Matrix2d covariance_of_difference(int a, int b) const;
   // Returns the variance of the sum of `count` states, which lie `step` apart.
   double variance_of_sum(int first, int step, int count) const;
   // Writes P h' to `out`, which has one entry for each state.
@@ -107,11 +111,12 @@ class Gaussian {
   void mirror(int rows);
 
   int stride_ = 0;
-  std::vector<double> mean_, covariance_;
+  std::vector<double> mean_;
+  Numbers covariance_;
   // Each pending product is a sign times the outer product of a row of `roots_`.
   int pending_ = 0;
   std::array<double, kMaxPending> signs_ = {};
-  std::vector<double> roots_;
+  Numbers roots_;
 };
 
 }  // namespace dgorl

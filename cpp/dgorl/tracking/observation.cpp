@@ -18,14 +18,6 @@ void add_sensor(LinearForm& to, const SensorPose& sensor, const Vector3& by) {
                                         by.z() * sensor.rows[2].factor[k]);
 }
 
-// Returns the variance of the offset between two members along a direction.
-double offset_variance(const Hypothesis& h, int a, int b, const Vector2& direction) {
-  LinearForm form;
-  form.add(3 * a, direction.x()).add(3 * a + 1, direction.y());
-  form.add(3 * b, -direction.x()).add(3 * b + 1, -direction.y());
-  return std::max(h.gaussian.variance(form), 0.0);
-}
-
 // How a member moves from its pose in the mixture to the time of a measurement, in the common frame.
 struct SensorMotion {
   Vector2 moved, velocity;
@@ -69,7 +61,8 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
   const Vector2 arm = body.rotate(place.antenna + Vector2(g.value(ahead), g.value(left)));
   const Vector2 position = h.position(place.member) + own.moved + arm;
 
-  SensorPose out{body, {}};
+  SensorPose out;
+  out.pose = body;
   out.pose.x = position.x();
   out.pose.y = position.y();
   const auto add = [&](int at, const Vector2& by_position, double by_heading) {
@@ -104,9 +97,8 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
 // the derivatives, as in the prediction, and the same heading if theirs are alike. The noise of their
 // odometry would otherwise shrink their speed scales, pass for a lever arm, and seem to show the formation's
 // rotation.
-std::pair<SensorPose, SensorPose> locate_ends(const Mixture& mixture, const Hypothesis& h,
-                                              const SensorPlace& a, const SensorPlace& b, int delay,
-                                              bool has_lever_arm) {
+std::array<SensorPose, 2> locate_ends(const Mixture& mixture, const Hypothesis& h, const SensorPlace& a,
+                                      const SensorPlace& b, int delay, bool has_lever_arm) {
   const SensorMotion of_a = move_sensor(mixture, h, a, delay), of_b = move_sensor(mixture, h, b, delay);
   SensorMotion for_a = of_a, for_b = of_b;
   if (h.are_in_formation(a.member, b.member)) {
@@ -133,7 +125,9 @@ void activate_parameters(Mixture& mixture, const Observation& z) {
   for (const SensorPlace* end : {&z.a, &z.b}) {
     const TrackedMember& member = mixture.members[end->member];
     if (end == &z.a || source.has_pair_offsets) mixture.activate(member.offsets[z.source]);
-    for (int k = Calibration::kLag; k < Calibration::kSize; ++k) mixture.activate(member.odometry[k]);
+    // A lever arm of centimeters changes no RSSI noticeably.
+    const int last = z.type == FactorType::kRssi ? Calibration::kLag : Calibration::kSize - 1;
+    for (int k = Calibration::kLag; k <= last; ++k) mixture.activate(member.odometry[k]);
   }
 }
 
@@ -144,10 +138,12 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
   const double planar = std::max(apart.norm(), Range::kNearest);
   const double distance = std::sqrt(square(planar) + square(z.height));
   const Vector2 along = apart / planar;
-  const double across_variance = offset_variance(h, z.a.member, z.b.member, quarter_turn(along));
+  const Matrix2 of_offset = h.gaussian.covariance_of_difference(3 * z.a.member, 3 * z.b.member);
+  const double across_variance = std::max(quarter_turn(along).dot(of_offset * quarter_turn(along)), 0.0);
   const int gain = mixture.state_of(source.gain);
 
-  Expectation e{z.value, {}, 0.0, 0.0};
+  Expectation e;
+  e.residual = z.value;
   Vector2 by_position;
   if (z.type == FactorType::kRange) {
     const double scale = std::exp(-h.gaussian.value(gain));
@@ -158,7 +154,7 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
     e.second_order = z.is_polar ? 0.0 : 2.0 * square(across_variance / (2.0 * distance));
   } else {
     // Both a logarithm and an angle bend by the variance of the positions over their squared distance.
-    const double along_variance = offset_variance(h, z.a.member, z.b.member, along);
+    const double along_variance = std::max(along.dot(of_offset * along), 0.0);
     const double squared = std::max(square(distance), Rssi::kNearestSquared);
     if (z.type == FactorType::kRssi) {
       const double decibels = 10.0 / std::log(10.0),

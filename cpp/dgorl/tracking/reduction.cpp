@@ -39,8 +39,14 @@ void absorb(Hypothesis& likelier, const Hypothesis& other, int poses) {
 
 void sort_by_weight(std::vector<Hypothesis>& hypotheses) {
   const auto is_likelier = [](const Hypothesis& a, const Hypothesis& b) { return a.weight > b.weight; };
-  if (!std::is_sorted(hypotheses.begin(), hypotheses.end(), is_likelier))
-    std::stable_sort(hypotheses.begin(), hypotheses.end(), is_likelier);
+  // Few hypotheses change their rank at once, so an insertion sort moves the fewest.
+  for (auto h = hypotheses.begin() + 1; h < hypotheses.end(); ++h) {
+    if (!is_likelier(*h, h[-1])) continue;
+    Hypothesis moved = std::move(*h);
+    auto to = h;
+    for (; to != hypotheses.begin() && is_likelier(moved, to[-1]); --to) *to = std::move(to[-1]);
+    *to = std::move(moved);
+  }
 }
 
 // Drops the hypotheses that are far behind the first, which is the best.
@@ -58,27 +64,27 @@ struct Neighbor {
 // Merges each hypothesis into the first likelier one that is alike. If only their poses are, it stays unless
 // it is negligible beside that one. Returns the neighbor of each hypothesis that remains.
 std::vector<Neighbor> merge(Mixture& mixture) {
-  std::vector<Hypothesis> all = std::exchange(mixture.hypotheses, {});
-  std::vector<Hypothesis>& kept = mixture.hypotheses;
+  std::vector<Hypothesis>& all = mixture.hypotheses;
   std::vector<Neighbor> neighbors;
   neighbors.reserve(all.size());
-  kept.reserve(all.size());
+  auto kept_end = all.begin();
   for (Hypothesis& h : all) {
     Neighbor nearest;
     const auto takes = [&](Hypothesis& likelier) {
       if (!(likelier.choices == h.choices)) return false;
       const double distance = mixture.pose_distance(likelier, h);
-      if (distance < nearest.distance)
-        nearest = {distance, static_cast<std::size_t>(&likelier - kept.data())};
+      if (distance < nearest.distance) nearest = {distance, static_cast<std::size_t>(&likelier - all.data())};
       if (distance >= 1.0) return false;
       if (!share_the_rest(mixture, likelier, h)) return h.weight < likelier.weight - kPruningAlike;
       absorb(likelier, h, mixture.poses());
       return true;
     };
-    if (std::any_of(kept.begin(), kept.end(), takes)) continue;
+    if (std::any_of(all.begin(), kept_end, takes)) continue;
     neighbors.push_back(nearest);
-    kept.push_back(std::move(h));
+    if (&h != &*kept_end) *kept_end = std::move(h);
+    ++kept_end;
   }
+  all.erase(kept_end, all.end());
   return neighbors;
 }
 

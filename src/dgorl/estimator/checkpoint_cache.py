@@ -34,6 +34,8 @@ class CheckpointCache:
 
         In a large team, a result is kept if the new measurements concern only robots that it does not estimate.
         """
+        if since == inf:
+            return
         for checkpoint in self._checkpoints.values():
             checkpoint.follower(self._store.configuration).invalidate(since)
         if (

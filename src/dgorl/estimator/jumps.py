@@ -82,6 +82,8 @@ def _continued(old: Component, new: Component, limits: StatusLimits) -> list[Pai
             now.append(present.poses[index])
     if len(names) < 2:
         return []
+    if np.array_equal(then, now):
+        return list(combinations(names, 2))
     a, b = (se2.between(np.array(poses)[:, None], np.array(poses)) for poses in (then, now))
     accuracy = np.maximum(limits.accuracy, limits.accuracy_per_metre * np.hypot(a[..., 0], a[..., 1]))
     near = np.hypot(a[..., 0] - b[..., 0], a[..., 1] - b[..., 1]) <= accuracy

@@ -37,8 +37,9 @@ from dgorl.estimator.tracking.track import Track
 def calibrate(checkpoint: Checkpoint, store: MeasurementStore, *, searches: bool = True) -> Checkpoint:
     """Return a checkpoint with the calibration and noise of its tracks, and if it ``searches``, of its hypotheses."""
     configuration = store.given
-    if len(store.tables["rssi"]):
-        checkpoint = replace(checkpoint, has_shadowing=find_provenance(store, checkpoint.stamp)[1])
+    if len(store.tables["rssi"]) and not searches:
+        may_have = configuration.radio.reciprocity is None or len(store.tables["range"]) > 0
+        checkpoint = replace(checkpoint, has_shadowing=may_have and find_provenance(store, checkpoint.stamp)[1])
     if not configuration.calibration:
         return checkpoint
     tracks = [track for track in checkpoint.tracks if not all(key.beacon for key in track.component.segments)]

@@ -176,7 +176,8 @@ def find_links(store: MeasurementStore, segments: Mapping[SegmentKey, Segment], 
     A constraint is left out unless its robots have odometry at its timestamp.
     """
     found = []
-    for pose in (*sample(store.poses, pose_order, 1), *store.places):
+    is_recent = store.poses and store.poses[-1].stamp + STORE.start_delay_s >= low
+    for pose in (*(sample(store.poses, pose_order, 1) if is_recent else ()), *store.places):
         placed = store.place(pose) if pose.stamp + STORE.start_delay_s >= low else None
         if placed is None:
             continue
