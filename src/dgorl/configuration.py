@@ -196,20 +196,30 @@ class Bearings:
 
 @dataclass(frozen=True)
 class Priors:
-    """Prior standard deviations of the sensor errors that online calibration estimates."""
+    """Prior standard deviations of the sensor errors that online calibration estimates.
+
+    A value that you supply is that standard deviation for every robot, in the tracker, the search and smoothing. In
+    Python, supply one that equals the listed default in a mapping, as ``Configuration(priors={"lag": 0.2})``.
+    """
 
     range_bias: float = 0.25
-    """Prior standard deviation of the bias that all ranges share, in meters."""
+    """Prior standard deviation of the bias that all ranges share, in meters. Unless supplied, it has a heavy tail."""
     speed_scale: float = 0.05
-    """Prior standard deviation of the relative speed error of odometry."""
+    """That of the relative speed error. Unless supplied, it is 0.025 to 0.1, depending on the class of odometry."""
     turn_scale: float = 0.15
-    """Prior standard deviation of the relative turn error of odometry."""
+    """That of the relative turn error. Unless supplied, it is 0.006 to 0.16, depending on the class of odometry."""
     range_scale: float = 0.03
-    """Prior standard deviation of the relative scale error of ranges."""
+    """That of the relative error of ranges. Unless supplied, it is 0.002, or 0.027 with two surveyed beacons."""
     yaw_rate_bias: float = 0.01
-    """Prior standard deviation of the odometry's turn rate bias, in rad/s. The curvature prior scales with it."""
+    """That of the turn rate bias in rad/s. Unless supplied, it is 0.0003 to 0.004, depending on the class of odometry.
+
+    The curvature prior scales with it.
+    """
     lag: float = 0.2
-    """Prior standard deviation of the delay of actual motion, in seconds. The lever arm priors scale with it."""
+    """That of the delay of motion in seconds. Unless supplied, it is 0.07 to 0.2, depending on the class of odometry.
+
+    The priors of the lever arm and the range delay scale with it.
+    """
     path_loss_db: float = 6.0
     """Scale of the path-loss and RSSI offset priors, in dB. At 6, the RSSI at 1 m has a standard deviation of 11 dB."""
     bearing_offset: float = 0.1

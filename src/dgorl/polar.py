@@ -24,7 +24,7 @@ class _Doubts(NamedTuple):
     without_ranges: float
     """The RMS error of the distances of such poses, as a share of the distance. It applies if no range can show it."""
     unnoticed_excess_m: float
-    """The variance per meter of distance from an excess that the pose has absorbed. A longer link meets more obstacles.
+    """The variance per meter from an excess that the pose has absorbed. A longer link meets more obstacles.
 
     It is fitted by maximum likelihood to the links that were over 0.5 m too long, in 50 simulated teams among racks and
     36 teams with real radios. Such an excess lasts, so an average with clear links would not cover it.
@@ -80,8 +80,10 @@ def check_against_ranges(polar: Polar, bounds: tuple[float, float] | None, *, is
 
     ``bounds`` are the shortest and the longest distance that the newest ranges allow on a clear link. An obstacle
     lengthens a range but never shortens it. Ranges that are too short for the pose therefore replace its distance,
-    whereas longer ones only widen its standard deviation. Ranges that agree may have misled the pose of a robot, because
-    the search recognizes an excess by its start. A tag's hypotheses include blocked links from its first range on.
+    whereas longer ones only widen its standard deviation.
+
+    Ranges that agree may have misled a robot's pose, because the search recognizes an excess by its start. A tag is
+    not found by the search, and its hypotheses include blocked links.
     """
     distance, sigma, bearing, bearing_sigma = polar
     if distance is None or sigma is None:

@@ -259,7 +259,7 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
         h.gaussian.marginal(states), h.weight - other.best().weight, h.choices, h.usual_level, {}, h.sources};
     for (const int k : kept_links) part.links.push_back(h.links[k]);
     part.choices.odd.reset();
-    part.choices.stalled = part.choices.lost = part.choices.creeping = {};
+    part.choices.stalled = part.choices.lost = part.choices.lifted = part.choices.creeping = {};
     for (const auto& [there, accident] : h.accidents) {
       const int member = poses_here[there];
       if (member < 0 || member >= kMaxOddRobots) continue;
@@ -272,6 +272,11 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
       if (robot == kNoRobot) continue;
       if (std::max(there, k) < kMaxOddRobots) part.choices.creeping[k] = h.choices.creeping[there];
       if (h.choices.is_odd(robot) && members[k].robot < kMaxOddRobots) part.choices.odd.set(members[k].robot);
+    }
+    for (const auto& [there, factor] : h.widenings) {
+      const auto here = std::find(parameters_there.begin(), parameters_there.end(), there);
+      if (here != parameters_there.end())
+        part.widenings[static_cast<int>(here - parameters_there.begin())] = factor;
     }
     part.paths.resize(members.size());
     hypotheses.push_back(std::move(part));

@@ -22,7 +22,6 @@ struct OdometryRecord {
   double moving = 0.0, repeating = 0.0;  // as in OdometrySum
   bool is_commanded = false;             // whether the repeats have counted as evidence
   bool is_slow = false;                  // whether its present speed may be creep
-  double turned = 0.0;                   // how far it has turned [rad] without a gyro while it was measured
 };
 
 // What all hypotheses know about one member.
@@ -118,13 +117,14 @@ struct Hypothesis {
   double weight = 0.0;  // the log probability of its choices and of all data so far
   Choices choices = {};
   double usual_level = 0.0;  // the recent mean of the level in position
-  std::vector<LinkBelief> links = {};
+  Recycled<LinkBelief> links = {};
   std::vector<SourceBelief> sources = {};
   // Each member's poses at the keyframes since the last checkpoint, and the measurements of that time that a
   // factor graph must leave out.
   std::vector<std::vector<Vector3>> paths = {};
   std::vector<RowKey> left_out = {};
   std::vector<std::pair<int, Accident>> accidents = {};  // the recent ones, each with its member
+  std::map<int, double> widenings = {};  // by parameter, the factor on its prior variance if that exceeds 1
   // Members whose velocities in the last step differed only by noise have the same number.
   std::vector<int> formations = {};
   // Within a step, the positions that the covariance changes in proportion if the whole team grows. See
@@ -141,6 +141,9 @@ struct Hypothesis {
   }
   const ParameterPrior& prior_of(const ParameterModel& parameter) const {
     return parameter.priors[choices.class_of(parameter.robot)];
+  }
+  double widening_of(int parameter) const {
+    return widenings.count(parameter) ? widenings.at(parameter) : 1.0;
   }
   // Returns the factors of the levels on the standard deviations in x, y and heading.
   Vector3 level_factors() const {

@@ -35,6 +35,28 @@ void add_scale_ambiguity(const Mixture& mixture, const Hypothesis& h, Poses& pos
   poses.covariance += mixture.model->wrong_scale_probability * change.lazyProduct(change.transpose());
 }
 
+// Returns the parameter of the offset that all ranges share, or kNoParameter.
+int find_shared_offset(const Mixture& mixture, const Component& component) {
+  for (std::size_t k = 0; k < component.sources.size(); ++k)
+    if (const int own = mixture.members.front().offsets[k];
+        own != kNoParameter && component.sources[k].type == FactorType::kRange)
+      return mixture.model->parameters[own].parent;
+  return kNoParameter;
+}
+
+// A hypothesis has only the core of an offset's prior. This adds what the whole variance of Student's
+// distribution would change, which vanishes once the ranges show the offset. `cross` is its covariance with
+// the poses.
+void add_offset_tail(const Mixture& mixture, const Hypothesis& h, int parameter, const Eigen::VectorXd& cross,
+                     Poses& poses) {
+  const int state = mixture.state_of(parameter);
+  const double variance = h.gaussian.covariance(state, state);
+  const double prior = h.widening_of(parameter) * h.prior_of(mixture.model->parameters[parameter]).variance;
+  const double gain =
+      2.0 / (mixture.model->statistics.offset_freedom * std::max(prior, variance) - 2.0 * variance);
+  poses.covariance += (gain + square(gain * h.gaussian[state])) * cross.lazyProduct(cross.transpose());
+}
+
 }  // namespace
 
 std::vector<Pose> mean_poses(const Mixture& mixture) {
@@ -70,7 +92,11 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
     place.turn_scale = OdometryCalibration::turn_scale_of(place.twist, segment.uses_gyro(reached));
   }
   std::vector<Poses> out;
-  std::vector<LinearForm> rows(3 * count);
+  Recycled<LinearForm> rows(3 * count);
+  const int offset = is_published ? find_shared_offset(mixture, component) : kNoParameter;
+  const int offset_state = mixture.state_of(offset);
+  Eigen::VectorXd with_offset(3 * count);
+  std::vector<double> product(mixture.best().gaussian.size());
   for (const Hypothesis& h : mixture.hypotheses) {
     Poses poses{Eigen::VectorXd(3 * count), Matrix::Zero(3 * count, 3 * count)};
     for (int k = 0; k < count; ++k) {
@@ -93,9 +119,13 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
       poses.covariance.block<3, 3>(3 * k, 3 * k) =
           rotate_covariance(poses.mean[3 * k + 2], forecasts[k].covariance);
     }
-    for (int i = 0; i < 3 * count; ++i)
+    for (int i = 0; i < 3 * count; ++i) {
+      h.gaussian.times(rows[i], product.data());
+      if (offset_state != kNoState) with_offset[i] = product[offset_state];
       for (int j = 0; j <= i; ++j)
-        poses.covariance(j, i) = poses.covariance(i, j) += h.gaussian.covariance(rows[i], rows[j]);
+        poses.covariance(j, i) = poses.covariance(i, j) += rows[j].dot(product.data());
+    }
+    if (offset_state != kNoState) add_offset_tail(mixture, h, offset, with_offset, poses);
     if (is_published) add_scale_ambiguity(mixture, h, poses);
     out.push_back(std::move(poses));
   }

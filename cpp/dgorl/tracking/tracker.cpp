@@ -149,11 +149,7 @@ void begin_keyframe(Track& track, const Component& component, std::int64_t keyfr
     if (!evidence.is_measured[k]) continue;
     const double speed = sum.motion.head<2>().norm() * kKeyframesPerSecond;
     if (speed > kDriving) speeds[k] = speed;
-    OdometryRecord& record = mixture.members[k].odometry_record;
-    if (!record.has_gyro && std::abs(sum.motion.z()) > kTurning) {
-      is_turning = true;
-      record.turned += std::abs(sum.motion.z());
-    }
+    is_turning |= !mixture.members[k].odometry_record.has_gyro && std::abs(sum.motion.z()) > kTurning;
     if (sum.moving == 0.0) continue;
     if (!questions_wheels) try_other_class(mixture, k);
     // A member whose links already fit badly has no time to lose.
@@ -165,6 +161,8 @@ void begin_keyframe(Track& track, const Component& component, std::int64_t keyfr
   if (is_driving && phase == 1 && evidence.has_shadowing && mixture.model->learns)
     try_other_shadowing(mixture);
   if (is_turning) try_other_team_classes(mixture);
+  for (std::size_t k = 0; k < component.sources.size(); ++k)
+    if (component.sources[k].type == FactorType::kRange) widen_offsets(mixture, k);
   split_wide_hypotheses(mixture, speeds, time_of(keyframe));
   mixture.reduce();
 }

@@ -8,6 +8,7 @@ namespace {
 // Commands are evident once this share of a robot's motion, and this time [s], consists of exact repeats.
 // Recorded commands have at least 28 %, and measured twists at most 4 %.
 constexpr double kRepeatedShare = 0.15, kRepeatedTime = 1.0;
+constexpr double kLeastWidening = 1.1;  // A smaller factor on a prior variance is not worth an update.
 
 // Returns the evidence for some choices that the members' repeated twists have given so far.
 double command_evidence(const Mixture& mixture, const Choices& choices) {
@@ -38,7 +39,37 @@ void change_priors(const Mixture& mixture, Hypothesis& trial) {
   for (const auto& [parent, added] : shared) trial.gaussian.add_rank_one(added.data(), 0.0, 1.0);
 }
 
+void widen_prior(Mixture& mixture, int parameter) {
+  if (mixture.state_of(parameter) == kNoState) return;
+  const ParameterModel& model = mixture.model->parameters[parameter];
+  for (Hypothesis& h : mixture.hypotheses) {
+    const ParameterPrior& prior = h.prior_of(model);
+    LinearForm own;
+    own.add(mixture.state_of(parameter), 1.0).add(mixture.state_of(model.parent), -prior.weight);
+    const double mean = own.dot(&h.gaussian[0]), variance = h.gaussian.variance(own);
+    const double before = h.widening_of(parameter);
+    const double after = 1.0 + ((square(mean) + variance) / prior.variance - 1.0) /
+                                   (mixture.model->statistics.offset_freedom + 1.0);
+    // The drift of an offset that nothing shows is no evidence.
+    if (!(after > kLeastWidening * before && variance < before * prior.variance)) continue;
+    // A measurement of zero with a negative variance takes back a part of the prior.
+    std::vector<double> gain(h.gaussian.size());
+    h.gaussian.times(own, gain.data());
+    h.gaussian.update(gain.data(), -mean, variance + prior.variance / (1.0 / after - 1.0 / before));
+    h.widenings[parameter] = after;
+  }
+}
+
 }  // namespace
+
+void widen_offsets(Mixture& mixture, std::size_t source) {
+  for (const TrackedMember& member : mixture.members) {
+    const int own = member.offsets[source];
+    if (own == kNoParameter) continue;
+    if (&member == &mixture.members.front()) widen_prior(mixture, mixture.model->parameters[own].parent);
+    widen_prior(mixture, own);
+  }
+}
 
 Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost) {
   // Commands stay commands, so a trial that leaves their class must also overcome that evidence.
@@ -112,11 +143,7 @@ void try_other_class(Mixture& mixture, int number) {
 
 void try_other_team_classes(Mixture& mixture) {
   const TrackerModel& model = *mixture.model;
-  const FilterStatistics& statistics = model.statistics;
-  const bool has_turned = std::any_of(mixture.members.begin(), mixture.members.end(), [&](const auto& each) {
-    return each.odometry_record.turned > statistics.first_turn_rad;
-  });
-  const double cost = has_turned ? statistics.team_change_cost : statistics.first_turn_cost;
+  const double cost = model.statistics.team_change_cost;
   Choices choices = mixture.best().choices;
   const int present = choices.team_class;
   for (int k = 1; k < static_cast<int>(model.class_probabilities.size()); ++k) {

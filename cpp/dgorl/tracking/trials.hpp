@@ -32,4 +32,8 @@ void try_other_team_classes(Mixture& mixture);
 // Adds a copy of the best hypothesis with the other correlation distance of shadowing.
 void try_other_shadowing(Mixture& mixture);
 
+// Gives the offsets of a source a heavy tail, by widening the prior of each one that has proved large. This
+// is a step of expectation maximization for Student's distribution (Lange, Little and Taylor, JASA 1989).
+void widen_offsets(Mixture& mixture, std::size_t source);
+
 }  // namespace dgorl

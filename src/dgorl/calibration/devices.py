@@ -56,7 +56,7 @@ def _odometry_type(log: Log, calibration: TeamCalibration, robot: str, angular_s
     kind = calibration.odometry.get(robot)
     if angular_scale is None:  # A gyro hides the turns of the wheels.
         return None
-    skids = angular_scale.value**2 < ODOMETRY_MODELS["skid_steer"].motion["angular_scale"]  # nearer to that than to 1
+    skids = angular_scale.value**2 < ODOMETRY_MODELS["skid_steer"]["angular_scale"]  # nearer to that than to 1
     # Commanded velocities have the generic noise. Odometry that is quieter, or that skids, comes from wheels.
     if kind == "generic" and (skids or any(p.value < 1.0 for p in calibration.noise if p.robots == (robot,))):
         kind = "differential"

@@ -20,9 +20,10 @@ from dgorl.estimator.calibration.priors import Provenance
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.sensors.models import Calibration, ParameterEvidence, Sensors, Source
+from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.runtime.blas import one_blas_thread
-from dgorl.smoothing.calibration import estimate_parameters, hold_odometry_parameters
+from dgorl.smoothing.calibration import estimate_parameters, hold_in_pair
 from dgorl.smoothing.causal import Paths
 from dgorl.smoothing.constrained import Linearization, constrain
 from dgorl.smoothing.graph import Fit, Graph, GraphBuilder
@@ -107,14 +108,19 @@ def _solve(store: MeasurementStore, builder: GraphBuilder, paths: Paths, levels:
 
 def _calibrate(solutions: Sequence[Solution], priors: Priors) -> Calibration | None:
     """Return the calibration after one Gauss–Newton step, or None if the groups say nothing about it."""
-    evidence = [each.find_evidence(np.zeros(0, np.int64)) for each in solutions]
-    members = (len(each.graph.rows) + each.builder.group.has_world for each in solutions)
-    known = [
-        each if count >= CALIBRATION.min_members_for_odometry else hold_odometry_parameters(each)
-        for each, count in zip(evidence, members, strict=True)
-        if each is not None
-    ]
-    return estimate_parameters(known, priors.configuration, priors.provenance) if known else None
+    known, held, replay = [], [], priors.sensors.calibration
+    for solution in solutions:
+        if (evidence := solution.find_evidence(np.zeros(0, np.int64))) is None:
+            continue
+        if len(solution.graph.rows) + solution.builder.group.has_world < CALIBRATION.min_members_for_odometry:
+            evidence = hold_in_pair(evidence)
+            held += [each for each in evidence.parameters if each.name == OFFSET.name and each in replay.parameters]
+        known.append(evidence)
+    if not known:
+        return None
+    # The tracker models the slow errors of a link, so a pair keeps the offset of the replay.
+    found = estimate_parameters(known, priors.configuration, priors.provenance)
+    return replay.marginal(sorted(set(held))).completed_by(found)
 
 
 def _largest_change(before: Sensors, calibration: Calibration, levels: Mapping[Source, Level]) -> float:

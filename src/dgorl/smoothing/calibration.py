@@ -38,14 +38,18 @@ from dgorl.estimator.sensors.models import (
     prior_covariance,
     select,
 )
-from dgorl.estimator.sensors.range import RANGE_SCALE
+from dgorl.estimator.sensors.range import OFFSET, RANGE_SCALE
 from dgorl.estimator.sensors.rssi import EXPONENT, LEAST_EXPONENT
 from dgorl.se2 import Array
 from dgorl.smoothing.matrices import BlockDiagonal, invert_definite
 from dgorl.smoothing.tuning import SMOOTHING
 
-_HELD_IN_PAIRS = frozenset(ODOMETRY_PARAMETERS) - {"speed_scale", "turn_scale", "spot_turn_scale", *GYRO_PARAMETERS}
-"""Two robots cannot calibrate these parameters, which could make the mirror image of their poses fit."""
+_HELD_IN_PAIRS = frozenset(ODOMETRY_PARAMETERS) - {"speed_scale", "turn_scale", "spot_turn_scale", *GYRO_PARAMETERS} | {
+    OFFSET.name
+}
+"""The graph of two robots cannot calibrate these parameters. They could make the mirror image of the poses fit, and the
+slow errors of a single link, which the graph lacks, would pass for an offset.
+"""
 
 TRIED_SHARES = np.linspace(0.0, 1.0, 33)
 """The logarithmic grid on which the replacement standard deviation of a group is found."""
@@ -80,17 +84,17 @@ def estimate_parameters(
         return Calibration()
     prior = prior_covariance(parameters, configuration)
     if configuration.calibration == "priors":
-        usual = np.minimum([PARAMETERS[parameter.name].odds for parameter in parameters], 1.0)
-        return Calibration(parameters, np.zeros(len(parameters)), usual * prior)
+        return Calibration(parameters, np.zeros(len(parameters)), prior)
     groups, sigma = list(_groups(parameters, configuration, provenance)), np.sqrt(prior.diagonal())
     root = BlockDiagonal([(g.rows, np.asarray(np.linalg.cholesky(prior[g.rows, g.rows]), float)) for g in groups])
     information, pull, at = _sum_evidence(evidence, parameters)
     # The mixture is solved in units of the prior.
     widest, drawn = _invert_information(root.transposed().transform(information), root.transposed().times(pull))
     mean, covariance = mixture_moments(widest, drawn, groups, np.array(provenance.value))
-    mean = np.clip(root.times(mean), -SMOOTHING.max_value_sigmas * sigma, SMOOTHING.max_value_sigmas * sigma)
+    far = sigma * [PARAMETERS[parameter.name].rarity for parameter in parameters]
+    mean = np.clip(root.times(mean), -SMOOTHING.max_value_sigmas * far, SMOOTHING.max_value_sigmas * far)
     at = np.where(np.isnan(at), mean, at)
-    longest = SMOOTHING.max_step_sigmas * sigma * [PARAMETERS[parameter.name].tail for parameter in parameters]
+    longest = SMOOTHING.max_step_sigmas * far * [PARAMETERS[parameter.name].tail for parameter in parameters]
     values = np.clip(mean, at - longest, at + longest)  # the remainder widens the covariance
     if EXPONENT in named:  # the next round must linearize at the exponent that it really uses
         k = parameters.index(EXPONENT)
@@ -106,7 +110,7 @@ def estimate_parameters(
     return Calibration(parameters, values, (covariance + covariance.T) / 2, released)
 
 
-def hold_odometry_parameters(evidence: ParameterEvidence) -> ParameterEvidence:
+def hold_in_pair(evidence: ParameterEvidence) -> ParameterEvidence:
     """Return a likelihood without the evidence that two robots cannot give. Those parameters keep their prior."""
     is_free = np.array([parameter.name not in _HELD_IN_PAIRS for parameter in evidence.parameters])
     return evidence._replace(

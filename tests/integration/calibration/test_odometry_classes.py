@@ -11,6 +11,7 @@ from benchmarks.scoring import run, score
 from dgorl import Configuration, Displacement, Localizer, Odometry, RelativePose, se2
 from dgorl.configuration import Priors, merge
 from dgorl.estimator.calibration.priors import Provenance
+from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.tracking.model import _describe_source
 from dgorl.estimator.tracking.priors import Circumstances, TeamPriors
 from dgorl.estimator.tracking.statistics import STATISTICS
@@ -61,8 +62,8 @@ def test_twists_that_repeat_exactly_are_taken_for_commands(jitter, is_commanded)
     assert (factor > 0.8) == is_commanded
 
 
-def share_of_heading_noise(twists, jitter, is_wanted):
-    """Return the probability of the hypotheses whose factor on the heading noise is wanted, after these twists."""
+def drive(twists, jitter):
+    """Return the localizer of three robots that have driven these twists."""
     starts, random = np.column_stack([CENTERS, [0.0, 2.0, 4.0]]), np.random.default_rng(0)
     log = with_starts(log_of(starts, np.repeat(np.array(twists)[:, None], 3, axis=1)))
     localizer = Localizer("r1", replace(log, configuration={}).settings({}))
@@ -70,15 +71,21 @@ def share_of_heading_noise(twists, jitter, is_wanted):
         v, omega = twists[round(2 * m.start)] if isinstance(m, Displacement) else (None, None)
         localizer.add(m if v is None else Odometry(m.robot, m.start, m.end, v * random.normal(1.0, jitter), omega))
     localizer.update(len(twists) / 2)
-    shares, factors = localizer.team.checkpoint.tracks[0].core.start().odometry_noise()
+    return localizer
+
+
+def share_of_heading_noise(twists, jitter, is_wanted):
+    """Return the probability of the hypotheses whose factor on the heading noise is wanted, after these twists."""
+    shares, factors = drive(twists, jitter).team.checkpoint.tracks[0].core.start().odometry_noise()
     return np.array(shares)[is_wanted(factors.reshape(len(shares), -1, 3)[:, 0, 2])].sum()
 
 
 def test_skidding_is_possible_in_the_first_turn_however_accurate_the_way_there():
-    """The turn is on the spot, so no range shows it. Only the overturning class has between 0.7 and 0.9."""
+    """The turn is on the spot, so no range shows it. Skidding has no noise of its own, but widens the turn scale."""
     straight, turn = [(0.5, 0.0)] * 76, [(0.0, 0.5)] * 4
-    share = share_of_heading_noise(straight + turn + turn, 1e-3, lambda factor: (factor > 0.7) & (factor < 0.9))
-    assert share > 0.02
+    found = drive(straight + turn + turn, 1e-3).team.checkpoint.calibration
+    variance = found.covariance_of([Parameter("spot_turn_scale", ("r1",))]).item()
+    assert (variance - STATISTICS.classes.encoders.turn_scale**2) / np.log(0.6) ** 2 > 0.02
 
 
 def test_commands_stay_commands_in_their_first_turn():
@@ -157,10 +164,12 @@ def test_a_wide_prior_of_the_range_bias_leaves_the_offsets_of_links_alone():
     assert wide == usual > 0.0
 
 
-def test_the_overturning_class_has_the_turns_of_skidding_and_the_position_noise_of_encoders():
-    """A fit of either class must be copied into this one."""
-    classes, names = STATISTICS.classes, ("forward_noise", "lateral_noise", "turning_noise")
-    assert classes.overturning == replace(classes.skidding, **{name: getattr(classes.encoders, name) for name in names})
+def test_the_turn_scale_of_skidding_comes_with_the_noise_of_other_classes():
+    classes = STATISTICS.classes
+    skidding = [each for each, _ in STATISTICS.classes_of(None) if each.typical_turn_scale < 1.0]
+    assert skidding == [
+        replace(each, typical_turn_scale=0.6, turn_scale=0.12) for each in (classes.encoders, classes.slipping)
+    ]
 
 
 @pytest.mark.parametrize("kind", STATISTICS.class_odds)

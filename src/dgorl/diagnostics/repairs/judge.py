@@ -45,7 +45,8 @@ _RANGE = BY_NAME["range"]
 _MOST_SEGMENTS = 2
 """Only the longest trajectory segments of a robot are used, because each one has unknown poses."""
 _POOR = STATISTICS.classes.poor
-_WORN = replace(STATISTICS.classes.encoders, speed_scale=_POOR.speed_scale, turn_scale=0.11, lag=_POOR.lag)
+_WORN_TURN_SCALE = (STATISTICS.classes.slipping.turn_scale + _POOR.turn_scale) / 2
+_WORN = replace(STATISTICS.classes.encoders, speed_scale=_POOR.speed_scale, turn_scale=_WORN_TURN_SCALE, lag=_POOR.lag)
 _STATISTICS = replace(
     STATISTICS,
     classes=replace(STATISTICS.classes, encoders=_WORN, inertial=replace(STATISTICS.classes.drifting, lag=_POOR.lag)),
@@ -54,11 +55,13 @@ _STATISTICS = replace(
         None: {"poor": 1.0, "encoders": 0.03, "skidding": 0.1},
         "skid_steer": {"skidding": 1.0, "slipping": 0.25},  # A driver may correct the turns already.
     },
+    skid_odds={},
     filter=replace(
         STATISTICS.filter,
         failure_cost=np.inf,
         stall_cost=np.inf,
         creep_cost=np.inf,
+        offset_freedom=np.inf,
         odd_robot_cost=np.inf,
         raising_cost=1.5,
         slow_time_s=2.0,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace
 
@@ -20,7 +21,9 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.se2 import Array
 
 
-def find_evidence(store: MeasurementStore, window: Window, poses: Array, select: Indices) -> ParameterEvidence | None:
+def find_evidence(
+    store: MeasurementStore, window: Window, poses: Array, select: Indices, names: Collection[str] = PARAMETERS
+) -> ParameterEvidence | None:
     """Return the likelihood of the parameters of a window that ``store`` has built, at its optimal ``poses`` (N, 3).
 
     It includes the derivatives of the poses ``select`` (m,). A large window has none, because its parameters grow with
@@ -28,7 +31,7 @@ def find_evidence(store: MeasurementStore, window: Window, poses: Array, select:
     """
     if not store.configuration.calibration or len({key.robot for key in window.layout}) > GRAPH.max_joint_segments:
         return None
-    found = find_parameters(window, PARAMETERS, poses)
+    found = find_parameters(window, names, poses)
     if not (count := len(found.parameters)):
         return None
     border = found.border(window.problem, np.zeros(count), np.zeros((count, count)))

@@ -23,6 +23,7 @@ from dgorl.estimator.sensors.models import (
     prior_covariance,
     supplied_groups,
 )
+from dgorl.estimator.sensors.priors import supplied_sigma
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import DEFAULT_BEARING_SIGMA, DEFAULT_RANGE_SIGMA
@@ -98,8 +99,10 @@ def mixture_prior(name: str, configuration: Configuration, provenance: Provenanc
     """Return the possible shares (L,) of a kind of parameter's nominal σ, and their odds (3, L) as in ``ODDS``."""
     model, is_supplied = PARAMETERS[name], group_of(name) in supplied_groups(configuration)
     odds = ODDS * (SUPPLIED_ODDS if is_supplied else 1.0)
+    if model.odds == inf or supplied_sigma(group_of(name), configuration) is not None:
+        return np.ones(len(SHARES)), ODDS
     odds[:, 0] /= model.odds
-    shares = provenance.shares if model.odds < inf else np.ones(len(SHARES))
+    shares = model.rarity * provenance.shares
     if group_of(name) == "path_loss" and not is_supplied:  # The defaults describe no particular radio.
         odds[:, :-1] *= NEGLIGIBLE
     if model.tail > 1.0:

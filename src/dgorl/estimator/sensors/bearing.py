@@ -4,6 +4,6 @@ from __future__ import annotations
 
 from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 
-PARAMETERS = {"bearing_offset": ParameterModel(0.1, own=0.1, settings=("bearings.offset",))}
+PARAMETERS = {"bearing_offset": ParameterModel(settings=("bearings.offset",))}
 
 OFFSET = Offset("bearing_offset", of_pair=False)

@@ -16,6 +16,7 @@ from typing import NamedTuple
 from dgorl.configuration import Motion
 from dgorl.estimator.sensors.parameter import ParameterModel
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
+from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.measurements import SMALLEST_SIGMA, Covariance, Displacement, Movement, Odometry, YawRate
 from dgorl.motion.faults import SensorFault
 from dgorl.motion.gyro_check import CHECK, Context, GyroCheck, Window
@@ -26,9 +27,9 @@ from dgorl.motion.stuck_gyro import GyroRun
 class GyroModel:
     """Errors of a consumer MEMS gyro, and the conditions under which its bias is measured."""
 
-    turn_on_bias: float = 0.02
+    turn_on_bias: float = STATISTICS.sensors.gyro_start_bias_rad_s
     """Standard deviation of the bias before it is measured, in rad/s."""
-    bias_walk: float = 5e-5
+    bias_walk: float = STATISTICS.gyro_bias_walk
     """Random walk of the bias, in rad/s/√s."""
     noise_density: float = 5e-4
     """Angle random walk, including vibration, in rad/√s."""
@@ -59,9 +60,9 @@ class GyroModel:
 GYRO = GyroModel()
 
 PARAMETERS = {
-    "gyro_scale": ParameterModel(own=0.02, odds=10.0),
-    "gyro_bias": ParameterModel(own=0.002),  # the part that remains after the estimate at standstill
-    "gyro_start_bias": ParameterModel(own=GYRO.turn_on_bias, odds=1e3),  # the rest, until the first standstill
+    "gyro_scale": ParameterModel(odds=10.0),
+    "gyro_bias": ParameterModel(odds=0.1),  # the part that remains after the estimate at standstill
+    "gyro_start_bias": ParameterModel(odds=1e3),  # the rest, until the first standstill
 }
 
 

@@ -6,6 +6,7 @@ values to measurements. The package ``calibration`` estimates them.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field, replace
@@ -17,7 +18,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from dgorl.configuration import Configuration, Priors, Radio, supplied_names
+from dgorl.configuration import Configuration, Radio, supplied_names
 from dgorl.estimator.sensors import bearing, gyro, odometry, rssi
 from dgorl.estimator.sensors import range as ranging
 from dgorl.estimator.sensors.accidents import Accidents
@@ -25,6 +26,8 @@ from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 from dgorl.estimator.sensors.parameter import Parameter as Parameter
+from dgorl.estimator.sensors.priors import Spread, presumed_class, spread_of
+from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import BY_NAME
 
@@ -45,6 +48,14 @@ SHARED: Mapping[str, tuple[str, str, str]] = {
 }
 """The parameters that all measurements of one kind share, where they exist: an offset, a gain and a delay."""
 
+CORRELATIONS: Mapping[str, tuple[str, float]] = {
+    "spot_turn_scale": ("turn_scale", odometry.TURN_SCALE_CORRELATION),
+    rssi.EXPONENT.name: (rssi.REFERENCE_POWER.name, rssi.PATH_LOSS_CORRELATION),
+}
+"""The parameters whose shared part is correlated with that of an earlier one."""
+
+_DEFAULTS = Configuration()
+
 GYRO_PARAMETERS = tuple(gyro.PARAMETERS)
 MOTION_PARAMETERS = (*odometry.MOTION_PARAMETERS, *GYRO_PARAMETERS)
 MOUNTING_PARAMETERS = odometry.MOUNTING_PARAMETERS
@@ -53,6 +64,8 @@ ODOMETRY_PARAMETERS = (*MOTION_PARAMETERS, *MOUNTING_PARAMETERS)
 
 Those that change its motion come first, followed by those that shift its sensors' position.
 """
+
+_ODOMETRY_COLUMNS = {name: k for k, name in enumerate(ODOMETRY_PARAMETERS)}
 
 NOMINAL_ODOMETRY = np.zeros(len(ODOMETRY_PARAMETERS))
 """The parameters of odometry that behaves as configured."""
@@ -107,47 +120,36 @@ def supplied_groups(configuration: Configuration) -> frozenset[str]:
     return frozenset(group_of(name) for name, model in PARAMETERS.items() if not supplied.isdisjoint(model.settings))
 
 
-def prior_covariance(parameters: Sequence[Parameter], configuration: Configuration | None = None) -> Array:
-    """Return the prior covariance (p, p) of parameters.
+def prior_covariance(parameters: Sequence[Parameter], configuration: Configuration = _DEFAULTS) -> Array:
+    """Return the prior covariance (p, p) of the parameters of a factor graph.
 
     The robots of one team are alike, so their parameters are correlated.
     """
-    covariance = np.zeros((len(parameters), len(parameters)))
+    covariance, shared = np.zeros((len(parameters), len(parameters))), np.zeros(len(parameters))
     rows: dict[str, list[int]] = {}
     for k, parameter in enumerate(parameters):
         rows.setdefault(parameter.name, []).append(k)
-    for name, own in rows.items():
-        model = PARAMETERS[name]
-        variance = model.common**2 + model.own**2 * np.eye(len(own))
-        if model.robot:
-            robots = sorted({robot for k in own for robot in parameters[k].robots})
-            belongs = np.array([[robot in parameters[k].robots for robot in robots] for k in own], dtype=float)
-            variance += model.robot**2 * belongs @ belongs.T
-        covariance[np.array(own)[:, None], own] = prior_scale(name, configuration) ** 2 * variance
-    if (driving := rows.get("turn_scale")) and (spot := rows.get("spot_turn_scale")):
-        shared = PARAMETERS["turn_scale"].common * PARAMETERS["spot_turn_scale"].common
-        shared *= prior_scale("turn_scale", configuration) ** 2
-        covariance[np.ix_(driving, spot)] = covariance[np.ix_(spot, driving)] = odometry.TURN_SCALE_CORRELATION * shared
-    if rssi.REFERENCE_POWER in parameters and rssi.EXPONENT in parameters:
-        a, b = parameters.index(rssi.REFERENCE_POWER), parameters.index(rssi.EXPONENT)
-        covariance[a, b] = covariance[b, a] = rssi.PATH_LOSS_CORRELATION * sqrt(covariance[a, a] * covariance[b, b])
-    factors = np.array([prior_factor(parameter, configuration) for parameter in parameters])
-    return covariance if (factors == 1.0).all() else np.asarray(covariance * np.outer(factors, factors))
+    for name, at in rows.items():
+        robots = sorted({robot for k in at for robot in parameters[k].robots})
+        belongs = np.array([[robot in parameters[k].robots for robot in robots] for k in at], dtype=float)
+        alike = at if name in ODOMETRY_PARAMETERS else at[:1]
+        shared[at], own, pair = np.array([_graph_spread(parameters[k], configuration) for k in alike]).T
+        variance = np.outer(shared[at], shared[at]) + own**2 * (belongs @ belongs.T) + pair**2 * np.eye(len(at))
+        covariance[np.array(at)[:, None], at] = variance
+    for name, (other, correlation) in CORRELATIONS.items():
+        if (a := rows.get(name)) and (b := rows.get(other)):
+            block = correlation * np.outer(shared[a], shared[b])
+            covariance[np.ix_(a, b)], covariance[np.ix_(b, a)] = block, block.T
+    return covariance
 
 
-def prior_scale(name: str, configuration: Configuration | None) -> float:
-    """Return by how much the ``priors`` settings scale the prior standard deviations of a kind of parameter."""
-    setting = PARAMETERS[name].scaled_by or name
-    if configuration is None or not hasattr(Priors, setting):
-        return 1.0
-    return float(getattr(configuration.priors, setting) / getattr(Priors, setting))
-
-
-def prior_factor(parameter: Parameter, configuration: Configuration | None) -> float:
-    """Return by how much a robot's declared odometry type narrows the prior of one of its parameters."""
-    if configuration is None or not configuration.odometry or parameter.name not in ODOMETRY_PARAMETERS:
-        return 1.0
-    return odometry.odometry_model(configuration, parameter.robots[0]).prior_factors.get(parameter.name, 1.0)
+def _graph_spread(parameter: Parameter, configuration: Configuration) -> Spread:
+    """A graph cannot choose between classes, so its scales have the widest one, and its drifts the presumed one."""
+    (name, robots), odometry = parameter, STATISTICS.classes.poor
+    if robots and not name.endswith("_scale"):
+        odometry = presumed_class(STATISTICS, configuration, robots[0])
+    spread = spread_of(name, odometry, STATISTICS, configuration)
+    return spread.split(STATISTICS.shared_turn_share) if group_of(name) == "turn_scale" else spread
 
 
 def select(matrix: Array, rows: NDArray[np.int64]) -> Array:
@@ -173,10 +175,13 @@ class Calibration:
     def _index(self) -> Mapping[tuple[str, tuple[str, ...]], int]:
         return {parameter: k for k, parameter in enumerate(self.parameters)}
 
+    @cached_property
+    def _values(self) -> Mapping[tuple[str, tuple[str, ...]], float]:
+        return dict(zip(self.parameters, self.values.tolist(), strict=True))
+
     def value(self, name: str, *robots: str) -> float:
         """Return the estimate of one parameter of these robots, as a deviation from its configured value."""
-        k = self._index.get((name, robots))
-        return 0.0 if k is None else float(self.values[k])
+        return self._values.get((name, robots), 0.0)
 
     def values_of(self, parameters: Sequence[Parameter]) -> Array:
         """Return the estimates (k,) of some parameters. They are 0 for those that are not estimated."""
@@ -215,8 +220,7 @@ class Calibration:
         covariance = self.covariance_of(parameters)
         new = np.flatnonzero(covariance.diagonal() == 0.0)
         missing = [parameters[k] for k in new.tolist()]
-        usual = np.sqrt([min(PARAMETERS[parameter.name].odds, 1.0) for parameter in missing])
-        covariance[new[:, None], new] = usual[:, None] * prior_covariance(missing, configuration) * usual
+        covariance[new[:, None], new] = prior_covariance(missing, configuration)
         covariance.flat[:: len(covariance) + 1] *= 1.0 + 1e-6  # The correlation matrix may be singular.
         return np.asarray(np.linalg.cholesky(covariance), float)
 
@@ -270,9 +274,11 @@ class Sensors:
     @cached_property
     def odometry_parameters(self) -> Mapping[str, Array]:
         """The odometry parameters (13,) of every robot for which any is estimated."""
-        known = self.calibration
-        robots = {robot for name, ends in known.parameters if name in ODOMETRY_PARAMETERS for robot in ends}
-        return {robot: np.array([known.value(name, robot) for name in ODOMETRY_PARAMETERS]) for robot in sorted(robots)}
+        found: defaultdict[str, Array] = defaultdict(NOMINAL_ODOMETRY.copy)
+        for (name, ends), value in zip(self.calibration.parameters, self.calibration.values.tolist(), strict=True):
+            if name in _ODOMETRY_COLUMNS and ends:
+                found[ends[0]][_ODOMETRY_COLUMNS[name]] = value
+        return dict(sorted(found.items()))
 
     def odometry_noise(self, robot: str) -> tuple[float, float, float]:
         """Return the factors on the variances of a robot's odometry in x, y and heading."""

@@ -13,24 +13,16 @@ class Parameter(NamedTuple):
 
 
 class ParameterModel(NamedTuple):
-    """The prior of one kind of calibration parameter, whose mean is the configured value.
+    """How often one kind of calibration parameter is far from its configured value. ``priors`` gives its σ.
 
     Scale factors, such as ``speed_scale``, are represented by their natural logarithms.
     """
 
-    common: float = 0.0
-    """Standard deviation of the part that all robots share."""
-    robot: float = 0.0
-    """For a parameter of a pair of robots, the standard deviation of the part that each robot contributes."""
-    own: float = 0.0
-    """Standard deviation of the part that is independent for each robot or pair."""
     odds: float = 1.0
     """Factor on the prior odds that the parameter differs from its configured value.
 
     If the factor is infinite, the parameter is not estimated and only widens the covariance.
     """
-    scaled_by: str = ""
-    """The ``priors`` setting that scales the standard deviations, if its name differs from the parameter's."""
     group: str = ""
     """The group of parameters that can only be calibrated together, if there is one."""
     settings: tuple[str, ...] = ()
@@ -39,6 +31,11 @@ class ParameterModel(NamedTuple):
     """The factor on the standard deviations for the rare sensor that is far outside its usual errors."""
     tail_odds: tuple[float, float] = (0.001, 0.02)
     """The odds of such a sensor in a team that somebody has calibrated, and in one that nobody has."""
+
+    @property
+    def rarity(self) -> float:
+        """The factor on its σ if it is far off. A rare error must be larger to give the same variance."""
+        return float(min(self.odds, 1.0) ** -0.5)
 
 
 class Offset(NamedTuple):

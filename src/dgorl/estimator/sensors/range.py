@@ -7,11 +7,11 @@ from dgorl.estimator.sensors.parameter import Offset, Parameter, ParameterModel
 PARAMETERS = {
     # Antenna delays are rarely calibrated, so a bias is more likely than other errors. It can reach a meter.
     "range_bias": ParameterModel(
-        0.25, 0.06, 0.04, tail=3.0, tail_odds=(0.1, 0.5), odds=10.0, settings=("ranging.scale", "ranging.offset")
+        tail=3.0, tail_odds=(0.1, 0.5), odds=10.0, settings=("ranging.scale", "ranging.offset")
     ),
-    "range_scale": ParameterModel(0.03, odds=0.2, settings=("ranging.scale",)),
+    "range_scale": ParameterModel(settings=("ranging.scale",)),
     # Radio libraries smooth their ranges, and drivers stamp them late. Ranges alone cannot tell that from a lag.
-    "range_delay": ParameterModel(0.2, odds=0.3, scaled_by="lag", group="lag"),
+    "range_delay": ParameterModel(odds=0.3, group="lag"),
 }
 
 OFFSET = Offset("range_bias", of_pair=True)

@@ -4,16 +4,9 @@ from __future__ import annotations
 
 from dgorl.estimator.sensors.parameter import Offset, Parameter, ParameterModel
 
-_PATH_LOSS = ParameterModel(
-    scaled_by="path_loss_db", group="path_loss", settings=("radio.rssi_at_1m_dbm", "radio.path_loss_exponent")
-)
+_PATH_LOSS = ParameterModel(group="path_loss", settings=("radio.rssi_at_1m_dbm", "radio.path_loss_exponent"))
 
-PARAMETERS = {
-    # These priors include both WiFi (about −40 dBm at 1 m) and BLE (about −60 dBm).
-    "rssi_at_1m": _PATH_LOSS._replace(common=11.0),
-    "path_loss_exponent": _PATH_LOSS._replace(common=0.9),
-    "rssi_offset": ParameterModel(robot=1.5, own=1.5, scaled_by="path_loss_db"),
-}
+PARAMETERS = {"rssi_at_1m": _PATH_LOSS, "path_loss_exponent": _PATH_LOSS, "rssi_offset": ParameterModel()}
 
 OFFSET = Offset("rssi_offset", of_pair=True)
 REFERENCE_POWER, EXPONENT = Parameter("rssi_at_1m", ()), Parameter("path_loss_exponent", ())

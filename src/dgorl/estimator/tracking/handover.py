@@ -15,11 +15,15 @@ import numpy as np
 
 from dgorl import _core, se2
 from dgorl.errors import Undetermined
+from dgorl.estimator.calibration.likelihood import find_evidence
+from dgorl.estimator.calibration.priors import expected_covariance, find_provenance
 from dgorl.estimator.calibration.scatter import measure_scatter
 from dgorl.estimator.graph.component import Component, PoseSequence, Step, find_links, with_links
 from dgorl.estimator.graph.marginalization import relative_covariance
-from dgorl.estimator.graph.window import assemble, load_into_core
+from dgorl.estimator.graph.window import Window, assemble, load_into_core
 from dgorl.estimator.optimization import native
+from dgorl.estimator.optimization.problem import Indices
+from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
@@ -49,6 +53,7 @@ def hand_over(store: MeasurementStore, component: Component, stamp: float, befor
     window = assemble(store, with_links(step, component), component.start, stamp, None)
     rows = np.array([window.index(key, early.sequences[key].last) for key in component.segments])
     covariance = TRACKING.replay_variance_factor * native.covariance(window.problem, window.problem.initial, rows)
+    covariance += _spread_by_offsets(store, window, rows, stamp)
     surveyed = store.given.beacons if component.has_world else {}
     is_loose = np.repeat([surveyed.get(key.robot) is None for key in component.segments], 3)
     covariance += np.diag(is_loose * np.tile(TRACKING.replay_sigmas, len(rows)) ** 2)
@@ -59,6 +64,18 @@ def hand_over(store: MeasurementStore, component: Component, stamp: float, befor
     if excess_of(track.misfit) > allowed:
         raise Undetermined("the innovations of the replay contradict the merged poses")
     return track
+
+
+def _spread_by_offsets(store: MeasurementStore, window: Window, rows: Indices, now: float) -> Array | float:
+    """Return the covariance (3m, 3m) that the unknown range offsets give the poses ``rows`` (m,) of a graph.
+
+    The graph holds these offsets fixed. Poses without this covariance would seem to confirm their values.
+    """
+    found = find_evidence(store, window, window.problem.initial, rows, [OFFSET.name])
+    if found is None:
+        return 0.0
+    prior = expected_covariance(found.parameters, store.given, find_provenance(store, now)[0])
+    return np.asarray(found.moved @ prior @ found.moved.T)
 
 
 def hand_over_linked(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence, Set
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import combinations, compress
 from math import inf, radians, sqrt
@@ -18,6 +18,7 @@ from dgorl.estimator.calibration.priors import find_provenance, typical_rssi_noi
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.sensors.models import GYRO_PARAMETERS, ODOMETRY_PARAMETERS, OFFSETS, SHARED, Calibration, Parameter
 from dgorl.estimator.sensors.noise import Noise
+from dgorl.estimator.sensors.priors import supplied_sigma
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking.priors import Circumstances, ClassNoise, ClassPriors, Prior, TeamPriors
@@ -100,9 +101,9 @@ class TrackerModel:
         new = [parameter for parameter in self.priors if parameter in needed and parameter not in have]
         parameters, old = (*known.parameters, *new), len(known.parameters)
         index = {parameter: k for k, parameter in enumerate(parameters)}
-        values, covariance = np.pad(known.values, (0, len(new))), np.pad(known.covariance, (0, len(new)))
+        values, covariance = _padded(known, len(new))
         for k, parameter in enumerate(new, old):
-            parent, (variance, weight, *_) = self.priors[parameter].parent, self._pooled(parameter)
+            parent, (variance, weight, *_) = self.priors[parameter].parent, self._pooled[parameter]
             if parent is not None:
                 j = index[parent]
                 values[k], variance = weight * values[j], variance + weight**2 * covariance[j, j]
@@ -110,11 +111,13 @@ class TrackerModel:
             covariance[k, k] = variance
         return Calibration(parameters, values, covariance)
 
-    def _pooled(self, parameter: Parameter) -> Prior:
-        """Return the prior of a parameter around its configured value, without regard to the class of odometry."""
-        priors = list(zip(self.probabilities, self.priors[parameter].priors, strict=True))
-        variance = sum(share * (prior.variance + prior.mean**2) for share, prior in priors)
-        return Prior(variance, sqrt(sum(share * prior.weight**2 for share, prior in priors)))
+    @cached_property
+    def _pooled(self) -> dict[Parameter, Prior]:
+        """The prior of each parameter around its configured value, without regard to the class of odometry."""
+        priors = np.reshape([each.priors for each in self.priors.values()], (-1, len(self.probabilities), 4))
+        variance, weight, _, mean = priors.T
+        variances, squares = np.dot(self.probabilities, [variance + mean**2, weight**2]).tolist()
+        return dict(zip(self.priors, map(Prior, variances, map(sqrt, squares)), strict=True))
 
     def for_graph(self, known: Calibration, robots: Set[str]) -> Calibration:
         """Convert the tracker's estimate to the parameters of a factor graph. All ``robots`` get theirs."""
@@ -140,9 +143,17 @@ class TrackerModel:
         return _Conversion(wanted, parameters, parts, _add_parts(prior, parts)[1].diagonal().copy())
 
 
+def _padded(known: Calibration, more: int) -> tuple[Array, Array]:
+    """Return the values and the covariance with zeros for some more parameters. ``np.pad`` is far slower."""
+    count = len(known.values)
+    values, covariance = np.zeros(count + more), np.zeros((count + more, count + more))
+    values[:count], covariance[:count, :count] = known.values, known.covariance
+    return values, covariance
+
+
 def _add_parts(known: Calibration, parts: NDArray[np.int64]) -> tuple[Array, Array]:
     """Return the means and the covariance of the sums of two parameters, whose indices (2, p) are −1 for none."""
-    values, covariance = np.append(known.values, 0.0), np.pad(known.covariance, (0, 1))
+    values, covariance = _padded(known, 1)
     rows = covariance[parts[0]] + covariance[parts[1]]
     sums = rows.take(parts[0], 1) + rows.take(parts[1], 1)
     return values[parts].sum(0), (sums + sums.T) / 2
@@ -188,8 +199,9 @@ def build_model(
     radio, limits, learns = configuration.radio, configuration.status, configuration.calibration is True
     lowest, highest = statistics.odometry_levels if learns and configuration.motion.learned_noise else (0, 0)
     has_scale, jump = team.has_baseline or "ranging.scale" in supplied_names(configuration), TRACKING.jump_factor
+    has_tail = supplied_sigma("range_bias", configuration) is None
     core = _core.TrackerModel(
-        statistics=statistics.filter,
+        statistics=statistics.filter if has_tail else replace(statistics.filter, offset_freedom=inf),
         parameters=parameters,
         sources=[_describe_source(team, kind, index, noise.get(kind.name)) for kind in KINDS],
         classes=team.probabilities,

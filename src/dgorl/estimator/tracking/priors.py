@@ -15,12 +15,20 @@ from typing import NamedTuple
 
 from dgorl.configuration import Configuration, Motion, supplied_names
 from dgorl.estimator.calibration.priors import DECLARED_SHARE, Provenance
-from dgorl.estimator.sensors.models import Parameter, group_of, prior_factor, prior_scale, supplied_groups
-from dgorl.estimator.sensors.odometry import TURN_SCALE_CORRELATION, declared_type, motion_settings
-from dgorl.estimator.sensors.rssi import EXPONENT, PATH_LOSS_CORRELATION, REFERENCE_POWER
+from dgorl.estimator.sensors.models import (
+    CORRELATIONS,
+    ODOMETRY_PARAMETERS,
+    PARAMETERS,
+    Parameter,
+    group_of,
+    supplied_groups,
+)
+from dgorl.estimator.sensors.odometry import declared_type, motion_settings
+from dgorl.estimator.sensors.priors import Spread, default_spread, presumed_class, spread_of, supplied_sigma
 from dgorl.estimator.tracking.statistics import OdometryClass, TrackerStatistics
 
 _TURN_SCALES = ("turn_scale", "spot_turn_scale")
+_BY_CLASS = ("speed_scale", *_TURN_SCALES, "turn_asymmetry", "curvature", "yaw_rate_bias", "lag")
 _NEVER_CALIBRATED = ("gyro_start_bias", "creep")
 
 
@@ -115,8 +123,8 @@ class TeamPriors:
 
     def tag_offset_variance(self) -> float:
         """Return the prior variance of the range offset between a robot and a tag."""
-        sensors, width = self.statistics.sensors, self._widths("range_bias", exact=False)[0]
-        return width**2 * (4 * sensors.shared_range_offset_m**2 + 2 * sensors.own_range_offset_m**2)
+        shared, own, _ = self._spread("range_bias")
+        return self._widths("range_bias", exact=False)[0] ** 2 * (shared**2 + 2 * own**2)
 
     @cached_property
     def _classes(self) -> Mapping[str, list[tuple[OdometryClass, float]]]:
@@ -125,87 +133,77 @@ class TeamPriors:
     def _choose_classes(self, robot: str) -> list[tuple[OdometryClass, float]]:
         """Return a robot's classes with their odds. All robots get equally many, some of which are impossible."""
         statistics, kind = self.statistics, declared_type(self.configuration, robot)
-        odds = statistics.class_odds.get(kind, statistics.class_odds[None])
-        found = [(getattr(statistics.classes, name), each) for name, each in odds.items()]
+        found = statistics.classes_of(kind)
         if self.is_declared:
             found = [(statistics.classes.poor, each) for each in (1.0, statistics.wrong_declaration_odds)]
         if self.configuration.calibration is not True:  # Nothing could choose between classes.
             return [(replace(found[:2][-1][0], typical_turn_scale=found[0][0].typical_turn_scale), 1.0)]
         if not self.circumstances.shows_turns:  # Another turn scale gets a class only if it can be seen.
             found[2:] = [each for each in found[2:] if each[0].typical_turn_scale == found[0][0].typical_turn_scale]
-        return found + [(found[0][0], 0.0)] * (max(map(len, statistics.class_odds.values())) - len(found))
+        most = max(len(odds) + len(statistics.skid_odds.get(each, ())) for each, odds in statistics.class_odds.items())
+        return found + [(found[0][0], 0.0)] * (most - len(found))
 
     def _has_turn_scale(self, robot: str) -> bool:
-        return "turn_scale" in self._supplied or "angular_scale" in self.configuration.devices.get(robot, {})
+        is_supplied = "turn_scale" in self._supplied or supplied_sigma("turn_scale", self.configuration) is not None
+        return is_supplied or "angular_scale" in self.configuration.devices.get(robot, {})
 
     @cached_property
     def _supplied(self) -> frozenset[str]:
         return supplied_groups(self.configuration)
 
     def _widths(self, name: str, *, exact: bool = True) -> list[float]:
-        """Return for each class the factor by which the settings scale the prior σ of a kind of parameter."""
-        scale = prior_scale(name, self.configuration)
-        widths = [scale * (self.statistics.supplied_share if group_of(name) in self._supplied else 1.0)]
-        widths *= len(self.probabilities)
+        """Return for each class the factor by which a supplied value narrows the prior σ of a kind of parameter."""
+        if supplied_sigma(name, self.configuration) is not None:
+            return [1.0] * len(self.probabilities)
+        widths = [self.statistics.supplied_share if group_of(name) in self._supplied else 1.0] * len(self.probabilities)
         if exact and self.is_declared and name not in _NEVER_CALIBRATED:
-            widths[0] = scale * DECLARED_SHARE
+            widths[0] = DECLARED_SHARE
         return widths
 
+    def _spread(self, name: str, owner: str = "") -> Spread:
+        statistics, configuration = self.statistics, self.configuration
+        if name == "range_scale" and not self.has_baseline and supplied_sigma(name, configuration) is None:
+            return Spread(statistics.sensors.range_scale)
+        return spread_of(name, presumed_class(statistics, configuration, owner), statistics, configuration)
+
     def _odometry_priors(self) -> Iterator[tuple[Parameter, ClassPriors]]:
-        statistics, count = self.statistics, len(self.probabilities)
-        shared, mounted = statistics.shared_share, statistics.shared_mounting_share
-        shares = dict.fromkeys(("speed_scale", *_TURN_SCALES, "turn_asymmetry", "curvature"), shared)
-        for name, share in {**shares, "yaw_rate_bias": 0.0, "lag": mounted}.items():
-            parent, widths = Parameter(name, ()) if share else None, self._widths(name)
-            if name == "spot_turn_scale":
-                prior = Prior(1.0 - TURN_SCALE_CORRELATION**2, TURN_SCALE_CORRELATION)
-                yield Parameter(name, ()), ClassPriors(Parameter("turn_scale", ()), (prior,) * count)
-            elif parent:
-                yield parent, ClassPriors(None, (Prior(1.0),) * count)
+        for name in _BY_CLASS:
+            parent, widths = Parameter(name, ()) if self._spread(name).shared else None, self._widths(name)
+            if parent:
+                other, correlation = CORRELATIONS.get(name, ("", 0.0))
+                unit = Prior(1.0 - correlation**2, correlation)
+                yield parent, ClassPriors(Parameter(other, ()) if other else None, (unit,) * len(widths))
             for robot, classes in self._classes.items():
                 priors, configured = [], motion_settings(self.configuration, robot).angular_scale
+                has_mean = name in _TURN_SCALES and not self._has_turn_scale(robot) and not self.is_declared
                 for (each, _), width in zip(classes, widths, strict=True):
-                    sigma, mean = width * getattr(each, name.removeprefix("spot_")), 0.0
-                    if name in _TURN_SCALES and not self._has_turn_scale(robot) and not self.is_declared:
-                        mean = log(each.typical_turn_scale / configured)
-                    own = (1.0 - share) * sigma**2
-                    priors.append(Prior(own, sqrt(share) * sigma, own / statistics.drift_time_s, mean))
+                    shared, own, _ = spread_of(name, each, self.statistics, self.configuration)
+                    variance, mean = (width * own) ** 2, has_mean * log(each.typical_turn_scale / configured)
+                    priors.append(Prior(variance, width * shared, variance / self.statistics.drift_time_s, mean))
                 yield Parameter(name, (robot,)), ClassPriors(parent, tuple(priors))
 
     def _sensor_priors(self) -> Iterator[tuple[Parameter, ClassPriors]]:
-        statistics, sensors, everyone = self.statistics, self.statistics.sensors, (*self.robots, *sorted(self.beacons))
-
-        def split(sigma: float, share: float) -> tuple[float, float]:
-            return sqrt(share) * sigma, sqrt(1.0 - share) * sigma
-
-        lever_arm = split(sensors.lever_arm_m, statistics.shared_mounting_share)
-        sigmas = {  # of the shared part and of each one's own, and who has one
-            "lever_arm": (*lever_arm, self.robots),
-            "lever_arm_left": (*lever_arm, self.robots),
-            "creep": (0.0, sensors.creep, self.robots),
-            "gyro_scale": (0.0, sensors.gyro_scale, self.robots),
-            "gyro_bias": (0.0, sensors.gyro_bias_rad_s, self.robots),
-            "gyro_start_bias": (0.0, sensors.gyro_start_bias_rad_s, self.robots),
-            "range_bias": (sensors.shared_range_offset_m, sensors.own_range_offset_m, everyone),
-            "range_scale": (sensors.surveyed_range_scale if self.has_baseline else sensors.range_scale, 0.0, ()),
-            "range_delay": (sensors.range_delay_s, 0.0, ()),
-            "rssi_at_1m": (sensors.rssi_at_1m_db, 0.0, ()),
-            "rssi_offset": (0.0, sensors.rssi_offset_db, everyone),
-            "bearing_offset": (*split(sensors.bearing_offset_rad, statistics.shared_share), everyone),
-        }
-        for name, (shared, own, owners) in sigmas.items():
-            parent, widths = Parameter(name, ()) if shared else None, self._widths(name)
+        statistics, everyone = self.statistics, (*self.robots, *sorted(self.beacons))
+        for name in (name for name in PARAMETERS if name not in _BY_CLASS):
+            (shared, own, pair), widths = self._spread(name), self._widths(name)
+            shared /= 2 if pair else 1  # A pair gets the shared part from both of its robots.
+            parent = Parameter(name, ()) if shared else None
             if parent:
-                yield parent, ClassPriors(None, tuple(Prior((width * shared) ** 2) for width in widths))
-            drift = statistics.gyro_bias_walk**2 if name == "gyro_bias" else own**2 / statistics.drift_time_s
-            for parameter in (Parameter(name, (owner,)) for owner in owners):
-                factors = [width * prior_factor(parameter, self.configuration) for width in widths]
-                priors = tuple(Prior((each * own) ** 2, 1.0, min(each, 1.0) ** 2 * drift) for each in factors)
-                yield parameter, ClassPriors(parent, priors)
-        weight = PATH_LOSS_CORRELATION * sensors.path_loss_exponent / sensors.rssi_at_1m_db
-        rest = (1.0 - PATH_LOSS_CORRELATION**2) * sensors.path_loss_exponent**2
-        priors = tuple(Prior(width**2 * rest, weight) for width in self._widths(EXPONENT.name))
-        yield EXPONENT, ClassPriors(REFERENCE_POWER, priors)
+                other, correlation = CORRELATIONS.get(name, ("", 0.0))
+                weight = correlation * shared / self._spread(other or name).shared
+                priors = tuple(Prior((1.0 - correlation**2) * (width * shared) ** 2, weight) for width in widths)
+                yield parent, ClassPriors(Parameter(other, ()) if other else None, priors)
+            # A wider prior does not make a parameter less stable.
+            usual = default_spread(name, statistics.classes.poor, statistics).own ** 2
+            for owner in () if not own else self.robots if name in ODOMETRY_PARAMETERS else everyone:
+                variance = self._spread(name, owner).own ** 2
+                drift = (
+                    statistics.gyro_bias_walk**2
+                    if name == "gyro_bias"
+                    else min(variance, usual) / statistics.drift_time_s
+                )
+                priors = tuple(Prior(width**2 * variance, 1.0, width**2 * drift) for width in widths)
+                yield Parameter(name, (owner,)), ClassPriors(parent, priors)
 
 
 def _noise_factors(odometry: OdometryClass, configured: Motion) -> tuple[float, float, float]:
