@@ -43,6 +43,8 @@ Place = tuple[float, float, float]
 ANTENNA_MARK = ":"
 """Separates a robot from one of its antennas in a name under `devices`."""
 SensorName = Literal["odometry", "gyro", "range", "rssi", "bearing"]
+MAX_PRIOR = 1e50
+"""The largest value under ``priors``. The estimator multiplies variances, which overflows not far above this."""
 NAMED_SECTIONS = ("antennas", "beacons", "devices", "odometry")
 """The settings that hold one entry for each name."""
 
@@ -198,32 +200,48 @@ class Bearings:
 class Priors:
     """Prior standard deviations of the sensor errors that online calibration estimates.
 
-    A value that you supply is that standard deviation for every robot, in the tracker, the search and smoothing. In
-    Python, supply one that equals the listed default in a mapping, as ``Configuration(priors={"lag": 0.2})``.
+    A value that you supply is used as the standard deviation for every robot. Where a description gives other values
+    after "Unless supplied", those apply by default, and the listed default is only a placeholder.
+
+    In Python, ``Priors(lag=0.2)`` cannot be distinguished from ``Priors()``, so it supplies nothing. To supply a value
+    that equals the listed default, use a mapping: ``Configuration(priors={"lag": 0.2})``.
     """
 
     range_bias: float = 0.25
-    """Prior standard deviation of the bias that all ranges share, in meters. Unless supplied, it has a heavy tail."""
-    speed_scale: float = 0.05
-    """That of the relative speed error. Unless supplied, it is 0.025 to 0.1, depending on the class of odometry."""
-    turn_scale: float = 0.15
-    """That of the relative turn error. Unless supplied, it is 0.006 to 0.16, depending on the class of odometry."""
-    range_scale: float = 0.03
-    """That of the relative error of ranges. Unless supplied, it is 0.002, or 0.027 with two surveyed beacons."""
-    yaw_rate_bias: float = 0.01
-    """That of the turn rate bias in rad/s. Unless supplied, it is 0.0003 to 0.004, depending on the class of odometry.
+    """Standard deviation of the bias that all ranges share, in meters. The default prior has a heavy tail.
 
-    The curvature prior scales with it.
+    The prior of each radio's own offset scales with this value.
+    """
+    speed_scale: float = 0.05
+    """Standard deviation of the relative speed error.
+
+    Unless supplied, it is 0.025 to 0.1, depending on the class of odometry.
+    """
+    turn_scale: float = 0.15
+    """Standard deviation of the relative turn error.
+
+    Unless supplied, it is 0.006 to 0.16, depending on the class of odometry.
+    """
+    range_scale: float = 0.03
+    """Standard deviation of the relative range error.
+
+    Unless supplied, it is 0.002, or 0.027 with two surveyed beacons.
+    """
+    yaw_rate_bias: float = 0.01
+    """Standard deviation of the turn rate bias, in rad/s.
+
+    Unless supplied, it is 0.0003 to 0.004, depending on the class of odometry. The curvature prior scales with it.
     """
     lag: float = 0.2
-    """That of the delay of motion in seconds. Unless supplied, it is 0.07 to 0.2, depending on the class of odometry.
+    """Standard deviation of the delay between reported and actual motion, in seconds.
 
-    The priors of the lever arm and the range delay scale with it.
+    Unless supplied, it is 0.07 to 0.2, depending on the class of odometry. The priors of the lever arm and the range
+    delay scale with it.
     """
     path_loss_db: float = 6.0
     """Scale of the path-loss and RSSI offset priors, in dB. At 6, the RSSI at 1 m has a standard deviation of 11 dB."""
     bearing_offset: float = 0.1
-    """Prior standard deviation of the offset of bearings, in radians."""
+    """Standard deviation of the offset of bearings, in radians."""
 
 
 @dataclass(frozen=True)
@@ -375,7 +393,6 @@ class Configuration:
             "motion limits must be positive": min(self.motion.maximum_speed, self.motion.maximum_turn_rate) > 0,
             "status limits must be positive": min(self.status.accuracy, self.status.heading, self.status.age) > 0,
             "status.accuracy_per_metre must be at least 0": self.status.accuracy_per_metre >= 0,
-            "priors must be positive": min(vars(self.priors).values()) > 0,
             "names in beacons must not be `world`, and may contain only letters, digits, `_`, `-` and dots": all(
                 map(NAME.fullmatch, self.beacons)
             ),
@@ -397,6 +414,7 @@ class Configuration:
         for what, holds in checks.items():
             if not holds:
                 raise ConfigurationError(what)
+        _check_priors(self.priors)
 
     @property
     def tags(self) -> frozenset[str]:
@@ -416,6 +434,16 @@ class Configuration:
         Raises ConfigurationError, with the file's name, for an unknown setting or a value of the wrong type.
         """
         return merge(base or cls(), load(path), str(path))
+
+
+def _check_priors(priors: Priors) -> None:
+    for name, sigma in vars(priors).items():
+        if not 0 < sigma <= MAX_PRIOR:
+            rule = f"at most {MAX_PRIOR:g}" if sigma > 0 else "positive"
+            raise ConfigurationError(
+                f"priors must be {rule}, but `priors.{name}` is {sigma:g}; "
+                f"give a standard deviation such as {getattr(Priors, name):g}, or leave it out"
+            )
 
 
 def merge(base: Configuration, changes: Mapping[str, Any], source: str) -> Configuration:
@@ -604,6 +632,10 @@ def typed(kind: type, settings: Mapping[str, Any], prefix: str = "") -> dict[str
 def _convert(value: Any, hint: Any, name: str) -> Any:
     if isinstance(hint, type) and dataclasses.is_dataclass(hint) and isinstance(value, hint | Mapping):
         return hint(**typed(hint, value if isinstance(value, Mapping) else vars(value), f"{name}."))
+    if name in NAMED_SECTIONS and value is None:
+        raise ConfigurationError(
+            f"`{name}` must be a mapping, got null; write `{name}: {{}}` to remove all entries, or leave it out"
+        )
     if name == "antennas" and isinstance(value, Mapping):
         return MappingProxyType({_named(k, name): _antennas(v, f"{name}.{k}") for k, v in value.items()})
     if name == "beacons" and isinstance(value, Mapping):

@@ -36,6 +36,7 @@ from dgorl.smoothing.ambiguity import Rival, adopt_better, find_rivals
 from dgorl.smoothing.batch import Batch, Priors, optimize_batch
 from dgorl.smoothing.causal import CausalRun, Fault
 from dgorl.smoothing.estimates import GroupEstimates
+from dgorl.smoothing.extreme_priors import explain_divergence
 from dgorl.smoothing.graph import GraphBuilder
 from dgorl.smoothing.initial_guess import find_initial_guess
 from dgorl.smoothing.tuning import SMOOTHING
@@ -159,7 +160,8 @@ class Smoother:
     def smooth(self, live: Sequence[Tick]) -> Smoothed:
         """Return the smoothed log, given all updates that ``follow`` has yielded."""
         store = self._accept_all()
-        batch, rivals = self._optimize(store)
+        with explain_divergence(self._configuration.priors):
+            batch, rivals = self._optimize(store)
         stamps, egos = np.array([tick.stamp for tick in live]), tuple(live[0].estimates) if live else ()
         groups, has_world = [], []
         for solution, own in zip(batch.solutions, rivals, strict=True):

@@ -11,12 +11,15 @@ from benchmarks.scoring import run, score
 import dgorl
 from dgorl import Configuration, Priors, Range
 from dgorl.cli.commands.config import field_docstrings
+from dgorl.configuration import MAX_PRIOR, NAMED_SECTIONS, merge
+from dgorl.errors import ConfigurationError
 from dgorl.estimator.calibration.priors import Provenance, expected_covariance
 from dgorl.estimator.sensors.models import PARAMETERS, Calibration, Parameter, prior_covariance
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.model import build_model
 from dgorl.estimator.tracking.priors import Circumstances
 from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.smoothing.extreme_priors import explain_divergence
 from tests.support.teams import simulated
 
 SIGMAS = sorted({each.name for each in fields(Priors)} - {"path_loss_db"})
@@ -66,6 +69,37 @@ def test_the_reference_gives_the_default_of_each_prior(name):
         assert getattr(Priors, name) == pytest.approx(sigma, rel=0.01)
 
 
+@pytest.mark.parametrize("name", vars(Priors()))
+@pytest.mark.parametrize("sigma", [0.0, -1.0, 1e200])
+def test_an_impossible_prior_is_named_with_its_value(name, sigma):
+    with pytest.raises(ConfigurationError) as error:
+        Configuration(priors={name: sigma})
+    assert f"`priors.{name}` is {sigma:g};" in str(error.value)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("sigma", [1e-200, 1e3, 1e6, MAX_PRIOR])
+def test_extreme_priors_are_accepted_and_named_if_smoothing_diverges(sigma):
+    configuration = Configuration(priors=dict.fromkeys(vars(Priors()), sigma), period=2.5)
+    try:
+        list(dgorl.smooth(simulated(steps=24, sensors=("range",)), configuration, initial="known"))
+    except ConfigurationError as error:
+        if f"`priors.speed_scale` is {sigma:g}" not in str(error):
+            raise
+
+
+@pytest.mark.parametrize(("lag", "expected"), [(0.5, OverflowError), (1e6, ConfigurationError)])
+def test_only_extreme_priors_are_blamed_for_a_numerical_error(lag, expected):
+    with pytest.raises(expected), explain_divergence(Priors(lag=lag)):
+        raise OverflowError
+
+
+@pytest.mark.parametrize("section", NAMED_SECTIONS)
+def test_a_null_section_suggests_an_empty_mapping(section):
+    with pytest.raises(ConfigurationError, match=f"`{section}: {{}}`"):
+        merge(Configuration(), {section: None}, "the test")
+
+
 def with_offsets(offsets, **changes):
     log = simulated(sensors=("range",), odometry_type="differential", gyro=True, **changes)
     own = dict(zip(log.robots, offsets, strict=True))
@@ -80,16 +114,17 @@ def offsets_of(calibration):
 
 
 @pytest.mark.long
-def test_one_radio_may_have_ten_times_the_usual_offset():
-    log = with_offsets((0.0, 0.7, 0.0), steps=80)
+def test_one_radio_may_be_off_by_a_meter():
+    """The initial poses leave each offset uncertain by 0.08 m, so the bound is 3σ. A Gaussian prior misses it."""
+    log = with_offsets((0.0, 1.0, 0.0), steps=80)
     *_, last = dgorl.localize(log, {"period": 5.0, "ranging": {"link_model": False}}, initial="known")
-    assert offsets_of(last.estimates["r1"].calibration)[0] == pytest.approx([0.7, 0.0, 0.7], abs=0.13)
+    assert offsets_of(last.estimates["r1"].calibration)[0] == pytest.approx([1.0, 0.0, 1.0], abs=0.24)
 
 
 @pytest.mark.long
 def test_the_first_fix_does_not_confirm_an_offset_that_no_range_shows():
     """Robots that stay far apart cannot tell an offset from a longer distance."""
-    log = with_offsets((0.25, 0.25, 0.25), steps=80, area=40.0, speed=0.5, range_sigma=0.03)
+    log = with_offsets((0.375, 0.375, 0.375), steps=80, area=40.0, speed=0.5, range_sigma=0.03)
     assert score(run(log, "unknown", period=2.0).between_robots()).coverage > 0.8
 
 
