@@ -22,6 +22,7 @@ from dgorl.calibration.statistics import (
 )
 from dgorl.configuration import Motion
 from dgorl.evaluation.baselines.gyro import TeamGyroFusion
+from dgorl.io.text import brief
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, YawRate
 from dgorl.se2 import Array
@@ -32,13 +33,19 @@ SHORT_INTERVAL_S, LONG_INTERVAL_S = 2.0, 10.0
 Short intervals determine the scales and the lag. Long intervals determine the noise, because real odometry drifts
 slowly and a short interval would underestimate it.
 """
+OWN_INTERVALS_S = (SHORT_INTERVAL_S, 1.0, 0.5)
+"""The scales of a single robot are fitted with the first of these lengths that gives enough intervals."""
 PARAMETERS = ("linear_scale", "angular_scale", "lag")
 DEFAULTS, MAX_HALF_WIDTHS = np.array([1.0, 1.0, 0.0]), np.array([0.1, 0.1, 0.2])
 """The default of each odometry parameter, and the confidence half-width above which the default is kept."""
+REFUTING_HALF_WIDTHS = 2.0
+"""A less precise value still replaces a default that is this many confidence half-widths away."""
 TURN_SETTINGS = ("angular_", "heading_")
 """The prefixes of the settings that do not apply while a gyro measures the turn."""
 DERIVATIVE_STEPS = np.array([0.01, 0.01, 0.05])
 """Step sizes for the numerical derivatives by the linear scale, the angular scale and the lag."""
+GUESS_INTERVAL_S, MIN_TURN_RAD, MIN_TURNS = 1.0, 0.1, 3
+"""The initial guess of the turn scale needs this many intervals with a turn that clearly exceeds the noise."""
 MIN_SENSITIVITY = 0.1
 """A time interval is used only if its pose error depends on some odometry parameter by more than this derivative."""
 
@@ -74,19 +81,33 @@ def _fit_odometry(rows: Rows, truth: Mapping[str, Array]) -> tuple[Fit, dict[str
     The noise is what remains with these scales. Otherwise the differences between the robots would count as noise.
     """
     values, motion = _fit_scales_and_lag(rows, truth)
-    own = _fit_own_scales(rows, truth)
+    fitted = {robot: _fit_robot(robot, rows, truth) if len(rows) > 1 else values for robot in rows}
+    own = _select_differing_scales(fitted)
     scales: dict[str, dict[str, Any]] = {robot: {k: v.value for k, v in own[robot].items()} for robot in rows}
     long = spans(rows, truth, {robot: replace(motion, **scales[robot]) for robot in rows}, LONG_INTERVAL_S)
     # If the robots differ, the team's mean does not hold for a robot whose own scale is unknown.
     partial = {name for each in own.values() for name in each if not all(name in other for other in own.values())}
-    return _with_noise({name: value for name, value in values.items() if name not in partial}, long), own
+    team = _with_noise({name: value for name, value in values.items() if name not in partial}, long)
+    notes = [
+        f"The log does not determine {name} separately for {brief(', '.join(unknown))}. Drive for longer, with turns."
+        for name in PARAMETERS[:2]
+        if name in values and (unknown := [robot for robot in rows if name not in fitted[robot]])
+    ]
+    return replace(team, notes=(*team.notes, *notes)), own
 
 
-def _fit_own_scales(rows: Rows, truth: Mapping[str, Array]) -> dict[str, dict[str, Value]]:
+def _fit_robot(robot: str, rows: Rows, truth: Mapping[str, Array]) -> dict[str, Value]:
+    """Return the scales and the lag that one robot's drive determines."""
+    for interval_s in OWN_INTERVALS_S:
+        if values := _fit_scales_and_lag({robot: rows[robot]}, truth, interval_s)[0]:
+            return values
+    return {}
+
+
+def _select_differing_scales(fitted: Mapping[str, Mapping[str, Value]]) -> dict[str, dict[str, Value]]:
     """Return each robot's own speed and turn scale, but only those in which the robots differ significantly."""
-    fitted = {robot: _fit_scales_and_lag({robot: rows[robot]}, truth)[0] for robot in rows if len(rows) > 1}
     differing = [name for name in PARAMETERS[:2] if do_differ([each[name] for each in fitted.values() if name in each])]
-    return {robot: {k: v for k, v in fitted.get(robot, {}).items() if k in differing} for robot in rows}
+    return {robot: {k: v for k, v in values.items() if k in differing} for robot, values in fitted.items()}
 
 
 def _with_noise(values: Mapping[str, Value], long: Spans) -> Fit:
@@ -111,16 +132,19 @@ def _undetermined_notes(values: Mapping[str, Value]) -> list[str]:
     return [f"The log does not determine {' or '.join(undetermined)}, so the default is kept. {cause}"]
 
 
-def _fit_scales_and_lag(rows: Rows, truth: Mapping[str, Array]) -> tuple[dict[str, Value], Motion]:
+def _fit_scales_and_lag(
+    rows: Rows, truth: Mapping[str, Array], interval_s: float = SHORT_INTERVAL_S
+) -> tuple[dict[str, Value], Motion]:
     """Fit the odometry's speed scale, turn scale and time lag to the ground truth, with the Gauss-Newton method.
 
     Returns the values that the data determines, with confidence intervals, and odometry settings that apply them.
     """
 
     def evaluate(parameters: Array) -> Spans:
-        return spans(rows, truth, dict.fromkeys(rows, _motion_settings(parameters)), SHORT_INTERVAL_S)
+        return spans(rows, truth, dict.fromkeys(rows, _motion_settings(parameters)), interval_s)
 
-    parameters, free = np.array([1.0, 1.0, 0.1]), np.ones(3, dtype=bool)
+    parameters, free = np.array([1.0, _guess_angular_scale(rows, truth), 0.1]), np.ones(3, dtype=bool)
+    min_sensitivity = MIN_SENSITIVITY * interval_s / SHORT_INTERVAL_S
     for step in range(12):
         current = evaluate(parameters)
         both = [
@@ -128,7 +152,7 @@ def _fit_scales_and_lag(rows: Rows, truth: Mapping[str, Array]) -> tuple[dict[st
             for change in np.diag(DERIVATIVE_STEPS)
         ]
         slopes = np.stack([(a - b) / (2 * size) for (a, b), size in zip(both, DERIVATIVE_STEPS, strict=True)], axis=-1)
-        use = np.isfinite(current.error).all(axis=1) & (np.abs(slopes).max(axis=(1, 2)) > MIN_SENSITIVITY)
+        use = np.isfinite(current.error).all(axis=1) & (np.abs(slopes).max(axis=(1, 2)) > min_sensitivity)
         if use.sum() < FEWEST:
             return {}, Motion()
         sigma = 1.4826 * np.median(np.abs(current.error[use]), axis=0) + 1e-6
@@ -136,7 +160,10 @@ def _fit_scales_and_lag(rows: Rows, truth: Mapping[str, Array]) -> tuple[dict[st
         target = design @ parameters - (current.error[use] / sigma).reshape(-1)
         stamps = np.repeat(current.stamp[use], 3)
         if step == 0:
-            free = observable_coefficients(design, target, stamps, DEFAULTS, MAX_HALF_WIDTHS)
+            # A rough value is better than a default that is several half-widths away from it.
+            distance = np.abs(fit_free_coefficients(design, target, DEFAULTS, free) - DEFAULTS)
+            max_half_widths = np.maximum(MAX_HALF_WIDTHS, distance / REFUTING_HALF_WIDTHS)
+            free = observable_coefficients(design, target, stamps, DEFAULTS, max_half_widths)
         before, parameters = parameters, fit_free_coefficients(design, target, DEFAULTS, free)
         if np.abs(parameters - before).max() < 1e-3:
             break
@@ -145,6 +172,18 @@ def _fit_scales_and_lag(rows: Rows, truth: Mapping[str, Array]) -> tuple[dict[st
     return {
         name: interval(parameters[k], half[k], least=0.0) for k, name in enumerate(PARAMETERS) if free[k]
     }, _motion_settings(parameters)
+
+
+def _guess_angular_scale(rows: Rows, truth: Mapping[str, Array]) -> float:
+    """Return the median ratio of true to reported turns, or 1 if there are too few or their signs differ.
+
+    Poses are not linear in the turn scale, so a fit that starts far from it would reject the turns as outliers.
+    """
+    short = spans(rows, truth, dict.fromkeys(rows, Motion()), GUESS_INTERVAL_S)
+    reported = short.steps[:, :, 2].sum(axis=1)
+    true = reported + short.error[:, 2]
+    is_turn = true * reported > MIN_TURN_RAD**2
+    return float(np.median(true[is_turn] / reported[is_turn])) if is_turn.sum() >= MIN_TURNS else 1.0
 
 
 def _motion_settings(parameters: Array) -> Motion:

@@ -29,7 +29,7 @@ from dgorl.estimator.recovery import Failures
 from dgorl.evaluation import output
 from dgorl.evaluation.baselines.estimators import OURS
 from dgorl.evaluation.links import count_recorded, describe_left_out
-from dgorl.evaluation.metrics import is_wrong
+from dgorl.evaluation.metrics import is_wrong, wrong_seconds
 from dgorl.evaluation.records import Records, collect
 from dgorl.evaluation.result_folder import REPORT, RESULTS, planned_files, smoothed_files, unrecorded_results
 from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_wrong_settings
@@ -53,6 +53,8 @@ POORLY_LOCATED = 0.6
 """A run looks for mistakes if it located less than this share of the peers' updates, or of one robot's pairs."""
 OFTEN_WRONG = 0.1
 """It also does so if ground truth shows that more than this share of the located poses is wrong."""
+LONG_WRONG_S = 5.0
+"""Wrong poses for longer than this are enough too, because the poses of one robot are a small share of a team's."""
 
 
 @dataclass(frozen=True)
@@ -131,6 +133,7 @@ def _is_poor(records: Records, configuration: Configuration) -> bool:
         located < POORLY_LOCATED * sum(len(pair.located) for pair in pairs)
         or any(sum(own) < POORLY_LOCATED * len(own) for own in shares.values())
         or sum(int(is_wrong(pair).sum()) for pair in pairs) > OFTEN_WRONG * located
+        or (wrong_seconds(pairs) or 0.0) > LONG_WRONG_S
         or find_suspicions(pairs, with_cleared=False)
         or describe_late_ranges(rows)
         or describe_wrong_settings(rows, configuration)

@@ -22,6 +22,7 @@ from dgorl.evaluation.sensors import (
 from dgorl.evaluation.stalls import describe_stalls
 from dgorl.evaluation.suspicions import describe_suspicions
 from dgorl.io.text import counted
+from dgorl.io.yaml_files import yaml_line
 
 LOCATED = ("position", "tracked")
 MAX_ROWS = 12
@@ -83,11 +84,15 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
 def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:
     """Yield sentences on what the online calibration and the fault detection found."""
     calibration, links = summary.get("calibration", ()), summary.get("links", ())
-    yield from describe_odometry(summary.get("odometry", {}))
-    yield from (as_sentences(what, advice) for what, advice in describe_unexpected_noise(calibration, links))
+    suggested = summary.get("suggested_settings", {})
+    if "devices" not in suggested:  # One wrong odometry scale makes the sensors of the whole team look noisy.
+        yield from describe_odometry(summary.get("odometry", {}))
+        yield from (as_sentences(what, advice) for what, advice in describe_unexpected_noise(calibration, links))
     yield from (f"{line}." for line in describe_outlier_links(links))
     if wrong := summary.get("wrong_settings"):
         yield f"Warning: {'; '.join(wrong)}; {CALIBRATE}."
+    for section, values in suggested.items():
+        yield f"To use the estimate directly, put `{yaml_line({section: values})}` in a file for --config."
     suspicions = describe_suspicions(summary.get("faulty", {}), summary.get("configuration", {}).get("beacons", ()))
     for what, advice in (*describe_late_ranges(calibration), *suspicions, *describe_stalls(summary.get("stalls", {}))):
         yield f"Warning: {what}. {as_sentences(advice)}"

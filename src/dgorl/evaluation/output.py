@@ -27,7 +27,7 @@ from dgorl.evaluation.exchanges import summarize_exchanges
 from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.records import PairRecord, Records
-from dgorl.evaluation.sensors import as_rows, describe_wrong_settings
+from dgorl.evaluation.sensors import as_rows, describe_wrong_settings, suggest_settings
 from dgorl.evaluation.stalls import find_stalls
 from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.io.text import as_dict
@@ -92,6 +92,7 @@ def write(
         **summarize(records),
         "calibration": calibration,
         **({"wrong_settings": wrong} if (wrong := describe_wrong_settings(calibration, configuration)) else {}),
+        **({"suggested_settings": suggest_settings(calibration, configuration)} if wrong else {}),
         "odometry": dict(records.calibrations[-1].odometry) if records.calibrations else {},
         "suspected": find_suspicions(records.between_robots()),
         "faulty": find_suspicions(records.between_robots(), with_cleared=False),

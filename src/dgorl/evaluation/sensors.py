@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from math import log
 from operator import mul, sub
 from statistics import median
 from typing import Any, NamedTuple
@@ -24,6 +25,8 @@ CALIBRATE = "let `dgorl calibrate` measure that over the whole log"
 PLURALS = {"position": "odometry positions", "heading": "odometry headings", "rssi": "RSSI measurements"}
 MAX_UNREPORTED_DELAY_S = 0.25
 """The user is told if ranges lag the odometry by more than this, which is more than a driver's usual latency."""
+SIGNIFICANT_SIGMAS = 4.0
+"""An odometry scale that is this many standard deviations from 1 is wrong, even if it is still imprecise."""
 NOISE = "_noise"
 """The suffix of the calibration parameters that scale a sensor's configured standard deviation."""
 
@@ -40,6 +43,15 @@ class Setting(NamedTuple):
     threshold: float
     unit: str
     corrected: Callable[[float, float], float]
+
+
+class WrongSetting(NamedTuple):
+    """A setting that is far from its estimate. ``path`` holds its keys in a configuration file."""
+
+    path: tuple[str, ...]
+    used: float
+    suggested: float
+    unit: str
 
 
 SETTINGS: Mapping[str, Setting] = {
@@ -106,25 +118,54 @@ def _advise_on_high_noise(kind: str) -> str:
 
 
 def describe_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Configuration) -> list[str]:
-    """Return a clause for each sensor setting that online calibration found to be far from the truth.
+    """Return a clause for each setting that :func:`find_wrong_settings` finds."""
+    return [
+        f"{'.'.join(each.path)} is about {each.suggested:.2g}{each.unit}, not {each.used:g}"
+        for each in find_wrong_settings(rows, configuration)
+    ]
+
+
+def suggest_settings(rows: Iterable[Mapping[str, Any]], configuration: Configuration) -> dict[str, Any]:
+    """Return the corrections of those settings as nested data, in the form of a configuration file."""
+    settings: dict[str, Any] = {}
+    for each in find_wrong_settings(rows, configuration):
+        section = settings
+        for key in each.path[:-1]:
+            section = section.setdefault(key, {})
+        section[each.path[-1]] = float(f"{each.suggested:.2g}")
+    return settings
+
+
+def find_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Configuration) -> list[WrongSetting]:
+    """Return each sensor setting that online calibration found to be far from the truth.
 
     ``rows`` come from :func:`as_rows`. They are relative to the scales in effect, which an odometry type may set.
     A scale is given for one robot, because a value under ``motion`` would also apply to robots of another kind.
     """
-    learned: dict[tuple[str, Setting], list[tuple[float, float]]] = {}
+    learned: dict[tuple[tuple[str, ...], Setting], list[tuple[float, float]]] = {}
     for row in rows:
         setting, robot = SETTINGS.get(row["parameter"]), row["robot"]
-        if row["released"] and setting and setting.name not in configuration.devices.get(robot, {}):
+        if setting and _is_evidence(row, setting):
             is_own = setting.section == "devices"
             section = motion_settings(configuration, robot) if is_own else getattr(configuration, setting.section)
-            used, owner = getattr(section, setting.name), f"devices.{robot}" if is_own else setting.section
+            used, owner = getattr(section, setting.name), ("devices", robot) if is_own else (setting.section,)
             learned.setdefault((owner, setting), []).append((used, setting.corrected(used, row["value"])))
     found = []
-    for (owner, setting), values in learned.items():
+    for (keys, setting), values in learned.items():
         used, suggested = map(median, zip(*values, strict=True))
         if abs(suggested - used) > setting.threshold * (used if setting.corrected is mul else 1.0):
-            found.append(f"{owner}.{setting.name} is about {suggested:.2g}{setting.unit}, not {used:g}")
+            found.append(WrongSetting((*keys, setting.name), used, suggested, setting.unit))
     return found
+
+
+def _is_evidence(row: Mapping[str, Any], setting: Setting) -> bool:
+    """Return whether an estimated parameter is certain enough to judge its setting.
+
+    A wrong scale makes the odometry look noisy, so it may never become precise enough to count as ``released``.
+    """
+    if row["released"] or setting.section != "devices":
+        return bool(row["released"])
+    return bool(row["value"] > 0 and abs(log(row["value"])) > SIGNIFICANT_SIGMAS * row["sigma"] / row["value"])
 
 
 def describe_late_ranges(rows: Iterable[Mapping[str, Any]]) -> list[tuple[str, str]]:

@@ -87,7 +87,8 @@ def test_a_scale_is_advised_on_top_of_the_odometry_type() -> None:
     rows = as_rows(TeamCalibration(5.0, (LearnedParameter("turn_scale", ("r1",), 1.65, 0.1, True),), ()))
     skid = Configuration(odometry={"default": "skid_steer"})
     assert describe_wrong_settings(rows, skid) == ["devices.r1.angular_scale is about 0.99, not 0.6"]
-    assert not describe_wrong_settings(rows, merge(skid, {"devices": {"r1": {"angular_scale": 0.6}}}, "the test"))
+    own = merge(skid, {"devices": {"r1": {"angular_scale": 0.8}}}, "the test")
+    assert describe_wrong_settings(rows, own) == ["devices.r1.angular_scale is about 1.3, not 0.8"]
 
 
 def test_the_odometry_types_are_listed_by_robot() -> None:
