@@ -177,7 +177,7 @@ nb::tuple bodies(const Window& window, std::size_t source) {
 }
 
 nb::tuple propagate_window(const Window& window, nb::handle optimum, nb::handle newest, nb::handle considered,
-                           nb::handle external, double now) {
+                           double now) {
   const std::vector<Pose> poses =
       to_poses(RowArgument<3>("poses", optimum, static_cast<nb::ssize_t>(window.initial.size())));
   Matrix covariance = joint_covariance(newest, static_cast<nb::ssize_t>(window.spans.size()));
@@ -186,8 +186,6 @@ nb::tuple propagate_window(const Window& window, nb::handle optimum, nb::handle 
     const Argument<std::int64_t> keyframes("considered.keyframes", considered[0], {n});
     covariance += move_to_newest(window, poses, {keyframes.data(), n}, joint_covariance(considered[1], n));
   }
-  if (!external.is_none())
-    subtract_absorbed_noise(window, poses, IndexArgument("external", external), covariance);
   const Team team = propagate_team(window, poses, covariance, now);
   return nb::make_tuple(to_numpy(team.poses), to_numpy(team.covariance));
 }
@@ -234,8 +232,7 @@ void bind_window(nb::module_& m) {
       .def("discarded", &discarded, "source"_a, "since"_a)
       .def("count_nlos", &count_nlos, "source"_a)
       .def("bodies", &bodies, "source"_a)
-      .def("propagate", &propagate_window, "poses"_a, "covariance"_a, "considered"_a.none(),
-           "external"_a.none(), "now"_a);
+      .def("propagate", &propagate_window, "poses"_a, "covariance"_a, "considered"_a.none(), "now"_a);
   nb::class_<Builder>(m, "Component")
       .def(nb::init<bool, nb::handle, std::array<double, 2>>(), "world"_a, "motion"_a, "radio"_a)
       .def("add_member", &add_member, "segment"_a, "first"_a, "poses"_a, "is_beacon"_a,

@@ -493,7 +493,6 @@ class Window:
         poses: ArrayLike,
         covariance: ArrayLike,
         considered: tuple[_Indices, _Array] | None,
-        external: ArrayLike | None,
         now: float,
     ) -> tuple[_Array, _Array]:
         """Propagate every robot's newest pose to ``now`` (seconds), and return these poses and their joint covariance.
@@ -502,8 +501,6 @@ class Window:
         poses of its n trajectory segments. If the world frame is part of the window, it comes last in the results.
 
         ``considered`` adds the uncertainty of the calibration; see ``graph.propagation.ConsiderCovariance``.
-        ``external`` lists the poses that factors outside this window involve, and None means that any pose may be
-        involved. It determines where odometry noise that the measurements have already absorbed can be subtracted.
         """
 
 @final

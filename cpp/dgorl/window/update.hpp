@@ -10,13 +10,6 @@ namespace dgorl {
 Matrix move_to_newest(const Window& window, const std::vector<Pose>& poses, const Indices& keyframes,
                       const Matrix& covariance);
 
-// Removes odometry noise that the covariance of the newest poses would count twice. A measurement is attached
-// to the preceding keyframe, so that pose already absorbs the odometry error up to the measurement time. This
-// function subtracts that fraction of the noise of the step that contains a robot's last measurements.
-// `external` lists the poses that factors outside the window involve.
-void subtract_absorbed_noise(const Window& window, const std::vector<Pose>& poses, const Indices& external,
-                             Matrix& covariance);
-
 // The poses of the members, followed by the world if present, with the joint covariance of their right
 // perturbations.
 struct Team {

@@ -70,7 +70,7 @@ def test_close_passes_are_local_minima_of_the_distance(seed: int) -> None:
             "factor: must be",
         ),
         (
-            lambda: side_by_side().window(0.0, 2.0).propagate(np.zeros((9, 3)), np.eye(6), None, None, 2.0),
+            lambda: side_by_side().window(0.0, 2.0).propagate(np.zeros((9, 3)), np.eye(6), None, 2.0),
             "must have shape",
         ),
         (lambda: _core.invert_3x3(np.eye(4)), "must be matrices"),

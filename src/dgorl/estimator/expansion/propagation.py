@@ -93,4 +93,4 @@ def _propagate_to_now(step: Step, hypothesis_set: HypothesisSet, hypothesis: Hyp
     solution = Solution(optima.poses[0], float(optima.cost[0]), 0, "converged", optima.covariance[0])
     mass = hypothesis.mass + float(optima.mass[0]) - hypothesis.recent_mass
     considered = hypothesis.considered if recent.segments == hypothesis.component.segments else None
-    return mass, propagate_team(graph.window, step.g, solution, considered, held=True)
+    return mass, propagate_team(graph.window, step.g, solution, considered)

@@ -15,8 +15,6 @@ from functools import cached_property
 from itertools import islice
 from typing import NamedTuple
 
-import numpy as np
-
 from dgorl import _core, se2
 from dgorl.configuration import Configuration
 from dgorl.estimator.graph.component import Component
@@ -180,18 +178,13 @@ class ConsiderCovariance(NamedTuple):
 
 
 def propagate_team(
-    window: Window, now: float, solution: Solution, considered: ConsiderCovariance | None = None, *, held: bool = False
+    window: Window, now: float, solution: Solution, considered: ConsiderCovariance | None = None
 ) -> TeamState:
     """Propagate every robot from its newest keyframe to ``now`` seconds, by odometry and then by prediction.
 
-    ``solution`` is the optimum of the window, with the joint covariance (3n, 3n) of its newest poses. Set ``held`` if
-    an additional prior constrains these poses. The noise of the last odometry steps is then not a separate term of that
-    covariance, and no correction is made for it.
+    ``solution`` is the optimum of the window, with the joint covariance (3n, 3n) of its newest poses.
     """
     assert window.core is not None
-    linked = np.array([k for prior in window.problem.priors for k in (prior.reference, *prior.members)], np.int64)
-    poses, covariance = window.core.propagate(
-        solution.poses, solution.covariance, considered, None if held else linked, now
-    )
+    poses, covariance = window.core.propagate(solution.poses, solution.covariance, considered, now)
     members = tuple(window.layout) + (WORLD_KEY,) * (window.world is not None)
     return TeamState(now, members, poses, covariance, window.core, solution, lambda: window)

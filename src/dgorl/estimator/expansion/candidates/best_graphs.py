@@ -112,16 +112,6 @@ class BestGraphs(Iterator[Graph]):
         ]
 
 
-def best_graphs(
-    unary: Sequence[Array],
-    pairwise: Pairwise,
-    limit: int = SEARCH.max_expansions,
-    width: int = SEARCH.fallback_beam_width,
-) -> BestGraphs:
-    """Iterate over the combinations of one candidate pose per robot, best first. See :class:`BestGraphs`."""
-    return BestGraphs(unary, pairwise, limit, width)
-
-
 def _check(unary: Sequence[Array], pairwise: Pairwise) -> tuple[list[Array], dict[tuple[int, int], Array]]:
     scores = [np.asarray(u, dtype=float) for u in unary]
     pairs = {key: np.asarray(theta, dtype=float) for key, theta in pairwise.items()}

@@ -16,7 +16,7 @@ from random import Random
 import numpy as np
 
 from dgorl import se2
-from dgorl.estimator.expansion.candidates.best_graphs import best_graphs
+from dgorl.estimator.expansion.candidates.best_graphs import BestGraphs
 from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements
 from dgorl.estimator.expansion.candidates.candidates import Candidates, candidates, compatibility
 from dgorl.estimator.expansion.guesses.reflections import Reflections, relative_to_first
@@ -50,7 +50,7 @@ def search_from_scratch(shapes: Shapes, k: int) -> Array:
         for y, b in enumerate(members) for x, a in enumerate(members[:y])
     }  # fmt: skip
     arrangements, scores = [], []
-    for score, chosen in islice(best_graphs(unary, pairwise), SEARCH.max_candidate_graphs):
+    for score, chosen in islice(BestGraphs(unary, pairwise), SEARCH.max_candidate_graphs):
         arrangement = np.zeros((shapes.size, 3))
         for j, c in zip(members, chosen, strict=True):
             arrangement[j] = poses_by_body[j].poses[c]

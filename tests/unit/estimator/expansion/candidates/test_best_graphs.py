@@ -8,7 +8,7 @@ from itertools import pairwise as successive
 import numpy as np
 import pytest
 
-from dgorl.estimator.expansion.candidates.best_graphs import best_graphs
+from dgorl.estimator.expansion.candidates.best_graphs import BestGraphs
 from dgorl.estimator.expansion.tuning import SEARCH
 from tests.support.brute_force import brute_force
 
@@ -62,13 +62,13 @@ def geometry(rng: np.random.Generator, n: int = 12, k: int = 5, sigma: float = 0
 def test_the_order_matches_brute_force():
     for seed in range(1000):
         unary, pairwise = tables(seed)
-        assert list(best_graphs(unary, pairwise)) == brute_force(unary, pairwise), seed
+        assert list(BestGraphs(unary, pairwise)) == brute_force(unary, pairwise), seed
 
 
 def test_scores_are_the_sums_of_the_tables():
     for seed in range(0, 200, 7):
         unary, pairwise = tables(seed)
-        for score, chosen in islice(best_graphs(unary, pairwise), 20):
+        for score, chosen in islice(BestGraphs(unary, pairwise), 20):
             terms = [u[a] for u, a in zip(unary, chosen, strict=True)]
             terms += [theta[chosen[i], chosen[j]] for (i, j), theta in pairwise.items()]
             assert score == pytest.approx(sum(terms), rel=1e-12, abs=1e-9)
@@ -78,7 +78,7 @@ def test_scores_are_the_sums_of_the_tables():
 def test_few_partial_graphs_are_expanded(density):
     expanded = []
     for seed in range(25):
-        graphs = best_graphs(*geometry(np.random.default_rng(seed), density=density))
+        graphs = BestGraphs(*geometry(np.random.default_rng(seed), density=density))
         result = list(islice(graphs, 10))
         assert all(a[0] >= b[0] for a, b in successive(result))
         assert len({chosen for _, chosen in result}) == 10
@@ -129,7 +129,7 @@ def test_beyond_the_expansion_limit_results_stay_sorted_distinct_and_correctly_s
     for seed in range(300):
         unary, pairwise = tables(seed)
         all_graphs = brute_force(unary, pairwise)
-        graphs = best_graphs(unary, pairwise, limit, width)
+        graphs = BestGraphs(unary, pairwise, limit, width)
         exact = []
         for graph in graphs:
             if graphs.expanded > limit:  # The beam search has taken over.
@@ -152,14 +152,14 @@ def test_beyond_the_expansion_limit_results_stay_sorted_distinct_and_correctly_s
 def test_beyond_the_expansion_limit_the_search_is_a_beam_search(width):
     for seed in range(100):
         unary, pairwise = integer_tables(seed)
-        result = [(-score, chosen) for score, chosen in best_graphs(unary, pairwise, 0, width)]
+        result = [(-score, chosen) for score, chosen in BestGraphs(unary, pairwise, 0, width)]
         assert result == reference_beam(unary, pairwise, width), seed
 
 
 def test_a_beam_that_drops_nothing_is_exact():
     for seed in range(100):
         unary, pairwise = tables(seed)
-        assert list(best_graphs(unary, pairwise, seed % 9, 10**6)) == brute_force(unary, pairwise), seed
+        assert list(BestGraphs(unary, pairwise, seed % 9, 10**6)) == brute_force(unary, pairwise), seed
 
 
 @pytest.mark.slow
@@ -169,7 +169,7 @@ def test_a_large_team_with_nearly_tied_scores_respects_the_expansion_limit():
     for n in (30, 45):
         unary, pairwise = geometry(rng, n=n, density=0.3)
         pairwise = {pair: np.maximum(t, -2.0) for pair, t in pairwise.items()}
-        graphs = best_graphs(unary, pairwise)
+        graphs = BestGraphs(unary, pairwise)
         result = list(islice(graphs, 20))
         assert SEARCH.max_expansions < graphs.expanded <= SEARCH.max_expansions + SEARCH.fallback_beam_width * n
         assert len({chosen for _, chosen in result}) == 20
@@ -178,21 +178,21 @@ def test_a_large_team_with_nearly_tied_scores_respects_the_expansion_limit():
 
 
 def test_ties_are_yielded_lazily_in_candidate_order():
-    graphs = best_graphs([np.zeros(5)] * 12, {})
+    graphs = BestGraphs([np.zeros(5)] * 12, {})
     assert [chosen[-2:] for _, chosen in islice(graphs, 6)] == [(0, 0), (0, 1), (0, 2), (0, 3), (0, 4), (1, 0)]
     assert graphs.expanded < 20
 
 
 def test_a_team_of_one_and_an_impossible_team():
-    assert list(best_graphs([], {})) == [(0.0, ())]
-    assert list(best_graphs([np.array([-np.inf, -np.inf])], {})) == []
-    assert list(best_graphs([np.zeros(2)] * 2, {(0, 1): np.full((2, 2), -np.inf)})) == []
+    assert list(BestGraphs([], {})) == [(0.0, ())]
+    assert list(BestGraphs([np.array([-np.inf, -np.inf])], {})) == []
+    assert list(BestGraphs([np.zeros(2)] * 2, {(0, 1): np.full((2, 2), -np.inf)})) == []
 
 
 def test_inputs_are_not_modified():
     unary, pairwise = tables(3)
     before = [u.copy() for u in unary], {key: theta.copy() for key, theta in pairwise.items()}
-    list(best_graphs(unary, pairwise))
+    list(BestGraphs(unary, pairwise))
     assert all(np.array_equal(a, b) for a, b in zip(unary, before[0], strict=True))
     assert all(np.array_equal(pairwise[key], before[1][key]) for key in pairwise)
 
@@ -209,4 +209,4 @@ def test_inputs_are_not_modified():
 )
 def test_invalid_tables_are_refused(unary, pairwise, message):
     with pytest.raises(ValueError, match=message):
-        best_graphs(unary, pairwise)
+        BestGraphs(unary, pairwise)
