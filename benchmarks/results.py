@@ -23,6 +23,7 @@ from benchmarks import (
     live,
     paper,
     population,
+    prediction,
     reading,
     real_teams,
     recordings,
@@ -50,13 +51,14 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "tags": tags.measure,
     "active": active.measure,
     "speed": speed.measure,
+    "prediction": prediction.measure,
     "latency": live.measure,
     "memory": live.measure_memory,
     "fleet": live.measure_fleet,
     "reading": reading.measure,
 }
 NEEDS_DATA = {"recordings", "smoothing", "every_update", "fleet", "reading"}
-TIMED = {"smoothing", "every_update", "tags", "speed", "latency", "memory", "fleet", "reading"}
+TIMED = {"smoothing", "every_update", "tags", "speed", "prediction", "latency", "memory", "fleet", "reading"}
 """The sections whose figures depend on the machine."""
 
 

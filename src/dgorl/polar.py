@@ -31,7 +31,7 @@ class _Doubts(NamedTuple):
     """
 
 
-# A located pose was too far in only two updates, so its first value is chosen. Its second and its fourth are negligible.
+# A located pose was too far in only two updates, so its first value is chosen. The zeros are negligible.
 _OF_LOCATED = _Doubts(
     shorter_ranges=0.5, within_bounds=0.0, longer_ranges=0.16, without_ranges=0.0, unnoticed_excess_m=0.02
 )

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dgorl import _core, se2
-from dgorl.estimator.expansion.candidates.best_graphs import best_graphs
+from dgorl.estimator.expansion.candidates.best_graphs import BestGraphs
 from tests.support.brute_force import brute_force
 
 Edges = frozenset[tuple[int, int]]
@@ -35,7 +35,7 @@ def test_the_best_candidate_graph_is_as_hard_as_a_largest_independent_set(graph:
     n, edges = graph
     unary = [np.array([0.0, 1.0])] * n
     tables = {edge: np.array([[0.0, 0.0], [0.0, -float(n + 1)]]) for edge in edges}
-    score, chosen = next(iter(best_graphs(unary, tables)))
+    score, chosen = next(iter(BestGraphs(unary, tables)))
     assert score == largest_independent_set(n, edges)
     assert not edges & set(combinations(np.flatnonzero(chosen).tolist(), 2))
 

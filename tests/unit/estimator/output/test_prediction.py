@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import threading
 from dataclasses import replace
 from functools import partial
@@ -153,6 +154,26 @@ def test_a_prediction_does_not_wait_for_an_update_in_another_thread(localizer):
         thread.start()
         thread.join(60)
         assert [estimate.stamp for estimate in results] == [2.1]
+
+
+def test_the_tracker_lets_other_threads_run():
+    log, localizer = simulate(Scenario(robots=3, steps=20, sensors=("range",))), Localizer("r1")
+    for m in (*start_priors(log.starts), *log.measurements):
+        localizer.add(m)
+    localizer.update(10.0)
+    (track,) = localizer.team.checkpoint.tracks
+    loaded, go, woken, interval = track.load(localizer.team.history, ()), threading.Event(), [], sys.getswitchinterval()
+    sys.setswitchinterval(1000.0)  # Python itself then never hands over the GIL.
+    try:
+        threading.Thread(target=lambda: woken.append(go.wait()), daemon=True).start()
+        go.set()
+        for _ in range(500):
+            if not woken:
+                track.core.forget()
+                track.core.run(loaded, 10.0)
+        assert woken
+    finally:
+        sys.setswitchinterval(interval)
 
 
 def test_before_the_first_update_every_peer_is_isolated():
