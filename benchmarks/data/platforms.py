@@ -48,7 +48,5 @@ PLATFORMS: Mapping[str, Platform] = {
     ),
     "b21": Platform(converters.convert_b21, "differential", seconds=80, area_m=10, is_fitted=False),
     "pioneer": Platform(converters.convert_pioneer, "differential", seconds=100, area_m=10, is_fitted=False),
-    "woods": Platform(
-        converters.convert_woods, "differential", seconds=110, area_m=6, is_fitted=False, has_twists=True
-    ),
+    "woods": Platform(converters.convert_woods, "differential", seconds=110, area_m=6, has_twists=True),
 }

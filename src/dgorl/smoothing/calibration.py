@@ -44,8 +44,11 @@ from dgorl.se2 import Array
 from dgorl.smoothing.matrices import BlockDiagonal, invert_definite
 from dgorl.smoothing.tuning import SMOOTHING
 
-_HELD_IN_PAIRS = frozenset(ODOMETRY_PARAMETERS) - {"speed_scale", "turn_scale", "spot_turn_scale", *GYRO_PARAMETERS} | {
-    OFFSET.name
+_HELD_IN_PAIRS = {*ODOMETRY_PARAMETERS, OFFSET.name} - {
+    "speed_scale",
+    "turn_scale",
+    "spot_turn_scale",
+    *GYRO_PARAMETERS,
 }
 """The graph of two robots cannot calibrate these parameters. They could make the mirror image of the poses fit, and the
 slow errors of a single link, which the graph lacks, would pass for an offset.
