@@ -95,7 +95,7 @@ void bind_adders(nb::class_<Graph>& graph) {
             const std::vector<Pose> at = self.poses(RowArgument<3>("poses", poses), "poses");
             std::vector<double> out;
             for (const auto& pull : self.pulls(group, at.data(), Weighting::kIrls)) out.push_back(pull.nlos);
-            return to_numpy(std::move(out));
+            return to_numpy(out);
           },
           "poses"_a, "group"_a)
       .def("add_rssi", &add_rssi, "i"_a, "j"_a, "at_i"_a, "at_j"_a, "height"_a, "rssi"_a, "rssi_at_1m"_a,

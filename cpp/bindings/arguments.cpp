@@ -1,7 +1,7 @@
 #include "arguments.hpp"
 
-#include <nanobind/ndarray.h>
 #include <nanobind/stl/string.h>
+#include <nanobind/stl/vector.h>
 
 #include <algorithm>
 #include <cstring>
@@ -66,13 +66,17 @@ std::string describe(const std::vector<nb::ssize_t>& shape) {
   return out + (shape.size() == 1 ? ",)" : ")");
 }
 
+// Most results are small, and copying them is faster than lending their memory to NumPy.
 template <class T>
-nb::object own(std::vector<T> values, const std::vector<std::size_t>& shape) {
-  auto holder = std::make_unique<std::vector<T>>(std::move(values));
-  T* data = holder->data();
-  nb::capsule owner(holder.release(), [](void* p) noexcept { delete static_cast<std::vector<T>*>(p); });
-  static T none{};  // The data pointer of an empty vector may be null.
-  return nb::cast(nb::ndarray<nb::numpy, T>(data ? data : &none, shape.size(), shape.data(), owner));
+nb::object copy_of(const T* values, const std::vector<std::size_t>& shape) {
+  static nb::handle empty;  // The GIL guards it. An initializer would hold a lock during the import.
+  if (!empty.is_valid()) empty = nb::object(nb::module_::import_("numpy").attr("empty")).release();
+  nb::object array = std::is_same_v<T, double> ? empty(shape) : empty(shape, "i8");
+  Py_buffer view;
+  if (PyObject_GetBuffer(array.ptr(), &view, PyBUF_WRITABLE) != 0) throw nb::python_error();
+  std::copy_n(values, view.len / sizeof(T), static_cast<T*>(view.buf));
+  PyBuffer_Release(&view);
+  return array;
 }
 
 }  // namespace
@@ -103,8 +107,8 @@ template class Argument<double>;
 template class Argument<std::int64_t>;
 template class Argument<bool>;
 
-nb::object to_numpy(std::vector<double> values, std::vector<std::size_t> shape) {
-  return own(std::move(values), shape);
+nb::object to_numpy(const std::vector<double>& values, const std::vector<std::size_t>& shape) {
+  return copy_of(values.data(), shape);
 }
 
 MotionModel motion_model(nb::handle values) {
@@ -142,41 +146,30 @@ nb::object to_numpy(const std::vector<Pose>& poses) {
   std::vector<double> out;
   out.reserve(3 * poses.size());
   for (const Pose& p : poses) out.insert(out.end(), {p.x, p.y, p.theta});
-  return to_numpy(std::move(out), {poses.size(), 3});
+  return to_numpy(out, {poses.size(), 3});
 }
 
-nb::object to_numpy(std::vector<double> values) {
-  const std::size_t size = values.size();
-  return own(std::move(values), {size});
+nb::object to_numpy(const std::vector<double>& values) { return copy_of(values.data(), {values.size()}); }
+
+nb::object to_numpy(const std::vector<std::int64_t>& values) {
+  return copy_of(values.data(), {values.size()});
 }
 
 nb::object to_numpy(const std::vector<Vector3>& vectors) {
-  const Column all = rows<1>(vectors);
-  return own(std::vector<double>(all.data(), all.data() + all.size()), {vectors.size(), 3});
+  return copy_of(rows<1>(vectors).data(), {vectors.size(), 3});
 }
 
 nb::object to_numpy(const std::vector<Matrix3>& symmetric) {
-  const Column all = rows<1>(symmetric);
-  return own(std::vector<double>(all.data(), all.data() + all.size()), {symmetric.size(), 3, 3});
+  return copy_of(rows<1>(symmetric).data(), {symmetric.size(), 3, 3});
 }
 
 nb::object to_numpy(const Eigen::MatrixXd& matrix) {
   const auto rows = static_cast<std::size_t>(matrix.rows()), cols = static_cast<std::size_t>(matrix.cols());
-  std::vector<double> values(rows * cols);
-  for (std::size_t r = 0; r < rows; ++r)
-    for (std::size_t c = 0; c < cols; ++c)
-      values[r * cols + c] = matrix(static_cast<Eigen::Index>(r), static_cast<Eigen::Index>(c));
-  return own(std::move(values), {rows, cols});
+  return copy_of(Eigen::MatrixXd(matrix.transpose()).data(), {rows, cols});
 }
 
 nb::object to_numpy(const Eigen::VectorXd& vector) {
-  return own(std::vector<double>(vector.data(), vector.data() + vector.size()),
-             {static_cast<std::size_t>(vector.size())});
-}
-
-nb::object to_numpy(std::vector<std::int64_t> values) {
-  const std::size_t size = values.size();
-  return own(std::move(values), {size});
+  return copy_of(vector.data(), {static_cast<std::size_t>(vector.size())});
 }
 
 std::string bytes_of(nb::handle name) {

@@ -75,20 +75,20 @@ std::vector<Pose> to_poses(const RowArgument<3>& rows);
 Eigen::MatrixXd joint_covariance(nb::handle covariance, nb::ssize_t poses);
 
 // These functions convert results to NumPy arrays.
-nb::object to_numpy(std::vector<double> values);
+nb::object to_numpy(const std::vector<double>& values);
 nb::object to_numpy(const std::vector<Pose>& poses);
 nb::object to_numpy(const std::vector<Vector3>& vectors);
 nb::object to_numpy(const std::vector<Matrix3>& symmetric);
-nb::object to_numpy(std::vector<double> values, std::vector<std::size_t> shape);
+nb::object to_numpy(const std::vector<double>& values, const std::vector<std::size_t>& shape);
 nb::object to_numpy(const Eigen::MatrixXd& matrix);
 nb::object to_numpy(const Eigen::VectorXd& vector);
-nb::object to_numpy(std::vector<std::int64_t> values);
+nb::object to_numpy(const std::vector<std::int64_t>& values);
 
 template <std::size_t Columns>
 nb::object to_numpy(const std::vector<std::array<double, Columns>>& rows) {
   std::vector<double> values;
   for (const auto& row : rows) values.insert(values.end(), row.begin(), row.end());
-  return to_numpy(std::move(values), {rows.size(), Columns});
+  return to_numpy(values, {rows.size(), Columns});
 }
 
 // Encodes a robot name, which may be any Python string, even one with unpaired surrogates. The bytes sort in

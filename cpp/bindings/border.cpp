@@ -61,8 +61,8 @@ nb::tuple optimize_border(Border& border, nb::handle initial, nb::handle start, 
       for (const Pose& p : x) poses.insert(poses.end(), {p.x, p.y, p.theta});
     }
   }
-  return nb::make_tuple(to_numpy(std::move(poses), batch.all_poses.shape()),
-                        to_numpy(std::move(values), batch.all_values.shape()), to_numpy(std::move(costs)));
+  return nb::make_tuple(to_numpy(poses, batch.all_poses.shape()), to_numpy(values, batch.all_values.shape()),
+                        to_numpy(costs));
 }
 
 nb::tuple border_evidence(Border& border, nb::handle poses, nb::handle values, nb::handle select,
@@ -83,8 +83,7 @@ nb::tuple border_evidence(Border& border, nb::handle poses, nb::handle values, n
     }
   }
   const std::vector<std::size_t> shape{batch.size(), 3 * selected.size(), 3 * selected.size()};
-  return nb::make_tuple(to_numpy(std::move(determinants)), to_numpy(std::move(covariances), shape),
-                        to_numpy(std::move(considered), shape));
+  return nb::make_tuple(to_numpy(determinants), to_numpy(covariances, shape), to_numpy(considered, shape));
 }
 
 nb::tuple eliminate(Border& border, nb::handle poses, nb::handle select) {

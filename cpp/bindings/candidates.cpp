@@ -65,8 +65,8 @@ nb::tuple candidates_of(const Graph& graph, const Graph& inflated, nb::handle ri
     }
   }
   const std::size_t count = found.poses.size();
-  return nb::make_tuple(to_numpy(std::move(poses), {count, 3}), to_numpy(std::move(found.mass), {count}),
-                        to_numpy(std::move(covariance), {count, 3, 3}));
+  return nb::make_tuple(to_numpy(poses, {count, 3}), to_numpy(found.mass, {count}),
+                        to_numpy(covariance, {count, 3, 3}));
 }
 
 }  // namespace

@@ -25,6 +25,10 @@ struct Solution {
   nb::object poses, cost, iterations, reason, covariance;
 };
 
+std::vector<Pose> poses_of(const Graph& graph, nb::handle poses, const char* name = "poses") {
+  return graph.poses(RowArgument<3>(name, poses, graph.layout().poses()), name);
+}
+
 // Returns the b-th set of poses of a batch (B, N, 3).
 std::vector<Pose> start(const Graph& graph, const Argument<double>& starts, std::size_t b, const char* name) {
   const std::size_t n = starts.extent(1);
@@ -54,8 +58,8 @@ Solution optimize(const Graph& graph, nb::handle initial, int max_iterations, do
       reason.emplace_back(name(result.reason));
     }
   }
-  return {to_numpy(std::move(poses), {batch, n, 3}), to_numpy(std::move(cost), {batch}),
-          to_numpy(std::move(iterations)), nb::cast(reason), nb::none()};
+  return {to_numpy(poses, {batch, n, 3}), to_numpy(cost, {batch}), to_numpy(iterations), nb::cast(reason),
+          nb::none()};
 }
 
 Solution solve(const Graph& graph, nb::handle initial, nb::handle select, int max_iterations,
@@ -76,92 +80,58 @@ Solution solve(const Graph& graph, nb::handle initial, nb::handle select, int ma
     append(x, poses);
   }
   const auto n = static_cast<std::size_t>(graph.layout().poses());
-  return {to_numpy(std::move(poses), {1, n, 3}), to_numpy(std::vector<double>{result.cost}, {1}),
+  return {to_numpy(poses, {1, n, 3}), to_numpy(std::vector<double>{result.cost}, {1}),
           to_numpy(std::vector<std::int64_t>{result.iterations}),
           nb::cast(std::vector<std::string>{name(result.reason)}), to_numpy(covariance)};
 }
 
 nb::object covariance(const Graph& graph, nb::handle poses, nb::handle select) {
-  const RowArgument<3> at("poses", poses, graph.layout().poses());
+  const std::vector<Pose> x = poses_of(graph, poses);
   const std::vector<int> selected = checked_selection(graph.layout(), IndexArgument("select", select));
-  Matrix out;
-  {
-    const nb::gil_scoped_release unlocked;
-    const std::vector<Pose> x = graph.poses(at, "poses");
-    out = Optimizer(graph).covariance(x, selected);
-  }
-  return to_numpy(out);
+  return to_numpy(without_gil([&] { return Optimizer(graph).covariance(x, selected); }));
 }
 
 nb::object pair_covariances(const Graph& graph, nb::handle poses, nb::handle first, nb::handle second) {
-  const RowArgument<3> at("poses", poses, graph.layout().poses());
+  const std::vector<Pose> x = poses_of(graph, poses);
   const std::vector<int> one = checked_selection(graph.layout(), IndexArgument("first", first), "first");
   const std::vector<int> two = checked_selection(graph.layout(), IndexArgument("second", second), "second");
   if (one.size() != two.size()) throw std::invalid_argument("second: must have one entry per entry of first");
-  const std::size_t pairs = one.size();
-  std::vector<double> out;
-  {
-    const nb::gil_scoped_release unlocked;
-    const std::vector<Pose> x = graph.poses(at, "poses");
-    const Matrix found = Optimizer(graph).pair_covariances(x, one, two);
-    out.reserve(36 * pairs);
-    for (Eigen::Index r = 0; r < found.rows(); ++r)
-      for (Eigen::Index c = 0; c < 6; ++c) out.push_back(found(r, c));
-  }
-  return to_numpy(std::move(out), {pairs, 6, 6});
+  const Matrix found = without_gil([&] { return Optimizer(graph).pair_covariances(x, one, two); });
+  return to_numpy(found).attr("reshape")(one.size(), 6, 6);
 }
 
 nb::object sum_variances(const Graph& graph, nb::handle poses, nb::handle ends, nb::handle jacobians,
                          nb::handle sums, int count) {
   const Layout& layout = graph.layout();
-  const RowArgument<3> at("poses", poses, layout.poses());
+  const std::vector<Pose> x = poses_of(graph, poses);
   const RowArgument<6> rows("jacobians", jacobians);
   const Argument<std::int64_t> pairs("ends", ends, {rows.rows(), 2}), sum("sums", sums, {rows.rows()});
   const std::vector<int> both = checked_selection(layout, {pairs.data(), 2 * rows.rows()}, "ends");
   if (count < 0 ||
       std::any_of(sum.data(), sum.data() + sum.rows(), [&](auto k) { return k < 0 || k >= count; }))
     throw std::invalid_argument("sums: index out of range");
-  Vector out;
-  {
-    const nb::gil_scoped_release unlocked;
-    RightHandSides combinations(count, layout.variables());
-    for (std::size_t k = 0; k < both.size(); ++k)
-      if (!layout.fixed(both[k]))
-        combinations.matrix().block<1, 3>(sum.data()[k / 2], layout.start(both[k])) +=
-            Eigen::RowVector3d(rows.data() + 3 * k);
-    out = combination_variances(graph, graph.poses(at, "poses").data(), std::move(combinations));
-  }
-  return to_numpy(out);
+  RightHandSides combinations(count, layout.variables());
+  for (std::size_t k = 0; k < both.size(); ++k)
+    if (!layout.fixed(both[k]))
+      combinations.matrix().block<1, 3>(sum.data()[k / 2], layout.start(both[k])) +=
+          Eigen::RowVector3d(rows.data() + 3 * k);
+  return to_numpy(
+      without_gil([&] { return combination_variances(graph, x.data(), std::move(combinations)); }));
 }
 
 nb::object gauss_newton_step(const Graph& graph, nb::handle poses) {
-  const std::vector<Pose> x = graph.poses(RowArgument<3>("poses", poses, graph.layout().poses()), "poses");
+  const std::vector<Pose> x = poses_of(graph, poses);
   return to_numpy(undamped_step(graph, x.data()));
 }
 
 nb::tuple hessian(const Graph& graph, nb::handle poses, bool exact) {
-  const std::vector<Pose> x = graph.poses(RowArgument<3>("poses", poses, graph.layout().poses()), "poses");
+  const std::vector<Pose> x = poses_of(graph, poses);
   const DenseNormalEquations out =
       dense_normal_equations(graph, x.data(), exact ? Weighting::kNewton : Weighting::kIrls);
   return nb::make_tuple(to_numpy(out.hessian), to_numpy(out.gradient));
 }
 
-double cost(const Graph& graph, nb::handle poses) {
-  const RowArgument<3> at("poses", poses, graph.layout().poses());
-  return graph.cost(graph.poses(at, "poses").data());
-}
-
-nb::object costs(const Graph& graph, nb::handle poses) {
-  const Argument<double> starts("poses", poses, {kAny, graph.layout().poses(), 3});
-  std::vector<double> out;
-  {
-    const nb::gil_scoped_release unlocked;
-    for (std::size_t b = 0; b < starts.extent(0); ++b)
-      out.push_back(graph.cost(start(graph, starts, b, "poses").data()));
-  }
-  const std::size_t batch = out.size();
-  return to_numpy(std::move(out), {batch});
-}
+double cost(const Graph& graph, nb::handle poses) { return graph.cost(poses_of(graph, poses).data()); }
 
 nb::tuple evidence_of(const Graph& graph, nb::handle poses, nb::handle select, nb::handle soft,
                       nb::handle information) {
@@ -179,41 +149,28 @@ nb::tuple evidence_of(const Graph& graph, nb::handle poses, nb::handle select, n
       covariances.insert(covariances.end(), found.covariance.data(), found.covariance.data() + m * m);
     }
   }
-  return nb::make_tuple(to_numpy(std::move(determinants), {batch}),
-                        to_numpy(std::move(covariances), {batch, m, m}));
+  return nb::make_tuple(to_numpy(determinants, {batch}), to_numpy(covariances, {batch, m, m}));
 }
 
 nb::tuple marginal_of(const Graph& graph, nb::handle poses, std::int64_t slot) {
-  const std::vector<Pose> x = graph.poses(RowArgument<3>("poses", poses, graph.layout().poses()), "poses");
+  const std::vector<Pose> x = poses_of(graph, poses);
   const Marginal found = without_gil(
       [&] { return marginalize(graph, x.data(), std::min(slot, kNoSlot - 1)); });  // Beacons stay.
   return nb::make_tuple(to_numpy(std::vector<std::int64_t>(found.kept.begin(), found.kept.end())),
                         to_numpy(found.information), to_numpy(found.gradient));
 }
 
-nb::list residuals(const Graph& graph, nb::handle poses) {
-  const RowArgument<3> at("poses", poses, graph.layout().poses());
-  nb::list out;
-  for (const Residuals& r : graph.residuals(graph.poses(at, "poses").data()))
-    out.append(nb::make_tuple(r.kind, to_numpy(r.values)));
-  return out;
-}
-
 nb::tuple derivatives(const Graph& graph, nb::handle poses, std::size_t group) {
-  const RowArgument<3> at("poses", poses, graph.layout().poses());
+  const std::vector<Pose> x = poses_of(graph, poses);
   std::vector<double> values, jacobians;
-  const std::size_t each = graph.derivatives(group, graph.poses(at, "poses").data(), values, jacobians);
+  const std::size_t each = graph.derivatives(group, x.data(), values, jacobians);
   const std::size_t count = values.size() / each;
-  return nb::make_tuple(to_numpy(std::move(values), {count, each}),
-                        to_numpy(std::move(jacobians), {count, each, 6}));
+  return nb::make_tuple(to_numpy(values, {count, each}), to_numpy(jacobians, {count, each, 6}));
 }
 
 nb::object chain_poses(nb::handle start, nb::handle deltas) {
   const Argument<double> first("start", start, {3});
-  const auto out = chain(Pose(first.data()), RowArgument<3>("deltas", deltas));
-  std::vector<double> values;
-  for (const Vector3& v : out) values.insert(values.end(), v.data(), v.data() + 3);
-  return to_numpy(std::move(values), {out.size(), 3});
+  return to_numpy(chain(Pose(first.data()), RowArgument<3>("deltas", deltas)));
 }
 
 }  // namespace
@@ -270,10 +227,8 @@ void bind(nb::module_& m) {
       .def("solve", &solve, "initial"_a, "select"_a, "max_iterations"_a = 50, "step_tolerance"_a = 1e-9,
            "initial_damping"_a = 1e-6)
       .def("cost", &cost, "poses"_a)
-      .def("costs", &costs, "poses"_a)
       .def("evidence", &evidence_of, "poses"_a, "select"_a, "soft"_a, "information"_a)
       .def("marginalize", &marginal_of, "poses"_a, "slot"_a)
-      .def("residuals", &residuals, "poses"_a)
       .def("derivatives", &derivatives, "poses"_a, "group"_a)
       .def("covariance", &covariance, "poses"_a, "select"_a)
       .def("pair_covariances", &pair_covariances, "poses"_a, "first"_a, "second"_a)

@@ -43,7 +43,7 @@ nb::object pairwise(const char* one, nb::handle first, const char* other, nb::ha
   const std::size_t count = a.single() ? b.count() : a.count();
   std::vector<double> out(3 * count);
   for (std::size_t k = 0; k < count; ++k) f(a.row(k), b.row(k), out.data() + 3 * k);
-  return to_numpy(std::move(out), shape);
+  return to_numpy(out, shape);
 }
 
 // Composes the pose (x, y, theta) with b, given the cosine c and the sine s of theta.
@@ -75,7 +75,7 @@ nb::object inverse(nb::handle T_a_b) {
     out[3 * k + 1] = s * p[0] - c * p[1];
     out[3 * k + 2] = wrap(-p[2]);
   }
-  return to_numpy(std::move(out), a.shape());
+  return to_numpy(out, a.shape());
 }
 
 nb::object adjoint(nb::handle T_a_b) {
@@ -88,7 +88,7 @@ nb::object adjoint(nb::handle T_a_b) {
   }
   std::vector<std::size_t> shape = a.shape();
   shape.push_back(3);
-  return to_numpy(std::move(out), shape);
+  return to_numpy(out, shape);
 }
 
 // Calibrates reported motions (M, 3). `robot` (M,) selects a row of `calibration` for each, where -1 is the
@@ -108,7 +108,7 @@ nb::object apply_calibration(nb::handle motion, nb::handle duration, nb::handle 
             .sensor_pose(Vector3(reported.data() + 3 * k), durations.data()[k],
                          Vector3(twists.data() + 3 * k));
   }
-  return to_numpy(std::move(out), {reported.extent(0), 3});
+  return to_numpy(out, {reported.extent(0), 3});
 }
 
 // Returns the number of matrices in an array (..., 3, 3).
@@ -129,7 +129,7 @@ nb::object invert_3x3(nb::handle matrices) {
     const Eigen::PartialPivLU<Matrix3> factors(Eigen::Map<const Matrix3>(given.data() + k));
     for (int c = 0; c < 3; ++c) Vector3::Map(&out[k + 3 * c]) = factors.solve(Vector3::Unit(c));
   }
-  return to_numpy(std::move(out), given.shape());
+  return to_numpy(out, given.shape());
 }
 
 // Applies f(row, matrix) to each covariance (..., 3, 3) and its corresponding row of `width` numbers.
@@ -146,7 +146,7 @@ nb::object with_each(const char* name, nb::handle rows, std::size_t width, nb::h
     // The matrices are symmetric, so their storage order does not matter.
     Eigen::Map<Matrix3>(out.data() + 9 * k) =
         f(given.data() + width * k, Matrix3(Eigen::Map<const Matrix3>(matrices.data() + 9 * k)));
-  return to_numpy(std::move(out), matrices.shape());
+  return to_numpy(out, matrices.shape());
 }
 
 nb::object rotate_covariances(nb::handle angle, nb::handle covariance) {

@@ -63,8 +63,7 @@ nb::object odometry(const std::vector<SegmentPtr>& segments, const std::vector<s
     }
   }
   const std::size_t rows = delta.size() / 3;
-  return nb::make_tuple(to_numpy(std::move(delta), {rows, 3}),
-                        to_numpy(std::move(information), {rows, 3, 3}));
+  return nb::make_tuple(to_numpy(delta, {rows, 3}), to_numpy(information, {rows, 3, 3}));
 }
 
 // Propagates poses and their joint covariance from the newest keyframes to `stamp`.
@@ -126,6 +125,7 @@ void bind_segments(nb::module_& m) {
       .def("covered_until", &Segment::covered_until, "stamp"_a)
       .def("uses_gyro", &Segment::uses_gyro, "stamp"_a)
       .def("next_odometry", &Segment::next_odometry, "stamp"_a)
+      .def("tail", &Segment::tail, "stamp"_a)
       .def("newest", &Segment::newest, "stamp"_a)
       .def(
           "twist",

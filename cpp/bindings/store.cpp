@@ -120,11 +120,11 @@ nb::tuple rows_between(const Table& table, double low, double high, nb::handle n
       twists[k].push_back(end.twist);
     }
   }
-  return nb::make_tuple(to_numpy(std::move(stamp)), to_numpy(std::move(value)), to_numpy(std::move(sigma)),
-                        to_numpy(std::move(segments[0])), to_numpy(std::move(segments[1])),
-                        to_numpy(keyframes[0]), to_numpy(keyframes[1]), to_numpy(offsets[0]),
-                        to_numpy(offsets[1]), to_numpy(antennas[0]), to_numpy(antennas[1]),
-                        to_numpy(twists[0]), to_numpy(twists[1]));
+  const auto of_ends = [&](const auto& column) { return ends ? to_numpy(column) : nb::none(); };
+  return nb::make_tuple(to_numpy(stamp), to_numpy(value), to_numpy(sigma), to_numpy(segments[0]),
+                        to_numpy(segments[1]), of_ends(keyframes[0]), of_ends(keyframes[1]),
+                        of_ends(offsets[0]), of_ends(offsets[1]), of_ends(antennas[0]), of_ends(antennas[1]),
+                        of_ends(twists[0]), of_ends(twists[1]));
 }
 
 void assign_segments(Table& table, nb::dict trajectories) {
@@ -151,7 +151,7 @@ std::vector<Odometry::Row> rows_of(const Odometry& odometry) {
 nb::object odometry_spans(const Odometry& odometry) {
   std::vector<double> out;
   for (std::size_t k = 0; k < odometry.size(); ++k) out.insert(out.end(), {odometry[k][0], odometry[k][1]});
-  return to_numpy(std::move(out), {odometry.size(), 2});
+  return to_numpy(out, {odometry.size(), 2});
 }
 
 }  // namespace

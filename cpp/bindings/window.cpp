@@ -6,8 +6,6 @@
 
 #include "arguments.hpp"
 #include "builder.hpp"
-#include "dgorl/window/close_passes.hpp"
-#include "dgorl/window/directions.hpp"
 #include "dgorl/window/motion_derivatives.hpp"
 #include "dgorl/window/update.hpp"
 
@@ -32,7 +30,7 @@ nb::tuple heights_at(nb::handle heights, nb::handle stamps, double until) {
     const Height height = height_at(rows, at.data()[k], until);
     z.push_back(height.z), variance.push_back(square(height.sigma));
   }
-  return nb::make_tuple(to_numpy(std::move(z)), to_numpy(std::move(variance)));
+  return nb::make_tuple(to_numpy(z), to_numpy(variance));
 }
 
 void add_member(Builder& builder, std::shared_ptr<Segment> segment, std::int64_t first, nb::handle poses,
@@ -126,7 +124,7 @@ nb::tuple relative_poses(const Window& window) {
         is_measured.push_back(link.is_measured);
   }
   return nb::make_tuple(to_numpy(r.i), to_numpy(r.j), to_numpy(r.at_i), to_numpy(r.at_j), to_numpy(delta),
-                        to_numpy(information), to_numpy(std::move(is_measured)));
+                        to_numpy(information), to_numpy(is_measured));
 }
 
 nb::tuple reported(const Window& window, std::size_t source) {
@@ -140,7 +138,7 @@ nb::object motion_derivatives_of(const Window& window) {
     const MotionDerivatives by = motion_derivatives(window, window.from[k]);
     out.insert(out.end(), by.data(), by.data() + by.size());
   }
-  return to_numpy(std::move(out), {window.from.size(), OdometryCalibration::kLag, 3});
+  return to_numpy(out, {window.from.size(), OdometryCalibration::kLag, 3});
 }
 
 nb::list spans(const Window& window) {
@@ -190,26 +188,6 @@ nb::tuple propagate_window(const Window& window, nb::handle optimum, nb::handle 
   return nb::make_tuple(to_numpy(team.poses), to_numpy(team.covariance));
 }
 
-nb::list close_passes_of(const std::vector<std::array<std::int64_t, 3>>& layout, nb::handle poses,
-                         std::int64_t oldest, double close) {
-  const RowArgument<3> at("poses", poses);
-  std::vector<Window::Span> spans;
-  for (const auto& [offset, first, count] : layout) {
-    if (offset < 0 || count < 0 || count > at.rows() - offset)
-      throw std::invalid_argument("spans: index out of range");
-    spans.push_back({offset, first, count});
-  }
-  nb::list out;
-  for (const ClosePass& p : find_close_passes(spans, at, oldest, close))
-    out.append(nb::make_tuple(p.distance, p.a, p.b, p.keyframe));
-  return out;
-}
-
-std::vector<Triple> weak_axes_of(nb::handle pose, nb::handle covariance, double position, double heading) {
-  return weak_axes(Vector2(RowArgument<1>("pose", pose, 3).data()), joint_covariance(covariance, 1), position,
-                   heading);
-}
-
 }  // namespace
 
 void bind_window(nb::module_& m) {
@@ -252,8 +230,6 @@ void bind_window(nb::module_& m) {
           },
           "low"_a, "limit"_a);
   m.def("heights_at", &heights_at, "heights"_a, "stamps"_a, "until"_a);
-  m.def("find_close_passes", &close_passes_of, "spans"_a, "poses"_a, "oldest"_a, "close"_a);
-  m.def("weak_axes", &weak_axes_of, "pose"_a, "covariance"_a, "position"_a, "heading"_a);
 }
 
 }  // namespace dgorl::bindings

@@ -203,8 +203,6 @@ class Graph:
         The cost is ½ Σ ρ(eᵀΩe) plus the costs of the priors, where e is a factor's error, Ω its information matrix and
         ρ its robust kernel.
         """
-    def costs(self, poses: ArrayLike) -> _Array:
-        """Return the total cost (B,) of all factors for each of B sets of poses (B, N, 3)."""
     def evidence(
         self, poses: ArrayLike, select: ArrayLike, soft: ArrayLike, information: ArrayLike
     ) -> tuple[_Array, _Array]:
@@ -214,12 +212,6 @@ class Graph:
         Π. H is the Gauss–Newton Hessian. Π is a weak prior that keeps it invertible: it adds the diagonal
         ``information`` (k, 3) to the poses with the indices ``soft`` (k,). Raises Undetermined if a pose is
         unconstrained even with Π.
-        """
-    def residuals(self, poses: ArrayLike) -> list[tuple[str, _Array]]:
-        """Return the factor type and the whitened residuals, without kernels, for each ``add_*`` call in order.
-
-        For ``range``, ``rssi`` and ``bearing``, they are e/σ (M, 1). For ``relative_pose``, they are Lᵀe (M, 3) with Ω
-        = LLᵀ. For ``prior``, they are the unwhitened errors δ (m, 3) in meters and radians.
         """
     def derivatives(self, poses: ArrayLike, group: int) -> tuple[_Array, _Array]:
         """Return the whitened residuals (M, d) of one ``add_*`` call, and their Jacobians (M, d, 6).
@@ -335,6 +327,8 @@ class Segment:
 
         The mean is taken over the last 0.3 s of the odometry that is available at ``stamp`` (seconds).
         """
+    def tail(self, stamp: float) -> Segment:
+        """Return a copy that predicts the same motion from ``stamp`` seconds on, without the older odometry."""
     def last_twist(self, stamp: float) -> tuple[float, float, float]:
         """Return the twist of the last odometry step that is available at ``stamp`` seconds. Predictions keep it."""
     def predicted_sigmas(self, stamp: float, motion: _Array) -> tuple[float, float]:
@@ -751,23 +745,6 @@ def find_faults(residuals: ArrayLike, members: int) -> _Array:
 
 def heights_at(heights: ArrayLike, stamps: ArrayLike, until: float) -> tuple[_Array, _Array]:
     """Interpolate sorted rows (K, 3) of timestamp, height and σ up to ``until``, and return heights and variances."""
-
-def find_close_passes(
-    spans: Sequence[tuple[int, int, int]], poses: ArrayLike, oldest: int, close: float
-) -> list[tuple[float, int, int, int]]:
-    """Find the keyframes after ``oldest`` at which the distance between two robots has a minimum below ``close``
-    meters.
-
-    ``spans`` divides ``poses`` (N, 3) into trajectory segments, as in ``Window.spans``. Each result holds the distance,
-    the indices of both segments and the keyframe. The closest pass comes first.
-    """
-
-def weak_axes(pose: ArrayLike, covariance: ArrayLike, position: float, heading: float) -> list[list[float]]:
-    """Return the directions in which a peer's pose (3,) in the ego's frame is too uncertain, worst first.
-
-    These are the principal axes of its covariance (3, 3) whose standard deviations exceed the limits ``position``
-    (meters) and ``heading`` (radians). Each axis is given by its distance, bearing and heading components.
-    """
 
 def odometry(
     segments: Sequence[Segment],

@@ -179,7 +179,7 @@ class Team:
 
         If not, they wait until the next checkpoint is due, which limits how often old results are recomputed.
         """
-        return self.history.takes_late(checkpoint_due(now) > self._last_checkpoint)
+        return self.history.pending.takes_late(checkpoint_due(now) > self._last_checkpoint)
 
     def estimate_time(self, robot: str, now: float) -> float:
         """Accept the measurements up to ``now`` seconds, and return the time that a robot's estimate should describe.
@@ -308,6 +308,8 @@ class Team:
 
     def _receive(self, now: float, g: float) -> None:
         due, history = g > self._last_checkpoint, self.configuration.history
+        if not due and self.history.pending.is_done(now):
+            return
         for team in self._sharing if due else ():
             # After a pause, this needs data that is dropped below.
             team._cache.checkpoint(checkpoint_kept(self._settled(now)))

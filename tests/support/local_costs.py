@@ -132,3 +132,8 @@ def smallest_regularization(cost: LocalCost) -> float:
     vector times the Jacobian of a position, so the norm of these Jacobians is such a bound.
     """
     return 2.0 * float(np.linalg.norm(np.concatenate(cost.position_jacobian), ord=2) ** 2)
+
+
+def linearized_cost(problem, poses):
+    """Return half the sum of the squared NumPy residuals. It lacks only the constant terms of the core's priors."""
+    return sum(float((linearize(poses).residual ** 2).sum()) for linearize in linearizers(problem)) / 2

@@ -31,7 +31,6 @@ struct Curvature {
 // rotation of Z, which is folded into `root`.
 struct RelativePose {
   static constexpr int kDim = 3;
-  static constexpr const char* kName = "relative_pose";
   Vector2 at_j, target;
   double angle;
   Matrix3 root;
@@ -99,7 +98,6 @@ struct PointPair {
 // A range factor with the residual e = (d - r) / sigma, where d is the slant distance between two antennas.
 struct Range {
   static constexpr int kDim = 1;
-  static constexpr const char* kName = "range";
   static constexpr double kNearest = 1e-3;  // [m] keeps the gradient finite where the antennas coincide
   Vector2 at_i, at_j;
   double height_squared, range, weight;
@@ -129,7 +127,6 @@ struct Range {
 // / ln 10)(a - b) / d^2 / sigma.
 struct Rssi {
   static constexpr int kDim = 1;
-  static constexpr const char* kName = "rssi";
   // Below this squared distance [m^2], log d^2 is continued along its tangent. Clamping it instead would put
   // a kink in the cost, at which the optimization of the whole team stalls.
   static constexpr double kNearestSquared = 0.01;
@@ -166,7 +163,6 @@ struct Rssi {
 // A factor for the bearing of a point on the target, measured in the observer's frame X_i B_i.
 struct Bearing {
   static constexpr int kDim = 1;
-  static constexpr const char* kName = "bearing";
   // [m^2] keeps the gradient finite where the points coincide
   static constexpr double kNearestSquared = 1e-6;
   Vector2 at_i, at_j;

@@ -103,19 +103,6 @@ void linearize_group(const Prior& prior, const Pose* poses, Weighting weighting,
 }
 
 template <class Factor>
-Residuals group_residuals(const Group<Factor>& group, const Pose* poses) {
-  Residuals out{Factor::kName, Matrix(group.factors.size(), Factor::kDim)};
-  for (std::size_t k = 0; k < group.factors.size(); ++k)
-    out.values.row(k) =
-        group.factors[k](poses[group.edges[k].i], poses[group.edges[k].j], nullptr, nullptr).transpose();
-  return out;
-}
-
-Residuals group_residuals(const Prior& prior, const Pose* poses) {
-  return {Prior::kName, prior.residual(poses)};
-}
-
-template <class Factor>
 DGORL_CLONES int group_derivatives(const Group<Factor>& group, const Pose* poses,
                                    std::vector<double>& residuals, std::vector<double>& jacobians) {
   residuals.resize(Factor::kDim * group.factors.size());
@@ -153,13 +140,6 @@ double Graph::cost(const Pose* poses) const {
   for (const AnyGroup& any : groups_)
     sum += std::visit([&](const auto& group) { return group_cost(group, poses); }, any);
   return sum;
-}
-
-std::vector<Residuals> Graph::residuals(const Pose* poses) const {
-  std::vector<Residuals> out;
-  for (const AnyGroup& any : groups_)
-    out.push_back(std::visit([&](const auto& group) { return group_residuals(group, poses); }, any));
-  return out;
 }
 
 int Graph::derivatives(std::size_t group, const Pose* poses, std::vector<double>& residuals,

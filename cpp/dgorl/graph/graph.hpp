@@ -24,11 +24,6 @@ struct Group {
 
 using AnyGroup = std::variant<Group<RelativePose>, Group<Range>, Group<Rssi>, Group<Bearing>, Prior>;
 
-struct Residuals {
-  std::string kind;
-  Matrix values;  // one row per factor, or one row of delta per member for a prior
-};
-
 class Graph {
  public:
   Graph(const Indices& slots, const Flags& fixed, const Indices& first_beacon_pose, const Indices& linked)
@@ -58,7 +53,6 @@ class Graph {
   std::vector<Pose> poses(const Rows<3>& rows, const char* name) const;
 
   double cost(const Pose* poses) const;
-  std::vector<Residuals> residuals(const Pose* poses) const;
 
   // Computes the whitened residuals of one group, which must not be a prior, and six derivatives per residual
   // with respect to both poses. Returns the number of residuals per factor.

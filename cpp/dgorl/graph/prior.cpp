@@ -51,17 +51,6 @@ void Prior::delta(const Pose* poses, Eigen::Ref<Vector> out) const {
   }
 }
 
-Matrix Prior::residual(const Pose* poses) const {
-  Vector d(gradient_.size());
-  delta(poses, d);
-  Matrix out(members_.size(), 3);
-  for (std::size_t k = 0; k < members_.size(); ++k) {
-    out.row(k).head<2>() = relative_[k].unrotate(d.segment<2>(3 * k)).transpose();
-    out(k, 2) = d[3 * k + 2];
-  }
-  return out;
-}
-
 double Prior::cost(const Pose* poses) const {
   auto workspace = scratch(gradient_.size());
   auto d = workspace.col(0), product = workspace.col(1);

@@ -12,16 +12,12 @@ namespace dgorl {
 // are rotated by Z to match.
 class Prior {
  public:
-  static constexpr const char* kName = "prior";
-
   // A reference of -1 gives a prior on the members' absolute poses.
   Prior(const Layout& layout, int reference, std::vector<int> members, std::vector<Pose> relative,
         const Matrix& information, const Vector& gradient);
 
   double cost(const Pose* poses) const;
   void linearize(const Pose* poses, bool newton, NormalEquations& normal) const;
-  // Returns delta as defined above, not the internal form, with one row per member.
-  Matrix residual(const Pose* poses) const;
   std::int64_t first_slot() const { return first_slot_; }
   const std::vector<int>& variables() const { return variables_; }
 

@@ -21,6 +21,15 @@ constexpr double kLeastTwist = 1e-3, kSameTwist = 2e-5;
 constexpr double kLongestCatchUp = 0.5;  // Frozen odometry catches up within this time [s].
 constexpr double kInfinity = std::numeric_limits<double>::infinity();
 
+// Returns the first piece that is not early. Nearly all queries are recent, so the search widens from the
+// end.
+template <class Pieces, class Test>
+auto partition(const Pieces& pieces, const Test& is_early) {
+  std::size_t count = 1;
+  while (count < pieces.size() && !is_early(pieces[pieces.size() - count])) count *= 8;
+  return std::partition_point(pieces.end() - std::min(count, pieces.size()), pieces.end(), is_early);
+}
+
 double share_at(const Step& step, double stamp) {
   return std::clamp((stamp - step.start) / (step.end - step.start), 0.0, 1.0);
 }
@@ -51,9 +60,16 @@ Segment::Segment(double begin_, std::int64_t epoch_)
 double Segment::end() const { return pieces_.empty() ? begin : pieces_.back().step.end; }
 
 const Segment::Piece* Segment::piece_before(double stamp) const {
-  const auto next = std::lower_bound(pieces_.begin(), pieces_.end(), stamp,
-                                     [](const Piece& p, double t) { return p.step.start < t; });
+  const auto next = partition(pieces_, [=](const Piece& p) { return p.step.start < stamp; });
   return next == pieces_.begin() ? nullptr : &*std::prev(next);
+}
+
+std::deque<Segment::Piece>::const_iterator Segment::piece_after(double stamp) const {
+  return partition(pieces_, [=](const Piece& p) { return p.step.end <= stamp; });
+}
+
+std::deque<Segment::Piece>::const_iterator Segment::first_piece_of(std::int64_t keyframe) const {
+  return partition(pieces_, [=](const Piece& p) { return p.keyframe < keyframe; });
 }
 
 Vector3 Segment::twist_at(double stamp) const {
@@ -78,14 +94,12 @@ Vector3 Segment::corrected_motion(std::int64_t keyframe, const OdometryCalibrati
 }
 
 double Segment::covered_until(double stamp) const {
-  const auto next = std::lower_bound(pieces_.begin(), pieces_.end(), stamp,
-                                     [](const Piece& p, double t) { return p.step.origin < t; });
+  const auto next = partition(pieces_, [=](const Piece& p) { return p.step.origin < stamp; });
   return next == pieces_.begin() ? -kInfinity : std::min(std::prev(next)->step.end, stamp);
 }
 
 double Segment::next_odometry(double stamp) const {
-  const auto piece = std::upper_bound(pieces_.begin(), pieces_.end(), stamp,
-                                      [](double t, const Piece& p) { return t < p.step.end; });
+  const auto piece = piece_after(stamp);
   return piece == pieces_.end() ? kInfinity : std::max(piece->step.origin, stamp);
 }
 
@@ -131,8 +145,7 @@ void Segment::append(const Step& step) {
 
 Location Segment::locate(double stamp) const {
   const std::int64_t keyframe = std::max(keyframe_before(stamp), first_);
-  auto next = std::upper_bound(pieces_.begin(), pieces_.end(), stamp,
-                               [](double t, const Piece& p) { return t < p.step.start; });
+  auto next = partition(pieces_, [=](const Piece& p) { return p.step.start <= stamp; });
   if (next == pieces_.begin()) return {keyframe, Pose()};
   const Piece& piece = *std::prev(next);
   if (piece.keyframe != keyframe) return {keyframe, Pose()};
@@ -140,8 +153,7 @@ Location Segment::locate(double stamp) const {
 }
 
 bool Segment::has_jump(double from, double to) const {
-  auto piece = std::upper_bound(pieces_.begin(), pieces_.end(), from,
-                                [](double t, const Piece& p) { return t < p.step.end; });
+  auto piece = piece_after(from);
   for (; piece != pieces_.end() && piece->step.start < to; ++piece)
     if (piece->step.kind == StepKind::kJump) return true;
   return false;
@@ -158,8 +170,7 @@ Vector3 Segment::recent_twist(double stamp, double duration) const {
 
 OdometrySum Segment::sum(double from, double to) const {
   OdometrySum out;
-  auto piece = std::upper_bound(pieces_.begin(), pieces_.end(), from,
-                                [](double t, const Piece& p) { return t < p.step.end; });
+  auto piece = piece_after(from);
   for (; from < to && piece != pieces_.end() && piece->step.start < to; ++piece) {
     const Step& step = piece->step;
     const double share = share_at(step, to) - share_at(step, from);
@@ -186,8 +197,7 @@ UncertainMotion Segment::propagate(double stamp, const MotionModel& model) const
   const double until = std::max(covered_until(stamp), begin);
   UncertainMotion sum;
   const std::int64_t keyframe = newest(stamp);
-  auto piece = std::lower_bound(pieces_.begin(), pieces_.end(), keyframe,
-                                [](const Piece& p, std::int64_t k) { return p.keyframe < k; });
+  auto piece = first_piece_of(keyframe);
   for (; piece != pieces_.end() && piece->step.start < until; ++piece) {
     const double share = share_at(piece->step, until);
     sum.append(Pose(fraction_of(piece->step.delta, share).data()), piece->step.covariance * share);
@@ -242,21 +252,29 @@ UncertainMotion Segment::predict(double stamp, const MotionModel& model) const {
 
 void Segment::forget(std::int64_t before) {
   before = std::min(before, last());
-  const auto from = [this](std::int64_t keyframe) {
-    return std::lower_bound(pieces_.begin(), pieces_.end(), keyframe,
-                            [](const Piece& p, std::int64_t k) { return p.keyframe < k; });
-  };
   // The retained part must start with measured odometry, because a gap, freeze or jump cannot be rebuilt
   // without the row before it.
-  while (before > first_ && from(before) != pieces_.end() &&
-         (from(before)->step.origin > from(before)->step.start ||
-          from(before)->step.kind != StepKind::kMeasured))
+  while (before > first_ && first_piece_of(before) != pieces_.end() &&
+         (first_piece_of(before)->step.origin > first_piece_of(before)->step.start ||
+          first_piece_of(before)->step.kind != StepKind::kMeasured))
     --before;
   if (before <= first_) return;
-  const auto keep = from(before);
+  const auto keep = first_piece_of(before);
   pieces_.erase(pieces_.begin(), keep == pieces_.end() ? std::prev(keep) : keep);
   intervals_.erase(intervals_.begin(), intervals_.begin() + (before - first_));
   first_ = before;
+}
+
+std::shared_ptr<Segment> Segment::tail(double stamp) const {
+  const std::shared_ptr<Segment> out = restarted();
+  const std::int64_t recent = newest(stamp) - 2;
+  out->first_ = std::max(std::min(keyframe_before(stamp - kRecentChanges), recent), first_);
+  out->intervals_.assign(intervals_.begin() + (out->first_ - first_), intervals_.end());
+  out->pieces_.assign(first_piece_of(recent), pieces_.end());
+  out->rested_at = rested_at;
+  out->jumps_until_ = jumps_until_;
+  out->last_jump_ = last_jump_;
+  return out;
 }
 
 std::shared_ptr<Segment> Segment::restarted() const {

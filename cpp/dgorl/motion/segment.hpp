@@ -112,6 +112,8 @@ class Segment {
   UncertainMotion propagate(double stamp, const MotionModel& model, OdometryCalibration calibration) const;
   // Discards everything before a keyframe. The segment keeps its identity (`begin`, `epoch` and `number`).
   void forget(std::int64_t before);
+  // Returns a copy that predicts the same motion from `stamp` on, without the older odometry.
+  std::shared_ptr<Segment> tail(double stamp) const;
   // Returns an empty segment with the same identity and the same first keyframe.
   std::shared_ptr<Segment> restarted() const;
 
@@ -126,6 +128,9 @@ class Segment {
 
   // Returns the last piece that starts before a timestamp, or null.
   const Piece* piece_before(double stamp) const;
+  // Returns the first piece that ends after a timestamp, and the first one of a keyframe.
+  std::deque<Piece>::const_iterator piece_after(double stamp) const;
+  std::deque<Piece>::const_iterator first_piece_of(std::int64_t keyframe) const;
   bool has_jump(double from, double to) const;
 
   std::int64_t first_;

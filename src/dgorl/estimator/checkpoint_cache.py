@@ -10,6 +10,7 @@ from dataclasses import replace
 from math import ceil, floor, inf
 
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.neighborhood import find_first_outdated
 from dgorl.estimator.pipeline import advance
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, OLD_CHECKPOINT_INTERVAL
@@ -43,8 +44,6 @@ class CheckpointCache:
             and self._store.exceeds_neighborhood
             and self._earliest <= since <= max(self._checkpoints, default=-inf)
         ):
-            from dgorl.estimator.neighborhood import find_first_outdated  # Only large teams load this module.
-
             checkpoints = [checkpoint for _, checkpoint in sorted((self._neighborhoods | self._checkpoints).items())]
             since = find_first_outdated(checkpoints, self._store, self._ego, since)
         self._earliest = min(self._earliest, since)

@@ -110,5 +110,5 @@ def range_misfit(a: Array, b: Array, distance: Array, height: Array | float = 0.
     radii = np.sqrt(np.maximum(distance**2 - height**2, _SIGMA_M**2))
     rings = [[*a[k], *b[k], radii[k], 0.0, share, share] for share in _RINGS for k in [int(share * count)]]
     poses = _core.find_candidates(graph, graph, rings, np.zeros((0, 7)), np.zeros((0, 3)), _WEAK_PRIOR, _ALIGNMENTS)[0]
-    residuals = _SIGMA_M * np.array([graph.residuals([np.zeros(3), pose])[0][1][:, 0] for pose in poses])
+    residuals = _SIGMA_M * np.array([graph.derivatives([np.zeros(3), pose], 0)[0][:, 0] for pose in poses])
     return float(np.sqrt(np.sort(residuals**2)[:, : count - count // 10].mean(axis=1).min()))

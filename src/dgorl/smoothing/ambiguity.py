@@ -14,8 +14,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from dgorl import _core, se2
+from dgorl import se2
 from dgorl.errors import Undetermined
+from dgorl.estimator.expansion.guesses.reflections import list_close_passes
 from dgorl.estimator.expansion.hypotheses import probabilities
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import PoseSequence
@@ -146,12 +147,11 @@ class _Stretch:
     def _flipped_guesses(self) -> Iterator[Array]:
         """Yield poses (N, 3) in which one robot of a close pass is moved to the other side of the second."""
         window = self._graph.window
-        known, spans = window.problem.initial, list(window.layout.values())
-        passes = _core.find_close_passes(spans, known, self._first - 1, SEARCH.close_pass_distance_m)
-        beacons = [key.beacon for key in window.layout]
-        for _, a, b, keyframe in [each for each in passes if each[3] <= self._last][: SMOOTHING.max_rival_guesses]:
-            still, moved = (b, a) if beacons[b] else (a, b)
-            (here, first, count), (there, begin, _) = spans[moved], spans[still]
+        known = window.problem.initial
+        passes = [p for p in list_close_passes(window.layout, known, self._first - 1) if p.keyframe <= self._last]
+        for _, (a, b), keyframe, _ in passes[: SMOOTHING.max_rival_guesses]:
+            still, moved = (b, a) if b.beacon else (a, b)
+            (here, first, count), (there, begin, _) = window.layout[moved], window.layout[still]
             since = np.arange(first, first + count) - keyframe
             share = np.maximum(1.0 - np.abs(since) / (SMOOTHING.tracking_window_s * KEYFRAMES_PER_SECOND), 0.0)
             share[(since < 0) & (not self._has_past) | (since > 0) & (not self._has_future and self._has_past)] = 1.0

@@ -113,7 +113,7 @@ class RelativePoses:
         window, poses = self._solution.linear
         first = np.concatenate([a.rows for a, _ in common.values()])
         second = np.concatenate([(a if peer == WORLD_PIECE else b).rows for peer, (a, b) in common.items()])
-        joint = native.pair_covariances(window.problem, poses, first, second)
+        joint = native.graph(window.problem).pair_covariances(poses, first, second)
         for peer, (a, b) in common.items():
             own_joint, joint = joint[: len(a.rows)], joint[len(a.rows) :]
             yield self._pair(ego, peer, a, b, own_joint)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from itertools import combinations
+
 import numpy as np
 import pytest
 
 from dgorl import Status, se2
-from dgorl.estimator.expansion.guesses.reflections import find_close_passes
+from dgorl.estimator.expansion.guesses.reflections import find_close_passes, list_close_passes
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.store.segments import SegmentKey
 from tests.support.driven import (
@@ -131,3 +133,17 @@ def test_a_close_pass_is_detected_at_the_minimum_distance():
     (result,) = find_close_passes(near, poses, 100)
     assert result.keyframe == 109
     assert result.distance < SEARCH.close_pass_distance_m
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_close_passes_are_local_minima_of_the_distance(seed: int) -> None:
+    spans, poses = [(0, 5, 20), (20, 9, 12), (32, 0, 30)], np.random.default_rng(seed).uniform(0, 6, (62, 3))
+    paths = [
+        {first + k: poses[offset + k, :2] for k in range(count) if first + k >= 7} for offset, first, count in spans
+    ]
+    expected, close = [], SEARCH.close_pass_distance_m
+    for a, b in combinations(range(3), 2):
+        d = {k: float(np.hypot(*(paths[a][k] - paths[b][k]))) for k in paths[a].keys() & paths[b].keys()}
+        expected += [(d[k], a, b, k) for k in d if d[k] < min(close, d.get(k - 1, 0.0), d.get(k + 1, np.inf))]
+    found = list_close_passes(dict(enumerate(spans)), poses, 7)
+    np.testing.assert_allclose([(each.distance, *each.pair, each.keyframe) for each in found], sorted(expected))

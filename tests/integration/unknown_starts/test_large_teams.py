@@ -122,5 +122,5 @@ def test_a_large_component_starts_from_its_coarse_optimum(run):
     assert all(moved.sequences[key].first == grown.sequences[key].first for key in grown.segments)
     graph = hypothesis_graph_of(team.history, grown, [grown.segments], 45.0)
     starts = np.stack([graph.start(grown), graph.start(moved)])
-    (before, after), (least,) = graph.graph.costs(starts), graph.optimize(starts[1:], iterations=100).cost
+    (before, after), (least,) = map(graph.graph.cost, starts), graph.optimize(starts[1:], iterations=100).cost
     assert after - least < 0.75 * (before - least)

@@ -144,7 +144,7 @@ def test_the_error_names_the_invalid_argument(family: str, argument: str, value:
 
 @pytest.mark.parametrize("family", GOOD)
 def test_valid_arguments_are_accepted(family: str) -> None:
-    assert len(add(family).residuals(np.zeros((5, 3)))) == 1
+    assert add(family).hessian(np.arange(15.0).reshape(5, 3))[0].any()
     if family == "prior":
         add(family, reference=4)
         add(family, reference=-1)
@@ -152,7 +152,7 @@ def test_valid_arguments_are_accepted(family: str) -> None:
     i, j = ("observer", "target") if family == "bearings" else ("i", "j")
     add(family, **{i: np.array([4, 3]), j: np.array([0, 4])})  # A fixed pose may connect to any slot.
     nothing = {k: v[:0] for k, v in GOOD[family].items() if isinstance(v, np.ndarray)}
-    [(_, residuals)] = add(family, **nothing).residuals(np.zeros((5, 3)))
+    residuals, _ = add(family, **nothing).derivatives(np.zeros((5, 3)), 0)
     assert len(residuals) == 0
 
 
@@ -169,7 +169,8 @@ def test_a_refused_call_adds_nothing() -> None:
     g = graph()
     with pytest.raises(ValueError, match="semi-definite"):
         g.add_odometry([0, 1], [1, 2], np.zeros((2, 3)), np.array([np.eye(3), -np.eye(3)]))
-    assert g.residuals(np.zeros((5, 3))) == []
+    with pytest.raises(ValueError, match="group: must be below 0"):
+        g.derivatives(np.zeros((5, 3)), 0)
 
 
 POSES = np.zeros((5, 3))
@@ -177,7 +178,7 @@ CALLS: dict[str, tuple[Callable[[_core.Graph, Array], Any], str]] = {
     "optimize": (lambda g, x: g.optimize(x[None]), "initial"),
     "solve": (lambda g, x: g.solve(x, [0]), "initial"),
     "cost": (lambda g, x: g.cost(x), "poses"),
-    "residuals": (lambda g, x: g.residuals(x), "poses"),
+    "derivatives": (lambda g, x: g.derivatives(x, 0), "poses"),
     "covariance": (lambda g, x: g.covariance(x, [0]), "poses"),
     "marginalize": (lambda g, x: g.marginalize(x, 4), "poses"),
     "gauss_newton_step": (lambda g, x: g.gauss_newton_step(x), "poses"),

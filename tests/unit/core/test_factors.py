@@ -136,14 +136,11 @@ def test_gradient_and_exact_hessian_are_derivatives_of_the_cost(
 @every_factor
 def test_residuals_are_whitened(add: Adder, kernel: int) -> None:
     twin = make(add, kernel, (), 3)
-    [(kind, values)] = twin.core.residuals(twin.poses)
-    names = {ranges: "range", rssi: "rssi", bearings: "bearing", relative_poses: "relative_pose"}
-    assert kind == names.get(add, "relative_pose" if add is odometry else "prior")
-    factors = twin.reference.factors
-    if kind == "prior":
-        np.testing.assert_allclose(values.ravel(), factors[0].residual(twin.poses), atol=1e-12)
+    if add not in (ranges, rssi, bearings, relative_poses, odometry):
+        with pytest.raises(ValueError, match="must not be a prior"):
+            twin.core.derivatives(twin.poses, 0)
         return
-    for row, factor in zip(values, factors, strict=True):
+    for row, factor in zip(twin.core.derivatives(twin.poses, 0)[0], twin.reference.factors, strict=True):
         e = factor.residual(twin.poses)
         np.testing.assert_allclose(row, np.linalg.cholesky(factor.information).T @ e, rtol=1e-10, atol=1e-12)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from itertools import combinations
 from math import inf
 
 import numpy as np
@@ -47,19 +46,6 @@ def test_a_table_is_a_sorted_list(steps) -> None:
         assert [table.count(row) for row in rows] == [known.count(row) for row in rows]
 
 
-@pytest.mark.parametrize("seed", range(5))
-def test_close_passes_are_local_minima_of_the_distance(seed: int) -> None:
-    spans, poses = [(0, 5, 20), (20, 9, 12), (32, 0, 30)], np.random.default_rng(seed).uniform(0, 6, (62, 3))
-    paths = [
-        {first + k: poses[offset + k, :2] for k in range(count) if first + k >= 7} for offset, first, count in spans
-    ]
-    expected = []
-    for a, b in combinations(range(3), 2):
-        d = {k: float(np.hypot(*(paths[a][k] - paths[b][k]))) for k in paths[a].keys() & paths[b].keys()}
-        expected += [(d[k], a, b, k) for k in d if d[k] < min(3.0, d.get(k - 1, 0.0), d.get(k + 1, inf))]
-    np.testing.assert_allclose(_core.find_close_passes(spans, poses, 7, 3.0), sorted(expected))
-
-
 @pytest.mark.parametrize(
     ("call", "message"),
     [
@@ -74,7 +60,6 @@ def test_close_passes_are_local_minima_of_the_distance(seed: int) -> None:
             "must have shape",
         ),
         (lambda: _core.invert_3x3(np.eye(4)), "must be matrices"),
-        (lambda: _core.find_close_passes([(1, 0, 2)], np.zeros((2, 3)), 0, 1.0), "index out of range"),
     ],
 )
 def test_invalid_arguments_are_refused(call, message: str) -> None:

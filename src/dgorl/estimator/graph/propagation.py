@@ -47,14 +47,9 @@ def relative_to(poses: Array, covariance: Array, ego: int) -> list[Relative]:
     return list(map(Relative, *_core.relative(poses, covariance, ego, GRAPH.second_order_inflation)))
 
 
-def rotate_covariance(angle: Array, covariance: Array) -> Array:
-    """Rotate covariances (..., 3, 3) of (x, y, theta) by ``angle`` (...) in radians."""
-    return _core.rotate_covariance(angle, covariance)
-
-
 def first_order(pose: Array, tangent: Array) -> Array:
     """Convert tangent-space covariances (..., 3, 3) to first-order covariances of (x, y, theta) in the ego's frame."""
-    return rotate_covariance(pose[..., 2], tangent)
+    return _core.rotate_covariance(pose[..., 2], tangent)
 
 
 def with_second_order(poses: Array, covariance: Array) -> Array:
@@ -127,8 +122,6 @@ class TeamState:
     """The factor by which the covariance was widened, because the innovations contradicted it."""
     modes: tuple[tuple[float, TeamState], ...] = ()
     """The probability and the state of each distinct mode of the tracker, or none if its hypotheses agree."""
-    close_pass: tuple[SegmentKey, SegmentKey] | None = None
-    """If there are modes, the two members that have just passed closest to each other, if any have."""
     contradicted: frozenset[str] = frozenset()
     """The robots whose odometry is missing, and whose predicted position the ranges rule out."""
     tags: Tags | None = None

@@ -8,7 +8,7 @@ prepares.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import exp
 
@@ -125,7 +125,7 @@ def load_into_core(store: MeasurementStore, component: Component) -> _core.Compo
     for key in keys:
         robot = key.robot
         antennas = list(store.mounted(robot).values()) if configuration.antennas else []
-        calibration, noise = sensors.odometry_parameters.get(robot), sensors.odometry_noise(robot)
+        calibration, noise = sensors.calibration.of_odometry.get(robot), sensors.odometry_noise(robot)
         heights = store.heights[robot].since(start) if robot in store.heights else None
         (first, poses), accidents = component.sequences[key], sensors.accidents.get(robot, ())
         core.add_member(store.core_of(key), first, poses, key.beacon, calibration, noise, antennas, heights, accidents)
@@ -164,7 +164,7 @@ def window_of(store: MeasurementStore, component: Component, core: _core.Window,
             sensor, antennas = kind.sensor(configuration), found[1] if found[1].any() else None
             scalars.append(Scalars(kind.name, *found[2:], Loss(sensor.kernel, sensor.width), antennas))
             stamps.append(found[0])
-    beacons, places = {key.robot for key in layout if key.beacon}, Window(_EMPTY, layout, world, core.base)
+    beacons = {key.robot for key in layout if key.beacon}
     problem = Problem(
         slots=slots,
         fixed=fixed,
@@ -172,18 +172,12 @@ def window_of(store: MeasurementStore, component: Component, core: _core.Window,
         odometry=core.odometry(),
         scalars=tuple(scalars),
         relative_poses=RelativePoses(*seen[:6], seen[6] > 0) if (seen := core.relative_poses()) else None,
-        priors=tuple(_dense(prior, places) for prior in component.priors),
         radio=_path_loss(store),
         first_beacon_pose=first_beacon_pose if beacons else None,
     )
     surveyed = sum(configuration.beacons.get(name) is not None for name in beacons)
-    return Window(problem, layout, world, core.base, tuple(stamps), core, surveyed)
-
-
-_EMPTY = Problem(
-    np.zeros(0, np.int64), np.zeros(0, bool), np.zeros((0, 3)),
-    (np.zeros(0, np.int64), np.zeros(0, np.int64), np.zeros((0, 3)), np.zeros((0, 3, 3))),
-)  # fmt: skip
+    window = Window(problem, layout, world, core.base, tuple(stamps), core, surveyed)
+    return replace(window, problem=replace(problem, priors=tuple(_dense(each, window) for each in component.priors)))
 
 
 def _path_loss(store: MeasurementStore) -> tuple[float, float]:

@@ -18,8 +18,6 @@ from dgorl import se2
 from dgorl.estimator.optimization.problem import Indices, Loss, Scalars
 from dgorl.se2 import Array
 
-MINIMUM_DISTANCE = 1e-3
-"""Distances from a constraint's center are clamped to this minimum, in meters, to keep gradients finite."""
 BOX_RADIUS = 1e4
 """A range factor cannot express a straight side of a box, so a circle with this radius in meters approximates it."""
 ONE_SIDED = Loss("huber_negative", 1e-12)
@@ -50,14 +48,6 @@ class Constraints:
     def values(self, poses: Array) -> Array:
         """Return by how many meters (M,) the poses (N, 3) exceed each limit. A satisfied constraint gives at most 0."""
         return np.asarray(np.hypot(*self._offsets(poses).T) - self.limit)
-
-    def gradients(self, poses: Array) -> Array:
-        """Return the Jacobian (M, 6) of :meth:`values` with respect to the right perturbations of poses i and j."""
-        positions, offsets = self._positions(poses), self._offsets(poses)
-        direction = offsets / np.maximum(np.hypot(*offsets.T), MINIMUM_DISTANCE)[:, None]
-        by_position_j = np.einsum("mi,mij->mj", direction, se2.rotation(poses[self.j, 2] - poses[self.i, 2]))
-        by_heading_i = direction[:, 0] * positions[:, 1] - direction[:, 1] * positions[:, 0]
-        return np.concatenate([-direction, by_heading_i[:, None], by_position_j, np.zeros((len(self), 1))], axis=1)
 
     def factors(self, poses: Array, margin: Array, weight: float) -> Scalars:
         """Express the penalties ½ ρ max(0, c + m)² of the constraint values c as one-sided range factors.

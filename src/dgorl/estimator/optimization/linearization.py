@@ -81,22 +81,14 @@ def linearizers(problem: Problem) -> list[Linearizer]:
     return found
 
 
-def cost(problem: Problem, poses: Array) -> float:
-    """Return half the sum of all squared whitened residuals at the poses (N, 3), including the robust kernels.
-
-    The result differs from the C++ core's cost only by the constant terms of the priors.
-    """
-    return sum(float((linearize(poses).residual ** 2).sum()) for linearize in linearizers(problem)) / 2
-
-
 def odometry(problem: Problem) -> Linearizer:
     """Return the function that linearizes the odometry factors.
 
     The first two residuals are the position error conditioned on the heading error. The third is the heading error.
     """
     i, j, delta, information = problem.odometry
-    zeros = np.zeros((len(i), 3))
-    return _relative_poses(RelativePoses(i, j, zeros, zeros, delta, information), triangular_roots(information))
+    zeros, upper = np.zeros((len(i), 3)), np.asarray(np.linalg.cholesky(information), float).swapaxes(-1, -2)
+    return _relative_poses(RelativePoses(i, j, zeros, zeros, delta, information), upper)
 
 
 def _relative_poses(f: RelativePoses, root: Array | None = None) -> Linearizer:
@@ -230,11 +222,6 @@ def roots(information: Array) -> Array:
     """Return square roots U (M, d, d) with UᵀU = information. The information matrices may be singular."""
     values, vectors = np.linalg.eigh(information)
     return np.asarray(np.sqrt(np.maximum(values, 0.0))[..., None] * np.swapaxes(vectors, -1, -2))
-
-
-def triangular_roots(information: Array) -> Array:
-    """Return upper triangular U (M, d, d) with UᵀU = information. The last row of U whitens only the last error."""
-    return np.asarray(np.swapaxes(np.linalg.cholesky(information), -1, -2))
 
 
 def _rotated(theta: Array, v: Array) -> Array:

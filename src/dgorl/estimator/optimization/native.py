@@ -95,14 +95,6 @@ def log_determinant(problem: Problem, poses: Array) -> float:
     return float(graph(problem).evidence(poses[None], none, none, np.zeros((0, 3)))[0][0])
 
 
-def pair_covariances(problem: Problem, poses: Array, first: Indices, second: Indices) -> Array:
-    """Return the joint covariances (K, 6, 6) of the pose pairs (first[k], second[k]), linearized at ``poses`` (N, 3).
-
-    The two poses of a pair must be at most one keyframe apart.
-    """
-    return graph(problem).pair_covariances(poses, first, second)
-
-
 def odometry_residuals(problem: Problem, poses: Array) -> tuple[Array, Array]:
     """Return the whitened residuals (M, 3) of the robots' odometry factors and their Jacobians (M, 3, 6).
 

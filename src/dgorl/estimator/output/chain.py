@@ -19,16 +19,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from heapq import heappop, heappush
+from itertools import count
 from math import inf, sqrt
 from typing import NamedTuple
 
 import numpy as np
 
 from dgorl import se2
+from dgorl._core import rotate_covariance
 from dgorl.configuration import Configuration
 from dgorl.errors import expect
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
-from dgorl.estimator.graph.propagation import first_order, rotate_covariance, with_second_order
+from dgorl.estimator.graph.propagation import first_order, with_second_order
 from dgorl.estimator.output.status import classify
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.se2 import Array
@@ -126,25 +128,14 @@ def _shortest_path(estimates: Mapping[str, Mapping[str, PeerEstimate]], ego: str
     outgoing: dict[str, list[tuple[str, Step]]] = {}
     for a, b, step in _steps(estimates, peer):
         outgoing.setdefault(a, []).append((b, step))
-    queue: list[tuple[float, str, int]] = [(0.0, ego, -1)]
-    taken: list[tuple[Step, int]] = []
-    """The steps explored so far, each with the index of its predecessor."""
-    done: set[str] = set()
+    order = count()  # It decides between equal lengths, because steps cannot be compared.
+    queue = [(0.0, ego, next(order), list[Step]())]
     while queue:
-        length, name, last = heappop(queue)
+        length, name, _, path = heappop(queue)
         if name == peer:
-            path = []
-            while last >= 0:
-                step, last = taken[last]
-                path.append(step)
-            return path[::-1]
-        if name in done:
-            continue
-        done.add(name)
-        for other, step in outgoing.get(name, ()):
-            if other not in done:
-                taken.append((step, last))
-                heappush(queue, (length + step.length, other, len(taken) - 1))
+            return path
+        for other, step in outgoing.pop(name, ()):
+            heappush(queue, (length + step.length, other, next(order), [*path, step]))
     return []
 
 

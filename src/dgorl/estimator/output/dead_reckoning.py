@@ -1,13 +1,13 @@
 """The motion of one robot since an update, from odometry that the measurement store may not have accepted yet.
 
-A prediction must not read the store, which another thread may be changing. Each update therefore copies the few values
-that it needs into an ``Anchor``, and the newer odometry is integrated in a trajectory of its own.
+A prediction must not read the store, which another thread may be changing. Each update therefore copies the end of
+every trajectory, and the newer odometry is integrated in a trajectory of its own.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from math import cos, dist, exp, expm1, inf, remainder, sin, tau
 from typing import NamedTuple
 
@@ -123,11 +123,15 @@ class DeadReckoning:
         self._driven: dict[str, tuple[_core.Segment, float, Array, Array]] = {}
         """The arguments and results of the last ``_drive`` of each robot, which a fast control loop repeats."""
         self._models: dict[str, Array] = {}
-        self._anchors: dict[str, Anchor] = {}
+        self._stamp, self._tails = stamp, dict[SegmentKey, _core.Segment]()
         for robot, trajectory in store.trajectories.items():
-            segment = None if trajectory.beacon else trajectory.at(stamp)
-            if segment is not None and (anchor := self._find_anchor(segment, stamp, store.motion)) is not None:
-                self._anchors[robot] = anchor
+            if not trajectory.beacon and (segment := trajectory.at(stamp)):
+                self._tails[segment.key] = segment.core.tail(stamp - max(sensors.calibration.value("lag", robot), 0.0))
+
+    @cached_property
+    def _anchors(self) -> dict[str, Anchor]:
+        found = (self._find_anchor(Segment(*each), self._stamp, self._limits) for each in self._tails.items())
+        return {anchor.key.robot: anchor for anchor in found if anchor is not None}
 
     def step(self, robot: str, now: float, twist: Twist, elapsed: float) -> Step | None:
         """Return a robot's motion up to ``now`` seconds, or None if its odometry has restarted or jumped meanwhile.
@@ -197,7 +201,7 @@ class DeadReckoning:
 
     def _motion_calibration(self, robot: str) -> Array:
         """Return a robot's odometry calibration (1, 12) without the lag, which is applied as a shift in time."""
-        calibration = np.array([self._sensors.odometry_parameters.get(robot, NOMINAL_ODOMETRY)])
+        calibration = np.array([self._sensors.calibration.of_odometry.get(robot, NOMINAL_ODOMETRY)])
         calibration[0, _LAG] = 0.0
         return calibration
 

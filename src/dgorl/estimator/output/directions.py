@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from math import atan2
 
+import numpy as np
 from numpy.typing import ArrayLike
 
-from dgorl import _core
+from dgorl import se2
 
+UNKNOWN_VARIANCE = 1e12
 SIGNIFICANT_FRACTION = 0.45
 """Of distance, bearing and heading, a description names each that is at least this fraction of the largest."""
 
@@ -21,22 +23,11 @@ def weak_directions(
     means that the coordinate is unknown. A description reads like "its heading" or "its bearing from r1 together
     with its heading". Each component is named only once.
     """
-    named: list[int] = []
-    found = []
-    for axis in _core.weak_axes(pose, covariance, position_limit, heading_limit):
-        fresh = [part for part in _parts(axis) if part not in named]
-        named += fresh
-        found += [_word(ego, fresh)] if fresh else []
-    return tuple(found)
-
-
-def _parts(along: Iterable[float]) -> list[int]:
-    """Return the indices of the dominant entries of a (distance, bearing, heading) vector."""
-    size = list(map(abs, along))
-    least = SIGNIFICANT_FRACTION * max(size)
-    return [k for k in range(3) if size[k] >= least]
-
-
-def _word(ego: str, parts: Sequence[int]) -> str:
-    words = (f"its distance from {ego}", f"its bearing from {ego}", "its heading")
-    return " together with ".join(words[k] for k in parts)
+    (x, y, _), is_known = np.asarray(pose).tolist(), np.isfinite(np.diagonal(covariance))
+    to_polar = se2.adjoint(np.array([0.0, 0.0, -atan2(y, x)])) / [[position_limit], [position_limit], [heading_limit]]
+    finite = np.where(np.outer(is_known, is_known), covariance, UNKNOWN_VARIANCE * np.eye(3))
+    variances, axes = np.linalg.eigh(to_polar @ np.nan_to_num(finite) @ to_polar.T)
+    words = dict(enumerate((f"its distance from {ego}", f"its bearing from {ego}", "its heading")))
+    weak = np.abs(axes.T[variances > 1.0][::-1])
+    named = ([words.pop(k) for k in list(words) if axis[k] >= SIGNIFICANT_FRACTION * axis.max()] for axis in weak)
+    return tuple(" together with ".join(parts) for parts in named if parts)

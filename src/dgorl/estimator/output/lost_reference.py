@@ -203,7 +203,8 @@ class Handovers:
 def _sample_calibrations(sensors: Sensors, robot: str, configuration: Configuration) -> Array:
     """Return a robot's odometry calibration, followed by those that are 1σ from it in each direction, as (K, 13)."""
     root = sensors.calibration.root_of(tuple(Parameter(name, (robot,)) for name in ODOMETRY_PARAMETERS), configuration)
-    return np.asarray(sensors.odometry_parameters.get(robot, NOMINAL_ODOMETRY) + np.vstack([NOMINAL_ODOMETRY, root.T]))
+    own = sensors.calibration.of_odometry.get(robot, NOMINAL_ODOMETRY)
+    return np.asarray(own + np.vstack([NOMINAL_ODOMETRY, root.T]))
 
 
 def _propagated_pose(

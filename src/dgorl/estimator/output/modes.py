@@ -9,9 +9,10 @@ from math import pi, sqrt
 import numpy as np
 
 from dgorl import se2
+from dgorl._core import rotate_covariance
 from dgorl.estimate import PeerHypothesis
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.propagation import Relative, first_order, rotate_covariance, with_second_order
+from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.se2 import Array

@@ -67,14 +67,6 @@ def classify(
     return Status.TRACKED, Reason()
 
 
-def classify_as_text(
-    ego: str, pose: Array, covariance: Array, configuration: Configuration, linear: Array | None = None
-) -> tuple[Status, str]:
-    """Return the result of :func:`classify` with the reason as text."""
-    status, reason = classify(ego, pose, covariance, configuration, linear)
-    return status, reason.text
-
-
 def blame_own_odometry(
     ego: str, seen: Relative, status: Status, noise: Array, age: float, configuration: Configuration
 ) -> Reason | None:

@@ -21,9 +21,9 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import _core, se2
+from dgorl._core import rotate_covariance
 from dgorl.configuration import Configuration, StatusLimits, has_surveyed_beacons
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status, TeamFrameStatus, TeamPose
-from dgorl.estimator.graph.propagation import rotate_covariance
 from dgorl.estimator.output.chain import Step, compose_steps
 from dgorl.estimator.output.dead_reckoning import is_missing, move_covariance
 from dgorl.estimator.output.status import is_tracked

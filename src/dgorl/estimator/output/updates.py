@@ -138,7 +138,6 @@ def _widen(optimum: TeamState, tracked: TeamState) -> TeamState:
         covariance=covariance,
         widening=tracked.widening,
         modes=tracked.modes,
-        close_pass=tracked.close_pass,
         contradicted=tracked.contradicted,
         tags=tracked.tags,
         stalled=tracked.stalled,

@@ -10,6 +10,7 @@ from math import hypot, inf, radians, sqrt
 import numpy as np
 
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status
+from dgorl.estimator.expansion.guesses.reflections import find_close_passes
 from dgorl.estimator.formation.contacts import contacts
 from dgorl.estimator.formation.formation import rpmg
 from dgorl.estimator.formation.stationary import is_stationary
@@ -226,9 +227,10 @@ class View:
         modes = find_modes(segment.key, self._modes, is_tempered=True)
         if len(modes) < 2 or self._classify(_as_relative(modes[0]))[0] is Status.UNOBSERVABLE:
             return peer
-        reason = Reason(ReasonCode.SEVERAL_HYPOTHESES)
-        if state.close_pass is not None:
-            reason = because(ReasonCode.CLOSE_PASS, robot=state.close_pass[0].robot, other=state.close_pass[1].robot)
+        reason, tracked = Reason(ReasonCode.SEVERAL_HYPOTHESES), state.modes[0][1]
+        layout = dict(zip(tracked.members, tracked.core.spans, strict=False))
+        if passes := find_close_passes(layout, tracked.solution.poses, tracked.core.base):
+            reason = because(ReasonCode.CLOSE_PASS, robot=passes[0].pair[0].robot, other=passes[0].pair[1].robot)
         return self._with_modes(segment, modes, reason, age)
 
     @cached_property

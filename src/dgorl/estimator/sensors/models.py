@@ -6,7 +6,6 @@ values to measurements. The package ``calibration`` estimates them.
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field, replace
@@ -64,8 +63,6 @@ ODOMETRY_PARAMETERS = (*MOTION_PARAMETERS, *MOUNTING_PARAMETERS)
 
 Those that change its motion come first, followed by those that shift its sensors' position.
 """
-
-_ODOMETRY_COLUMNS = {name: k for k, name in enumerate(ODOMETRY_PARAMETERS)}
 
 NOMINAL_ODOMETRY = np.zeros(len(ODOMETRY_PARAMETERS))
 """The parameters of odometry that behaves as configured."""
@@ -179,6 +176,12 @@ class Calibration:
     def _values(self) -> Mapping[tuple[str, tuple[str, ...]], float]:
         return dict(zip(self.parameters, self.values.tolist(), strict=True))
 
+    @cached_property
+    def of_odometry(self) -> Mapping[str, Array]:
+        """The odometry parameters (13,) of every robot for which any is estimated."""
+        robots = sorted({ends[0] for name, ends in self.parameters if ends and name in ODOMETRY_PARAMETERS})
+        return {each: np.array([self.value(name, each) for name in ODOMETRY_PARAMETERS]) for each in robots}
+
     def value(self, name: str, *robots: str) -> float:
         """Return the estimate of one parameter of these robots, as a deviation from its configured value."""
         return self._values.get((name, robots), 0.0)
@@ -203,9 +206,9 @@ class Calibration:
         """Return this estimate together with the parameters that only another one has, which count as independent."""
         if not self.parameters:
             return other
-        more = other.marginal([parameter for parameter in other.parameters if parameter not in self._index])
-        if not more.parameters:
+        if not (missing := [parameter for parameter in other.parameters if parameter not in self._values]):
             return self
+        more = other.marginal(missing)
         whole = self.with_values(more.parameters, more.values)
         whole.covariance[len(self.values) :, len(self.values) :] = more.covariance
         return replace(whole, released=self.released | more.released)
@@ -271,15 +274,6 @@ class Sensors:
             self._applied[:] = configuration, known
         return self._applied[1]
 
-    @cached_property
-    def odometry_parameters(self) -> Mapping[str, Array]:
-        """The odometry parameters (13,) of every robot for which any is estimated."""
-        found: defaultdict[str, Array] = defaultdict(NOMINAL_ODOMETRY.copy)
-        for (name, ends), value in zip(self.calibration.parameters, self.calibration.values.tolist(), strict=True):
-            if name in _ODOMETRY_COLUMNS and ends:
-                found[ends[0]][_ODOMETRY_COLUMNS[name]] = value
-        return dict(sorted(found.items()))
-
     def odometry_noise(self, robot: str) -> tuple[float, float, float]:
         """Return the factors on the variances of a robot's odometry in x, y and heading."""
         return self.odometry_factors.get(robot, (1.0, 1.0, 1.0))
@@ -301,7 +295,7 @@ class Sensors:
         table = np.zeros((2, len(robots) + 1, len(robots) + 1))
         table[1] = sqrt(self.noise.get((kind,), 1.0))
         offset, of_pair = OFFSETS.get(kind, ("", False))
-        for (name, ends), value in zip(self.calibration.parameters, self.calibration.values, strict=True):
+        for (name, ends), value in zip(self.calibration.parameters, self.calibration.values.tolist(), strict=True):
             if name == offset and rows.keys() >= set(ends):
                 for a, b in product(rows[ends[0]], rows[ends[1]] if of_pair else range(len(robots))):
                     table[0, a, b] = value
@@ -319,6 +313,6 @@ class Sensors:
         """Return the odometry parameters (n + 1, 13) of these robots, followed by a row of zeros."""
         if ("", robots) not in self._tables:
             self._tables["", robots] = np.array(
-                [*(self.odometry_parameters.get(robot, NOMINAL_ODOMETRY) for robot in robots), NOMINAL_ODOMETRY]
+                [*(self.calibration.of_odometry.get(robot, NOMINAL_ODOMETRY) for robot in robots), NOMINAL_ODOMETRY]
             )
         return self._tables["", robots]

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import fields
 from itertools import groupby
 from operator import attrgetter
-from typing import Any, NamedTuple, get_args
+from typing import Any, get_args
 
 from dgorl.estimator.times import IMMEDIATE_RECOMPUTATIONS, LATE
 from dgorl.measurements import Measurement, Movement
@@ -27,16 +27,6 @@ _CLASSES: tuple[type, ...] = get_args(Measurement)
 _BEGIN = {each: attrgetter("start" if issubclass(each, Movement) else "stamp") for each in _CLASSES}
 _END = {each: attrgetter("end" if issubclass(each, Movement) else "stamp") for each in _CLASSES}
 _VALUES = {each: attrgetter(*(field.name for field in fields(each))) for each in _CLASSES}
-
-
-class Ready(NamedTuple):
-    """The measurements to accept now, without duplicates.
-
-    Those in ``late`` are over 10 s old and are accepted first.
-    """
-
-    late: Batch
-    fresh: Batch
 
 
 class PendingQueue:
@@ -70,6 +60,10 @@ class PendingQueue:
                 waiting.extend(measured)
                 waiting.sort(key=_END[kind])
 
+    def is_done(self, now: float) -> bool:
+        """Return whether every measurement that is available at ``now`` seconds has left the queue."""
+        return not self._unsorted and all(_END[kind](each[0]) > now for kind, each in self._waiting.items() if each)
+
     def takes_late(self, checkpoint_due: bool) -> bool:
         """Return whether measurements that are over 10 s late can be accepted now, although they force a recomputation.
 
@@ -78,13 +72,16 @@ class PendingQueue:
         """
         return checkpoint_due or self._at_once > 0
 
-    def ready(self, now: float, checkpoint_due: bool, select_new: Callable[[type, list[Any]], list[Any]]) -> Ready:
+    def ready(
+        self, now: float, checkpoint_due: bool, select_new: Callable[[type, list[Any]], list[Any]]
+    ) -> tuple[Batch, Batch]:
         """Remove and return the measurements to accept at the time ``now`` in seconds.
 
+        They have no duplicates. The first batch is over 10 s late, and the second is fresh.
         ``select_new`` returns those of some measurements of one class that have not been accepted before.
         """
         self._sort()
-        ready = Ready({}, {})
+        old, fresh = Batch(), Batch()
         for kind, waiting in self._waiting.items():
             begin, end = _BEGIN[kind], _END[kind]
             if not (count := bisect_right(waiting, now, key=end)):
@@ -97,12 +94,12 @@ class PendingQueue:
                 self._rejected["too late"] += count - len(taken)
             late = sum(now - end(m) > LATE for m in taken) if taken and now - end(taken[0]) > LATE else 0
             if late and self.takes_late(checkpoint_due):
-                ready.late[kind] = taken[:late]
+                old[kind] = taken[:late]
             elif late:
                 waiting[:0] = taken[:late]
             if late < len(taken):
-                ready.fresh[kind] = taken[late:]
-        return ready
+                fresh[kind] = taken[late:]
+        return old, fresh
 
     def note_rewind(self, checkpoint_due: bool, late: bool) -> None:
         """Record whether ``late`` measurements forced a recomputation in this update, in order to limit their rate.

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import replace
 from functools import partial
-from itertools import chain, filterfalse, islice, starmap
+from itertools import chain, filterfalse, starmap
 from math import inf, nextafter
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
@@ -91,7 +91,7 @@ class MeasurementStore:
 
             self._beacons = beacons.Beacons(configuration.beacons)
         self._antennas: dict[str, Mapping[str, Place]] = {}
-        self._pending = PendingQueue(configuration.history, self.rejected)
+        self.pending = PendingQueue(configuration.history, self.rejected)
         self.sensors = Sensors()
         self.last_accepted: Sequence[Measurement] = ()
         """The measurements that the last call of ``accept`` accepted."""
@@ -111,18 +111,11 @@ class MeasurementStore:
 
     def add(self, measurement: Measurement) -> None:
         """Queue a local or received measurement. Measurements may arrive in any order, and duplicates are harmless."""
-        self._pending.extend((measurement,))
+        self.pending.extend((measurement,))
 
     def extend(self, measurements: Iterable[Measurement]) -> None:
         """Queue several measurements, as :meth:`add` does."""
-        self._pending.extend(measurements)
-
-    def takes_late(self, checkpoint_due: bool) -> bool:
-        """Return whether ``accept`` would take measurements that are more than 10 s late.
-
-        ``checkpoint_due`` says that the estimator is about to make a checkpoint.
-        """
-        return self._pending.takes_late(checkpoint_due)
+        self.pending.extend(measurements)
 
     def accept(self, now: float, checkpoint_due: bool) -> float:
         """Accept the measurements that are available at ``now``, and return the earliest time that changed.
@@ -131,10 +124,10 @@ class MeasurementStore:
         ``history`` are rejected. Those that are more than 10 s late usually wait until a checkpoint is due
         (``checkpoint_due``).
         """
-        late, fresh = self._pending.ready(now, checkpoint_due, self._select_new)
+        late, fresh = self.pending.ready(now, checkpoint_due, self._select_new)
         self.last_accepted = list(chain(*late.values(), *fresh.values()))
         changed = self._take(late)
-        self._pending.note_rewind(checkpoint_due, changed < inf)
+        self.pending.note_rewind(checkpoint_due, changed < inf)
         return min(changed, self._take(fresh))
 
     def forget(self, before: float) -> None:
@@ -157,7 +150,7 @@ class MeasurementStore:
         If thinning is enabled, ``since`` must lie on a bin boundary, because thinned measurements cannot be restored.
         """
         self.poses = [pose for pose in self.poses if pose.stamp <= since]
-        self._pending.forget_after(since)
+        self.pending.forget_after(since)
         self.last_accepted = ()
         for heights in self.heights.values():
             heights.rewind(since)
@@ -215,7 +208,7 @@ class MeasurementStore:
     def segments(self) -> list[Segment]:
         """All trajectory segments in sorted order, with robots before beacons."""
         found = sorted(segment for trajectory in self.trajectories.values() for segment in trajectory.segments)
-        calibrations, accidents = self.sensors.odometry_parameters, self.sensors.accidents
+        calibrations, accidents = self.sensors.calibration.of_odometry, self.sensors.accidents
         if not (calibrations or accidents):
             return found
         return [
@@ -237,7 +230,7 @@ class MeasurementStore:
         rows = self.tables[kind].between(low, high, ends=ends)
         robots = tuple(key.robot for key in self.numbers)  # The order is that of the segment numbers.
         rows = rows.corrected(kind, self.sensors, robots)
-        if not (ends and len(rows.stamp) and self.sensors.odometry_parameters):
+        if not (ends and len(rows.stamp) and self.sensors.calibration.of_odometry):
             return rows
         calibrations, since = (
             self.sensors.odometry_parameters_of(robots),
@@ -385,12 +378,11 @@ class MeasurementStore:
         scalars = list(self._calibrate(kind, measured))
         if len(scalars) < len(measured):
             self.rejected["of an antenna that `antennas` does not name"] += len(measured) - len(scalars)
-        if scalars:  # They are in time order, so a dictionary keeps the last or the first timestamp of each robot.
-            stamps, *ends = islice(zip(*scalars, strict=True), 3)
-            for names in ends:
-                first = dict(zip(reversed(names), reversed(stamps), strict=True))
-                for robot, last in dict(zip(names, stamps, strict=True)).items():
-                    _widen(self.named, robot, first[robot], last)
+        # Unlike ``zip(*scalars)``, this makes no object per measurement, which would start the garbage collector.
+        for get in (attrgetter("a", "stamp"), attrgetter("b", "stamp")):
+            first = dict(map(get, reversed(scalars)))  # They are in time order, and a dictionary keeps the last value.
+            for robot, last in dict(map(get, scalars)).items():
+                _widen(self.named, robot, first[robot], last)
         changed, beacons = self.tables[kind.name].add(scalars), self.configuration.beacons
         if self._tags:
             self.rejected.update(explain_unused(kind.name, scalars, self._tags, beacons))

@@ -166,7 +166,7 @@ class Table:
     def between(self, low: float, high: float, *, ends: bool = True) -> Rows:
         """Return the rows with timestamps from ``low`` to ``high`` seconds, inclusive.
 
-        If ``ends`` is false, all columns after the indices of the trajectory segments are left empty.
+        If ``ends`` is false, all columns after the indices of the trajectory segments are None.
         """
         return Rows(*self.core.between(low, high, self._numbers, ends))
 

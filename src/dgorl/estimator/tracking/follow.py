@@ -14,7 +14,7 @@ from dgorl.estimator.graph.marginalization import optimize_and_marginalize
 from dgorl.estimator.graph.stretches import leave_out_blocked
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.sensors.left_out import LeftOut
-from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking.handover import hand_over_linked, start_track
 from dgorl.estimator.tracking.model import judge_sensors
@@ -90,6 +90,8 @@ class Follower:
     def may_merge(self, step: Step, runs: Sequence[Run]) -> bool:
         """Return whether relative poses or beacons merge any components by the time of ``step``."""
         store, tracks = step.store, [run.track for run in runs]
+        if any(track.paths.keys() >= {*step.segments, WORLD_KEY} for track in tracks):
+            return False
         is_open = store.configuration.beacons and not any(t.paths.keys() >= step.segments.keys() for t in tracks)
         if not is_open and all(_is_within(each, tracks) for each in find_links(store, step.segments, self.low, step.g)):
             return False

@@ -10,7 +10,6 @@ from math import floor, inf, nan, sqrt
 import numpy as np
 
 from dgorl import _core
-from dgorl.estimator.expansion.guesses.reflections import find_close_passes
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, links_within
 from dgorl.estimator.graph.marginalization import excerpt, prior_from_covariance
@@ -256,10 +255,8 @@ class Run:
         if stalled := {key for key, p in zip(keys, self.core.stall_probabilities(), strict=True) if p > 0.5}:
             state = replace(state, stalled=frozenset(stalled))
         if modes:
-            layout = dict(zip(keys, window.spans, strict=True))
-            passes = find_close_passes(layout, solution.poses, window.base)
             parts = tuple((p, replace(state, poses=at, covariance=factor * spread)) for p, (at, spread) in modes)
-            state = replace(state, modes=parts, close_pass=passes[0].pair if passes else None)
+            state = replace(state, modes=parts)
         if not tags:
             return state
         found = Tags(track.members, tuple(map(TagState._make, tags)), with_tags[0], factor * with_tags[1])

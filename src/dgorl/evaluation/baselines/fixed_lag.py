@@ -20,7 +20,7 @@ from dgorl.configuration import Configuration
 from dgorl.errors import DgorlError, MissingExtraError, pip_install
 from dgorl.estimate import Estimate, OptimizedGraph, PeerEstimate, Status
 from dgorl.estimator.graph.propagation import Relative, relative_to
-from dgorl.estimator.output.status import classify_as_text
+from dgorl.estimator.output.status import classify
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, LATE
 from dgorl.evaluation.baselines.fixed_lag_factors import MeasurementFactors
@@ -141,8 +141,8 @@ class FixedLagTeam:
                 peers[peer] = PeerEstimate(None, None, Status.ISOLATED, 0.0, age, reason)
                 continue
             pose, covariance, tangent = relatives[peer]
-            status, reason = classify_as_text(robot, pose, covariance, self.configuration)
-            peers[peer] = PeerEstimate(pose, covariance, status, 1.0, age, reason, tangent_covariance=tangent)
+            status, why = classify(robot, pose, covariance, self.configuration)
+            peers[peer] = PeerEstimate(pose, covariance, status, 1.0, age, why.text, tangent_covariance=tangent)
         return Estimate(robot, now, peers, dict(self.history.rejected), lambda: _graph(robot, peers))
 
     def _forget(self, now: float) -> None:

@@ -7,10 +7,11 @@ from collections.abc import Mapping
 import numpy as np
 
 from dgorl import _core
+from dgorl._core import rotate_covariance
 from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate, OptimizedGraph, PeerEstimate, Status
-from dgorl.estimator.graph.propagation import Relative, relative_to, rotate_covariance, with_second_order
-from dgorl.estimator.output.status import classify_as_text
+from dgorl.estimator.graph.propagation import Relative, relative_to, with_second_order
+from dgorl.estimator.output.status import classify
 from dgorl.evaluation.baselines.beliefs import Belief
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
@@ -54,8 +55,10 @@ def team_view(
 
 
 def _known_peer(robot: str, result: Relative, age: float, configuration: Configuration) -> PeerEstimate:
-    status, reason = classify_as_text(robot, result.pose, result.covariance, configuration)
-    return PeerEstimate(result.pose, result.covariance, status, 1.0, age, reason, tangent_covariance=result.tangent)
+    status, reason = classify(robot, result.pose, result.covariance, configuration)
+    return PeerEstimate(
+        result.pose, result.covariance, status, 1.0, age, reason.text, tangent_covariance=result.tangent
+    )
 
 
 def relative(own: Belief, other: Belief, *, bounded: bool) -> Relative:

@@ -24,6 +24,19 @@ from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
 
+def graph_of(names, weights):
+    return rpmg({pair: Contact(1, 0.0, 0.0, weight) for pair, weight in weights.items()}, names)
+
+
+def incidence(graph):
+    rows = [[(name == b) - (name == a) for name in graph.names] for a, b in graph.edges]
+    return np.reshape(rows, (-1, len(graph.names))).astype(float)
+
+
+def adjacency(graph):
+    return incidence(graph).T @ incidence(graph) < 0
+
+
 @st.composite
 def graphs(draw: st.DrawFn) -> Rpmg[str]:
     names = [f"r{k}" for k in range(draw(st.integers(1, 8)))]
@@ -31,7 +44,7 @@ def graphs(draw: st.DrawFn) -> Rpmg[str]:
     edges = draw(st.lists(st.sampled_from(pairs), unique=True)) if pairs else []
     weights = draw(st.lists(st.floats(0.1, 50), min_size=len(edges), max_size=len(edges)))
     reversed_edges = draw(st.lists(st.booleans(), min_size=len(edges), max_size=len(edges)))
-    return Rpmg.of(
+    return graph_of(
         draw(st.permutations(names)),
         {(e[::-1] if turn else e): w for e, w, turn in zip(edges, weights, reversed_edges, strict=True)},
     )
@@ -39,17 +52,17 @@ def graphs(draw: st.DrawFn) -> Rpmg[str]:
 
 @given(graphs())
 def test_lemma_1_holds_for_the_signed_incidence_matrix(graph: Rpmg[str]) -> None:
-    count, _ = connected_components(graph.adjacency, directed=False)
+    count, _ = connected_components(adjacency(graph), directed=False)
     assert len(graph.components) == count
-    assert lemma_1(graph.incidence, count)
-    assert not lemma_1(graph.incidence, count - 1)
+    assert lemma_1(incidence(graph), count)
+    assert not lemma_1(incidence(graph), count - 1)
 
 
 def test_lemma_1_fails_for_the_papers_unsigned_incidence_matrix() -> None:
-    triangle = Rpmg.of(("a", "b", "c"), {("a", "b"): 1.0, ("b", "c"): 1.0, ("a", "c"): 1.0})
-    assert lemma_1(triangle.incidence, 1)
-    assert np.linalg.matrix_rank(np.abs(triangle.incidence)) == 3
-    assert not lemma_1(np.abs(triangle.incidence), 1)
+    triangle = graph_of(("a", "b", "c"), {("a", "b"): 1.0, ("b", "c"): 1.0, ("a", "c"): 1.0})
+    assert lemma_1(incidence(triangle), 1)
+    assert np.linalg.matrix_rank(np.abs(incidence(triangle))) == 3
+    assert not lemma_1(np.abs(incidence(triangle)), 1)
 
 
 @given(graphs())
@@ -62,24 +75,8 @@ def test_components_are_the_connected_components(graph: Rpmg[str]) -> None:
     )
     assert list(graph.components) == sorted(tuple(sorted(component)) for component in graph.components)
     assert all(component_of[a] == component_of[b] for a, b in graph.edges)
-    _, label = connected_components(graph.adjacency, directed=False)
+    _, label = connected_components(adjacency(graph), directed=False)
     assert len({(component_of[name], label[k]) for k, name in enumerate(graph.names)}) == len(graph.components)
-
-
-@given(graphs())
-def test_the_laplacian_matches_the_weighted_incidence_matrix(graph: Rpmg[str]) -> None:
-    laplacian = np.diag(graph.adjacency.sum(axis=1)) - graph.adjacency
-    np.testing.assert_allclose(laplacian, graph.incidence.T @ np.diag(graph.weights) @ graph.incidence, atol=1e-12)
-    np.testing.assert_array_equal(graph.adjacency, graph.adjacency.T)
-
-
-@pytest.mark.parametrize(
-    "weights",
-    [{("a", "a"): 1.0}, {("a", "c"): 1.0}, {("a", "b"): 0.0}, {("a", "b"): 1.0, ("b", "a"): 1.0}],
-)
-def test_invalid_edges_are_refused(weights: dict[tuple[str, str], float]) -> None:
-    with pytest.raises(ValueError, match="edge"):
-        Rpmg.of(("a", "b"), weights)
 
 
 # ---- contacts ----
@@ -176,8 +173,7 @@ def test_the_rpmg_weights_edges_by_median_range_and_keeps_isolated_vertices() ->
     pair, bearing_only = ("a", "b"), ("b", "c")
     graph = rpmg({pair: Contact(3, 0.0, 1.0, 7.0), bearing_only: Contact(1, 0.0, 0.0, None)}, ("d",))
     assert graph.names == ("a", "b", "c", "d")
-    assert graph.edges == (pair, bearing_only)
-    assert graph.weights.tolist() == [7.0, 1.0]
+    assert list(graph.edges.items()) == [(pair, 7.0), (bearing_only, 1.0)]
     assert graph.components == (("a", "b", "c"), ("d",))
 
 
@@ -193,10 +189,7 @@ def test_the_observed_robot_has_to_move_horizontally(heading: float, speed: floa
 
 
 def test_the_erpmg_keeps_all_vertices_and_only_informative_edges() -> None:
-    weights = {("a", "b"): 1.0, ("b", "c"): 2.0, ("a", "c"): 3.0}
-    kept = erpmg(Rpmg.of(("a", "b", "c"), weights), {("a", "b"): 3, ("b", "c"): 0})
-    assert kept.graph.names == ("a", "b", "c")
-    assert kept.graph.edges == (("a", "b"),)
-    assert kept.graph.weights.tolist() == [1.0]
-    assert kept.ranks.tolist() == [3]
-    assert kept.graph.components == (("a", "b"), ("c",))
+    kept = erpmg(graph_of(("a", "b", "c"), {("a", "b"): 1.0, ("b", "c"): 2.0}), {"a"})
+    assert kept.names == ("a", "b", "c")
+    assert kept.edges == {("a", "b"): 1.0}
+    assert kept.components == (("a", "b"), ("c",))

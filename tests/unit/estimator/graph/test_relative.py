@@ -8,7 +8,8 @@ import numpy as np
 import pytest
 
 from dgorl import se2
-from dgorl.estimator.graph.propagation import first_order, relative_to, rotate_covariance, with_second_order
+from dgorl._core import rotate_covariance
+from dgorl.estimator.graph.propagation import first_order, relative_to, with_second_order
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.evaluation.metrics import CHI2_95_2DOF
 from dgorl.se2 import Array

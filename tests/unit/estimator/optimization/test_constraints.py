@@ -31,6 +31,16 @@ NO_POSES = np.zeros(0, np.int64)
 BOUNDS = ["diameter", "speed", "disc", "box", "all"]
 
 
+def gradients(bounds, poses):
+    """Return the Jacobian (M, 6) of the constraints with respect to the right perturbations of both poses."""
+    positions = se2.between(poses[bounds.i], poses[bounds.j])[:, :2]
+    offsets = bounds.axes * (positions - bounds.center)
+    direction = offsets / np.maximum(np.hypot(*offsets.T), 1e-3)[:, None]
+    by_position_j = np.einsum("mi,mij->mj", direction, se2.rotation(poses[bounds.j, 2] - poses[bounds.i, 2]))
+    by_heading_i = direction[:, 0] * positions[:, 1] - direction[:, 1] * positions[:, 0]
+    return np.column_stack([-direction, by_heading_i, by_position_j, np.zeros(len(bounds))])
+
+
 @cache
 def window(seed: int = 0, steps: int = 6, robots: int = 3, area: float = 20.0) -> Window:
     """Return the window of a team with known initial poses and ranges."""
@@ -86,8 +96,8 @@ def solve_with_scipy(problem: Problem, bounds: Constraints, start: np.ndarray) -
     def slopes(v: np.ndarray) -> np.ndarray:
         x, each = poses(v), np.arange(len(bounds))
         full = np.zeros((len(bounds), len(x), 3))
-        full[each, bounds.i] += bounds.gradients(x)[:, :3]
-        full[each, bounds.j] += bounds.gradients(x)[:, 3:]
+        full[each, bounds.i] += gradients(bounds, x)[:, :3]
+        full[each, bounds.j] += gradients(bounds, x)[:, 3:]
         return -(1 + bounds.values(x) / bounds.limit)[:, None] * to_world_axes(x, full)
 
     def kept(v: np.ndarray) -> np.ndarray:
@@ -130,7 +140,7 @@ def test_the_solution_satisfies_the_kkt_conditions(name):
     assert np.abs(excess[result.multipliers > 0]).max() < 1e-6
     poses, gradient = result.solution.poses, np.zeros_like(unconstrained.poses)
     gradient[~team.problem.fixed] = native.graph(team.problem).hessian(poses)[1].reshape(-1, 3)
-    force = result.multipliers[:, None] * bounds.gradients(poses)
+    force = result.multipliers[:, None] * gradients(bounds, poses)
     np.add.at(gradient, bounds.i, force[:, :3])
     np.add.at(gradient, bounds.j, force[:, 3:])
     np.testing.assert_allclose(gradient[~team.problem.fixed], 0, atol=1e-5 * np.abs(force).max())
@@ -228,7 +238,7 @@ def test_constraint_values_and_gradients_are_correct():
                 moved = poses.copy()
                 moved[end] = retract(poses[end], step * np.eye(3)[axis])
                 difference.append(bounds.values(moved)[row])
-            assert bounds.gradients(poses)[row, k] == pytest.approx((difference[0] - difference[1]) / 2e-6, abs=1e-7)
+            assert gradients(bounds, poses)[row, k] == pytest.approx((difference[0] - difference[1]) / 2e-6, abs=1e-7)
 
 
 def test_constraint_factors_penalize_the_violation():
@@ -253,7 +263,7 @@ def test_constraint_factors_penalize_the_violation():
     assert 10 < (over > 0).sum() < len(bounds) - 10
     graph, slope = native.graph(problem), np.zeros_like(poses)
     assert graph.cost(poses) == pytest.approx(25 * (over**2).sum(), rel=1e-8)
-    force = 50 * over[:, None] * bounds.gradients(poses)
+    force = 50 * over[:, None] * gradients(bounds, poses)
     np.add.at(slope, bounds.i, force[:, :3])
     np.add.at(slope, bounds.j, force[:, 3:])
     np.testing.assert_allclose(graph.hessian(poses)[1].reshape(-1, 3), slope[1:], atol=1e-6)

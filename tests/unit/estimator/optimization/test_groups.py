@@ -32,8 +32,8 @@ def queries(graph: SolverGraph) -> dict[str, Callable[[], Array]]:
     return {
         "optimum": lambda: native.solve(problem, newest, 1e-9, 3).poses,
         "covariance": lambda: native.covariance(problem, poses, newest),
-        "pairs": lambda: native.pair_covariances(problem, poses, newest, newest - 1),
-        "pairs of two": lambda: native.pair_covariances(problem, poses, newest, np.roll(newest, 1)),
+        "pairs": lambda: native.graph(problem).pair_covariances(poses, newest, newest - 1),
+        "pairs of two": lambda: native.graph(problem).pair_covariances(poses, newest, np.roll(newest, 1)),
         "sums": lambda: native.graph(problem).sum_variances(poses, ends, jacobians, newest % 2, 2),
         "determinant": lambda: np.array(native.log_determinant(problem, poses)),
         "prior": lambda: native.graph(problem).marginalize(poses, 6)[1],

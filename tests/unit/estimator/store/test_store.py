@@ -137,7 +137,7 @@ def test_repeating_a_discarded_measurement_causes_no_rewind(
     for _ in range(2 * IMMEDIATE_RECOMPUTATIONS):
         store.add(measurement)
         assert store.accept(20.0, checkpoint_due=False) == inf
-    assert store.takes_late(checkpoint_due=False)
+    assert store.pending.takes_late(checkpoint_due=False)
 
 
 def test_duplicate_odometry_is_recognized_with_or_without_a_covariance() -> None:

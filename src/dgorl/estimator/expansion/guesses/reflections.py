@@ -16,7 +16,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from dgorl import _core, se2
+from dgorl import se2
 from dgorl.estimator.expansion.guesses.shapes import Shapes
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph
 from dgorl.estimator.expansion.tuning import SEARCH
@@ -192,12 +192,22 @@ def find_close_passes(
     ``poses`` (N, 3) holds the trajectories. Two robots that are close and still approaching count as passing now. The
     pairs in ``sighted`` are skipped, because a bearing shows whether they passed on the left or on the right.
     """
-    keys, spans, found = tuple(layout), list(layout.values()), list[ClosePass]()
-    for distance, a, b, keyframe in _core.find_close_passes(spans, poses, oldest, SEARCH.close_pass_distance_m):
-        if len(found) < SEARCH.max_close_passes and (keys[a], keys[b]) not in sighted and not keys[a].beacon:
-            first, second = (poses[offset + keyframe - begin, :2] for offset, begin, _ in (spans[a], spans[b]))
-            found.append(ClosePass(distance, (keys[a], keys[b]), keyframe, second - first))
-    return found
+    passes = list_close_passes(layout, poses, oldest)
+    return [each for each in passes if each.pair not in sighted and not each.pair[0].beacon][: SEARCH.max_close_passes]
+
+
+def list_close_passes(layout: Layout, poses: Array, oldest: int) -> list[ClosePass]:
+    """Return every close local minimum of a pair's distance after the keyframe ``oldest``, the closest first."""
+    keys, (_, firsts, counts) = tuple(layout), np.transpose(list(layout.values()))
+    paths = np.full((len(keys), (firsts + counts).max() - (base := int(firsts.min())) + 1, 2), np.nan)
+    for path, (offset, first, count) in zip(paths, layout.values(), strict=True):
+        path[first - base : first - base + count] = poses[offset : offset + count, :2]
+    (a, b), start = np.triu_indices(len(keys), 1), max(oldest, base)
+    apart = paths[b, start - base :] - paths[a, start - base :]
+    d = np.sqrt(apart[..., 0] ** 2 + apart[..., 1] ** 2)
+    is_pass = (d[:, 1:-1] < SEARCH.close_pass_distance_m) & (d[:, 1:-1] <= d[:, :-2]) & ~(d[:, 1:-1] >= d[:, 2:])
+    found = sorted((float(d[pair, k + 1]), pair, k + 1) for pair, k in np.argwhere(is_pass).tolist())
+    return [ClosePass(least, (keys[a[pair]], keys[b[pair]]), start + k, apart[pair, k]) for least, pair, k in found]
 
 
 def close_passes_in(window: Window, poses: Array, oldest: int) -> list[ClosePass]:

@@ -142,11 +142,6 @@ class PushSum:
         """This robot's push-sum weight, by which its value is divided to estimate the average. It starts at 1."""
         return self._weight
 
-    @property
-    def unconfirmed(self) -> float:
-        """The push-sum weight that was sent but not yet acknowledged. It may be in transit or permanently lost."""
-        return sum(self._in_transit(peer) for peer in self._given)
-
     def send(self, round: int) -> Sums:
         """Assign a portion of the value and weight to each responsive peer, and return the message to broadcast."""
         part = self._weight / (len(self._confirmed) + 1)

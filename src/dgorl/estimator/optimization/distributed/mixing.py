@@ -37,9 +37,7 @@ def strongly_connected(links: NDArray[np.bool_]) -> bool:
 
 def _reached(links: NDArray[np.bool_]) -> NDArray[np.bool_]:
     """Return a mask of the robots that are reachable from robot 0."""
-    known = np.zeros(len(links), dtype=bool)
-    if len(known):
-        known[0] = True
+    known: NDArray[np.bool_] = np.arange(len(links)) == 0
     while (grown := known | links[known].any(axis=0)).sum() > known.sum():
         known = grown
     return known

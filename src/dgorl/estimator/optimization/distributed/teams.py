@@ -55,7 +55,6 @@ class BeliefTeam:
         ]
         self.links = links_of([shared.members for shared in factors], len(self._own))
         self.sent = np.zeros(len(self._own))
-        self._moved = list[float]()
         self._step()
 
     @property

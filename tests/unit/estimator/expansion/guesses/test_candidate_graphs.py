@@ -158,7 +158,8 @@ def test_the_coarse_cost_is_close_to_the_full_cost(sensor, kernel):
     rng = np.random.default_rng(1)
     steps = [0.5, 0.5, 0.1] * rng.normal(size=(6, 3, 3))
     starts = np.stack([hypothesis_set(store, retract(STARTS, step))[1] for step in steps])
-    full, coarse_result = graph.graph.costs(starts), coarse.graph.graph.costs(coarse.coarse(starts))
+    full = np.array([graph.graph.cost(start) for start in starts])
+    coarse_result = [coarse.graph.graph.cost(start) for start in coarse.coarse(starts)]
     assert full.min() > 2
     kept = 1.0 if kernel == "none" else 0.5  # With a kernel, one of the two measurements of each second remains.
     np.testing.assert_allclose(coarse_result, kept * full, rtol=0.05)

@@ -26,6 +26,7 @@ from dgorl.estimator.optimization.distributed.factors import shared_factors
 from dgorl.estimator.optimization.distributed.network import Network
 from dgorl.estimator.optimization.distributed.teams import BeliefTeam
 from dgorl.estimator.optimization.problem import Problem
+from tests.support.local_costs import linearized_cost
 from tests.support.reference import retract
 from tests.unit.estimator.optimization.test_solvers import KERNELS, ROBOTS, STEPS, every_factor
 
@@ -78,7 +79,7 @@ def test_a_robot_holds_only_the_factors_that_involve_it() -> None:
     partitioned = sum(
         0.5 * float(np.sum(s.at([problem.initial[poses] for poses in s.poses]).residual ** 2)) for s in factors
     )
-    assert partitioned == pytest.approx(linearization.cost(problem, problem.initial), rel=1e-12)
+    assert partitioned == pytest.approx(linearized_cost(problem, problem.initial), rel=1e-12)
     moved = np.where((OWNER == 2)[:, None], problem.initial + 5.0, problem.initial)
     for shared in factors:
         before, after = (shared.at([x[poses] for poses in shared.poses]).residual for x in (problem.initial, moved))

@@ -165,7 +165,7 @@ def test_push_sum_conserves_weight_including_weight_in_transit() -> None:
     for round in range(50):
         exchange(robots, working_links(ring(4), 0.4, rng, one_way=True), round)
         in_transit = 4 - sum(robot.weight for robot in robots)
-        assert -1e-12 <= in_transit <= sum(robot.unconfirmed for robot in robots) + 1e-12
+        assert -1e-12 <= in_transit <= sum(a._in_transit(b.robot) for a in robots for b in robots) + 1e-12
     for round in range(50, 53):  # Without loss, the weight in transit arrives and is acknowledged a round later.
         exchange(robots, ring(4), round)
     assert sum(robot.weight for robot in robots) == pytest.approx(4)

@@ -5,13 +5,14 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from dgorl.estimator.optimization import linearization, native
+from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.distributed.factors import shared_factors
 from dgorl.estimator.optimization.distributed.mixing import weights_of_round
 from dgorl.estimator.optimization.distributed.network import Network, own_poses
 from dgorl.estimator.optimization.distributed.solver import positive_cost
 from dgorl.estimator.optimization.distributed.teams import ConsensusTeam
 from dgorl.estimator.optimization.distributed.window_costs import Chart, WindowCost, scaling
+from tests.support.local_costs import linearized_cost
 from tests.unit.estimator.optimization.distributed.test_belief_propagation import OWNER
 from tests.unit.estimator.optimization.distributed.test_consensus import (
     averagers,
@@ -53,7 +54,7 @@ def test_the_sum_of_local_gradients_matches_finite_differences() -> None:
     # The curvature terms have no residual, so the gradient is that of the cost alone.
     for k in rng.choice(chart.size, 10, replace=False):
         ends = (chart.poses(chart.increments(z + step * np.eye(chart.size)[k])) for step in (h, -h))
-        more, less = (linearization.cost(problem, poses) for poses in ends)
+        more, less = (linearized_cost(problem, poses) for poses in ends)
         assert result[k] == pytest.approx((more - less) / (2 * h), rel=1e-5, abs=1e-4)
 
 
