@@ -9,10 +9,10 @@ import numpy as np
 
 from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, number, run, score, squared_errors, table
 from dgorl import WORLD, Log, Scenario, se2, simulate
-from dgorl.evaluation.baselines.estimators import NAMES
-from dgorl.evaluation.experiment.bounds import bound
-from dgorl.evaluation.experiment.experiments import available
-from dgorl.evaluation.experiment.statistics import bootstrap, ratio, root_ratio
+from dgorl.comparison.baselines.estimators import NAMES
+from dgorl.comparison.experiment.bounds import bound
+from dgorl.comparison.experiment.experiments import available
+from dgorl.comparison.experiment.statistics import bootstrap, ratio, root_ratio
 from dgorl.evaluation.records import Records
 from dgorl.replay import known_starts
 from dgorl.se2 import Array

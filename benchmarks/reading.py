@@ -16,7 +16,7 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 from benchmarks.scoring import Options, number, table
-from dgorl.evaluation.experiment.workers import single_threaded
+from dgorl.comparison.experiment.workers import single_threaded
 
 REPETITIONS = (1, 3)
 PERIOD_S = 1000

@@ -11,12 +11,12 @@ import numpy as np
 
 from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, number, run, score, table
 from dgorl import Scenario, simulate
-from dgorl.evaluation.bench.cases import GRAPHS
-from dgorl.evaluation.experiment.experiments import available
-from dgorl.evaluation.experiment.workers import on_processes
-from dgorl.evaluation.solvers.comparison import PEERS, compare_solvers
-from dgorl.evaluation.solvers.graphs import Shape, SolverGraph, team_graphs
-from dgorl.evaluation.solvers.table import SolverTable
+from dgorl.comparison.bench.cases import GRAPHS
+from dgorl.comparison.experiment.experiments import available
+from dgorl.comparison.experiment.workers import on_processes
+from dgorl.comparison.solvers.comparison import PEERS, compare_solvers
+from dgorl.comparison.solvers.graphs import Shape, SolverGraph, team_graphs
+from dgorl.comparison.solvers.table import SolverTable
 from dgorl.runtime.resources import peak_rss_mb
 
 Task = TypeVar("Task")

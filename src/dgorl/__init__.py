@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import sys
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
+
+from dgorl.runtime.deprecation import MovedModules as _MovedModules
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -155,6 +158,8 @@ _MODULES = {
 }
 _ELSEWHERE = {name: module for module, names in _MODULES.items() for name in names}
 _REST = "measurements"
+
+sys.meta_path.insert(0, _MovedModules())
 
 
 def open(path: str | Path, *, map: str | Path | None = None, msgs: str | Path | None = None) -> Log:

@@ -27,7 +27,7 @@ from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.checkpoint_cache import CheckpointCache
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.output.dead_reckoning import DeadReckoning, is_missing
-from dgorl.estimator.output.lost_reference import Handovers
+from dgorl.estimator.output.lost_reference import Successions
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.slow_odometry import Timestamps, find_estimate_time
 from dgorl.estimator.output.team_frame import TeamFrame, current_segment
@@ -48,12 +48,12 @@ from dgorl.estimator.times import (
     measurements_from,
 )
 from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Measurement, RelativePose
-from dgorl.motion.corrections import Corrector, warn_of_unknown_names
-from dgorl.motion.faults import SensorFault
-from dgorl.motion.nlos_flags import FlagCheck
 from dgorl.runtime.blas import one_blas_thread
 from dgorl.runtime.deferred import changed, defer
 from dgorl.runtime.resources import FORMATION, OPTIMISATION, stage
+from dgorl.sensing.corrections import Corrector, warn_of_unknown_names
+from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.nlos_flags import FlagCheck
 
 
 def _refuse_copy(self: object) -> NoReturn:
@@ -105,7 +105,7 @@ class Team:
         It is cleared when more are accepted.
         """
         self._cache = CheckpointCache(self.history, self._around)
-        self._handovers = Handovers(self.history, self._past_update)
+        self._successions = Successions(self.history, self._past_update)
         self._last_checkpoint = -np.inf
         self._latest: tuple[float, TeamNow] | None = None
         """The time and result of the last update, which the robots that share this team request in turn."""
@@ -229,8 +229,8 @@ class Team:
         if found in (TeamFrameStatus.NO_REFERENCE, TeamFrameStatus.NOT_LOCATED):
             needed = {robot, None if self.frame.is_world(self.history, now) else self.frame.reference(self.history)}
             found = TeamFrameStatus.INTERNAL_ERROR if any(key.robot in needed for key in state.failed) else found
-            found = self._handovers.locate(self.frame, state, estimate) or found
-        elif callable(found) and self._handovers.excludes(self.frame, state, estimate):
+            found = self._successions.locate(self.frame, state, estimate) or found
+        elif callable(found) and self._successions.excludes(self.frame, state, estimate):
             found = TeamFrameStatus.NOT_LOCATED
         if isinstance(found, TeamFrameStatus):
             return changed(estimate, _frame_loss=found)
@@ -290,7 +290,7 @@ class Team:
         for team in self._sharing:
             team._latest = team._near = None
             team._cache.invalidate(since)
-            team._handovers.invalidate(since)
+            team._successions.invalidate(since)
             team._last_checkpoint = -np.inf
 
     def _settled(self, now: float) -> float:
@@ -320,11 +320,11 @@ class Team:
             team._cache.invalidate(since)
             team._near = None
             if since < np.inf:
-                team._handovers.invalidate(since)
+                team._successions.invalidate(since)
                 team._latest = None
             if due:
                 team._last_checkpoint = g
-                team._handovers.settle(team.frame, self._settled(now), before)
+                team._successions.settle(team.frame, self._settled(now), before)
                 team._cache.forget(checkpoints_from(now, history))
         if due:
             self._recent.keep(now - LATE)

@@ -12,6 +12,8 @@ from typing import Any, Literal, NoReturn
 
 import numpy as np
 
+from dgorl.comparison.baselines import estimators
+from dgorl.comparison.baselines.estimator import TeamEstimator
 from dgorl.configuration import Configuration, roles_of
 from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_members
 from dgorl.estimate import Estimate
@@ -19,8 +21,6 @@ from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.output.slow_odometry import SlowSteps, Timestamps
 from dgorl.estimator.output.team_now import TeamNow
-from dgorl.evaluation.baselines import estimators
-from dgorl.evaluation.baselines.estimator import TeamEstimator
 from dgorl.io import size_limits
 from dgorl.live.clocks.team_time import ClockedTeam
 from dgorl.localizer import Team
@@ -37,8 +37,8 @@ from dgorl.measurements import (
     YawRate,
     start_priors,
 )
-from dgorl.motion.corrections import warn_of_unknown_names
 from dgorl.se2 import Array
+from dgorl.sensing.corrections import warn_of_unknown_names
 from dgorl.sensing.measurement_arrays import known_times
 
 PAUSE_S = 60.0

@@ -5,11 +5,14 @@ from __future__ import annotations
 import base64
 import json
 import pickle
+import pkgutil
 import shutil
 import sqlite3
+import subprocess
+import sys
 import warnings
 import zlib
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import MISSING, fields, is_dataclass, replace
 from importlib import import_module
 from pathlib import Path
@@ -27,6 +30,7 @@ from dgorl.logs.journal import run_configuration
 from dgorl.protocol.bundles.keys import Key
 from dgorl.protocol.journal.file import default_journal, state_journal
 from dgorl.protocol.journal.schema import VERSION
+from dgorl.runtime.deprecation import MOVED
 from dgorl.runtime.pickles import restorable
 from tests.released.record import STOP_S, as_rows, private_key
 from tests.released.record_pickles import UNPICKLABLE, instances, plain
@@ -102,6 +106,22 @@ def test_documented_imports_work(module: str) -> None:
 def test_a_moved_import_names_its_replacement() -> None:
     with pytest.warns(DeprecationWarning, match="use dgorl.chain"):
         assert import_module("dgorl.view.chain").chain is dgorl.chain
+
+
+@pytest.mark.parametrize("old", [old for old, new in MOVED.items() if isinstance(new, str)])
+def test_a_moved_module_is_the_present_one(old: str) -> None:
+    present = import_module(MOVED[old])
+    assert import_module(old) is present
+    for module in pkgutil.iter_modules(getattr(present, "__path__", [])):
+        with suppress(dgorl.MissingExtraError):
+            assert import_module(f"{old}.{module.name}").__spec__.name == f"{MOVED[old]}.{module.name}"
+    with pytest.raises(ModuleNotFoundError):
+        import_module(f"{old}.nothing")
+
+
+def test_a_pickle_finds_a_moved_class_in_a_fresh_process() -> None:
+    program = r"import pickle; print(pickle.loads(b'cdgorl.motion.faults\nSensorFault\n.').__module__)"
+    assert subprocess.check_output([sys.executable, "-Werror", "-c", program]).split() == [b"dgorl.sensing.faults"]
 
 
 @pytest.mark.parametrize("name", ["r1.journal", "log"])

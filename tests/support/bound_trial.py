@@ -9,8 +9,8 @@ from typing import Any
 import numpy as np
 
 from dgorl import Configuration
+from dgorl.comparison.experiment.bounds import bound
 from dgorl.configuration import merge
-from dgorl.evaluation.experiment.bounds import bound
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, nees, position_error, position_nees
 from dgorl.evaluation.records import collect
 from dgorl.replay import known_starts, replay

@@ -19,9 +19,9 @@ ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "src" / "dgorl"
 
 LAYERS = """
-    estimator localizer live.clocks protocol logs recording simulation evaluation.baselines replay smoothing
-    evaluation calibration live.transport live.gossip live live.telemetry live.agent live.ros2 live.fleet
-    diagnostics plotting cli __main__
+    estimator localizer live.clocks protocol logs recording simulation comparison.baselines replay smoothing
+    evaluation comparison calibration live.transport live.gossip live live.telemetry live.agent live.ros2 live.fleet
+    diagnostics plotting comparison.figures cli __main__
 """.split()  # noqa: SIM905
 LAYERS.insert(0, "")
 """Each layer imports only itself and earlier layers. The first holds everything that is not named."""
@@ -30,12 +30,9 @@ NOT_IN_AN_AGENT = tuple(
     f"dgorl.{name}"
     for name in (
         *("estimator.optimization.distributed", "evaluation", "plotting", "simulation", "diagnostics", "replay"),
-        *("logs", "smoothing", "calibration", "live.fleet", "live.ros2"),
+        *("comparison", "logs", "smoothing", "calibration", "live.fleet", "live.ros2"),
     )
 )
-
-RE_EXPORTS = ("journal", "team", "view")
-"""Packages that only keep the import paths of earlier releases working."""
 
 
 def layer(module: str) -> int:
@@ -67,8 +64,7 @@ def _find_imports(path: Path) -> Iterator[str]:
 
 def modules() -> dict[str, Path]:
     paths = sorted(path for path in PACKAGE.rglob("*.py") if path.name != "__init__.py")
-    named = {".".join(path.relative_to(PACKAGE).with_suffix("").parts): path for path in paths}
-    return {name: path for name, path in named.items() if name.partition(".")[0] not in RE_EXPORTS}
+    return {".".join(path.relative_to(PACKAGE).with_suffix("").parts): path for path in paths}
 
 
 def test_layers_import_only_earlier_layers() -> None:

@@ -20,8 +20,8 @@ from dgorl.calibration.statistics import (
     jackknife,
     observable_coefficients,
 )
+from dgorl.comparison.baselines.gyro import TeamGyroFusion
 from dgorl.configuration import Motion
-from dgorl.evaluation.baselines.gyro import TeamGyroFusion
 from dgorl.io.text import brief
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, YawRate

@@ -15,6 +15,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 
 from dgorl.cli.table import as_sentences, print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
+from dgorl.comparison.baselines.estimators import OURS
 from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.findings import Level, finding_of
@@ -27,7 +28,6 @@ from dgorl.diagnostics.tags import check_tag_settings
 from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.estimator.recovery import Failures
 from dgorl.evaluation import output
-from dgorl.evaluation.baselines.estimators import OURS
 from dgorl.evaluation.links import count_recorded, describe_left_out
 from dgorl.evaluation.metrics import is_wrong, wrong_seconds
 from dgorl.evaluation.records import Records, collect

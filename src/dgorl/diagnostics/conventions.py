@@ -17,8 +17,8 @@ from numpy.typing import NDArray
 
 from dgorl.diagnostics.findings import Finding, problem
 from dgorl.measurements import Bearing
-from dgorl.motion.trajectory import Trajectory
 from dgorl.se2 import Array, wrap
+from dgorl.sensing.trajectory import Trajectory
 
 AREA = "log"
 _SHORTEST_S, _LONGEST_S = 1.0, 3.0

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
-from dgorl.motion.faults import SensorFault
+from dgorl.sensing.faults import SensorFault
 
 
 class Level(StrEnum):

@@ -30,8 +30,8 @@ from dgorl.logs.log import Log
 from dgorl.logs.names import similar_name
 from dgorl.logs.stamps import Span, active_spans
 from dgorl.measurements import Bearing, Measurement, Movement, known_at
-from dgorl.motion.trajectory import dead_reckon
 from dgorl.sensing.kinds import robots_of
+from dgorl.sensing.trajectory import dead_reckon
 
 AREA = "log"
 

@@ -10,7 +10,7 @@ from dgorl.io.text import brief, quoted
 from dgorl.logs.log import Log
 from dgorl.logs.names import similar_name
 from dgorl.measurements import Movement
-from dgorl.motion.corrections import corrected_names
+from dgorl.sensing.corrections import corrected_names
 from dgorl.sensing.kinds import robots_of
 from dgorl.sensing.radio import name_devices
 

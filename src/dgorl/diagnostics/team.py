@@ -15,9 +15,9 @@ from dgorl.live.clocks.maps import ENTRY_SIGMA
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen
 from dgorl.live.telemetry.snapshot import clocks_ahead
-from dgorl.motion.corrections import describe_unknown_names
 from dgorl.protocol.bundles.envelope import Reason
 from dgorl.protocol.releases import unknown_to_earlier_releases
+from dgorl.sensing.corrections import describe_unknown_names
 
 AREA = "network"
 CLOCKS = "clocks"

@@ -22,9 +22,9 @@ from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
 from dgorl.live.gossip.messages import HASH_BYTES
 from dgorl.live.transport.network import Network, read_network
 from dgorl.measurements import LONGEST_NAME, WORLD, Start, start_priors, valid_agent_name
-from dgorl.motion.corrections import corrected_names
 from dgorl.protocol.bundles.keys import UNSIGNED, KeyFileError, Roster, Signer, load_key, public_key
 from dgorl.protocol.releases import DEFAULTS_1FB5A3D, DEFAULTS_97BBDC4, Settings
+from dgorl.sensing.corrections import corrected_names
 
 SETTINGS = tuple(as_dict(Configuration()))
 KEYS = ("team", "robots", "insecure", "substep", "transport", "start", "start_stamp", *SETTINGS)

@@ -11,7 +11,7 @@ from dgorl.io.text import counted
 from dgorl.logs.log import Log
 from dgorl.logs.text import with_location
 from dgorl.measurements import Bearing, Displacement, Height, Odometry, Range, RelativePose, Rssi, YawRate
-from dgorl.motion.faults import SensorFault
+from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.kinds import base_class
 
 _LABELS: Mapping[type, str] = {

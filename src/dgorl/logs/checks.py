@@ -1,4 +1,4 @@
-"""Runs the checks of ``dgorl.motion`` ahead over a whole recording, so that a correction applies from its start."""
+"""Runs the checks of ``dgorl.sensing`` ahead over a whole recording, so that a correction applies from its start."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from dgorl.estimator.sensors.gyro import GyroFusion
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Bearing, Measurement, Movement, Odometry, Range, YawRate, known_at
-from dgorl.motion.corrections import Corrector
-from dgorl.motion.faults import SensorFault
-from dgorl.motion.gyro_check import Context
-from dgorl.motion.mirrored_bearings import mirrored_bearings
-from dgorl.motion.nlos_flags import without_stuck_flags
-from dgorl.motion.witness import CollectedData
+from dgorl.sensing.corrections import Corrector
+from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.gyro_check import Context
 from dgorl.sensing.kinds import base_class
+from dgorl.sensing.mirrored_bearings import mirrored_bearings
+from dgorl.sensing.nlos_flags import without_stuck_flags
+from dgorl.sensing.witness import CollectedData
 
 
 def with_checked_sensors(

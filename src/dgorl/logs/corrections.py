@@ -10,7 +10,7 @@ from dgorl.configuration import Configuration, merge
 from dgorl.logs.journal import RunStart, run_configuration
 from dgorl.logs.log import LiveStep, Log, in_order
 from dgorl.measurements import RelativePose
-from dgorl.motion.corrections import Corrector, split_corrections, with_corrections, without_applied
+from dgorl.sensing.corrections import Corrector, split_corrections, with_corrections, without_applied
 
 
 def apply_corrections(log: Log, configuration: Configuration) -> tuple[Log, Configuration]:

@@ -11,10 +11,10 @@ from dgorl.errors import LogError
 from dgorl.io.text import as_dict
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.measurements import WORLD, Start
-from dgorl.motion.corrections import split_corrections
 from dgorl.protocol.bundles.bundle import Bundle
 from dgorl.protocol.journal.read import Contents, RecordedRun, contents
 from dgorl.protocol.releases import Settings, difference
+from dgorl.sensing.corrections import split_corrections
 
 
 @dataclass(frozen=True)

@@ -31,9 +31,9 @@ from dgorl.measurements import (
     Start,
     YawRate,
 )
-from dgorl.motion.faults import SensorFault
 from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
+from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.kinds import BY_NAME, KINDS, kind_of, robots_of, values_of
 from dgorl.sensing.measurement_arrays import known_times
 

@@ -27,10 +27,10 @@ from dgorl.measurements import (
     Odometry,
     check_covariance,
 )
-from dgorl.motion.forms import Form
-from dgorl.motion.steps import MAX_TWIST_HOLD_S, Sample, Source, convert_recording, held_twists, roundings
 from dgorl.se2 import Array
+from dgorl.sensing.forms import Form
 from dgorl.sensing.measurement_arrays import odometry_from_columns
+from dgorl.sensing.steps import MAX_TWIST_HOLD_S, Sample, Source, convert_recording, held_twists, roundings
 
 _OVERLAP_S, _OVERLAP_SHARE = 1.5e-3, 0.1
 """The overlap of odometry intervals that rounding to milliseconds can cause, in seconds and as a fraction."""

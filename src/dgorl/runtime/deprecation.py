@@ -1,24 +1,81 @@
-"""Keeps the documented import paths of earlier releases working."""
+"""Keeps the import paths of earlier releases working, for programs and for pickles."""
 
 from __future__ import annotations
 
+import sys
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
+from functools import partial
 from importlib import import_module
-from typing import Any
+from importlib.machinery import ModuleSpec
+from importlib.util import find_spec
+from types import ModuleType
+from typing import Any, cast
+
+MOVED: Mapping[str, str | Mapping[str, str]] = {
+    "dgorl.evaluation.baselines": "dgorl.comparison.baselines",
+    "dgorl.evaluation.bench": "dgorl.comparison.bench",
+    "dgorl.evaluation.experiment": "dgorl.comparison.experiment",
+    "dgorl.evaluation.solvers": "dgorl.comparison.solvers",
+    "dgorl.journal": {},
+    "dgorl.journal.recompute": {
+        "recompute": "dgorl.protocol.journal.recompute.recompute",
+        "names_by_epoch": "dgorl.protocol.journal.recompute.names_by_epoch",
+    },
+    "dgorl.motion": "dgorl.sensing",
+    "dgorl.plotting.experiment": "dgorl.comparison.figures",
+    "dgorl.team": {},
+    "dgorl.team.journal_data": {
+        "recompute": "dgorl.protocol.journal.recompute.recompute",
+        "held": "dgorl.protocol.journal.recompute.names_by_epoch",
+        "ranges": "dgorl.protocol.journal.schema.data_column",
+        "parse": "dgorl.protocol.journal.schema.read_data_column",
+    },
+    "dgorl.text": "dgorl.io.text",
+    "dgorl.view": {},
+    "dgorl.view.chain": {"chain": "dgorl.chain"},
+    "dgorl.window": {},
+    "dgorl.window.team_state": {"with_bend": "dgorl.estimator.graph.propagation.with_second_order"},
+}
+"""For each old module, its present name, or else the present name of everything that it held.
+
+The modules of a package move with it. Only single names give a DeprecationWarning, because pickles name the modules.
+"""
 
 
-def forwarding(module: str, moved: Mapping[str, str]) -> Callable[[str], Any]:
-    """Return a module-level ``__getattr__`` that imports moved names and issues a DeprecationWarning.
+class MovedModules:
+    """The finder and loader of the modules in ``MOVED``.
 
-    ``module`` is the name of the old module. ``moved`` maps each old name to its full current name.
+    It must be first in ``sys.meta_path``, or the modules of a moved package would be loaded twice.
     """
 
-    def get(name: str) -> Any:
-        if name not in moved:
-            raise AttributeError(f"module {module!r} has no attribute {name!r}")
-        warnings.warn(f"{module}.{name} is deprecated; use {moved[name]}", DeprecationWarning, stacklevel=2)
-        current, _, attribute = moved[name].rpartition(".")
-        return getattr(import_module(current), attribute)
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        """Return how to load an old module, or None for any other name."""
+        present = _find_present(name)
+        if present is None or (isinstance(present, str) and find_spec(present) is None):
+            return None
+        return ModuleSpec(name, cast(Any, self), is_package=not present)  # Loader's base class imports slowly.
 
-    return get
+    def create_module(self, spec: ModuleSpec) -> None:
+        """Let Python create an empty module."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Replace an old module by the present one, or let it forward its names."""
+        present = _find_present(module.__name__) or {}
+        if isinstance(present, str):
+            sys.modules[module.__name__] = import_module(present)
+        else:
+            vars(module).update(__all__=list(present), __getattr__=partial(_forward, module.__name__, present))
+
+
+def _find_present(name: str) -> str | Mapping[str, str] | None:
+    package, _, last = name.rpartition(".")
+    return f"{moved}.{last}" if isinstance(moved := MOVED.get(package), str) else MOVED.get(name)
+
+
+def _forward(module: str, moved: Mapping[str, str], name: str) -> Any:
+    if name not in moved:
+        raise AttributeError(f"module {module!r} has no attribute {name!r}")
+    warnings.warn(f"{module}.{name} is deprecated; use {moved[name]}", DeprecationWarning, stacklevel=2)
+    current, _, attribute = moved[name].rpartition(".")
+    return getattr(import_module(current), attribute)

@@ -1,1 +1,7 @@
-"""What all packages know about sensor values: their kinds, their arrays, the radio model and invalid values."""
+"""Describes and checks raw sensor values, whichever way they arrive.
+
+``kinds`` lists the measurements between robots, ``radio`` has their radio model, and ``screening`` finds invalid ones.
+``steps`` turns poses and twists into odometry, and ``corrections`` applies the user's. ``gyro_check`` and
+``stuck_gyro`` decide whether a gyro is used, and ``witness`` lets the ranges settle a disagreement.
+``mirrored_bearings`` and ``nlos_flags`` check the radios. A check reports what it did as a ``SensorFault``.
+"""

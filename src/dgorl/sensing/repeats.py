@@ -1,7 +1,7 @@
 """Follows the runs of equal values in a sensor's samples, and judges whether a working sensor would produce them.
 
 A stale range, a stale RSSI value and a stuck gyro all appear as such a run. Whether a run is a fault also depends on
-how the robots moved meanwhile, which ``screening`` and ``motion.stuck_gyro`` add.
+how the robots moved meanwhile, which ``screening`` and ``stuck_gyro`` add.
 """
 
 from __future__ import annotations

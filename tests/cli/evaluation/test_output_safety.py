@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from dgorl.cli.commands import bench, calibrate, paper
+from dgorl.comparison.bench import baseline
 from dgorl.errors import DgorlError, OutputError, SizeLimitError
-from dgorl.evaluation.bench import baseline
 from dgorl.io.output_files import check_output
 
 

@@ -10,11 +10,11 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration
+from dgorl.comparison.baselines.estimators import make
+from dgorl.comparison.baselines.unknown import REASON
 from dgorl.configuration import merge
 from dgorl.errors import DgorlError, LogError
 from dgorl.estimate import Status
-from dgorl.evaluation.baselines.estimators import make
-from dgorl.evaluation.baselines.unknown import REASON
 from dgorl.evaluation.metrics import figures, position_nees
 from dgorl.evaluation.records import Records, collect
 from dgorl.logs.log import Log

@@ -7,7 +7,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl.evaluation.experiment.bounds import bound
+from dgorl.comparison.experiment.bounds import bound
 from dgorl.measurements import Displacement
 from dgorl.replay import known_starts
 from dgorl.simulation.scenario import Scenario

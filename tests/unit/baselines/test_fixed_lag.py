@@ -12,13 +12,13 @@ import numpy as np
 import pytest
 
 from dgorl import se2
+from dgorl.comparison.baselines.fixed_lag import FixedLagTeam, SmootherState
+from dgorl.comparison.baselines.fixed_lag_factors import tangent
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import MissingExtraError
 from dgorl.estimate import Status
 from dgorl.estimator.optimization.linearization import linearizers
 from dgorl.estimator.optimization.problem import Loss, Problem, Scalars
-from dgorl.evaluation.baselines.fixed_lag import FixedLagTeam, SmootherState
-from dgorl.evaluation.baselines.fixed_lag_factors import tangent
 from dgorl.localizer import Team, TeamNow
 from dgorl.logs.log import Log
 from dgorl.measurements import WORLD, Displacement, Measurement, Range, RelativePose, known_at

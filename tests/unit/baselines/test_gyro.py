@@ -8,7 +8,7 @@ import pytest
 
 from dgorl import Scenario, simulate
 from dgorl.calibration.motion import fit_motion
-from dgorl.evaluation.baselines.gyro import TeamGyroFusion
+from dgorl.comparison.baselines.gyro import TeamGyroFusion
 from dgorl.evaluation.metrics import figures
 from dgorl.evaluation.records import collect
 from dgorl.replay import replay

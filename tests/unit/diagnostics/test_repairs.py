@@ -27,8 +27,8 @@ from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import ClockReading, Start
-from dgorl.motion.corrections import Corrector
-from dgorl.motion.trajectory import dead_reckon
+from dgorl.sensing.corrections import Corrector
+from dgorl.sensing.trajectory import dead_reckon
 from tests.support.sweeps import slow
 from tests.support.wired_team import (
     Mistake,

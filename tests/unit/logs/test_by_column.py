@@ -15,9 +15,9 @@ from dgorl.errors import LogError, MeasurementError
 from dgorl.logs import formats, table, text
 from dgorl.logs.log import _order, in_order
 from dgorl.measurements import Displacement, Odometry, Range, YawRate
-from dgorl.motion.forms import Form
-from dgorl.motion.steps import Sample, Source, convert_recording, held_twists
+from dgorl.sensing.forms import Form
 from dgorl.sensing.measurement_arrays import odometry_from_columns
+from dgorl.sensing.steps import Sample, Source, convert_recording, held_twists
 
 ODD_CELLS = (
     *("", " ", "nan", "NaN", "inf", "-inf", "n/a", "1e999", "1e300", "-0.0", "+1", ".5", "-3", "1_0", "0x10", "1d3"),

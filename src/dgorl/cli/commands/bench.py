@@ -23,15 +23,15 @@ from rich.text import Text
 from tyro.conf import arg
 
 from dgorl.cli.terminal import print_line, terminal
+from dgorl.comparison.bench import baseline
+from dgorl.comparison.bench.baseline import Change
+from dgorl.comparison.bench.cases import CASES, LONG, Case
+from dgorl.comparison.bench.instructions import UpdateInstructions
+from dgorl.comparison.bench.measure import Effort, Outcome, UpdateSummary, measure, measure_instructions
+from dgorl.comparison.experiment.workers import on_processes
+from dgorl.comparison.solvers.graphs import Sensor
+from dgorl.comparison.solvers.table import SolverSummary
 from dgorl.errors import ConfigurationError, DgorlError, MissingExtraError
-from dgorl.evaluation.bench import baseline
-from dgorl.evaluation.bench.baseline import Change
-from dgorl.evaluation.bench.cases import CASES, LONG, Case
-from dgorl.evaluation.bench.instructions import UpdateInstructions
-from dgorl.evaluation.bench.measure import Effort, Outcome, UpdateSummary, measure, measure_instructions
-from dgorl.evaluation.experiment.workers import on_processes
-from dgorl.evaluation.solvers.graphs import Sensor
-from dgorl.evaluation.solvers.table import SolverSummary
 from dgorl.io.size_limits import Limit
 from dgorl.io.text import json_line
 

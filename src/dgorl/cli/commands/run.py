@@ -20,9 +20,9 @@ from dgorl.cli.parsing import LogArgument, Names, OutFolder, one_of
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import check_outside_logs, default_folder
 from dgorl.cli.session import Session, run_session
+from dgorl.comparison.baselines.estimators import NAMES
 from dgorl.configuration import Solver
 from dgorl.errors import ConfigurationError
-from dgorl.evaluation.baselines.estimators import NAMES
 
 
 @dataclass(frozen=True, kw_only=True)

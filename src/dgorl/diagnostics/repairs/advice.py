@@ -26,8 +26,8 @@ from dgorl.io.yaml_files import yaml_line
 from dgorl.logs.corrections import apply_corrections, with_agent_corrections
 from dgorl.logs.log import Log
 from dgorl.measurements import YawRate
-from dgorl.motion.corrections import Corrector
 from dgorl.runtime.blas import one_blas_thread
+from dgorl.sensing.corrections import Corrector
 
 AREA = "fit"
 _DRIVE = "record curves at changing speeds"

@@ -19,10 +19,10 @@ from dgorl.diagnostics.repairs.tuning import TUNING
 from dgorl.estimator.sensors.gyro import GYRO, GyroFusion
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.measurements import Measurement, Movement, Odometry, Range, YawRate, known_at
-from dgorl.motion.corrections import Corrector, first_stamp, shift_time
-from dgorl.motion.gyro_check import Context
-from dgorl.motion.witness import CollectedData
 from dgorl.se2 import Array
+from dgorl.sensing.corrections import Corrector, first_stamp, shift_time
+from dgorl.sensing.gyro_check import Context
+from dgorl.sensing.witness import CollectedData
 
 _REST_S = 3.0
 """A gyro's bias is taken from at most this many seconds of the last standstill before a window."""

@@ -30,8 +30,8 @@ from dgorl.diagnostics.repairs.tuning import TUNING
 from dgorl.estimator.sensors.height import heights_of
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.measurements import Movement
-from dgorl.motion.trajectory import Trajectory, dead_reckon, range_misfit
 from dgorl.se2 import Array
+from dgorl.sensing.trajectory import Trajectory, dead_reckon, range_misfit
 
 _COARSE_STEPS, _HALVINGS = 4, 3
 """The heights up to the shortest range are tried in this many steps. The step is then halved this often."""

@@ -21,8 +21,8 @@ from dgorl.evaluation.records import LOCATED
 from dgorl.evaluation.suspicions import FAULT_CODES
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Measurement, Range, YawRate, known_at
-from dgorl.motion.corrections import Corrector, corrected_names
 from dgorl.replay import replay
+from dgorl.sensing.corrections import Corrector, corrected_names
 from dgorl.sensing.kinds import robots_of
 from dgorl.sensing.radio import antennas_of
 

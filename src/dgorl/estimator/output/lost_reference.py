@@ -1,8 +1,8 @@
 """Propagates the team frame while its reference robot is silent, and until it is located again after its return.
 
 The estimate at the end of the reference's odometry gives every robot that it tracked a pose in the frame. From this
-*handover* on, the odometry of the first of them by name takes the place of the reference's. A handover is computed from
-a cached checkpoint when it is first needed, so it does not depend on the times of earlier updates.
+*succession* on, the odometry of the first of them by name takes the place of the reference's. A succession is computed
+from a cached checkpoint when it is first needed, so it does not depend on the times of earlier updates.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ PastUpdate = Callable[[float], tuple[MeasurementStore, TeamNow, Sensors]]
 
 
 class _Path(NamedTuple):
-    """A robot's odometry from a handover, at which its pose relative to the reference was ``start``, to ``keyframe``.
+    """A robot's odometry from a succession, at which its pose relative to the reference was ``start``, to ``keyframe``.
 
     ``calibrations`` (K, 13) holds the estimated calibration, followed by one for each direction of its uncertainty.
     ``poses`` (K, 3) are the motions that they give. ``noise`` (3, 3) is the covariance of the first as a left
@@ -73,14 +73,14 @@ class _Path(NamedTuple):
         return self._replace(keyframe=keyframe, poses=np.array([chain[-1] for chain in chains]), noise=noise)
 
     def step_to(self, core: _core.Segment, now: float, motion: Array) -> Step:
-        """Return the motion from the handover to ``now`` seconds, without the noise of missing odometry."""
+        """Return the motion from the succession to ``now`` seconds, without the noise of missing odometry."""
         path = self.advance(core, core.newest(now))
         pose = _core.propagate([core], now, motion, path.poses[:1], _CERTAIN, self.calibrations[:1])[0][0]
         errors = se2.log(se2.compose(path.poses[1:], se2.inverse(path.poses[0])))
         return Step(pose, move_covariance(path.noise + errors.T @ errors, pose))
 
 
-class _Handover(NamedTuple):
+class _Succession(NamedTuple):
     """The reference's ``pose`` (3,) in the team frame at ``stamp`` seconds, with the counters of that time."""
 
     reference: str
@@ -91,23 +91,23 @@ class _Handover(NamedTuple):
     jumps: Mapping[tuple[str, str], int]
 
 
-class Handovers:
-    """The handovers of one estimator's team frame."""
+class Successions:
+    """The successions of one estimator's team frame."""
 
     def __init__(self, store: MeasurementStore, past_update: PastUpdate) -> None:
         self._store, self._past_update = store, past_update
-        self._cached: dict[float, _Handover | None] = {}
-        self._settled: _Handover | None = None
-        """The handover that applied at ``_settled_at`` seconds. No later data can change it."""
+        self._cached: dict[float, _Succession | None] = {}
+        self._settled: _Succession | None = None
+        """The succession that applied at ``_settled_at`` seconds. No later data can change it."""
         self._settled_at = -inf
 
     def invalidate(self, since: float) -> None:
-        """Discard the handovers that depend on data that changed at or after ``since`` seconds."""
+        """Discard the successions that depend on data that changed at or after ``since`` seconds."""
         if self._cached:
             self._cached = {stamp: each for stamp, each in self._cached.items() if stamp < since}
 
     def settle(self, frame: TeamFrame, settled: float, before: float) -> None:
-        """Keep the handover that applies at ``settled`` seconds, because the data up to ``before`` is to be dropped."""
+        """Keep the succession that applies at ``settled`` seconds, because the data up to ``before`` is dropped."""
         found, self._settled_at = self._find(frame, settled), settled
         oldest = settled - OUTPUT.missing_odometry_s
         self._cached = {stamp: each for stamp, each in self._cached.items() if stamp >= oldest}
@@ -123,10 +123,10 @@ class Handovers:
     ) -> Callable[[], TeamPose | TeamFrameStatus] | None:
         """Return a function that gives the ego's pose in the propagated frame, or None if nobody propagates it."""
         store, ego, now = self._store, estimate.robot, estimate.stamp
-        if (handover := self._in_force(frame, team, now)) is None or ego == handover.reference:
+        if (succession := self._in_force(frame, team, now)) is None or ego == succession.reference:
             return None
         located = located_by_odometry(estimate)
-        for key, path in handover.paths.items():
+        for key, path in succession.paths.items():
             segment, name = current_segment(store, key.robot, now), key.robot
             if segment is None or segment.key != key or is_missing(segment, now) or name not in {ego, *located}:
                 continue
@@ -134,11 +134,11 @@ class Handovers:
                 last = Step(_ORIGIN[0], segment.core.prediction_covariance(now, store.motion))
             else:
                 last = step_from(estimate[name], cancelling_noise(store, team, segment, now))
-            jumps = handover.frame_jumps + count_relocalizations(handover.jumps, ego, handover.reference)
-            jumps += count_relocalizations(team.jumps, ego, name) - count_relocalizations(handover.jumps, ego, name)
+            jumps = succession.frame_jumps + count_relocalizations(succession.jumps, ego, succession.reference)
+            jumps += count_relocalizations(team.jumps, ego, name) - count_relocalizations(succession.jumps, ego, name)
             steps = [path.start, path.step_to(segment.core, now, store.motion), last]
-            is_shared = bool(located - {handover.reference} - store.configuration.beacons.keys())
-            return partial(_propagated_pose, handover, name, jumps, steps, store.configuration.status, is_shared)
+            is_shared = bool(located - {succession.reference} - store.configuration.beacons.keys())
+            return partial(_propagated_pose, succession, name, jumps, steps, store.configuration.status, is_shared)
         return None
 
     def excludes(self, frame: TeamFrame, team: TeamNow, estimate: Estimate) -> bool:
@@ -150,17 +150,17 @@ class Handovers:
         others = {each.key.robot for each in segments if each is not None and each.key in found.paths}
         return bool(others) and others.isdisjoint(located_by_odometry(estimate))
 
-    def _in_force(self, frame: TeamFrame, team: TeamNow, now: float) -> _Handover | None:
-        """Return the handover that applies at ``now`` seconds, unless the reference has returned and is merged."""
-        if (handover := self._find(frame, now)) is None:
+    def _in_force(self, frame: TeamFrame, team: TeamNow, now: float) -> _Succession | None:
+        """Return the succession that applies at ``now`` seconds, unless the reference has returned and is merged."""
+        if (succession := self._find(frame, now)) is None:
             return None
-        returned = current_segment(self._store, handover.reference, now)
+        returned = current_segment(self._store, succession.reference, now)
         if returned and not is_missing(returned, now) and any(returned.key in each.members for each in team.merged):
             return None
-        return handover
+        return succession
 
-    def _find(self, frame: TeamFrame, now: float) -> _Handover | None:
-        """Return the newest handover before ``now`` seconds, unless the reference has since been back for long."""
+    def _find(self, frame: TeamFrame, now: float) -> _Succession | None:
+        """Return the newest succession before ``now`` seconds, unless the reference has since been back for long."""
         reference = frame.reference(self._store)
         if reference not in self._store.trajectories or frame.is_world(self._store, now):
             return None
@@ -171,15 +171,15 @@ class Handovers:
                 break
             if segment is not segments[-1] or is_missing(segment, now):
                 if end not in self._cached:
-                    self._cached[end] = self._hand_over(frame, segment, end)
+                    self._cached[end] = self._choose_successors(frame, segment, end)
                 if (found := self._cached[end]) is not None:
                     return found
             if end - segment.key.begin > OUTPUT.reference_return_s:
                 return None
         return self._settled
 
-    def _hand_over(self, frame: TeamFrame, reference: Segment, stamp: float) -> _Handover | None:
-        """Return the handover at the end of one of the reference's segments, or None if it tracked nobody."""
+    def _choose_successors(self, frame: TeamFrame, reference: Segment, stamp: float) -> _Succession | None:
+        """Return the succession at the end of one of the reference's segments, or None if it tracked nobody."""
         store, team, sensors = self._past_update(stamp)
         name, paths = reference.key.robot, {}
         estimate, carrier = View(store, team, name, stamp).estimate(), frame.carrier(store, team, reference, stamp)
@@ -197,7 +197,7 @@ class Handovers:
                 keyframe = segment.core.newest(stamp)
                 paths[segment.key] = _Path(start, calibrations, np.outer(factors, factors), keyframe, poses, _CERTAIN)
         jumps = frame.count_jumps(self._store, team, estimate)
-        return _Handover(name, stamp, carrier.pose, paths, jumps, team.jumps) if paths else None
+        return _Succession(name, stamp, carrier.pose, paths, jumps, team.jumps) if paths else None
 
 
 def _sample_calibrations(sensors: Sensors, robot: str, configuration: Configuration) -> Array:
@@ -208,7 +208,7 @@ def _sample_calibrations(sensors: Sensors, robot: str, configuration: Configurat
 
 
 def _propagated_pose(
-    handover: _Handover, robot: str, jumps: int, steps: list[Step], limits: StatusLimits, is_shared: bool
+    succession: _Succession, robot: str, jumps: int, steps: list[Step], limits: StatusLimits, is_shared: bool
 ) -> TeamPose | TeamFrameStatus:
     """Compose the steps from the reference to the ego through the odometry of ``robot``.
 
@@ -216,4 +216,4 @@ def _propagated_pose(
     """
     if not is_tracked(*compose_steps(steps[-1:] if is_shared else steps)[:2], limits):
         return TeamFrameStatus.UNCERTAIN
-    return compose_team_pose(f"{handover.reference}/odom", jumps, None, handover.pose, steps, robot)
+    return compose_team_pose(f"{succession.reference}/odom", jumps, None, succession.pose, steps, robot)

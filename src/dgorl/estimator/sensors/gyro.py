@@ -1,6 +1,6 @@
 """The gyro: its yaw rate replaces the turn that a robot's odometry reports.
 
-A live robot fuses its gyro before broadcasting, and sends no extra data. ``dgorl.motion`` decides whether the gyro can
+A live robot fuses its gyro before broadcasting, and sends no extra data. ``dgorl.sensing`` decides whether the gyro can
 be trusted.
 """
 
@@ -18,9 +18,9 @@ from dgorl.estimator.sensors.parameter import ParameterModel
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.measurements import SMALLEST_SIGMA, Covariance, Displacement, Movement, Odometry, YawRate
-from dgorl.motion.faults import SensorFault
-from dgorl.motion.gyro_check import CHECK, Context, GyroCheck, Window
-from dgorl.motion.stuck_gyro import GyroRun
+from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.gyro_check import CHECK, Context, GyroCheck, Window
+from dgorl.sensing.stuck_gyro import GyroRun
 
 
 @dataclass(frozen=True)

@@ -12,8 +12,8 @@ from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GYRO, GyroState, fuse_odometry
 from dgorl.estimator.store.segments import Trajectory, odometry_row
 from dgorl.measurements import Movement, YawRate
-from dgorl.motion.gyro_check import CHECK, Context
-from dgorl.motion.trajectory import Distance
+from dgorl.sensing.gyro_check import CHECK, Context
+from dgorl.sensing.trajectory import Distance
 
 _Key = tuple[float, ...]
 

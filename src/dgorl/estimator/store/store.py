@@ -43,9 +43,9 @@ from dgorl.measurements import (
     YawRate,
     known_at,
 )
-from dgorl.motion.faults import SensorFault
-from dgorl.motion.gyro_check import Context
 from dgorl.se2 import Array
+from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.gyro_check import Context
 from dgorl.sensing.kinds import BY_CLASS, KINDS, OPTIONAL, Kind
 from dgorl.sensing.radio import antennas_of, needs_origin
 

@@ -30,7 +30,6 @@ from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, maneuv
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
 from dgorl.measurements import WORLD, FramePose, Measurement, known_at
-from dgorl.motion.corrections import describe_unknown_names
 from dgorl.protocol.bundles.bundle import Moved, Sealed
 from dgorl.protocol.bundles.bundler import Bundler, OdometryRow
 from dgorl.protocol.bundles.envelope import Reason, Rejected, Rejection
@@ -38,6 +37,7 @@ from dgorl.protocol.bundles.keys import Signer
 from dgorl.protocol.bundles.wire import open_sealed, seal
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
+from dgorl.sensing.corrections import describe_unknown_names
 from dgorl.sensing.screening import StreamScreen
 
 BAD_LINE, DISK = "bad line", "journal"

@@ -28,10 +28,10 @@ from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Clock, Peer, Sensors, clocks_of, peers_of, sensors_of
 from dgorl.localizer import Team
 from dgorl.measurements import WORLD, ClockKey, Measurement, Movement, known_at, start_priors
-from dgorl.motion.corrections import split_corrections
 from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
+from dgorl.sensing.corrections import split_corrections
 
 if TYPE_CHECKING:
     from dgorl.live.clocks.team_time import ClockedTeam

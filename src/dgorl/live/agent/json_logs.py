@@ -13,7 +13,7 @@ from types import TracebackType
 from typing import Any
 
 from dgorl.io.text import printable
-from dgorl.motion.faults import SensorFault
+from dgorl.sensing.faults import SensorFault
 
 SUMMARY_INTERVAL_S = 60.0
 """Repeats of a warning are summarized once in this many seconds."""

@@ -11,16 +11,16 @@ from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.measurements import Bearing, Measurement, Movement, YawRate
-from dgorl.motion.corrections import Corrector, split_corrections
-from dgorl.motion.faults import SensorFault
-from dgorl.motion.gyro_check import Context
-from dgorl.motion.mirrored_bearings import mirrored_bearings
-from dgorl.motion.nlos_flags import FlagCheck
-from dgorl.motion.witness import CollectedData
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.wire import reopen
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import SensorRecord
+from dgorl.sensing.corrections import Corrector, split_corrections
+from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.gyro_check import Context
+from dgorl.sensing.mirrored_bearings import mirrored_bearings
+from dgorl.sensing.nlos_flags import FlagCheck
+from dgorl.sensing.witness import CollectedData
 
 KEPT_S, MOST_BUNDLES = 30.0, 4096
 """The checks look at the bundles of this many seconds, and at no more than this number."""

@@ -24,7 +24,7 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, checkpoint_due
 from dgorl.live.clocks.clocks import Clocks, Piece
 from dgorl.localizer import Team
 from dgorl.measurements import ClockKey, ClockReading, Displacement, Measurement, Odometry, known_at
-from dgorl.motion.corrections import Corrector, with_corrections
+from dgorl.sensing.corrections import Corrector, with_corrections
 
 EXTRA_RETENTION_S = 30.0
 """The original measurements are kept this many seconds longer than the history."""

@@ -25,8 +25,8 @@ from dgorl.logs.bags.antennas import antenna_in
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.measurements import FramePose
-from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array
+from dgorl.sensing.faults import SensorFault
 
 MISSING_AFTER_S = 10.0
 """Topics that still have no publisher after this time are reported once."""

@@ -14,8 +14,8 @@ from dgorl.estimate import Status, TeamFrameStatus
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import Move, OwnPose, Peer, Report, Upper
 from dgorl.measurements import WORLD
-from dgorl.motion.faults import SensorFault
 from dgorl.polar import Polar
+from dgorl.sensing.faults import SensorFault
 
 POSE = "geometry_msgs/msg/PoseWithCovarianceStamped"
 VELOCITY = "geometry_msgs/msg/TwistStamped"

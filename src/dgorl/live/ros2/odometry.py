@@ -12,9 +12,9 @@ from dgorl.logs.bags.pose_messages import PoseSample
 from dgorl.logs.bags.trajectory import Geometry, Stamps, Trajectory, TrajectoryError
 from dgorl.logs.bags.transforms import TransformTree, is_base_frame
 from dgorl.measurements import Movement
-from dgorl.motion.faults import SensorFault
-from dgorl.motion.steps import OdometryStream
 from dgorl.se2 import Array
+from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.steps import OdometryStream
 
 MOST_SAMPLES = 8192
 """The axes are inferred again whenever the number of messages has doubled, up to this number."""

@@ -27,7 +27,7 @@ from dgorl.logs.bags.stamps import header_stamp, seconds
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.logs.log import attribute_to_robot
 from dgorl.measurements import WORLD, Measurement, Range
-from dgorl.motion.faults import SensorFault
+from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.kinds import robots_of
 
 if TYPE_CHECKING:

@@ -22,8 +22,8 @@ from dgorl.estimate import (
     polar_of,
 )
 from dgorl.measurements import WORLD
-from dgorl.motion.faults import SensorFault
 from dgorl.se2 import Array
+from dgorl.sensing.faults import SensorFault
 
 Pose = tuple[float, float, float]
 """x and y in meters, and theta in radians."""

@@ -15,8 +15,8 @@ from dgorl.logs.bags.axes import body_of, named_convention
 from dgorl.logs.bags.mapping import ImuSource
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.measurements import YawRate
-from dgorl.motion.steps import Period
 from dgorl.se2 import Array
+from dgorl.sensing.steps import Period
 
 LARGEST_RATE = 1e4
 """A gyro sample above this magnitude is invalid, whether its unit is rad/s or deg/s."""

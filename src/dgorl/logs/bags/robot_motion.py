@@ -21,9 +21,9 @@ from dgorl.logs.bags.stamps import header_stamp, seconds
 from dgorl.logs.bags.trajectory import Trajectory, TrajectoryError
 from dgorl.logs.bags.transforms import TransformTree, is_odometry_frame
 from dgorl.measurements import Movement, YawRate
-from dgorl.motion.faults import SensorFault
-from dgorl.motion.steps import convert_recording
 from dgorl.se2 import Array
+from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.steps import convert_recording
 
 WRITE_A_MAP = "`dgorl inspect BAG --write map.yaml` writes a map to edit, and `--map map.yaml` applies it"
 

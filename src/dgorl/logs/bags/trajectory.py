@@ -18,9 +18,9 @@ from dgorl.logs.bags.mapping import PoseSource
 from dgorl.logs.bags.pose_messages import PoseSample
 from dgorl.logs.bags.stamps import seconds
 from dgorl.logs.bags.transforms import TransformTree, rotations_of
-from dgorl.motion.forms import Form
-from dgorl.motion.steps import THINNED_S, Sample, Source
 from dgorl.se2 import Array
+from dgorl.sensing.forms import Form
+from dgorl.sensing.steps import THINNED_S, Sample, Source
 
 _POSITION, _QUATERNION, _LINEAR, _ANGULAR = slice(0, 3), slice(3, 7), slice(7, 10), slice(10, 13)
 _VARIANCE, _RESETS, _COLUMNS = 13, 14, 15

@@ -13,7 +13,6 @@ import msgspec
 from dgorl.configuration import tags_in
 from dgorl.errors import LogError
 from dgorl.measurements import valid_agent_name
-from dgorl.motion.faults import SensorFault
 from dgorl.protocol.bundles.bundle import Bundle, Name
 from dgorl.protocol.bundles.envelope import Rejected
 from dgorl.protocol.bundles.keys import Roster
@@ -29,6 +28,7 @@ from dgorl.protocol.journal.schema import (
     read_run,
     sensors_of,
 )
+from dgorl.sensing.faults import SensorFault
 
 
 @dataclass(frozen=True)

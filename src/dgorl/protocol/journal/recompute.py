@@ -11,10 +11,10 @@ from dgorl.estimate import Estimate
 from dgorl.estimator.times import checkpoint_due
 from dgorl.localizer import Localizer
 from dgorl.measurements import WORLD, RelativePose, known_at
-from dgorl.motion.corrections import split_corrections
 from dgorl.protocol.bundles.bundle import Bundle, Name, Ranges
 from dgorl.protocol.journal.read import Contents, contents
 from dgorl.protocol.journal.schema import Held, JournalError, data_column, read_data_column
+from dgorl.sensing.corrections import split_corrections
 
 
 def names_by_epoch(names: Iterable[Name]) -> dict[tuple[str, int], Ranges]:

@@ -22,9 +22,9 @@ import msgspec
 from dgorl.errors import DgorlError
 from dgorl.estimator.sensors.gyro import GyroMemory
 from dgorl.measurements import RelativePose
-from dgorl.motion.faults import SensorFault
 from dgorl.protocol.bundles.bundle import Ranges
 from dgorl.protocol.releases import without_released_defaults
+from dgorl.sensing.faults import SensorFault
 
 APPLICATION = 0x4447_4F52
 """The SQLite application_id of a journal, which spells ``DGOR``."""

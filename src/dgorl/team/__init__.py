@@ -1,1 +1,0 @@
-"""Deprecated import paths of release 97bbdc4."""

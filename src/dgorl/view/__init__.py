@@ -1,1 +1,0 @@
-"""Deprecated import paths of release 1fb5a3d."""
