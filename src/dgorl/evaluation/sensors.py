@@ -16,7 +16,10 @@ from dgorl.sensing.kinds import BY_NAME
 NORMAL_NOISE_FACTOR = 1.5
 """A sensor's noise is reported if its ratio to the configured noise exceeds this."""
 OBSTRUCTED_NOISE_FACTOR, OBSTRUCTED_SHARE = 3.0, 0.05
-"""The same limit for ranges of which this share is NLOS. Slightly blocked ranges pass as clear, and add noise."""
+"""The same limit for ranges and odometry positions, if this share of the ranges is NLOS.
+
+Slightly blocked ranges pass as clear, and the estimator takes their errors for noise of either sensor.
+"""
 HIGH_NOISE_ADVICE = "the estimator adapts to this; if you expected better, check the sensor or run `dgorl calibrate`"
 HIGH_RADIO_NOISE_ADVICE = (
     "the estimator adapts to this; look for obstacles between the robots, and run `dgorl calibrate` if there are none"
@@ -105,11 +108,11 @@ def describe_unexpected_noise(
     }
     ranges = [link for link in links if link["kind"] == "range"]
     blocked, used = (sum(link.get(column, 0) for link in ranges) for column in ("nlos", "readings"))
-    limits = {"range": OBSTRUCTED_NOISE_FACTOR} if blocked > OBSTRUCTED_SHARE * (blocked + used) else {}
+    disturbed = ("range", "position") if blocked > OBSTRUCTED_SHARE * (blocked + used) else ()
     return [
         (f"the noise of {plural_name(kind)} is higher than assumed ({factor:.1f} times)", _advise_on_high_noise(kind))
         for kind, factor in found.items()
-        if kind in significant and factor > limits.get(kind, NORMAL_NOISE_FACTOR)
+        if kind in significant and factor > (OBSTRUCTED_NOISE_FACTOR if kind in disturbed else NORMAL_NOISE_FACTOR)
     ]
 
 

@@ -53,8 +53,9 @@ def test_unexpected_noise_is_reported_once_per_sensor(rows: tuple[LearnedParamet
 
 
 @pytest.mark.parametrize(("factor", "nlos", "is_reported"), [(2.0, 15, False), (2.0, 1, True), (4.0, 15, True)])
-def test_obstacles_explain_only_moderate_range_noise(factor: float, nlos: int, is_reported: bool) -> None:
-    rows = as_rows(TeamCalibration(5.0, (), noise("range", factor)))
+@pytest.mark.parametrize("kind", ["range", "position"])
+def test_obstacles_explain_only_moderate_noise(kind: str, factor: float, nlos: int, is_reported: bool) -> None:
+    rows = as_rows(TeamCalibration(5.0, (), noise(kind, factor)))
     assert bool(describe_unexpected_noise(rows, [{"kind": "range", "readings": 85, "nlos": nlos}])) == is_reported
 
 
