@@ -1,4 +1,4 @@
-"""The measurements behind docs/results.md. Run them with ``make results``; ``results`` is the entry point."""
+"""The measurements behind the pages of results. Run them with ``make results``; ``results`` is the entry point."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""Measure DGORL and rewrite docs/results.md, and the README's table.
+"""Measure DGORL and rewrite docs/results.md, benchmarks/RESULTS.md and the README's table.
 
 Each section is saved as soon as it is finished. Sections that are not measured keep their text.
 """
@@ -37,6 +37,7 @@ from benchmarks.scoring import Options
 from dgorl.io.output_files import atomic_file
 
 PAGE = Path(__file__).parents[1] / "docs" / "results.md"
+FURTHER_PAGE = Path(__file__).with_name("RESULTS.md")
 README = Path(__file__).parents[1] / "README.md"
 SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "real": real_teams.measure,
@@ -57,13 +58,15 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "fleet": live.measure_fleet,
     "reading": reading.measure,
 }
+IN_MANUAL = {"real", "recordings", "stalls", "speed", "prediction"}
+"""The sections of ``PAGE``. The others are on ``FURTHER_PAGE``."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update", "fleet", "reading"}
 TIMED = {"smoothing", "every_update", "tags", "speed", "prediction", "latency", "memory", "fleet", "reading"}
 """The sections whose figures depend on the machine."""
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Measure the selected sections of the results page, and write them into it."""
+    """Measure the selected sections of the results, and write them into their pages."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.results", description=__doc__)
     parser.add_argument("--data", type=Path, help="Folder of recordings. Sections that need it are skipped otherwise.")
     parser.add_argument("--tracks", type=Path, default=Options.tracks, help="The folder that `make data` filled.")
@@ -72,7 +75,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser.add_argument("--first-seed", type=int, default=0, help="The first random seed.")
     parser.add_argument("--seconds", type=float, default=inf, help="Shorten every log to this length, for a trial run.")
     parser.add_argument("--peer", type=Path, help="The Python of another DGORL version, for the section `reading`.")
-    parser.add_argument("--page", type=Path, default=PAGE, help="The page to rewrite.")
+    parser.add_argument("--page", type=Path, help="Rewrite this page instead of the project's.")
     given = parser.parse_args(arguments)
     if (given.seeds is not None and given.seeds < 1) or given.first_seed < 0 or not given.seconds >= 6:
         parser.error("--seeds must be at least 1, --first-seed at least 0, and --seconds at least 6")
@@ -86,7 +89,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
             elif name == "real" and not given.only and not options.tracks.exists():
                 print(f"The section `real` is not measured: run `make data` to fill {options.tracks}.", file=sys.stderr)
             else:
-                rewrite_section(given.page, name, options)
+                rewrite_section(given.page or (PAGE if name in IN_MANUAL else FURTHER_PAGE), name, options)
     except (dgorl.DgorlError, OSError) as error:
         sys.exit(f"error: {error}")
 

@@ -33,7 +33,7 @@ def measure(options: Options) -> str:
         logs = [simulate(options.scenario(scenario, seed)) for seed in seeds]
         rows.append([f"Simulated: {title.lower()}", sensors, initial, *_cells(logs, initial)])
     header = ("Log", "Sensors", "Initial poses", *SCORE_COLUMNS)
-    return f"{table(header, rows)}\n\nSimulated teams: {describe_seeds(seeds)} {_describe_cost(options)}"
+    return f"{table(header, rows)}\n\nSimulated teams: {describe_seeds(seeds)}\n\n{_describe_cost(options)}"
 
 
 def _recording_rows(options: Options) -> Iterator[list[str]]:
@@ -56,19 +56,18 @@ def _cells(
 
 def _describe_cost(options: Options) -> str:
     """Run the command in new processes, because a process remembers only its largest use of memory."""
-    clauses = []
+    rows = []
     for duration_s in DURATIONS_S:
         scenario = options.scenario(replace(LONG, steps=round(duration_s / LONG.period)), options.first_seed)
         with TemporaryDirectory() as folder:
             write_folder(simulate(scenario), Path(folder, "log"))
             summary = _run(Path(folder))
         whole, own = summary["process"], summary["smoothed"]["cpu_s"]
-        clauses.append(
-            f"{own:.0f} of {whole['cpu_s']:.0f} s of CPU time, at a peak of {whole['peak_rss_mb']:,.0f} MB, "
-            f"for a log of {scenario.steps * scenario.period:,.0f} s"
-        )
-    subject = f"In `dgorl run --smooth --ego r1` with {LONG.robots} simulated robots, smoothing takes"
-    return f"{subject} {', and '.join(clauses)}."
+        values = scenario.steps * scenario.period, whole["cpu_s"], own, whole["peak_rss_mb"]
+        rows.append([f"{value:,.0f}" for value in values])
+    header = ("Length of the log (s)", "Total CPU time (s)", "CPU time of smoothing (s)", "Peak memory (MB)")
+    subject = f"This is the cost of `dgorl run --smooth --ego r1` with {LONG.robots} simulated robots:"
+    return f"{subject}\n\n{table(header, rows)}"
 
 
 def _run(folder: Path) -> Any:

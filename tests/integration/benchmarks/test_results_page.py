@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import shutil
+import re
 from math import inf
 from pathlib import Path
 
@@ -29,7 +29,16 @@ def pair() -> PairRecord:
 
 @pytest.fixture
 def page(tmp_path: Path) -> Path:
-    return Path(shutil.copy(results.PAGE, tmp_path))
+    (tmp_path / "results.md").write_text(results.PAGE.read_text() + results.FURTHER_PAGE.read_text())
+    return tmp_path / "results.md"
+
+
+def test_each_section_stands_once_on_its_own_page() -> None:
+    manual, further = (
+        re.findall(r"begin generated: (\w+)", p.read_text()) for p in (results.PAGE, results.FURTHER_PAGE)
+    )
+    assert sorted(manual + further) == sorted(results.SECTIONS)
+    assert set(manual) == results.IN_MANUAL
 
 
 def test_scores_match_their_definitions(pair: PairRecord) -> None:
@@ -59,10 +68,11 @@ def test_only_the_measured_section_is_rewritten(page: Path, tmp_path: Path) -> N
 
 
 def test_a_folder_without_recordings_leaves_the_page_unchanged(page: Path, tmp_path: Path) -> None:
+    before = page.read_text()
     for section, message in (("recordings", "contains none of"), ("real", "Run `make data`")):
         with pytest.raises(SystemExit, match=message):
             results.main(["--page", str(page), "--data", str(tmp_path), "--tracks", str(tmp_path), "--only", section])
-    assert page.read_text() == results.PAGE.read_text()
+    assert page.read_text() == before
 
 
 @pytest.mark.slow
