@@ -259,7 +259,7 @@ class StatusLimits:
 
 
 Status = StatusLimits
-"""The name under which release 97bbdc4 pickled the limits."""
+"""The name under which the first 0.1.0 pickled the limits."""
 
 
 @dataclass(frozen=True)

@@ -86,14 +86,14 @@ class TeamFile:
     def configuration_hash(self) -> bytes:
         """The 8-byte hash of everything that must be the same on all robots. Every message carries it.
 
-        The hash depends only on the file: settings that the file omits count as the fixed defaults of release 1fb5a3d.
+        The hash depends only on the file: settings that the file omits count as the defaults of the second 0.1.0.
         New keys and changed defaults therefore never split a team. The ``transport`` section is not included.
         """
         return self._hash(DEFAULTS_1FB5A3D)
 
     @cached_property
     def outdated_hash(self) -> bytes:
-        """The hash that release 97bbdc4 computes for this file. It identifies peers that need an upgrade."""
+        """The hash that the first 0.1.0 computes for this file. It identifies peers that need an upgrade."""
         return self._hash(DEFAULTS_97BBDC4)
 
     @property

@@ -35,7 +35,7 @@ def default_journal(team: str, robot: str) -> Path:
     """Return the journal that an agent uses without ``--journal``.
 
     This is :func:`state_journal`, unless that does not exist yet and the working directory holds this robot's
-    ``ROBOT.journal``, where release 97bbdc4 kept it.
+    ``ROBOT.journal``, where the first 0.1.0 kept it.
     """
     current, earlier = state_journal(team, robot), Path(f"{robot}.journal")
     if current.exists() or not is_journal(earlier):
