@@ -167,7 +167,7 @@ def open(path: str | Path, *, map: str | Path | None = None, msgs: str | Path | 
 
     ``map`` is a YAML file that says which topics and fields of a bag hold which measurements. Without it, they are
     detected automatically. ``msgs`` is a folder of .msg files for types that a bag does not define. Raises LogError
-    with the file and line.
+    with the file and line. ``from dgorl import *`` omits this function.
     """
     from dgorl.logs.formats import open_log
 

@@ -139,6 +139,8 @@ class PeerEstimate(Deferring):
     measured. If the peer's status is not ``tracked``, ``reason`` explains why in words, and ``resolve_by`` is advice to
     the user on how to change that. ``z`` is the peer's height above the ego and ``z_sigma`` is the standard deviation
     of that height, in meters. Both are None if neither robot reports a height.
+
+    ``probability`` is 0 without a pose, and 1 once the pose is accepted. ``age`` is infinite without any data.
     """
 
     pose: Array | None
@@ -162,7 +164,10 @@ class PeerEstimate(Deferring):
     It rises when a relocalization or a new best hypothesis moves the peer.
     """
     measurement_age: float | None = None
-    """The seconds since a tag, or a robot that is located as one, was last measured. It is None for all other peers."""
+    """The seconds since a tag, or a robot that is located as one, was last measured. It is None for all other peers.
+
+    A robot has it once its odometry has been missing for ``status.age`` seconds.
+    """
     range_bounds: tuple[float, float] | None = None
     """The shortest and the longest horizontal distance in meters that the newest ranges allow on a clear link.
 
@@ -243,6 +248,7 @@ class OptimizedGraph:
     ``edges`` holds the newest measurement of each kind between each pair of robots. ``readings`` holds all measurements
     of the last 5 s that were used. ``adjacency`` (n, n) counts the measurements between the robots, which are sorted by
     name. It covers the update's own window, which is usually about 5 s long and longer if the graph was optimized.
+    By default the poses are those of the tracker. With ``optimize: every_update``, they are the optimum of the graph.
     """
 
     poses: Mapping[str, Array]
@@ -391,7 +397,7 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     The robot's own name is not listed, but looking it up gives the origin. ``rejected`` counts the rejected
     measurements by reason. ``clocks`` is filled if clocks are estimated. ``formation`` and ``calibration`` are those of
     the last checkpoint, or None if there are none. The graph, the calibration, the maneuvers and the peers' texts are
-    computed when they are first read, from the data of this update.
+    computed when they are first read, from the data of this update. An estimate can be pickled.
     """
 
     robot: str

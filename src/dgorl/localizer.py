@@ -339,6 +339,11 @@ class Localizer:
     ``robot`` is the robot's name, or ``WORLD`` for the tags in the frame of surveyed beacons. The names in ``robots``
     have an entry in every estimate, even before their data arrives. Localizers of robots that receive the same data can
     share one ``team``. Threads may share a localizer: all calls except ``add`` and ``predict`` wait for one another.
+
+    Most programs need only ``add``, ``update`` and ``predict``. Times are seconds on the clock of the measurements.
+
+    An update limits NumPy's OpenBLAS to one thread in the whole process. If your program has several threads and
+    imports ``threadpoolctl``, DGORL leaves that limit to you.
     """
 
     def __init__(
@@ -416,7 +421,10 @@ class Localizer:
         return self._predictor.predict(now)
 
     def sensor_faults(self) -> list[SensorFault]:
-        """Return the faults of gyros and NLOS flags that were found up to the latest update, and what was done."""
+        """Return the faults of gyros and NLOS flags that were found up to the latest update, and what was done.
+
+        Each fault has the texts ``what`` and ``advice``.
+        """
         with self.team.lock:
             return [*self.team.history.sensor_faults(), *self.team.flags.faults()]
 

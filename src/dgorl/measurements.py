@@ -18,6 +18,7 @@ from dgorl.io.text import MAX_COORDINATE_M, NAME, brief, time_unit_hint, timesta
 from dgorl.runtime.pickles import restorable
 
 WORLD = "world"
+"""The name of the frame of known initial poses and surveyed beacons."""
 
 BODY_ORIGIN = "body_origin"
 """The antenna at both ends of a range that is part of a measured position. It is at the origin of the body frame."""
@@ -140,8 +141,9 @@ class Odometry:
 class Displacement:
     """The motion of ``robot`` from ``start`` to ``end``, in meters and radians in its frame at ``start``.
 
-    ``covariance`` is that of (dx, dy, dtheta) in the same frame. Without it, the configured noise applies. ``epoch``
-    and ``gyro_aided`` are as in :class:`Odometry`.
+    Use it for omnidirectional robots and visual odometry. ``covariance`` is the upper triangle (xx, xy, xt, yy, yt, tt)
+    for (dx, dy, dtheta) in the same frame. Without it, the configured noise applies. ``epoch`` and ``gyro_aided`` are
+    as in :class:`Odometry`.
     """
 
     robot: str
@@ -273,8 +275,9 @@ class Height:
 class RelativePose:
     """The pose of ``robot`` in the frame of ``reference``: a measurement, or a known pose if ``prior`` is true.
 
-    ``covariance`` is that of a right perturbation of the pose. A prior relative to ``WORLD`` is a known initial pose.
-    It applies to the odometry that covers ``stamp``, or that begins up to 10 s after it.
+    ``covariance`` is the upper triangle (xx, xy, xt, yy, yt, tt) for a right perturbation of the pose. A prior relative
+    to ``WORLD`` is a known initial pose. It applies to the odometry that covers ``stamp``, or that begins up to 10 s
+    after it.
     """
 
     reference: str
@@ -349,6 +352,7 @@ Scalar = Rssi | Range | Bearing
 
 Movement = Odometry | Displacement
 Measurement = Movement | Scalar | Height | RelativePose | YawRate
+"""The union of the measurement types, for type annotations."""
 _MOVEMENTS = (Odometry, Displacement)
 """The classes of ``Movement``. ``isinstance`` is faster with a tuple than with a union."""
 

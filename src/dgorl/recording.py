@@ -129,6 +129,8 @@ def record(localizer: Localizer, path: str | Path) -> Iterator[Recording]:
     A thread writes the log every second. The rest is written when the block ends, also by an exception, Ctrl-C or
     SIGTERM. The log includes the known initial poses and the settings of the sensors. A block that adds nothing leaves
     no log and gives a warning. Raises DgorlError at the start if ``path`` exists or a log cannot hold a robot's name.
+
+    SIGTERM is handled only if the block runs in the main thread.
     """
     expect(localizer, Localizer, "record takes a Localizer, as record(localizer, 'my_log')")
     path = Path(path).absolute()

@@ -41,6 +41,12 @@ GROUPS = {
 }
 COMMANDS = {name: summary for group in GROUPS.values() for name, summary in group.items()}
 OK, FAILURE, USAGE = 0, 1, 2
+EXIT_CODES = {
+    OK: "The command finished, even with unlocated peers or an internal_error.",
+    FAILURE: "The command failed. The error message gives the cause.",
+    USAGE: "The command line is invalid.",
+    130: "The command was interrupted with Ctrl-C.",
+}
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -100,10 +106,12 @@ def _overview() -> str:
         f"{title}:" + "".join(f"\n  {name:<10} {summary}" for name, summary in group.items())
         for title, group in GROUPS.items()
     )
+    codes = "".join(f"\n  {code:<4} {meaning}" for code, meaning in EXIT_CODES.items())
     return (
         "usage: dgorl [-h] [--version] [--install-completion [SHELL]] COMMAND ...\n\n"
         "Relative localization for robot teams from odometry and UWB ranges or RSSI.\n\n"
         f"{rows}\n\n"
+        f"Exit codes:{codes}\n\n"
         "Examples:\n  dgorl demo\n  dgorl run my_log\n\n"
         "For the options of a command, run: dgorl help COMMAND"
     )
