@@ -34,7 +34,7 @@ plugins:
           paths: [src]
           options:
             docstring_style: null # Docstrings are plain sentences.
-            heading_level: 3
+            heading_level: 2
             members_order: source
             separate_signature: true
             show_root_heading: true
@@ -98,7 +98,9 @@ nav:
       - method.md
       - live-protocol.md
       - results.md
+      - project/benchmarks/RESULTS.md
       - paper.md
   - Development:
       - project/ARCHITECTURE.md
       - project/CONTRIBUTING.md
+      - project/benchmarks/README.md

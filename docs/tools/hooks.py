@@ -1,4 +1,4 @@
-"""MkDocs hooks that add files from outside docs/, all options and the API docstrings to the site, and render formulas.
+"""MkDocs hooks that add files from outside docs/ and the generated references to the site, and render formulas.
 
 Pages must also be readable in the repository, so their links are relative file paths. Linked files outside docs/ are
 published below project/, and README.md becomes the home page.
@@ -7,7 +7,6 @@ published below project/, and README.md becomes the home page.
 from __future__ import annotations
 
 import html
-import inspect
 import posixpath
 import re
 import runpy
@@ -17,24 +16,24 @@ from typing import Any
 from latex2mathml.converter import convert
 from mkdocs.structure.files import File, Files
 
-import dgorl
-from dgorl.cli.main import COMMANDS
-
 ROOT = Path(__file__).parents[2]
-PAGES = ("ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md")
+PAGES = ("ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "benchmarks/README.md", "benchmarks/RESULTS.md")
+REFERENCE = runpy.run_path(str(ROOT / "docs/tools/reference.py"))
 LINK = re.compile(r"(\]\()([^)\s#]+)((?:#[^)]*)?\))")
 FORMULA = re.compile(r'<div class="arithmatex">\\\[(.*?)\\\]</div>', re.DOTALL)
 TAG = re.compile(r"\\tag\{(.+?)\}")
 
 
 def on_files(files: Files, config: Any) -> Files:
-    """Add the pages outside docs/, and every file outside docs/ that a page links to."""
+    """Add the pages outside docs/, every file outside docs/ that a page links to, and the generated pages."""
     files.append(File.generated(config, "index.md", abs_src_path=str(ROOT / "README.md")))
     pages = ["README.md", *PAGES, *(source(file.src_uri) for file in files.documentation_pages())]
     linked = {name for page in pages for name in targets(page) if not name.startswith("docs/") and name != "README.md"}
     for name in sorted({*PAGES, *linked}):
         if (ROOT / name).is_file():
             files.append(File.generated(config, f"project/{name}", abs_src_path=str(ROOT / name)))
+    for uri, generate in REFERENCE["PAGES"].items():
+        files.append(File.generated(config, uri, content=generate()))
     return files
 
 
@@ -63,7 +62,7 @@ def address(name: str) -> str:
 
 
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
-    """Rewrite links between repository files as links between site pages."""
+    """Rewrite links between repository files as links between site pages, and append the tables of settings."""
     here = page.file.src_uri
 
     def rewrite_link(match: re.Match[str]) -> str:
@@ -73,18 +72,9 @@ def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
         name = posixpath.normpath(posixpath.join(posixpath.dirname(source(here)), target))
         return match[1] + posixpath.relpath(address(name), posixpath.dirname(here) or ".") + match[3]
 
-    if here == "reference/commands.md":
-        markdown = runpy.run_path(str(ROOT / "docs/tools/reference.py"))["commands_page"](COMMANDS)
-    if here == "reference/python-api.md":
-        markdown += api_docstrings()
+    if here == "reference/configuration.md":
+        markdown += "\n" + REFERENCE["settings_section"]()
     return LINK.sub(rewrite_link, markdown)
-
-
-def api_docstrings() -> str:
-    """Return a section in which mkdocstrings renders every public class and function."""
-    public = [getattr(dgorl, name) for name in sorted({*dgorl.__all__, "open"}, key=str.lower)]
-    definitions = [item for item in public if inspect.isclass(item) or inspect.isfunction(item)]
-    return "\n## Details\n\n" + "\n".join(f"::: {item.__module__}.{item.__name__}" for item in definitions)
 
 
 def on_page_content(content: str, **_: Any) -> str:

@@ -1,25 +1,62 @@
-"""The reference pages agree with the code."""
+"""The reference pages agree with the code, and the site includes the generated ones."""
 
 from __future__ import annotations
 
 import re
 import runpy
+from dataclasses import fields, is_dataclass
+from pkgutil import resolve_name
+from types import SimpleNamespace
 
 import pytest
 
 import dgorl
+from dgorl.cli.main import COMMANDS, EXIT_CODES, main
+from dgorl.configuration import Correction
 from tests.docs.pages import ROOT
 
-REFERENCE = ROOT / "docs" / "reference"
+REFERENCE = runpy.run_path(str(ROOT / "docs/tools/reference.py"))
 
 
-@pytest.mark.parametrize("name", ["commands.md", "configuration.md"])
-def test_generated_page_is_current(name: str) -> None:
-    generate = runpy.run_path(str(ROOT / "docs" / "tools" / "reference.py"))["PAGES"][name]
-    assert (REFERENCE / name).read_text("utf-8") == generate(), "run: python docs/tools/reference.py"
+def test_every_command_is_listed_with_its_options() -> None:
+    _, *sections = REFERENCE["commands_page"]().split("\n## dgorl ")
+    assert [section.split()[0] for section in sections] == list(COMMANDS)
+    assert all("\n| `" in section for section in sections)
+
+
+def test_help_lists_the_exit_codes(capsys: pytest.CaptureFixture[str]) -> None:
+    main(["--help"])
+    listed = re.findall(r"^  (\d+) +(.+)", capsys.readouterr().out, re.MULTILINE)
+    assert {int(code): meaning for code, meaning in listed} == EXIT_CODES
+
+
+def test_every_setting_is_listed_with_a_description() -> None:
+    defaults, expected = dgorl.Configuration(), set()
+    for field in fields(defaults):
+        value = getattr(defaults, field.name)
+        expected |= {f"{field.name}.{each.name}" for each in fields(value)} if is_dataclass(value) else {field.name}
+    assert set(re.findall(r"^\| `([\w.]+)` \| `.+?` \| \w", REFERENCE["settings_section"](), re.MULTILINE)) == expected
+
+
+def test_table_of_corrections_is_current() -> None:
+    table = "\n".join(REFERENCE["setting_rows"](Correction()))
+    assert table in (ROOT / "docs/reference/configuration.md").read_text("utf-8"), f"the table should be:\n{table}"
 
 
 def test_python_reference_lists_exactly_the_public_names() -> None:
-    first_cells = re.findall(r"^\| (`[^|]+)", (REFERENCE / "python-api.md").read_text("utf-8"), re.MULTILINE)
-    listed = [name for cell in first_cells for name in re.findall(r"`(\w+)", cell)]
-    assert set(listed) == {*dgorl.__all__, "open"}
+    paths = re.findall(r"^::: (\S+)", REFERENCE["api_page"](), re.MULTILINE)
+    listed = {path.rpartition(".")[2]: resolve_name(path) for path in paths}
+    assert listed == {name: getattr(dgorl, name) for name in (*dgorl.__all__, "open")}
+
+
+def test_hooks_add_the_references_without_writing_files() -> None:
+    pytest.importorskip("latex2mathml")
+    files = pytest.importorskip("mkdocs.structure.files").Files([])
+    hooks = runpy.run_path(str(ROOT / "docs/tools/hooks.py"))
+    config = SimpleNamespace(site_dir="site", use_directory_urls=False, plugins=SimpleNamespace(_current_plugin=None))
+    hooks["on_files"](files, config)
+    for uri, generate in REFERENCE["PAGES"].items():
+        assert files.get_file_from_path(uri).content_string == generate()
+        assert not (ROOT / "docs" / uri).exists()
+    page = SimpleNamespace(file=SimpleNamespace(src_uri="reference/configuration.md"))
+    assert REFERENCE["settings_section"]() in hooks["on_page_markdown"]("# Configuration\n", page)
