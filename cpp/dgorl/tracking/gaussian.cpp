@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <numeric>
 #include <utility>
 
 #include "dgorl/elimination/vectors.hpp"
@@ -196,6 +197,7 @@ void Gaussian::transform(const std::vector<LinearForm>& rows) {
 }
 
 void Gaussian::shear(int state, const std::vector<double>& factors) {
+  if (std::all_of(factors.begin(), factors.end(), [](double each) { return each == 0.0; })) return;
   // With the state's variance v and its row r, P gains (r + v f)(r + v f)' / v - r r' / v.
   Numbers before(size()), after(size());
   times(LinearForm().add(state, 1.0), before.data());
@@ -252,6 +254,9 @@ int Gaussian::append(int parent, double weight, double variance) {
 }
 
 Gaussian Gaussian::marginal(const std::vector<int>& states) const {
+  std::vector<int> all(size());
+  std::iota(all.begin(), all.end(), 0);
+  if (states == all && pending_ == 0) return *this;
   Gaussian out;
   out.allocate(static_cast<int>(states.size()));
   for (int i = 0; i < out.size(); ++i) {
@@ -264,9 +269,9 @@ Gaussian Gaussian::marginal(const std::vector<int>& states) const {
 }
 
 void Gaussian::pack() {
-  Numbers triangle;
-  triangle.reserve(static_cast<std::size_t>(size()) * (size() + 1) / 2);
-  for (int i = 0; i < size(); ++i) triangle.insert(triangle.end(), row(i) + i, row(i) + size());
+  Numbers triangle(static_cast<std::size_t>(size()) * (size() + 1) / 2);
+  double* next = triangle.data();
+  for (int i = 0; i < size(); ++i) next = std::copy(row(i) + i, row(i) + size(), next);
   covariance_ = std::move(triangle);
 }
 

@@ -11,6 +11,7 @@ from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace
 
+from dgorl import _core
 from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.update import calibrate
 from dgorl.estimator.challenges import run_challenges
@@ -82,7 +83,8 @@ def _conclude(checkpoint: Checkpoint, runs: list[Run], step: Step) -> tuple[Chec
     # A robot is relocalized from its newer data alone.
     removed, tracks = health.valid_from.keys() & suspects.keys(), [run.conclude() for run in runs]
     kept = filter(None, (track.without(removed) for track in tracks))
-    shortened = filter(None, (track.with_snapshot(step.store).with_window_from(step.boundary) for track in kept))
+    loaded = {track: run.loaded for track, run in zip(tracks, runs, strict=True)}
+    shortened = filter(None, (_finish(track, step, loaded.get(track)) for track in kept))
     # Hypotheses that rest on data from before a fault are dropped.
     restarted = {key for key, since in health.valid_from.items() if since >= g - 2 * CHECKPOINT_INTERVAL}
     new = replace(
@@ -118,13 +120,13 @@ def _search(
                 started = hand_over(found.store, component, g, tracks)
                 tracks = [*(each for each in tracks if component.sequences.keys().isdisjoint(each.members)), started]
         sets = found.hypothesis_sets
-    finished = filter(None, (_finish(track, checkpoint, step) for track in tracks))
+    finished = filter(None, (track if track in checkpoint.tracks else _finish(track, step) for track in tracks))
     tracks = sorted(finished, key=lambda track: track.members)
     health = health.after_search(sets, {key for track in tracks for key in track.members}, g)
     checkpoint = replace(checkpoint, tracks=tuple(tracks), hypothesis_sets=tuple(sets), health=health)
     return calibrate(checkpoint.with_accidents_of(tracks, store.horizon(g)), store)
 
 
-def _finish(track: Track, checkpoint: Checkpoint, step: Step) -> Track | None:
-    """Give a track that has started at this checkpoint its first snapshot, and shorten its window."""
-    return track if track in checkpoint.tracks else track.with_snapshot(step.store).with_window_from(step.boundary)
+def _finish(track: Track, step: Step, loaded: _core.Component | None = None) -> Track | None:
+    """Give a track its snapshot, and shorten its window. ``loaded`` saves loading its members into the core."""
+    return track.with_snapshot(loaded or track.load(step.store, ())).with_window_from(step.boundary)

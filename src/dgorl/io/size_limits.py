@@ -2,7 +2,6 @@
 
 The limits are far above real use. They turn a typing error or a damaged file into a prompt error message instead of
 hours of computation or exhausted memory. Check a limit before allocating anything that grows with the value.
-``docs/reference/limits.md`` lists the limits for users.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from math import floor, inf
+from math import floor, hypot, inf
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -47,4 +47,6 @@ def is_stationary(segment: Segment, since: float, until: float) -> bool:
     first, last = segment.core.first, segment.core.newest(until)
     if since > -inf:
         first = min(max(first, floor(since * KEYFRAMES_PER_SECOND)), last)
-    return count_stationary_steps(*odometry([segment], [first], [last])) == last - first
+    delta, information = odometry([segment], [first], [last])
+    is_near = hypot(*_core.chain(np.zeros(3), delta)[-1, :2].tolist()) <= OBSERVABILITY.certain_motion_m  # a quick test
+    return is_near and count_stationary_steps(delta, information) == last - first

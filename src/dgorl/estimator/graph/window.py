@@ -181,8 +181,7 @@ def window_of(store: MeasurementStore, component: Component, core: _core.Window,
 
 
 def _path_loss(store: MeasurementStore) -> tuple[float, float]:
-    radio = store.configuration.radio
-    return radio.rssi_at_1m_dbm, radio.path_loss_exponent
+    return store.configuration.radio.rssi_at_1m_dbm, store.configuration.radio.path_loss_exponent
 
 
 def _find_pinned_pose(layout: Mapping[SegmentKey, tuple[int, int, int]], poses: Array, pin: int | None) -> int:

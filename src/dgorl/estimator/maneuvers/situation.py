@@ -16,7 +16,7 @@ from dgorl.estimator.graph.propagation import Relative, TeamState
 from dgorl.estimator.maneuvers.paths import positions
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.optimization.residuals import distances, slopes
-from dgorl.estimator.output.prediction import calibrated_twist
+from dgorl.estimator.output.dead_reckoning import calibrated_twist
 from dgorl.estimator.output.status import measure_uncertainty
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.sensors.odometry import largest_turn_rate, motion_settings

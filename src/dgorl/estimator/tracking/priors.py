@@ -167,17 +167,20 @@ class TeamPriors:
         return spread_of(name, presumed_class(statistics, configuration, owner), statistics, configuration)
 
     def _odometry_priors(self) -> Iterator[tuple[Parameter, ClassPriors]]:
+        used = {id(each): each for classes in self._classes.values() for each, _ in classes}
+        scales = {robot: motion_settings(self.configuration, robot).angular_scale for robot in self.robots}
         for name in _BY_CLASS:
             parent, widths = Parameter(name, ()) if self._spread(name).shared else None, self._widths(name)
             if parent:
                 other, correlation = CORRELATIONS.get(name, ("", 0.0))
                 unit = Prior(1.0 - correlation**2, correlation)
                 yield parent, ClassPriors(Parameter(other, ()) if other else None, (unit,) * len(widths))
+            spreads = {key: spread_of(name, each, self.statistics, self.configuration) for key, each in used.items()}
             for robot, classes in self._classes.items():
-                priors, configured = [], motion_settings(self.configuration, robot).angular_scale
+                priors, configured = [], scales[robot]
                 has_mean = name in _TURN_SCALES and not self._has_turn_scale(robot) and not self.is_declared
                 for (each, _), width in zip(classes, widths, strict=True):
-                    shared, own, _ = spread_of(name, each, self.statistics, self.configuration)
+                    shared, own, _ = spreads[id(each)]
                     variance, mean = (width * own) ** 2, has_mean * log(each.typical_turn_scale / configured)
                     priors.append(Prior(variance, width * shared, variance / self.statistics.drift_time_s, mean))
                 yield Parameter(name, (robot,)), ClassPriors(parent, tuple(priors))

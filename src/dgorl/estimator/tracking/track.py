@@ -172,11 +172,10 @@ class Track:
         ended = [key for key in self.component.segments if self.paths[key].last < first]
         return track.without(ended, keeps_calibration=True)
 
-    def with_snapshot(self, store: MeasurementStore) -> Track:
+    def with_snapshot(self, loaded: _core.Component) -> Track:
         """Return the track with its present poses among the snapshots. Its time must be that of a keyframe."""
-        snapshot = prior_from_covariance(
-            round(self.stamp * KEYFRAMES_PER_SECOND), self.members, *self.graph_state(store)
-        )
+        keyframe = round(self.stamp * KEYFRAMES_PER_SECOND)
+        snapshot = prior_from_covariance(keyframe, self.members, *self.core.start().graph_state(loaded))
         return replace(self, snapshots=(*self.snapshots, snapshot)).as_origin()
 
     def graph_state(self, store: MeasurementStore) -> tuple[Array, Array]:

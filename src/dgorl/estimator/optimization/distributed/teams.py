@@ -66,10 +66,7 @@ class BeliefTeam:
         return poses
 
     def round(self, receives: LinkMatrix) -> None:
-        """Run one round, in which every robot broadcasts and takes a step.
-
-        ``receives`` (n, n) is true where robot i receives the message of robot j.
-        """
+        """Run one round, in which every robot broadcasts and takes a step, as in :class:`Team`."""
         messages = [encode(robot.send()) for robot in self._robots]
         self.sent += [len(message) for message in messages]
         beliefs = [decode(message) for message in messages]
@@ -120,10 +117,7 @@ class ConsensusTeam:
         return found
 
     def round(self, receives: LinkMatrix) -> None:
-        """Run one round, in which every robot broadcasts and takes a step.
-
-        ``receives`` (n, n) is true where robot i receives the message of robot j.
-        """
+        """Run one round, in which every robot broadcasts and takes a step, as in :class:`Team`."""
         messages = [robot.send(self._round) for robot in self._robots]
         self.sent += [len(consensus.encode(share)) for share in messages]
         for robot, received in zip(self._robots, receives, strict=True):
