@@ -22,7 +22,7 @@ from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.distributed.mixing import strongly_connected
 from dgorl.estimator.optimization.distributed.network import LinkMatrix, Network, own_poses
 from dgorl.estimator.optimization.distributed.teams import BeliefTeam, ConsensusTeam, Team
-from dgorl.estimator.optimization.problem import Indices, Problem, filter_factors
+from dgorl.estimator.optimization.problem import Indices, Problem, select_factors
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.logs.log import Log
 from dgorl.measurements import Rssi
@@ -162,7 +162,15 @@ class GossipTeam:
 
 def _subgraph(problem: Problem, known: LinkMatrix) -> Problem:
     """Return the subgraph of the poses that ``known`` (N,) selects."""
-    return replace(filter_factors(problem, lambda i, j: known[i] & known[j]), fixed=problem.fixed | ~known)
+    i, j, delta, information = problem.odometry
+    steps, poses = known[i] & known[j], problem.relative_poses
+    return replace(
+        problem,
+        fixed=problem.fixed | ~known,
+        odometry=(i[steps], j[steps], delta[steps], information[steps]),
+        scalars=tuple(select_factors(each, known[each.i] & known[each.j]) for each in problem.scalars),
+        relative_poses=None if poses is None else select_factors(poses, known[poses.i] & known[poses.j]),
+    )
 
 
 def ring(robots: int) -> LinkMatrix:

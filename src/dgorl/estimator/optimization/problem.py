@@ -6,7 +6,6 @@ in the frame of its keyframe pose. It combines the odometry since that keyframe 
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any, TypeVar
@@ -140,21 +139,6 @@ def select_factors(factors: Factors, rows: NDArray[np.bool_]) -> Factors:
     """Return the factors that the Boolean mask ``rows`` (M,) selects."""
     columns: dict[str, Any] = {name: v[rows] for name, v in vars(factors).items() if isinstance(v, np.ndarray)}
     return replace(factors, **columns)
-
-
-def filter_factors(problem: Problem, keep: Callable[[Indices, Indices], NDArray[np.bool_]]) -> Problem:
-    """Return the problem with only the factors that ``keep`` selects. All poses and priors are kept.
-
-    ``keep`` takes the two arrays of pose indices (M,) of a group of factors, and returns a Boolean mask (M,).
-    """
-    i, j, delta, information = problem.odometry
-    steps, poses = keep(i, j), problem.relative_poses
-    return replace(
-        problem,
-        odometry=(i[steps], j[steps], delta[steps], information[steps]),
-        scalars=tuple(select_factors(each, keep(each.i, each.j)) for each in problem.scalars),
-        relative_poses=None if poses is None else select_factors(poses, keep(poses.i, poses.j)),
-    )
 
 
 @dataclass(frozen=True)

@@ -18,9 +18,9 @@ from dgorl.estimator.graph.propagation import Relative, first_order
 from dgorl.estimator.maneuvers.text import describe
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.data_faults import clock_mismatch, last_discontinuity, rejected_odometry
-from dgorl.estimator.output.dead_reckoning import actual_twist
+from dgorl.estimator.output.dead_reckoning import Twist, actual_twist
 from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
-from dgorl.estimator.output.prediction import Twist, relative_velocity, twist_of
+from dgorl.estimator.output.prediction import relative_velocity, twist_of
 from dgorl.estimator.output.range_bounds import RecentRanges
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
