@@ -58,7 +58,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "fleet": live.measure_fleet,
     "reading": reading.measure,
 }
-IN_MANUAL = {"real", "recordings", "stalls", "speed", "prediction"}
+IN_MANUAL = {"real", "stalls", "speed", "prediction"}
 """The sections of ``PAGE``. The others are on ``FURTHER_PAGE``."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update", "fleet", "reading"}
 TIMED = {"smoothing", "every_update", "tags", "speed", "prediction", "latency", "memory", "fleet", "reading"}
