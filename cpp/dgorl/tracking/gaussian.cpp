@@ -197,7 +197,6 @@ void Gaussian::transform(const std::vector<LinearForm>& rows) {
 }
 
 void Gaussian::shear(int state, const std::vector<double>& factors) {
-  if (std::all_of(factors.begin(), factors.end(), [](double each) { return each == 0.0; })) return;
   // With the state's variance v and its row r, P gains (r + v f)(r + v f)' / v - r r' / v.
   Numbers before(size()), after(size());
   times(LinearForm().add(state, 1.0), before.data());

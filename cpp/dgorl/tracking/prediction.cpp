@@ -73,18 +73,6 @@ bool is_significant_turn(const OdometryStep& step, double factor) {
          (continues && square(step.recent.motion.z()) >= limit * step.recent.measured(2, 2));
 }
 
-// Returns a member's calibration with the typical turn scales of the best hypothesis's class, for a turn that
-// may be noise. A class with a smaller scale would shrink that noise, and win on every straight path.
-Calibration with_best_turn_scales(const Mixture& mixture, const Hypothesis& h, int member) {
-  std::array<double, Calibration::kSize> values = mixture.calibration_of(h, member).values();
-  for (const int scale : Calibration::kTurnScales)
-    if (const int number = mixture.members[member].odometry[scale]; mixture.state_of(number) != kNoState) {
-      const ParameterModel& parameter = mixture.model->parameters[number];
-      values[scale] += mixture.best().prior_of(parameter).mean - h.prior_of(parameter).mean;
-    }
-  return Calibration(values.data());
-}
-
 // Returns the covariance of the right perturbation that a step adds.
 Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, const OdometryStep& step,
                    const Vector3& motion) {
@@ -192,12 +180,8 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
   std::vector<LinearForm> rows(3 * n);
   for (Hypothesis& h : mixture.hypotheses) {
     for (int k = 0; k < n; ++k) {
-      const bool turns = is_significant_turn(steps[k], h.noise_factors(mixture.members[k]).z());
-      const Calibration calibration =
-          turns ? mixture.calibration_of(h, k) : with_best_turn_scales(mixture, h, k);
+      const Calibration calibration = mixture.calibration_of(h, k);
       motions[k] = calibrate_motion(steps[k], calibration);
-      if (!turns)
-        for (const int scale : Calibration::kTurnScales) motions[k].by_parameters.col(scale).setZero();
       if (mixture.stands(h, k))
         stop(motions[k], !h.choices.is_stalled(k) || steps[k].source != TurnSource::kOdometry);
       poses[k] = h.pose(k);
@@ -211,6 +195,8 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
     const std::vector<Vector2> denoised = denoise_moves(mixture, h, steps, moves, recent);
     for (int k = 0, x = 0; k < n; ++k, x += 3) {
       auto& by = motions[k].by_parameters;
+      if (!is_significant_turn(steps[k], h.noise_factors(mixture.members[k]).z()))
+        for (const int scale : Calibration::kTurnScales) by.col(scale).setZero();
       const Vector2 across = quarter_turn(denoised[k]);
       by.topRows<2>() = 0.5 * across * by.row(2);
       by.col(Calibration::kForward).head<2>() = denoised[k];
