@@ -60,7 +60,7 @@ class Run(NamedTuple):
 def run(log):
     """Process all measurements at once, and record the size of every search."""
     segments, expanded, search_sizes = [], [], []
-    optimize, graphs, expand = HypothesisGraph.optimize, candidate_graphs.best_graphs, expansion.expand
+    optimize, graphs, expand = HypothesisGraph.optimize, candidate_graphs.BestGraphs, expansion.expand
 
     def counted(self, starts, *rest, **options):
         segments.append((len(self.keys), len(starts)))
@@ -77,7 +77,7 @@ def run(log):
     team = Team(settings(log))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(HypothesisGraph, "optimize", counted)
-        patch.setattr(candidate_graphs, "best_graphs", searched)
+        patch.setattr(candidate_graphs, "BestGraphs", searched)
         patch.setattr(expansion, "expand", step)
         return Run(team, final_state(log, team), segments, expanded, search_sizes)
 

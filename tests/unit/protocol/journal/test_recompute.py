@@ -158,7 +158,7 @@ def test_the_localizer_accepts_all_that_the_feed_passes_on_immediately(bundles):
             for measurement in bundle.bundle.measurements:
                 localizer.add(measurement)
         localizer.update(now)
-        assert not any(localizer.team.history._pending._waiting.values())
+        assert not any(localizer.team.history.pending._waiting.values())
         assert not localizer.team.history.rejected
     assert taken + feed.rejected["too late"] == len(bundles)
 
