@@ -73,6 +73,20 @@ bool is_significant_turn(const OdometryStep& step, double factor) {
          (continues && square(step.recent.motion.z()) >= limit * step.recent.measured(2, 2));
 }
 
+// Returns the turn [rad] to add so that the noise of a reported turn has the best hypothesis's turn scale. A
+// smaller scale would otherwise shrink that noise, and win wherever the ranges show no turn. A significant
+// turn's noise is its difference from the mean of its formation.
+double rescale_turn_noise(const Mixture& mixture, const Hypothesis& h, const std::vector<OdometryStep>& steps,
+                          int member, bool is_significant) {
+  if (steps[member].source != TurnSource::kOdometry) return 0.0;
+  double noise = is_significant ? 0.0 : steps[member].delta.z();
+  for (int k = 0; k < mixture.size() && is_significant; ++k)
+    if (h.are_in_formation(member, k))
+      noise += (steps[member].delta.z() - steps[k].delta.z()) / h.formation_size(member);
+  const int scale = mixture.state_of(mixture.members[member].odometry[Calibration::kDriving]);
+  return noise * (std::exp(mixture.best().gaussian.value(scale)) - std::exp(h.gaussian.value(scale)));
+}
+
 // Returns the covariance of the right perturbation that a step adds.
 Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, const OdometryStep& step,
                    const Vector3& motion) {
@@ -182,6 +196,10 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
     for (int k = 0; k < n; ++k) {
       const Calibration calibration = mixture.calibration_of(h, k);
       motions[k] = calibrate_motion(steps[k], calibration);
+      const bool turns = is_significant_turn(steps[k], h.noise_factors(mixture.members[k]).z());
+      motions[k].motion.z() += rescale_turn_noise(mixture, h, steps, k, turns);
+      if (!turns)
+        for (const int scale : Calibration::kTurnScales) motions[k].by_parameters.col(scale).setZero();
       if (mixture.stands(h, k))
         stop(motions[k], !h.choices.is_stalled(k) || steps[k].source != TurnSource::kOdometry);
       poses[k] = h.pose(k);
@@ -195,8 +213,6 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
     const std::vector<Vector2> denoised = denoise_moves(mixture, h, steps, moves, recent);
     for (int k = 0, x = 0; k < n; ++k, x += 3) {
       auto& by = motions[k].by_parameters;
-      if (!is_significant_turn(steps[k], h.noise_factors(mixture.members[k]).z()))
-        for (const int scale : Calibration::kTurnScales) by.col(scale).setZero();
       const Vector2 across = quarter_turn(denoised[k]);
       by.topRows<2>() = 0.5 * across * by.row(2);
       by.col(Calibration::kForward).head<2>() = denoised[k];

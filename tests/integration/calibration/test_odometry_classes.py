@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from benchmarks.scoring import run, score
 
-from dgorl import Configuration, Displacement, Localizer, Odometry, RelativePose, se2
+from dgorl import Configuration, Displacement, Localizer, Odometry, RelativePose, Scenario, localize, se2, simulate
 from dgorl.configuration import Priors, merge
 from dgorl.estimator.calibration.priors import Provenance
 from dgorl.estimator.sensors.models import Parameter
@@ -200,3 +200,14 @@ def test_a_newcomer_joins_the_track_and_no_range_counts_twice():
     # A third robot shows the ego's heading within the team, but no range shows that of the team in the world.
     assert 0.5 * sigmas[-2] < sigmas[-1] < 1.25 * sigmas[-2]
     assert abs(se2.wrap(world.pose[2] + log.truth["r1"][round(2 * now), 3])) < 3 * sigmas[-1]
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_straight_driving_is_no_evidence_of_skidding(seed):
+    """A turn scale of 0.6 also shrinks the noise of the reported turns, which must not count in its favor."""
+    log = simulate(Scenario(robots=3, steps=108, period=0.25, speed=0.7, sensors=("range",), route="mowing", seed=seed))
+    assert np.ptp(log.truth["r1"][:, 3]) < 1e-9
+    *_, last = localize(log, initial="known", egos=["r1"])
+    scales = [each for each in last.estimates["r1"].calibration.parameters if each.name == "turn_scale"]
+    assert [each.value for each in scales] == pytest.approx([1.0] * 3, abs=0.05)
+    assert max(each.sigma for each in scales) < 0.15  # The prior odds of skidding give 0.11, and even odds 0.36.
