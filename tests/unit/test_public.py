@@ -48,9 +48,11 @@ def test_a_star_import_does_not_shadow_the_builtin_open() -> None:
 
 
 def test_importing_the_package_imports_nothing_large() -> None:
-    program = "import sys, dgorl; print('numpy' in sys.modules, sum(name.startswith('dgorl') for name in sys.modules))"
+    """Only the table of old import paths must be loaded at once, because any import or pickle may need it."""
+    program = "import sys; before = set(sys.modules); import dgorl; print(*set(sys.modules) - before)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
-    assert done.stdout.split() == ["False", "1"]
+    loaded = {name for name in done.stdout.split() if name.partition(".")[0] not in sys.stdlib_module_names}
+    assert loaded == {"dgorl", "dgorl.runtime", "dgorl.runtime.deprecation"}
 
 
 def test_a_settings_file_overrides_the_base_configuration(tmp_path: Path) -> None:
