@@ -166,7 +166,8 @@ def _prove(search: Search) -> bool:
         return True
     gains = [new.gain_over(old) for new, old in zip(search.fits, search.unrepaired, strict=True)]
     is_fact = all(mistake.repair.when is When.FACT for mistake in search.mistakes)
-    must_improve = grade is Grade.STRAINED and not is_fact
+    # Any odometry fits better than none, so a speed above the limit is real only if it lets the estimator locate.
+    must_improve = (grade is Grade.STRAINED and not is_fact) or bool(search.change.maximum_speeds)
     return survives_replay(search.windows[int(np.argmax(gains))], search.change, must_improve=must_improve)
 
 
