@@ -32,7 +32,7 @@ def test_the_covariance_is_honest_when_odometry_arrives_just_after_each_update(l
     for m in known_starts(log):
         punctual.add(m)
         late.add(m)
-    located, nees, wider = [], [], []
+    located, nees, wider, on_time = [], [], [], None
     for k in range(1, 81):
         now, before = 0.5 * k, 0.5 * (k - 1)
         for m in log.measurements:
@@ -40,7 +40,7 @@ def test_the_covariance_is_honest_when_odometry_arrives_just_after_each_update(l
                 punctual.add(m)
             if before < arrival(m) <= now:
                 late.add(m)
-        on_time, estimate = punctual.update(now), late.update(now)
+        earlier, on_time, estimate = on_time, punctual.update(now), late.update(now)
         if k < 20:
             continue
         assert estimate.stamp == (now if late_robots == "peers" else before)
@@ -51,7 +51,8 @@ def test_the_covariance_is_honest_when_odometry_arrives_just_after_each_update(l
             located.append((peer.status in LOCATED, on_time[name].status in LOCATED))
             error = peer.pose[:2] - se2.between(ego_pose, truth_at(log.truth, name, stamps)[0])[:2]
             nees.append(error @ np.linalg.solve(peer.covariance[:2, :2], error))
-            wider.append(np.trace(peer.covariance) > np.trace(on_time[name].covariance))
+            # The newest step can itself widen a mixture, by a sharp turn, so compare with the same odometry.
+            wider.append(np.trace(peer.covariance) > np.trace(earlier[name].covariance))
     # The errors of one run are correlated, so its shares that are located and inside the ellipse depend on the seed.
     if_late, if_punctual = np.mean(located, axis=0)
     assert if_late > 0.85 * if_punctual
