@@ -21,7 +21,7 @@ from dgorl.evaluation.records import PairRecord, Records, collect, truth_at
 from dgorl.logs.log import Log
 from dgorl.measurements import WORLD, Measurement
 from dgorl.replay import known_starts, replay
-from dgorl.runtime.resources import STAGES, Stopwatch
+from dgorl.runtime.resources import STAGES, Stopwatch, gc_frozen
 from dgorl.se2 import Array, between, inverse
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
@@ -60,7 +60,8 @@ def run(trial: Trial) -> Outcome:
     for estimator in trial.estimators:
         ticks = replay(log, configuration, initial=trial.initial, estimator=estimator)
         laps: list[list[float]] = []
-        with Stopwatch() as watch:
+        # A full garbage collection would charge one update for scanning all modules and earlier results.
+        with gc_frozen(), Stopwatch() as watch:
             records = collect(watch.laps(ticks, laps), log.truth)
         stages = 1e3 * np.diff(np.array(laps), axis=0, prepend=0.0)
         absolute = _absolute(records, log)
