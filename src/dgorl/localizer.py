@@ -11,7 +11,7 @@ The estimate is a pure function of the accepted measurements, the configuration 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from functools import cache, partial
+from functools import partial
 from numbers import Real
 from threading import RLock
 from typing import NoReturn
@@ -49,7 +49,7 @@ from dgorl.estimator.times import (
 )
 from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Measurement, RelativePose
 from dgorl.runtime.blas import one_blas_thread
-from dgorl.runtime.deferred import changed, defer
+from dgorl.runtime.deferred import changed, defer, once
 from dgorl.runtime.resources import FORMATION, OPTIMISATION, stage
 from dgorl.sensing.corrections import Corrector, warn_of_unknown_names
 from dgorl.sensing.faults import SensorFault
@@ -234,7 +234,7 @@ class Team:
             found = TeamFrameStatus.NOT_LOCATED
         if isinstance(found, TeamFrameStatus):
             return changed(estimate, _frame_loss=found)
-        get = cache(found)
+        get = once(found)
         return defer(
             estimate,
             team_pose=lambda: pose if isinstance(pose := get(), TeamPose) else None,

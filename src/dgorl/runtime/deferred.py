@@ -35,6 +35,7 @@ class Deferring(_WithDictionary):
 
 
 T = TypeVar("T", bound=Deferring)
+V = TypeVar("V")
 
 
 class _Field:
@@ -74,10 +75,23 @@ def defer(instance: T, **computations: Callable[[], object]) -> T:
     return instance
 
 
+def once(compute: Callable[[], V]) -> Callable[[], V]:
+    """Return a function that remembers the result of ``compute``. It is much cheaper to make than a ``cache``."""
+    results: list[V] = []
+
+    def get() -> V:
+        if not results:
+            results.append(compute())
+        return results[0]
+
+    return get
+
+
 def changed(instance: T, **values: object) -> T:
     """Return a copy with some other values. Unlike ``dataclasses.replace``, this computes no deferred field."""
     copy = object.__new__(type(instance))
-    if pending := getattr(instance, "_deferred", None):
-        object.__setattr__(copy, "_deferred", {name: each for name, each in pending.items() if name not in values})
+    if pending := getattr(instance, "_deferred", {}):
+        pending = {name: each for name, each in pending.items() if name not in values}
+    object.__setattr__(copy, "_deferred", pending)  # Reading an empty slot is slow.
     _stored(copy).update(_stored(instance), **values)
     return copy

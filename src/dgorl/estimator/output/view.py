@@ -53,7 +53,7 @@ _RESOLVED_BY_MOTION = frozenset(
 _FAULTS = frozenset({ReasonCode.INCONSISTENT, ReasonCode.SUSPECTED, ReasonCode.CLOCK_UNKNOWN})
 
 _AT_REST: Twist = (0.0, 0.0, 0.0)
-_TRACKED, _NO_REASON = PeerEstimate(None, None, Status.TRACKED, 1.0, 0.0), Reason()
+_TRACKED, _NO_REASON = defer(PeerEstimate(None, None, Status.TRACKED, 1.0, 0.0)), Reason()
 
 
 class View:
@@ -61,7 +61,7 @@ class View:
 
     def __init__(self, store: MeasurementStore, team: TeamNow, robot: str, now: float) -> None:
         self._store, self._team, self._robot, self._now = store, team, robot, now
-        self._own = _current(store, robot, now)
+        self._own, self._stalled = _current(store, robot, now), team.stalled
         own = self._own.key if self._own is not None else None
         self._twist, self._is_stalled = self._motion_of(self._own)
         self._state = next((state for state in team.merged if own in state.members), None)
@@ -111,7 +111,7 @@ class View:
     def _motion_of(self, segment: Segment | None) -> tuple[Twist, bool]:
         if segment is None:
             return _AT_REST, False
-        return actual_twist(segment, self._team.parameters, self._now, is_stalled=segment.key in self._team.stalled)
+        return actual_twist(segment, self._team.parameters, self._now, is_stalled=segment.key in self._stalled)
 
     def _lacking_odometry(self, name: str) -> Reason:
         """Return why a peer has no trajectory. That of a beacon begins with the odometry of any robot."""

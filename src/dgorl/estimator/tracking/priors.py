@@ -13,7 +13,7 @@ from functools import cached_property
 from math import hypot, log, sqrt
 from typing import NamedTuple
 
-from dgorl.configuration import Configuration, Motion, supplied_names
+from dgorl.configuration import Configuration, DeclaredType, Motion, supplied_names
 from dgorl.estimator.calibration.priors import DECLARED_SHARE, Provenance
 from dgorl.estimator.sensors.models import (
     CORRELATIONS,
@@ -198,15 +198,15 @@ class TeamPriors:
                 yield parent, ClassPriors(Parameter(other, ()) if other else None, priors)
             # A wider prior does not make a parameter less stable.
             usual = default_spread(name, statistics.classes.poor, statistics).own ** 2
+            by_type = dict[DeclaredType | None, ClassPriors]()
             for owner in () if not own else self.robots if name in ODOMETRY_PARAMETERS else everyone:
-                variance = self._spread(name, owner).own ** 2
-                drift = (
-                    statistics.gyro_bias_walk**2
-                    if name == "gyro_bias"
-                    else min(variance, usual) / statistics.drift_time_s
-                )
-                priors = tuple(Prior(width**2 * variance, 1.0, width**2 * drift) for width in widths)
-                yield Parameter(name, (owner,)), ClassPriors(parent, priors)
+                if (kind := declared_type(self.configuration, owner)) not in by_type:
+                    variance = self._spread(name, owner).own ** 2
+                    drift = min(variance, usual) / statistics.drift_time_s
+                    drift = statistics.gyro_bias_walk**2 if name == "gyro_bias" else drift
+                    priors = tuple(Prior(width**2 * variance, 1.0, width**2 * drift) for width in widths)
+                    by_type[kind] = ClassPriors(parent, priors)
+                yield Parameter(name, (owner,)), by_type[kind]
 
 
 def _noise_factors(odometry: OdometryClass, configured: Motion) -> tuple[float, float, float]:

@@ -73,7 +73,7 @@ class Track:
         """The estimate of the parameters of a factor graph."""
         return self.model.for_graph(self.estimate, {key.robot for key in self.members})
 
-    @property
+    @cached_property
     def noise(self) -> dict[str, Noise]:
         """The estimated noise of each kind of measurement that the track has used."""
         found = (Noise(*each) for each in self.core.start().noise())
