@@ -9,7 +9,7 @@ from dataclasses import FrozenInstanceError, asdict, replace
 import pytest
 
 from dgorl import PeerEstimate, Status
-from dgorl.runtime.deferred import changed, defer
+from dgorl.runtime.deferred import changed, defer, once
 
 PLAIN = PeerEstimate(None, None, Status.ISOLATED, 0.0, 1.0, "why", "how")
 
@@ -44,3 +44,10 @@ def test_defaults_and_immutability_are_kept():
     assert PeerEstimate(None, None, Status.ISOLATED, 0.0, 1.0).reason == PeerEstimate.reason == ""
     with pytest.raises(FrozenInstanceError):
         deferred([]).reason = "other"
+
+
+def test_a_shared_result_is_computed_once_and_only_on_demand():
+    calls = []
+    get = once(lambda: calls.append("computed"))
+    assert not calls
+    assert (get(), get(), calls) == (None, None, ["computed"])

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cache, partial
+from functools import partial
 from math import ceil, floor
 
 from dgorl.estimate import Maneuver
@@ -24,6 +24,7 @@ from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY
+from dgorl.runtime.deferred import once
 
 
 @dataclass(frozen=True)
@@ -65,7 +66,7 @@ class Planner:
             then, segments = team_at(stamp), list(active_segments(store, stamp))
             driven = {each.key: mean_command(each, stamp) for each in segments}
             pasts = look_back(store, then, segments, stamp)
-            self._plan = cache(partial(_make_plan, Situation(store, then, stamp), driven, pasts))
+            self._plan = once(partial(_make_plan, Situation(store, then, stamp), driven, pasts))
         rests = _find_rests(store, [each for each in active_segments(store, now) if not each.key.beacon], now)
         return partial(_follow, self._plan, Situation(store, team, now), rests, now - self._checkpoint - DELAY)
 

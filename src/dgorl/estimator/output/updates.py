@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from functools import cache, partial
+from functools import partial
 
 import numpy as np
 
@@ -30,7 +30,7 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking.follow import merge_linked
 from dgorl.estimator.tracking.track import Run
 from dgorl.estimator.tracking.tuning import TRACKING
-from dgorl.runtime.deferred import changed, defer
+from dgorl.runtime.deferred import changed, defer, once
 
 
 class Updates:
@@ -45,7 +45,7 @@ class Updates:
         self.checkpoint, self._follower = checkpoint, checkpoint.follower(store.configuration)
         # Estimates keep this function, so it must not keep the checkpoint's tracks and graphs.
         sensors = replace(checkpoint, tracks=(), hypothesis_sets=(), alone=())
-        self._calibration = cache(partial(calibration_of, sensors, store.given))
+        self._calibration = once(partial(calibration_of, sensors, store.given))
         self._idle: dict[frozenset[SegmentKey], HypothesisSetNow] = {}
         self._planner = Planner(checkpoint.stamp)
 
