@@ -20,6 +20,7 @@ from dgorl.diagnostics.repairs import clues, proof, search
 from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.diagnostics.repairs.candidates import Repair, When, list_repairs
 from dgorl.diagnostics.repairs.excerpts import choose_windows
+from dgorl.diagnostics.repairs.geometry import find_wrong_starts
 from dgorl.diagnostics.repairs.judge import Fit, Grade, fit_window, overall_grade
 from dgorl.diagnostics.repairs.streams import Change, Streams, settings_for
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
@@ -393,6 +394,14 @@ def test_commands_and_a_resting_drift_are_not_frozen() -> None:
     assert clues.frozen_span(stamps, np.append(noisy, np.full(200, 0.5))) == (20.0, 39.9)
     assert clues.frozen_span(stamps, np.append(noisy, np.full(200, 0.001))) is None
     assert clues.frozen_span(stamps, np.append(np.linspace(0.0, 0.5, 200), np.full(200, 0.5))) is None
+
+
+def test_a_turn_before_the_first_range_does_not_make_an_initial_pose_wrong() -> None:
+    log = simulate(Scenario(robots=3, area=15.0, steps=120, sensors=("range",), odometry_type="differential", seed=2))
+    streams = Streams(log.measurements, log.settings())
+    wheels = streams.wheels["r1"]
+    assert wheels.total(wheels.turn, np.array([0.0, 0.5])) == pytest.approx([0.0, wheels.turn[0]])
+    assert find_wrong_starts(streams, Change(), log.starts) == []
 
 
 @pytest.mark.slow

@@ -127,7 +127,7 @@ class Wheels(NamedTuple):
 
     def total(self, values: Array, times: Array) -> Array:
         """Return the running sum of one value for each step, at some times in seconds."""
-        return np.asarray(np.interp(times, self.end, values.cumsum()))
+        return np.asarray(np.interp(times, np.append(self.start[:1], self.end), np.append(0, values.cumsum())))
 
     def rates(self, values: Array) -> Array:
         """Return one value for each step per second, without the rounding errors of the timestamps."""
