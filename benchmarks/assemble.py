@@ -36,6 +36,7 @@ from dgorl.logs.writer import write_folder
 from dgorl.measurements import Measurement, Movement, Start
 from dgorl.se2 import Array
 
+_FIND_RADIOS = f"run `make data`, or pass --radios, such as FOLDER/{RADIOS_FOLDER} after `make data TRACKS=FOLDER`"
 SIZES = (2, 3, 4, 5)
 """The numbers of robots, which consecutive teams take in turn."""
 CLEARANCE_M = 0.5
@@ -114,7 +115,7 @@ def read_radio(folder: Path) -> Radio:
             raise LogError(path, None, "the link has fewer than two timestamps; add rows, or remove the file")
         links.append(np.column_stack([t - t[0], table.numbers["error"][first]]))
     if not links:
-        raise LogError(folder, None, "there are no range errors; run `make data`, or add CSV files with `t,error`")
+        raise LogError(folder, None, f"there are no CSV files with range errors; {_FIND_RADIOS}")
     return links
 
 
@@ -210,10 +211,19 @@ def _draw_ranges(truth: dict[str, Array], radio: Radio, random: Generator) -> It
         yield from (Range(robot, peer, *row) for row in np.column_stack([t, ranges])[ranges > 0].tolist())
 
 
+def _expand(folders: Sequence[Path]) -> list[Path]:
+    """Replace each folder that holds no tables itself by the folders in it, if there are any."""
+    found = []
+    for folder in folders:
+        inner = [] if any(folder.glob("*.[cC][sS][vV]*")) else sorted(folder.glob("[!.]*/"))
+        found += inner or [folder]
+    return found
+
+
 def main(arguments: Sequence[str] | None = None) -> None:
     """Print the scores of teams that are assembled from the given folders, or write their logs."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.assemble", description=__doc__)
-    parser.add_argument("folders", nargs="+", type=Path, help="Log folders with odometry and ground truth.")
+    parser.add_argument("folders", nargs="+", type=Path, help="Logs with odometry and ground truth, or their folder.")
     parser.add_argument("--teams", type=int, default=len(SIZES), help="Number of teams. Default: %(default)s.")
     parser.add_argument("--robots", type=int, help="Number of robots in each team. Default: 2 to 5 in turn.")
     parser.add_argument("--seconds", type=float, default=100, help="Duration of each log. Default: %(default)s.")
@@ -222,7 +232,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
         "--radios",
         nargs="+",
         type=Path,
-        help="Folders with one CSV file `t,error` for each link. Default: those in the default folder of `make data`.",
+        default=[FOLDER / RADIOS_FOLDER],
+        help="Radios with one CSV file `t,error` for each link, or their folder. Default: those of `make data`.",
     )
     parser.add_argument("--logs", type=Path, help="Only write the teams' logs into this folder.")
     given = parser.parse_args(arguments)
@@ -230,10 +241,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
         parser.error("--teams must be at least 1, and --robots at least 2")
     if not (6 <= given.seconds < inf and 1 <= given.area < inf):
         parser.error("--seconds must be at least 6, and --area at least 1")
-    if not (radio_folders := given.radios or sorted(FOLDER.glob(f"{RADIOS_FOLDER}/*/"))):
-        parser.error(f"{FOLDER} has no range errors. Run `make data`, or name their folders with --radios.")
     try:
-        segments, radios = read_segments(given.folders), [read_radio(folder) for folder in radio_folders]
+        segments, radios = read_segments(_expand(given.folders)), list(map(read_radio, _expand(given.radios)))
         rows = {}
         for number in range(given.teams):
             log = assemble_team(segments, radios, number, seconds=given.seconds, area_m=given.area, robots=given.robots)

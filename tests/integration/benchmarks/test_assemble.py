@@ -85,6 +85,16 @@ def test_bad_input_is_explained(file: str, text: str, message: str) -> None:
         assemble.main(ARGUMENTS)
 
 
+def test_the_folder_of_a_platform_or_of_all_radios_stands_for_its_folders() -> None:
+    Path("platforms/cart/SOURCE.txt").write_text("A cart.\n")
+    assemble.main(
+        ["platforms/cart", "--radios", "radios", *ARGUMENTS[3:], "--robots", "3", "--area", "1", "--logs", "b"]
+    )
+    assert dgorl.open("b/team_0").measurements == write_team("a").measurements
+    with pytest.raises(SystemExit, match=r"absent: there are no CSV files .* pass --radios"):
+        assemble.main([RUN, "--radios", "absent"])
+
+
 def test_the_scores_are_printed(capsys: pytest.CaptureFixture[str]) -> None:
     assemble.main(ARGUMENTS)
     assert "| team_0, 2 robots | 1 |" in capsys.readouterr().out
