@@ -1,4 +1,4 @@
-"""Simulate five robots with UWB and gyros among warehouse racks, and localize them from unknown initial poses.
+"""Simulate five robots with UWB, RSSI and gyros among warehouse racks, and localize them from unknown initial poses.
 
 Examples:
   dgorl demo
