@@ -41,7 +41,7 @@ def mrclam() -> Log:
 )
 @pytest.mark.parametrize("seconds", [150.0, pytest.param(1000.0, marks=pytest.mark.slow)])
 def test_mrclam(mrclam, kinds, position, heading, seconds):
-    """After 589 s, two cameras misjudge r2 within 4 s, which looks like a push. Most of its poses are then not located.
+    """After 589 s, two cameras misjudge r2 within 4 s, which looks like a push. Many of its poses are then not located.
 
     Their errors show only how far a push may turn a robot, so only the located poses of that episode are judged.
     """

@@ -39,7 +39,7 @@ def complaints(log: Log) -> list[tuple[Level, str, str]]:
 
 @pytest.mark.long
 def test_a_clean_log_is_plausible(team: Log) -> None:
-    """Its initial poses have random errors, about which the doctor warns now and then."""
+    """Its initial poses have random errors, so they are left out."""
     assert [level for level, _, _ in complaints(replace(team, starts={}))] == [Level.NOTE]
 
 
