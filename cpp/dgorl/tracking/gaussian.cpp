@@ -17,6 +17,21 @@ DGORL_INLINE void add_scaled(double* __restrict to, const double* __restrict fro
   for (int k = 0; k < count; ++k) to[k] += factor * from[k];
 }
 
+// Applies a form to `count` rows that lie `step` apart, and writes up to three further numbers. A single sum
+// would wait for each of its additions.
+DGORL_INLINE void apply_to_rows(const LinearForm& form, const double* rows, int step, int count, double* out) {
+  for (int i = 0; i < count; i += 4) {
+    const auto row = [&](int k) { return rows + std::min(i + k, count - 1) * step; };
+    const double *a = row(0), *b = row(1), *c = row(2), *d = row(3);
+    Vector4 sums = {};
+    for (int k = 0; k < form.size; ++k) {
+      const int j = form.index[k];
+      sums += form.factor[k] * Vector4{a[j], b[j], c[j], d[j]};
+    }
+    store(out + i, sums);
+  }
+}
+
 // Adds to the tiles of 4 rows and `kWidth` vectors at (i, j), and copies them to their mirror image.
 template <int kWidth>
 DGORL_INLINE void add_to_tiles(double* matrix, int stride, int i, int j, const double* factors,
@@ -59,7 +74,7 @@ DGORL_INLINE void combine_columns(const double* const* rows, const double* facto
 
 // Writes a weighted sum of some rows to `out`, which has `size` entries. The last block overlaps the one
 // before it.
-DGORL_CLONES void combine_rows(const double* const* rows, const double* factors, int count, int size,
+DGORL_INLINE void combine_rows(const double* const* rows, const double* factors, int count, int size,
                                double* out) {
   int j = 0;
   for (; j + 32 <= size; j += 32) combine_columns<8>(rows, factors, count, j, out);
@@ -134,26 +149,27 @@ double Gaussian::variance_of_sum(int first, int step, int count) const {
   return sum;
 }
 
-void Gaussian::times(const LinearForm& h, double* out) const {
+DGORL_CLONES void Gaussian::times(const LinearForm& h, double* out) const {
   std::array<const double*, LinearForm::kCapacity + kMaxPending> rows;
   std::array<double, LinearForm::kCapacity + kMaxPending> factors;
   for (int k = 0; k < h.size; ++k) {
     rows[k] = row(h.index[k]);
     factors[k] = h.factor[k];
   }
+  apply_to_rows(h, roots_.data(), stride_, pending_, &factors[h.size]);
   for (int k = 0; k < pending_; ++k) {
     rows[h.size + k] = root(k);
-    factors[h.size + k] = signs_[k] * h.dot(root(k));
+    factors[h.size + k] *= signs_[k];
   }
   combine_rows(rows.data(), factors.data(), h.size + pending_, size(), out);
 }
 
-void Gaussian::add_rank_one(const double* g, double by_mean, double by_covariance) {
+DGORL_CLONES void Gaussian::add_rank_one(const double* g, double by_mean, double by_covariance) {
   add_scaled(mean_.data(), g, by_mean, size());
   if (by_covariance != 0.0) add_product(g, by_covariance);
 }
 
-void Gaussian::add_product(const double* g, double factor) {
+DGORL_CLONES void Gaussian::add_product(const double* g, double factor) {
   if (pending_ == kMaxPending) settle();
   roots_.reserve(kMaxPending * stride_);
   roots_.resize((pending_ + 1) * stride_);
@@ -183,15 +199,16 @@ void Gaussian::fade(int state, double kept, double variance) {
 
 void Gaussian::mirror(int rows) { mirror_rows(covariance_.data(), stride_, rows); }
 
-void Gaussian::transform(const std::vector<LinearForm>& rows) {
+DGORL_CLONES void Gaussian::transform(const std::vector<LinearForm>& rows) {
   settle();
   const int count = static_cast<int>(rows.size());
-  Numbers products(static_cast<std::size_t>(count) * size());
-  for (int i = 0; i < count; ++i) times(rows[i], &products[i * size()]);
-  for (int i = 0; i < count; ++i) {
-    const double* product = &products[i * size()];
-    std::copy(product + count, product + size(), open_row(i) + count);
-    for (int j = i; j < count; ++j) open_row(i)[j] = rows[j].dot(product);
+  Numbers products(static_cast<std::size_t>(count + 1) * stride_);
+  double* column = &products[count * stride_];
+  for (int i = 0; i < count; ++i) times(rows[i], &products[i * stride_]);
+  for (int j = 0; j < count; ++j) {
+    std::copy_n(&products[j * stride_ + count], size() - count, open_row(j) + count);
+    apply_to_rows(rows[j], products.data(), stride_, j + 1, column);
+    for (int i = 0; i <= j; ++i) open_row(i)[j] = column[i];
   }
   mirror(count);
 }
@@ -207,7 +224,7 @@ void Gaussian::shear(int state, const std::vector<double>& factors) {
   add_product(before.data(), -1.0 / variance);
 }
 
-void Gaussian::remove(const Eigen::MatrixX3d& motions, const Eigen::Matrix3Xd& fit) {
+DGORL_CLONES void Gaussian::remove(const Eigen::MatrixX3d& motions, const Eigen::Matrix3Xd& fit) {
   // The result is P - N D - D' N', where D = L P - (L P L') N' / 2.
   settle();
   const int count = static_cast<int>(motions.rows());

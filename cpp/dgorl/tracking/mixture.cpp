@@ -278,7 +278,6 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
       if (here != parameters_there.end())
         part.widenings[static_cast<int>(here - parameters_there.begin())] = factor;
     }
-    part.paths.resize(members.size());
     hypotheses.push_back(std::move(part));
   }
 }

@@ -119,9 +119,9 @@ struct Hypothesis {
   double usual_level = 0.0;  // the recent mean of the level in position
   Recycled<LinkBelief> links = {};
   std::vector<SourceBelief> sources = {};
-  // Each member's poses at the keyframes since the last checkpoint, and the measurements of that time that a
-  // factor graph must leave out.
-  std::vector<std::vector<Vector3>> paths = {};
+  // The poses at the keyframes since the last checkpoint, each with its member, and the measurements of that
+  // time that a factor graph must leave out.
+  std::vector<std::pair<int, Vector3>> paths = {};
   std::vector<RowKey> left_out = {};
   std::vector<std::pair<int, Accident>> accidents = {};  // the recent ones, each with its member
   std::map<int, double> widenings = {};  // by parameter, the factor on its prior variance if that exceeds 1

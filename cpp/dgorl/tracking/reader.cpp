@@ -15,6 +15,7 @@ constexpr double kRangedWithin = 5.0;
 
 // Lags are linearized at multiples of this time [s], so that the restart of a track rarely moves that point.
 constexpr double kShiftGrid = 0.05;
+constexpr std::size_t kUsualInputs = 512;  // The inputs of five robots for one keyframe are fewer numbers.
 
 double to_grid(double seconds) { return kShiftGrid * std::round(seconds / kShiftGrid); }
 
@@ -100,7 +101,8 @@ void Reader::for_each_sighting(double from, double to, const Visit& visit) const
 
 std::vector<double> Reader::inputs(double from, double to) const {
   std::vector<double> out{to};
-  const auto add = [&](auto... numbers) { (out.push_back(static_cast<double>(numbers)), ...); };
+  out.reserve(kUsualInputs);
+  const auto add = [&](auto... numbers) { out.insert(out.end(), {static_cast<double>(numbers)...}); };
   const auto add_all = [&](const auto&... arrays) {
     (out.insert(out.end(), arrays.data(), arrays.data() + arrays.size()), ...);
   };

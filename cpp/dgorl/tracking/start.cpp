@@ -30,7 +30,6 @@ Track start_track(Mixture mixture, const Eigen::VectorXd& poses, const Matrix& c
   mixture.parameter_states.assign(mixture.model->parameters.size(), kNoState);
   Hypothesis& h = mixture.hypotheses.emplace_back(Hypothesis{Gaussian(poses)});
   h.sources.resize(mixture.model->sources.size());
-  h.paths.resize(n);
   std::vector<int> all;
   for (int k = 0; k < mixture.poses(); ++k) all.push_back(k);
   add_pose_covariance(h, all, covariance);

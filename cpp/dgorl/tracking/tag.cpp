@@ -246,7 +246,7 @@ void Tag::correct_with(const Sighting& sighting) {
   branch_on_shared_error(sighting);
   for (Hypothesis& h : mixture_.hypotheses) {
     // A branch inherits the path of its parent, which so carries the position and the velocity from before.
-    h.paths = {{h.pose(kTag).vec(), Vector3(velocity_of(h).x(), velocity_of(h).y(), 0.0)}};
+    h.paths = {{kTag, h.pose(kTag).vec()}, {kTag, Vector3(velocity_of(h).x(), velocity_of(h).y(), 0.0)}};
     h.gaussian[kShiftState] -= sighting.mirror_angle(h.position(kTag));
   }
   const Verdict verdict = correct(mixture_, z, true);
@@ -256,7 +256,7 @@ void Tag::correct_with(const Sighting& sighting) {
   const Antennas antennas = z.is_polar ? antennas_of(mixture_, newest_) : Antennas();
   for (Hypothesis& h : mixture_.hypotheses) {
     h.gaussian.fade(kShiftState, 0.0, 0.0);
-    if (z.is_polar) bend_correction(mixture_, h, h.paths[0][0].head<2>(), h.paths[0][1].head<2>(), antennas);
+    if (z.is_polar) bend_correction(mixture_, h, h.paths[0].second.head<2>(), h.paths[1].second.head<2>(), antennas);
     h.left_out.clear();
     h.paths.clear();
   }

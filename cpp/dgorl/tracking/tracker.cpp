@@ -37,16 +37,22 @@ double step_end(double from, double limit) {
 
 bool is_keyframe(double stamp) { return stamp == time_of(keyframe_before(stamp)); }
 
+void extend_paths(Mixture& mixture, const std::vector<int>& members) {
+  for (Hypothesis& h : mixture.hypotheses)
+    for (const int k : members) h.paths.emplace_back(k, mixture.graph_pose(h, k));
+}
+
 // Moves each member as far as its odometry is known at `to` [s], and appends its motion to `moved`. Members
-// whose odometry was late catch up first.
-void move_members(Mixture& mixture, const Component& component, double to, std::vector<Pose>& moved) {
+// whose odometry was late catch up first. Returns the members that have reached a keyframe at `to`.
+std::vector<int> move_members(Mixture& mixture, const Component& component, double to, std::vector<Pose>& moved) {
   std::vector<double> limits;
+  std::vector<int> arrived;
   for (const Member& member : component.members) limits.push_back(member.segment->covered_until(to));
   while (true) {
     double end = INFINITY;
     for (int k = 0; k < mixture.size(); ++k)
       if (mixture.members[k].stamp < limits[k]) end = std::min(end, step_end(mixture.members[k].stamp, to));
-    if (end == INFINITY) return;
+    if (end == INFINITY) return arrived;
     std::vector<OdometryStep> steps(mixture.size());
     std::vector<int> at_keyframe;
     for (int k = 0; k < mixture.size(); ++k) {
@@ -56,12 +62,11 @@ void move_members(Mixture& mixture, const Component& component, double to, std::
       if (!member.is_beacon) steps[k] = read_step(*component.members[k].segment, member.stamp, until);
       weigh_repeats(mixture, k, steps[k]);
       member.stamp = until;
-      if (is_keyframe(until)) at_keyframe.push_back(k);
+      if (is_keyframe(until)) (until < to ? at_keyframe : arrived).push_back(k);
     }
     const std::vector<Vector3> motions = predict(mixture, steps);
     for (int k = 0; k < mixture.size(); ++k) moved[k] = moved[k] * Pose(motions[k].data());
-    for (Hypothesis& h : mixture.hypotheses)
-      for (const int k : at_keyframe) h.paths[k].push_back(mixture.graph_pose(h, k));
+    extend_paths(mixture, at_keyframe);
   }
 }
 
@@ -270,7 +275,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
   while (track.stamp < to) {
     const double from = std::exchange(track.stamp, step_end(track.stamp, to));
     mixture.begin_step(find_scale_state(mixture, component));
-    move_members(mixture, component, track.stamp, expected);
+    const std::vector<int> arrived = move_members(mixture, component, track.stamp, expected);
     for (const PoseObservation& z : reader.poses(mixture, from, track.stamp))
       correct(mixture, z, is_used(z.link.a, z.link.b, z.link.stamp_b));
     for (const Observation& z : reader.observations(mixture, from, track.stamp)) {
@@ -285,12 +290,9 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
     }
     mixture.end_step();
     follow_tags(track, component, reader, from);
+    extend_paths(mixture, arrived);
   }
   if (has_diverged(mixture)) throw Undetermined("the measurements exceed the tracker's precision");
-  for (Hypothesis& h : mixture.hypotheses)
-    for (int k = 0; k < mixture.size(); ++k)
-      if (mixture.members[k].stamp == to && is_keyframe(to) && !h.paths[k].empty())
-        h.paths[k].back() = mixture.graph_pose(h, k);
   count_jumps(track, expected, mean_poses(mixture));
   for (Tag& tag : track.tags) tag.conclude(to);
   fade_statistics(mixture, to - time_of(keyframe));
@@ -323,9 +325,9 @@ std::pair<double, double> Track::misfit() const {
 
 Window Track::window(Component component, double low) const {
   const Hypothesis& best = mixture.best();
+  for (const auto& [member, pose] : best.paths) component.members[member].poses.push_back(pose);
   for (int k = 0; k < mixture.size(); ++k) {
     std::vector<Vector3>& poses = component.members[k].poses;
-    poses.insert(poses.end(), best.paths[k].begin(), best.paths[k].end());
     if (mixture.members[k].is_beacon) std::fill(poses.begin(), poses.end(), mixture.graph_pose(best, k));
     component.members[k].accidents.clear();
   }
@@ -426,7 +428,7 @@ std::pair<Track, std::vector<Score>> Tracker::score(const Component& component, 
     advance(track, component, reader, to, &scores);
     for (Hypothesis& h : track.mixture.hypotheses) {  // Every branch would copy this growing history.
       h.left_out.clear();
-      for (std::vector<Vector3>& path : h.paths) path.clear();
+      h.paths.clear();
     }
   }
   return {std::move(track), std::move(scores)};
