@@ -29,7 +29,7 @@ def run_challenges(
 ) -> Checkpoint:
     """Challenge the tracks of a new checkpoint that are due. ``runs`` have led to these tracks."""
     now, before, schedule = checkpoint.stamp, checkpoint.stamp - CHECKPOINT_INTERVAL, {}
-    step, longest = Step(store, {each.key: each for each in store.segments}, now), SEARCH.max_challenge_interval_s
+    step, longest = Step(store, store.segments_by_key(), now), SEARCH.max_challenge_interval_s
     known = [link for link in find_links(store, step.segments, step.low, now) if link.pose.prior]
     given, references = {link.robot for link in known}, {link.reference for link in known}
     given |= references if len(references) == 1 else set()

@@ -54,7 +54,7 @@ def _advance(previous: Checkpoint, store: MeasurementStore, failures: Failures) 
     disowned, searched = find_disowned(store, g), previous.best_components[len(previous.tracks) :]
     previous = without_disowned(previous, disowned)
     store = store.with_calibration(previous.sensors(configuration))
-    step = Step(store, {segment.key: segment for segment in store.segments}, g)
+    step = Step(store, store.segments_by_key(), g)
 
     with stage(FORMATION):  # stage 1: Algorithms 1 and 2
         formation = form_graph(store, step.low, g)

@@ -31,7 +31,9 @@ class _OneThread(ContextDecorator):
     """The first thread that enters this context sets the limit, and the last one that leaves restores the setting."""
 
     def __init__(self) -> None:
-        self._lock, self._users, self._before = Lock(), 0, list[int]()
+        self._lock, self._users = Lock(), 0
+        self._limited: list[tuple[Any, int]] = []
+        """The libraries that had several threads, each with their number."""
 
     @cached_property
     def _libraries(self) -> list[Any]:
@@ -43,23 +45,24 @@ class _OneThread(ContextDecorator):
         with self._lock:
             if not self._users:
                 is_shared = "threadpoolctl" in sys.modules and active_count() > 1
-                self._before = [] if is_shared else [library.get_num_threads() for library in self._libraries]
-                self._set([1] * len(self._before))
+                libraries = () if is_shared else self._libraries
+                self._limited = [(each, count) for each in libraries if (count := each.get_num_threads()) != 1]
+                for library, _ in self._limited:
+                    _set_threads(library, 1)
             self._users += 1
 
     def __exit__(self, *exception: object) -> None:
         with self._lock:
             self._users -= 1
-            if not self._users:
-                self._set(self._before)
+            for library, count in () if self._users else self._limited:
+                _set_threads(library, count)
 
-    def _set(self, counts: list[int]) -> None:
-        for library, before, count in zip(self._libraries, self._before, counts, strict=False):
-            if before != 1:
-                library.set_num_threads(count)
-                # Recent versions of threadpoolctl ignore all other threads until this one gives up control.
-                if hasattr(library, "clear_controlling_thread"):
-                    library.clear_controlling_thread()
+
+def _set_threads(library: Any, count: int) -> None:
+    library.set_num_threads(count)
+    # Recent versions of threadpoolctl ignore all other threads until this one gives up control.
+    if hasattr(library, "clear_controlling_thread"):
+        library.clear_controlling_thread()
 
 
 one_blas_thread = _OneThread()

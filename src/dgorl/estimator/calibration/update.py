@@ -6,12 +6,11 @@ path-loss model, and noise that far exceeds the stated.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import reduce
 from itertools import compress
-from math import log, sqrt
+from math import sqrt
 
 import numpy as np
 
@@ -28,7 +27,7 @@ from dgorl.estimator.graph.component import Step, with_links
 from dgorl.estimator.graph.stretches import without_redundant_rssi
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.sensors.models import Calibration, ParameterEvidence, prior_covariance, supplied_groups
-from dgorl.estimator.sensors.noise import Noise, OdometryNoise
+from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.rssi import EXPONENT, LEAST_EXPONENT, REFERENCE_POWER
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking.track import Track
@@ -50,26 +49,16 @@ def calibrate(checkpoint: Checkpoint, store: MeasurementStore, *, searches: bool
         evidence = _find_path_loss_evidence(checkpoint, store, has_track=bool(tracks))
         earlier = earlier if evidence is None else _estimate_path_loss(evidence, store, checkpoint.stamp)
     if tracks:
-        earlier = earlier.marginal([parameter for parameter in earlier.parameters if not parameter.robots])
+        shared = [each for each in earlier.parameters if not each.robots and each not in tracked.parameters]
+        earlier = earlier.marginal(shared) if shared else Calibration()
     checkpoint = replace(checkpoint, calibration=tracked.completed_by(earlier))
     if configuration.calibration is not True:
         return checkpoint
     noise = {kind: each for track in reversed(tracks) for kind, each in track.noise.items()}
-    odometry = {robot: each for track in tracks for robot, each in _odometry_noise(track)}
+    odometry = {robot: each for track in tracks for robot, each in track.odometry_noise.items()}
     searched = {**checkpoint.noise, **(_find_scatter(checkpoint, store) if searches else {})}
     learned = {kind: each for kind, each in noise.items() if each.samples >= CALIBRATION.min_scatter_differences}
     return replace(checkpoint, noise={**noise, **searched, **learned}, odometry=odometry)
-
-
-def _odometry_noise(track: Track) -> Iterator[tuple[str, OdometryNoise]]:
-    """Yield each robot's root mean square factors over the hypotheses, and their spread."""
-    keys, (weights, factors) = track.component.segments, track.core.start().odometry_noise()
-    shares, own = np.array(weights), factors[:, ::2].reshape(len(weights), -1)
-    sizes = np.sqrt(shares @ own**2)
-    spreads = np.sqrt(shares @ np.log(own / sizes) ** 2 + log(2.0) ** 2 / 12)  # The levels are powers of two.
-    for key, size, spread in zip(keys, sizes.reshape(-1, 2).tolist(), spreads.reshape(-1, 2).tolist(), strict=True):
-        if not key.beacon:
-            yield key.robot, OdometryNoise(size[0], size[1], max(spread))
 
 
 def _find_path_loss_evidence(
@@ -122,5 +111,4 @@ def _find_scatter(checkpoint: Checkpoint, store: MeasurementStore) -> dict[str, 
 def _window(store: MeasurementStore, hypothesis: Hypothesis, g: float) -> Window:
     """Return the factor graph of a hypothesis up to ``g`` seconds, with its poses as the initial guess."""
     store, component = hypothesis.applied_to(store), hypothesis.component
-    step = Step(store, {segment.key: segment for segment in store.segments}, g)
-    return assemble(store, with_links(step, component), component.start, g, None)
+    return assemble(store, with_links(Step(store, store.segments_by_key(), g), component), component.start, g, None)

@@ -53,7 +53,7 @@ def challenge(
     """
     tracked, base = step, floor((step.g - SEARCH.challenge_window_s) * KEYFRAMES_PER_SECOND)
     store = step.store.with_calibration(_without_prejudice(step.store.sensors))
-    step, since = Step(store, {each.key: each for each in store.segments}, step.g), base / KEYFRAMES_PER_SECOND
+    step, since = Step(store, store.segments_by_key(), step.g), base / KEYFRAMES_PER_SECOND
     linked = linked_sets(step, {key: k for k, key in enumerate(keys)}, {}, since)
     keys = sorted(keys[k] for k in max((members for members, _ in linked), key=len, default=()))
     if not keys:

@@ -82,7 +82,7 @@ def form_graph(store: MeasurementStore, low: float, g: float) -> TeamFormation:
 
     These are Algorithms 1 and 2 of the paper.
     """
-    segments = {t.key: t for t in store.segments if t.core.covered_until(g) >= max(low, t.key.begin)}
+    segments = store.segments_within(low, g)
     newest: dict[tuple[str, str], Contact] = {}
     for (a, b), contact in contacts(store, low, g).items():
         pair = a.robot, b.robot

@@ -23,6 +23,7 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, window_start
 from dgorl.measurements import RelativePose
+from dgorl.runtime.deferred import Deferring, deferrable
 from dgorl.se2 import Array
 
 
@@ -80,8 +81,9 @@ class PoseSequence(NamedTuple):
         return np.asarray(self.poses[keyframe - self.first])
 
 
+@deferrable("relative", "information")
 @dataclass(frozen=True)
-class Prior:
+class Prior(Deferring):
     """A marginalization prior on the poses of m robots at ``keyframe``, relative to the robot ``reference``.
 
     ``relative`` (m, 3) holds the relative poses at which the prior was linearized. ``information`` (3m, 3m) and

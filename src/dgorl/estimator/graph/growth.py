@@ -41,7 +41,7 @@ def grow(
     up in exactly one returned component, which is its own if nothing links it. For each segment that must be
     relocalized, ``valid_from`` gives the time from which its data is used.
     """
-    segments = {t.key: t for t in store.segments if t.core.covered_until(limit) >= max(low, t.key.begin)}
+    segments = store.segments_within(low, limit)
     grown = [extend(component, segments, limit) for component in components]
     taken = {key for component in grown for key in component.sequences}
     grown += [

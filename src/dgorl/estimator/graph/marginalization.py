@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 import numpy as np
 
@@ -18,6 +19,7 @@ from dgorl.estimator.optimization.solver import solve
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.runtime.deferred import defer, once
 from dgorl.se2 import Array
 
 
@@ -122,14 +124,18 @@ def _replace_priors(window: Window, priors: Sequence[Prior], poses: Array, bound
 def prior_from_covariance(keyframe: int, members: Sequence[SegmentKey], poses: Array, covariance: Array) -> Prior:
     """Return the prior that a Gaussian over poses (n, 3) and their right perturbations (3n, 3n) gives.
 
-    It is relative to the world, or else to the member whose heading is known best.
+    It is relative to the world, or else to the member whose heading is known best. It is computed when first read.
     """
     k = members.index(WORLD_KEY) if WORLD_KEY in members else int(covariance.diagonal()[2::3].argmin())
     others = [j for j in range(len(members)) if j != k]
-    relative, spread = relative_covariance(poses, covariance, k, others)
-    information = np.linalg.inv(spread + np.diag(1e-9 * spread.diagonal() + 1e-12))
-    symmetric = (information + information.T) / 2
-    return Prior(keyframe, members[k], tuple(members[j] for j in others), relative, symmetric, np.zeros(len(spread)))
+    found, zeros = once(partial(relative_covariance, poses, covariance, k, others)), np.zeros(3 * len(others))
+    prior = Prior(keyframe, members[k], tuple(members[j] for j in others), zeros, zeros, zeros)
+    return defer(prior, relative=lambda: found()[0], information=lambda: _invert(found()[1]))
+
+
+def _invert(covariance: Array) -> Array:
+    information = np.linalg.inv(covariance + np.diag(1e-9 * covariance.diagonal() + 1e-12))
+    return (information + information.T) / 2
 
 
 def relative_covariance(poses: Array, covariance: Array, reference: int, members: Sequence[int]) -> tuple[Array, Array]:

@@ -8,7 +8,7 @@ An update only copies the inputs. The plan and the maneuvers are computed when s
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from math import ceil, floor
@@ -21,7 +21,7 @@ from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Pair, Situation, a
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.maneuvers.weave import mean_command, plan_weaves
 from dgorl.estimator.output.team_now import TeamNow
-from dgorl.estimator.store.segments import Segment, SegmentKey
+from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY
 from dgorl.runtime.deferred import once
@@ -63,12 +63,12 @@ class Planner:
             return dict
         if self._plan is None:
             stamp = self._checkpoint
-            then, segments = team_at(stamp), list(active_segments(store, stamp))
+            then, segments = team_at(stamp), active_segments(store, stamp)
             driven = {each.key: mean_command(each, stamp) for each in segments}
             pasts = look_back(store, then, segments, stamp)
             self._plan = once(partial(_make_plan, Situation(store, then, stamp), driven, pasts))
-        rests = _find_rests(store, [each for each in active_segments(store, now) if not each.key.beacon], now)
-        return partial(_follow, self._plan, Situation(store, team, now), rests, now - self._checkpoint - DELAY)
+        situation, elapsed = Situation(store, team, now), now - self._checkpoint - DELAY
+        return partial(_follow, self._plan, situation, _find_rests(store, situation.segments, now), elapsed)
 
 
 def _follow(
@@ -92,12 +92,12 @@ def _make_plan(situation: Situation, driven: Mapping[SegmentKey, Command], pasts
     return _Plan(linked, unresolved, limit, arcs | back, weaves, retreats)
 
 
-def _find_rests(store: MeasurementStore, robots: Sequence[Segment], now: float) -> dict[SegmentKey, float]:
+def _find_rests(store: MeasurementStore, keys: Iterable[SegmentKey], now: float) -> dict[SegmentKey, float]:
     """Return the robots that should rest to measure their gyro's bias, with the remaining time in seconds."""
     ends = {
-        each.key: min(each.core.rested_at + TUNING.rest_s, store.driven[each.key.robot][0] + TUNING.longest_rest_s)
-        for each in robots
-        if now < each.core.rested_at + TUNING.rest_s
+        key: min(end, store.driven[key.robot][0] + TUNING.longest_rest_s)
+        for key in keys
+        if now < (end := store.core_of(key).rested_at + TUNING.rest_s) and not key.beacon
     }
     return {key: end - now for key, end in ends.items() if end > now}
 

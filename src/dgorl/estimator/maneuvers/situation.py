@@ -16,7 +16,6 @@ from dgorl.estimator.graph.propagation import Relative, TeamState
 from dgorl.estimator.maneuvers.paths import positions
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.optimization.residuals import distances, slopes
-from dgorl.estimator.output.dead_reckoning import calibrated_twist
 from dgorl.estimator.output.status import measure_uncertainty
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.sensors.odometry import largest_turn_rate, motion_settings
@@ -50,13 +49,10 @@ def pair_of(a: SegmentKey, b: SegmentKey) -> Pair:
     return (a, b) if a < b else (b, a)
 
 
-def active_segments(store: MeasurementStore, now: float) -> Iterator[Segment]:
-    """Yield the current trajectory segment of each robot and beacon whose odometry has not timed out."""
+def active_segments(store: MeasurementStore, now: float) -> list[Segment]:
+    """Return the current trajectory segment of each robot and beacon whose odometry has not timed out."""
     since = now - store.configuration.status.age
-    for trajectory in store.trajectories.values():
-        segment = trajectory.at(now)
-        if segment is not None and segment.core.covered_until(now) >= since:
-            yield segment
+    return [t for each in store.trajectories.values() if (t := each.at(now)) and t.core.covered_until(now) >= since]
 
 
 class _AllPairs:
@@ -104,14 +100,18 @@ class Situation:
 
     def __init__(self, store: MeasurementStore, team: TeamNow, now: float) -> None:
         self.configuration, self.now, self._team = store.given, now, team
-        active = sorted(active_segments(store, now))
-        self.segments = dict.fromkeys(each.key for each in active).keys()
-        self.twists = {each.key: calibrated_twist(each, team.parameters, now) for each in active}
-        self.twists[UNIDENTIFIED] = (0.0, 0.0, 0.0)
+        self._reported = {key: (t.twist(now), t.uses_gyro(now)) for key, t, _, _ in sorted(active_segments(store, now))}
+        self.segments = self._reported.keys()
         since, self._radio, self._numbers = now - TUNING.link_window_s, store.configuration.radio, dict(store.numbers)
         self._rows = {k: t.between(since, now, ends=False) for k, t in store.tables.items() if t.newest >= since}
         self._sensors = store.sensors
         self._odometry_variance: dict[SegmentKey, float] = {}
+
+    @cached_property
+    def twists(self) -> Mapping[SegmentKey, tuple[float, float, float]]:
+        """The calibrated velocity (vx, vy, omega) of each segment in its own frame."""
+        found = {key: self._team.parameters.scale_twist(key.robot, *each) for key, each in self._reported.items()}
+        return found | {UNIDENTIFIED: (0.0, 0.0, 0.0)}
 
     @cached_property
     def links(self) -> Mapping[Pair, Link]:

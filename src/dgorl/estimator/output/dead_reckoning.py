@@ -71,21 +71,14 @@ class Anchor(NamedTuple):
 
 def calibrated_twist(segment: Segment, calibration: Calibration, now: float) -> Twist:
     """Return a robot's latest twist, corrected by the estimated scales of its odometry."""
-    return _calibrate(segment.core.twist(now), segment, calibration, now)
-
-
-def _calibrate(twist: Twist, segment: Segment, calibration: Calibration, now: float) -> Twist:
-    (vx, vy, omega), robot = twist, segment.key.robot
-    speed = exp(calibration.value("speed_scale", robot))
-    turn = exp(calibration.value("gyro_scale" if segment.core.uses_gyro(now) else "turn_scale", robot))
-    return speed * vx, speed * vy, turn * omega
+    return calibration.scale_twist(segment.key.robot, segment.core.twist(now), segment.core.uses_gyro(now))
 
 
 def actual_twist(segment: Segment, calibration: Calibration, now: float, *, is_stalled: bool) -> tuple[Twist, bool]:
     """Return a robot's latest twist, and whether it is stalled with wheels that still report motion."""
     reported = calibrated_twist(segment, calibration, now)
     twist = in_stall(reported, has_gyro=segment.core.uses_gyro(now)) if is_stalled else reported
-    return twist, dist(twist, reported) > STATISTICS.filter.least_stall_speed
+    return twist, is_stalled and dist(twist, reported) > STATISTICS.filter.least_stall_speed
 
 
 def is_missing(segment: Segment, now: float) -> bool:
@@ -195,7 +188,9 @@ class DeadReckoning:
             calibration = self._motion_calibration(segment.key.robot)
             ends = [_core.propagate([core], t, model, _ORIGIN, _CERTAIN, calibration)[0][0] for t in (until, reported)]
             forecast = se2.between(*ends), core.prediction_covariance(min(stamp, reported), model)
-        twist = _calibrate(core.last_twist(reported), segment, self._sensors.calibration, reported)
+        twist = self._sensors.calibration.scale_twist(
+            segment.key.robot, core.last_twist(reported), core.uses_gyro(reported)
+        )
         turn, sigmas = _measure_gyro_turn(core, until), core.predicted_sigmas(stamp, model)
         return Anchor(segment.key, until, forecast, turn, twist, sigmas, is_missing(segment, stamp))
 
@@ -243,10 +238,9 @@ class DeadReckoning:
         if known is None or known[0] is not core or known[1] != until:
             known = self._driven[robot] = core, until, *self._drive(robot, core, until)
         moved, noise, predicted = *known[2:], _CERTAIN
-        segment = Segment(anchor.key, core)
-        twist = calibrated_twist(segment, sensors.calibration, elapsed)
+        twist = calibrated_twist(Segment(anchor.key, core), sensors.calibration, elapsed)
         if until < reported:
-            last = _calibrate(core.last_twist(reported), segment, sensors.calibration, reported)
+            last = sensors.calibration.scale_twist(robot, core.last_twist(reported), core.uses_gyro(reported))
             rest, predicted = _core.unknown_motion(last, reported - until, self._limits, anchor.sigmas)
             moved, noise = se2.compose(moved, rest), move_covariance(noise, rest) + predicted
         age = max(elapsed - (core.end - motion.lag), 0.0)

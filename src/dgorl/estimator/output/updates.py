@@ -58,7 +58,7 @@ class Updates:
 
     def _team_at(self, store: MeasurementStore, now: float) -> TeamNow:
         checkpoint, failures = self.checkpoint, Failures()
-        step = Step(store, {segment.key: segment for segment in store.segments}, now)
+        step = Step(store, store.segments_by_key(), now)
         runs, jumps, states, hypothesis_sets = list[Run](), checkpoint.jumps, [], []
         with failures.guard(step.segments):
             runs, jumps = self._follow(step, failures)

@@ -11,7 +11,7 @@ from copy import copy
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import product
-from math import sqrt
+from math import exp, sqrt
 from typing import NamedTuple
 
 import numpy as np
@@ -179,12 +179,18 @@ class Calibration:
     @cached_property
     def of_odometry(self) -> Mapping[str, Array]:
         """The odometry parameters (13,) of every robot for which any is estimated."""
-        robots = sorted({ends[0] for name, ends in self.parameters if ends and name in ODOMETRY_PARAMETERS})
-        return {each: np.array([self.value(name, each) for name in ODOMETRY_PARAMETERS]) for each in robots}
+        owners = sorted({ends for name, ends in self.parameters if ends and name in ODOMETRY_PARAMETERS})
+        return {ends[0]: np.array([self._values.get((n, ends), 0.0) for n in ODOMETRY_PARAMETERS]) for ends in owners}
 
     def value(self, name: str, *robots: str) -> float:
         """Return the estimate of one parameter of these robots, as a deviation from its configured value."""
         return self._values.get((name, robots), 0.0)
+
+    def scale_twist(self, robot: str, twist: Sequence[float], has_gyro: bool) -> tuple[float, float, float]:
+        """Return a twist (vx, vy, omega) that a robot has reported, corrected by the scales of its odometry."""
+        (vx, vy, omega), value = twist, self._values.get
+        speed, turn = exp(value(("speed_scale", (robot,)), 0.0)), "gyro_scale" if has_gyro else "turn_scale"
+        return speed * vx, speed * vy, exp(value((turn, (robot,)), 0.0)) * omega
 
     def values_of(self, parameters: Sequence[Parameter]) -> Array:
         """Return the estimates (k,) of some parameters. They are 0 for those that are not estimated."""

@@ -103,6 +103,7 @@ class Trajectory:
     def __init__(self, robot: str, motion: Motion, beacon: bool = False) -> None:
         self.robot, self.beacon = robot, beacon
         self.segments: list[Segment] = []
+        self.cores: dict[SegmentKey, _core.Segment] = {}
         self._stated = motion.stated_covariance
         self.core = _core.Trajectory(motion_values(motion))
 
@@ -160,12 +161,9 @@ class Trajectory:
         self._update_segments()
 
     def _update_segments(self) -> None:
-        segments = self.core.segments
-        if len(segments) != len(self.segments) or any(
-            a is not b.core for a, b in zip(segments, self.segments, strict=True)
-        ):
-            named = (SegmentKey(self.robot, segment.epoch, segment.begin, self.beacon) for segment in segments)
-            self.segments = [Segment(key, segment) for key, segment in zip(named, segments, strict=True)]
+        if (cores := self.core.segments) != [each.core for each in self.segments]:
+            self.segments = [Segment(SegmentKey(self.robot, t.epoch, t.begin, self.beacon), t) for t in cores]
+            self.cores = {each.key: each.core for each in reversed(self.segments)}
 
 
 def motion_values(motion: Motion) -> Array:

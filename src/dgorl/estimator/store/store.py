@@ -207,13 +207,17 @@ class MeasurementStore:
     @property
     def segments(self) -> list[Segment]:
         """All trajectory segments in sorted order, with robots before beacons."""
-        found = sorted(segment for trajectory in self.trajectories.values() for segment in trajectory.segments)
-        calibrations, accidents = self.sensors.calibration.of_odometry, self.sensors.accidents
-        if not (calibrations or accidents):
-            return found
-        return [
-            Segment(key, core, calibrations.get(key.robot), accidents.get(key.robot, ())) for key, core, *_ in found
-        ]
+        return list(self.segments_by_key().values())
+
+    def segments_by_key(self) -> dict[SegmentKey, Segment]:
+        """Return the same segments by their keys."""
+        found = sorted(chain.from_iterable(map(_SEGMENTS, self.trajectories.values())))
+        calibration, accidents = self.sensors.calibration.of_odometry.get, self.sensors.accidents.get
+        return {key: Segment(key, core, calibration(key.robot), accidents(key.robot, ())) for key, core, _, _ in found}
+
+    def segments_within(self, low: float, high: float) -> dict[SegmentKey, Segment]:
+        """Return the segments that have odometry from ``low`` to ``high`` seconds, by their keys."""
+        return {t.key: t for t in self.segments if t.core.covered_until(high) >= max(low, t.key.begin)}
 
     @property
     def is_path_loss_known(self) -> bool:
@@ -243,7 +247,7 @@ class MeasurementStore:
 
     def core_of(self, key: SegmentKey) -> _core.Segment:
         """Return the keyframes and odometry of a segment."""
-        return next(each.core for each in self.trajectories[key.robot].segments if each.key == key)
+        return self.trajectories[key.robot].cores[key]
 
     def next_odometry(self, after: float) -> float:
         """Return the first time from ``after`` seconds on at which a robot has new odometry, or infinity.
@@ -470,7 +474,7 @@ class MeasurementStore:
         return start if start in [t.key.begin for t in trajectory.segments] else nextafter(start, inf)
 
 
-_START, _END, _STAMP = attrgetter("start"), attrgetter("end"), attrgetter("stamp")
+_START, _END, _STAMP, _SEGMENTS = map(attrgetter, ("start", "end", "stamp", "segments"))
 
 
 def _by_robot(measured: Iterable[Any]) -> dict[str, list[Any]]:

@@ -39,7 +39,7 @@ def hand_over(store: MeasurementStore, component: Component, stamp: float, befor
     It continues the largest of the tracks ``before`` that it covers. ``store`` leaves out the blocked ranges. Raises
     Undetermined if the measurements leave a pose undetermined, or if the replay does not fit them.
     """
-    step, earlier = Step(store, {each.key: each for each in store.segments}, stamp), _continued(component, before)
+    step, earlier = Step(store, store.segments_by_key(), stamp), _continued(component, before)
     # Newcomers are not to blame for the misfit that a team has without them.
     allowed = 1.0 if earlier is None else excess_of(earlier.misfit)
     firsts = (component.sequences[key].first for key in component.segments)

@@ -99,7 +99,8 @@ class TeamPriors:
         """For each class, the probability that all robots have it."""
         if not self.robots:
             return [1.0]
-        shares = [[odds / sum(odds for _, odds in own) for _, odds in own] for own in self._classes.values()]
+        odds = [[each for _, each in own] for own in self._classes.values()]
+        shares = [[each / sum(own) for each in own] for own in odds]
         return [sum(each) / len(shares) for each in zip(*shares, strict=True)]
 
     def noise_of(self, robot: str) -> list[ClassNoise]:
@@ -198,7 +199,7 @@ class TeamPriors:
                 yield parent, ClassPriors(Parameter(other, ()) if other else None, priors)
             # A wider prior does not make a parameter less stable.
             usual = default_spread(name, statistics.classes.poor, statistics).own ** 2
-            by_type = dict[DeclaredType | None, ClassPriors]()
+            by_type: dict[DeclaredType | None, ClassPriors] = {}
             for owner in () if not own else self.robots if name in ODOMETRY_PARAMETERS else everyone:
                 if (kind := declared_type(self.configuration, owner)) not in by_type:
                     variance = self._spread(name, owner).own ** 2

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
-from math import floor, inf, nan, sqrt
+from math import floor, inf, log, nan, sqrt
 
 import numpy as np
 
@@ -20,7 +20,7 @@ from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.accidents import Accident, Accidents
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration
-from dgorl.estimator.sensors.noise import Noise
+from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
@@ -78,6 +78,16 @@ class Track:
         """The estimated noise of each kind of measurement that the track has used."""
         found = (Noise(*each) for each in self.core.start().noise())
         return {kind.name: noise for kind, noise in zip(KINDS, found, strict=True) if noise.stated > 0.0}
+
+    @cached_property
+    def odometry_noise(self) -> dict[str, OdometryNoise]:
+        """Each robot's root mean square factors over the hypotheses, and their spread."""
+        weights, factors = self.core.start().odometry_noise()
+        shares, own = np.array(weights), factors[:, ::2].reshape(len(weights), -1)
+        sizes = np.sqrt(shares @ own**2)
+        spreads = np.sqrt(shares @ np.log(own / sizes) ** 2 + log(2.0) ** 2 / 12)  # The levels are powers of two.
+        rows = zip(self.component.segments, sizes.reshape(-1, 2).tolist(), spreads.reshape(-1, 2).tolist(), strict=True)
+        return {key.robot: OdometryNoise(size[0], size[1], max(spread)) for key, size, spread in rows if not key.beacon}
 
     @property
     def accidents(self) -> Accidents:
@@ -182,7 +192,7 @@ class Track:
         """Return the poses (n, 3) of the ``members`` as a factor graph defines them, and their covariance."""
         return self.core.start().graph_state(self.load(store, ()))
 
-    @property
+    @cached_property
     def members(self) -> tuple[SegmentKey, ...]:
         """The segments in the order of the core, followed by the world if it is known."""
         return self.component.segments + (WORLD_KEY,) * self.component.has_world
@@ -250,12 +260,10 @@ class Run:
         (poses, covariance), modes, with_tags, tags = self.core.publish(self.loaded)
         solution = Solution(window.poses()[2], 0.0, 0, "tracked", covariance[: 3 * len(keys), : 3 * len(keys)])
         make_window = partial(window_of, store, Component(track.component.sequences), window)
-        state = TeamState(now, track.members, poses, factor * covariance, window, solution, make_window, factor)
-        if stalled := {key for key, p in zip(keys, self.core.stall_probabilities(), strict=True) if p > 0.5}:
-            state = replace(state, stalled=frozenset(stalled))
-        if modes:
-            parts = tuple((p, replace(state, poses=at, covariance=factor * spread)) for p, (at, spread) in modes)
-            state = replace(state, modes=parts)
+        stalled = frozenset([key for key, p in zip(keys, self.core.stall_probabilities(), strict=True) if p > 0.5])
+        make, rest = partial(TeamState, now, track.members, stalled=stalled), (window, solution, make_window, factor)
+        parts = tuple([(p, make(at, factor * spread, *rest)) for p, (at, spread) in modes])
+        state = make(poses, factor * covariance, *rest, parts)
         if not tags:
             return state
         found = Tags(track.members, tuple(map(TagState._make, tags)), with_tags[0], factor * with_tags[1])
