@@ -7,7 +7,7 @@ behaves like any other, in comparisons, copies and pickles too. Its function mus
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any, Generic, TypeVar
 
 
 class _WithDictionary:
@@ -85,6 +85,20 @@ def once(compute: Callable[[], V]) -> Callable[[], V]:
         return results[0]
 
     return get
+
+
+class cached(Generic[V]):  # noqa: N801 - It is a decorator.
+    """A ``cached_property`` that computes no deferred field. It takes no lock, so two threads may both compute it."""
+
+    def __init__(self, compute: Callable[[Any], V]) -> None:
+        self._compute, self.__doc__ = compute, compute.__doc__
+
+    def __get__(self, instance: object, owner: type) -> V:
+        if instance is None:
+            return self  # type: ignore[return-value]
+        value = self._compute(instance)
+        object.__setattr__(instance, self._compute.__name__, value)
+        return value
 
 
 def changed(instance: T, **values: object) -> T:

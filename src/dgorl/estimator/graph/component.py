@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
@@ -23,7 +22,7 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, window_start
 from dgorl.measurements import RelativePose
-from dgorl.runtime.deferred import Deferring, deferrable
+from dgorl.runtime.deferred import Deferring, cached, deferrable
 from dgorl.se2 import Array
 
 
@@ -113,7 +112,7 @@ class Component:
     covariance: Array | None = None
     """The joint covariance (3n, 3n) of the newest poses, if the component has not changed since its optimization."""
 
-    @cached_property
+    @cached
     def segments(self) -> tuple[SegmentKey, ...]:
         """The keys of the component's trajectory segments in sorted order, without the world frame."""
         return tuple(sorted(key for key in self.sequences if key != WORLD_KEY))

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field, replace
-from functools import cached_property
 from itertools import product
 from math import exp, sqrt
 from typing import NamedTuple
@@ -27,6 +26,7 @@ from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 from dgorl.estimator.sensors.parameter import Parameter as Parameter
 from dgorl.estimator.sensors.priors import Spread, presumed_class, spread_of
 from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.runtime.deferred import Deferring, cached, deferrable
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import BY_NAME
 
@@ -158,8 +158,9 @@ def select(matrix: Array, rows: NDArray[np.int64]) -> Array:
     return selected
 
 
+@deferrable("covariance", "released")
 @dataclass(frozen=True)
-class Calibration:
+class Calibration(Deferring):
     """The estimated values (p,) and covariance (p, p) of some parameters. All others have their configured values."""
 
     parameters: tuple[Parameter, ...] = ()
@@ -168,15 +169,15 @@ class Calibration:
     released: frozenset[Parameter] = frozenset()
     """The parameters whose standard deviation the measurements have at least halved."""
 
-    @cached_property
+    @cached
     def _index(self) -> Mapping[tuple[str, tuple[str, ...]], int]:
         return {parameter: k for k, parameter in enumerate(self.parameters)}
 
-    @cached_property
+    @cached
     def _values(self) -> Mapping[tuple[str, tuple[str, ...]], float]:
         return dict(zip(self.parameters, self.values.tolist(), strict=True))
 
-    @cached_property
+    @cached
     def of_odometry(self) -> Mapping[str, Array]:
         """The odometry parameters (13,) of every robot for which any is estimated."""
         owners = sorted({ends for name, ends in self.parameters if ends and name in ODOMETRY_PARAMETERS})

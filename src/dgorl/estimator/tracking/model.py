@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import combinations, compress
 from math import inf, radians, sqrt
 from typing import NamedTuple
@@ -24,6 +24,7 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking.priors import Circumstances, ClassNoise, ClassPriors, Prior, TeamPriors
 from dgorl.estimator.tracking.statistics import STATISTICS, TrackerStatistics
 from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.runtime.deferred import defer, once
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import KINDS, Kind, LinkModel
 
@@ -64,12 +65,12 @@ class Role(NamedTuple):
 
 
 class _Conversion(NamedTuple):
-    """How the ``parameters`` of a factor graph follow from the tracker's, once the ``wanted`` ones are added."""
+    """How the ``parameters`` of a factor graph follow from the tracker's, once the ``new`` ones are added."""
 
-    wanted: Sequence[Parameter]
+    new: Sequence[Parameter]
     parameters: tuple[Parameter, ...]
     parts: NDArray[np.int64]
-    prior_variances: Array
+    get_prior_variances: Callable[[], Array]
 
 
 @dataclass(frozen=True)
@@ -94,22 +95,33 @@ class TrackerModel:
 
     def extend(self, known: Calibration, wanted: Sequence[Parameter]) -> Calibration:
         """Return an estimate that also holds the ``wanted`` parameters, with their prior given their parents."""
-        have, needed = set(known.parameters), set(wanted)
+        return self._append(known, self._find_new(known.parameters, wanted))
+
+    def _find_new(self, known: Sequence[Parameter], wanted: Sequence[Parameter]) -> list[Parameter]:
+        """Return the ``wanted`` parameters and their ancestors that are not ``known``, parents first."""
+        needed = set(wanted)
         for parameter, prior in reversed(list(self.priors.items())):
             if parameter in needed and prior.parent is not None:
                 needed.add(prior.parent)
-        new = [parameter for parameter in self.priors if parameter in needed and parameter not in have]
-        parameters, old = (*known.parameters, *new), len(known.parameters)
-        index = {parameter: k for k, parameter in enumerate(parameters)}
-        values, covariance = _padded(known, len(new))
-        for k, parameter in enumerate(new, old):
+        return list(filter(needed.difference(known).__contains__, self.priors))
+
+    def _append(self, known: Calibration, new: Sequence[Parameter]) -> Calibration:
+        values = dict(zip(known.parameters, known.values.tolist(), strict=True))
+        for each in new:
+            values[each] = self._pooled[each].weight * values[parent] if (parent := self.priors[each].parent) else 0.0
+        whole = Calibration(tuple(values), np.array(list(values.values())))
+        return defer(whole, covariance=partial(self._extend_covariance, known, new))
+
+    def _extend_covariance(self, known: Calibration, new: Sequence[Parameter]) -> Array:
+        index = {parameter: k for k, parameter in enumerate((*known.parameters, *new))}
+        covariance = _padded(known.covariance, len(new))
+        for k, parameter in enumerate(new, len(known.parameters)):
             parent, (variance, weight, *_) = self.priors[parameter].parent, self._pooled[parameter]
             if parent is not None:
-                j = index[parent]
-                values[k], variance = weight * values[j], variance + weight**2 * covariance[j, j]
+                variance += weight**2 * covariance[j := index[parent], j]
                 covariance[k, :k] = covariance[:k, k] = weight * covariance[j, :k]
             covariance[k, k] = variance
-        return Calibration(parameters, values, covariance)
+        return covariance
 
     @cached_property
     def _pooled(self) -> dict[Parameter, Prior]:
@@ -123,40 +135,42 @@ class TrackerModel:
         """Convert the tracker's estimate to the parameters of a factor graph. All ``robots`` get theirs."""
         if not self._conversions or self._conversions[0][0] != (known.parameters, robots):
             self._conversions[:] = [((known.parameters, set(robots)), self._plan_conversion(known.parameters, robots))]
-        wanted, parameters, parts, prior = self._conversions[0][1]
-        values, covariance = _add_parts(self.extend(known, wanted), parts)
-        released = frozenset(compress(parameters, covariance.diagonal() < prior / 4))
-        return Calibration(parameters, values, covariance, released)
+        new, parameters, parts, get_prior = self._conversions[0][1]
+        whole = self._append(known, new)
+        get = once(partial(_add_parts, whole, parts))
+        found = defer(Calibration(parameters, np.append(whole.values, 0.0)[parts].sum(0)), covariance=get)
+        return defer(found, released=lambda: frozenset(compress(parameters, get().diagonal() < get_prior() / 4)))
 
     def _plan_conversion(self, known: tuple[Parameter, ...], robots: Set[str]) -> _Conversion:
         names = {parameter.name for parameter in known} | set(ODOMETRY_PARAMETERS) - set(GYRO_PARAMETERS)
-        wanted = [p for p in self.priors if p.name in names and robots >= set(p.robots) and p not in known]
-        prior = self.extend(self.extend(Calibration(), known).marginal(known), wanted)
+        new = self._find_new(known, [p for p in self.priors if p.name in names and robots >= set(p.robots)])
+        index = {parameter: k for k, parameter in enumerate((*known, *new))}
         shared = {name for each in SHARED.values() for name in each}
-        own = [p for p in prior.parameters if (p.robots and p.name not in _PAIR_OFFSETS) or p.name in shared]
+        own = [p for p in index if (p.robots and p.name not in _PAIR_OFFSETS) or p.name in shared]
         for name in sorted(_PAIR_OFFSETS):
-            ends = sorted(p.robots[0] for p in prior.parameters if p.name == name and p.robots)
+            ends = sorted(p.robots[0] for p in index if p.name == name and p.robots)
             own += [Parameter(name, pair) for pair in combinations(ends, 2) if not self.beacons >= set(pair)]
-        parameters, index = tuple(sorted(own)), {parameter: k for k, parameter in enumerate(prior.parameters)}
-        numbers = [[*(index[part] for part in _parts_of(each)), -1, -1][:2] for each in parameters]
+        numbers = [[*map(index.__getitem__, _parts_of(each)), -1, -1][:2] for each in sorted(own)]
         parts = np.array(numbers, np.int64).reshape(-1, 2).T
-        return _Conversion(wanted, parameters, parts, _add_parts(prior, parts)[1].diagonal().copy())
+        prior = once(
+            lambda: _add_parts(self.extend(Calibration(), [*index]).marginal([*index]), parts).diagonal().copy()
+        )
+        return _Conversion(new, tuple(sorted(own)), parts, prior)
 
 
-def _padded(known: Calibration, more: int) -> tuple[Array, Array]:
-    """Return the values and the covariance with zeros for some more parameters. ``np.pad`` is far slower."""
-    count = len(known.values)
-    values, covariance = np.zeros(count + more), np.zeros((count + more, count + more))
-    values[:count], covariance[:count, :count] = known.values, known.covariance
-    return values, covariance
+def _padded(covariance: Array, more: int) -> Array:
+    """Return a covariance with zeros for some more parameters. ``np.pad`` is far slower."""
+    padded = np.zeros((len(covariance) + more,) * 2)
+    padded[: len(covariance), : len(covariance)] = covariance
+    return padded
 
 
-def _add_parts(known: Calibration, parts: NDArray[np.int64]) -> tuple[Array, Array]:
-    """Return the means and the covariance of the sums of two parameters, whose indices (2, p) are −1 for none."""
-    values, covariance = _padded(known, 1)
+def _add_parts(known: Calibration, parts: NDArray[np.int64]) -> Array:
+    """Return the covariance of the sums of two parameters, whose indices (2, p) are −1 for none."""
+    covariance = _padded(known.covariance, 1)
     rows = covariance[parts[0]] + covariance[parts[1]]
     sums = rows.take(parts[0], 1) + rows.take(parts[1], 1)
-    return values[parts].sum(0), (sums + sums.T) / 2
+    return (sums + sums.T) / 2
 
 
 def _parts_of(parameter: Parameter) -> list[Parameter]:

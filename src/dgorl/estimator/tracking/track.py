@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property, partial
+from functools import partial
 from math import floor, inf, log, nan, sqrt
 
 import numpy as np
@@ -27,6 +27,7 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND, OLD_CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.model import TrackerModel
 from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.runtime.deferred import cached
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import KINDS
 
@@ -56,30 +57,30 @@ class Track:
     """Earlier states of this track, oldest first, from which a replay can start."""
     _loaded: dict[tuple[object, ...], _core.Component] = field(default_factory=dict, init=False, repr=False)
 
-    @cached_property
+    @cached
     def component(self) -> Component:
         """The sliding window, with the tracker's poses as its initial guess."""
         return Component(clip(self.paths, self.first), self.priors)
 
-    @cached_property
+    @cached
     def estimate(self) -> Calibration:
         """The estimate of the tracker's own parameters that have had an effect so far."""
         known, values, covariance = self.core.start().parameters()
         parameters = tuple(self.model.priors)
         return Calibration(tuple(parameters[k] for k in known), values, covariance)
 
-    @cached_property
+    @cached
     def calibration(self) -> Calibration:
         """The estimate of the parameters of a factor graph."""
         return self.model.for_graph(self.estimate, {key.robot for key in self.members})
 
-    @cached_property
+    @cached
     def noise(self) -> dict[str, Noise]:
         """The estimated noise of each kind of measurement that the track has used."""
         found = (Noise(*each) for each in self.core.start().noise())
         return {kind.name: noise for kind, noise in zip(KINDS, found, strict=True) if noise.stated > 0.0}
 
-    @cached_property
+    @cached
     def odometry_noise(self) -> dict[str, OdometryNoise]:
         """Each robot's root mean square factors over the hypotheses, and their spread."""
         weights, factors = self.core.start().odometry_noise()
@@ -192,7 +193,7 @@ class Track:
         """Return the poses (n, 3) of the ``members`` as a factor graph defines them, and their covariance."""
         return self.core.start().graph_state(self.load(store, ()))
 
-    @cached_property
+    @cached
     def members(self) -> tuple[SegmentKey, ...]:
         """The segments in the order of the core, followed by the world if it is known."""
         return self.component.segments + (WORLD_KEY,) * self.component.has_world
@@ -213,7 +214,7 @@ class Run:
     loaded: _core.Component
     core: _core.TrackerRun
 
-    @cached_property
+    @cached
     def aside(self) -> dict[SegmentKey, float]:
         """The segments that are set aside as faulty, with the time in seconds at which each fault began."""
         onsets = zip(self.track.component.segments, self.core.aside_since(), strict=True)
@@ -225,7 +226,7 @@ class Run:
         names = [key.robot for key in self.track.component.segments]
         return {(min(names[a], names[b]), max(names[a], names[b])): count for a, b, count in self.core.jumps()}
 
-    @cached_property
+    @cached
     def misfit(self) -> tuple[float, float]:
         """The fading χ² statistic of the innovations, and its degrees of freedom."""
         (earlier, degrees), (recent, more) = self.track.misfit, self.core.misfit()
@@ -236,7 +237,7 @@ class Run:
         """The factor by which the covariance is widened, because the innovations are too large."""
         return excess_of(self.misfit)
 
-    @cached_property
+    @cached
     def window(self) -> _core.Window:
         """The last seconds of the sliding window in the core, with the poses and labels of the best hypothesis."""
         return self.core.window(self.loaded, min(self.track.stamp, self.stamp - OUTPUT.edge_age_s))
