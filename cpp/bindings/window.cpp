@@ -194,10 +194,9 @@ void bind_window(nb::module_& m) {
   nb::class_<Window>(m, "Window")
       .def_ro("base", &Window::base)
       .def_prop_ro("spans", &spans)
-      .def("poses",
-           [](const Window& w) {
-             return nb::make_tuple(to_numpy(w.slots), to_numpy(w.first_beacon_pose), to_numpy(w.initial));
-           })
+      .def("slots",
+           [](const Window& w) { return nb::make_tuple(to_numpy(w.slots), to_numpy(w.first_beacon_pose)); })
+      .def("poses", [](const Window& w) { return to_numpy(w.initial); })
       .def("odometry",
            [](const Window& w) {
              return nb::make_tuple(to_numpy(w.from), to_numpy(w.to), to_numpy(w.delta),

@@ -448,11 +448,10 @@ class Window:
     @property
     def spans(self) -> list[tuple[int, int, int]]:
         """For each trajectory segment: the index of its first pose, the keyframe of that pose, and its pose count."""
-    def poses(self) -> tuple[_Indices, _Indices, _Array]:
-        """Return the time slots (N,), the ``first_beacon_pose`` indices (N,) and the initial guess (N, 3) of all poses.
-
-        See :class:`Graph` for the first two arrays.
-        """
+    def slots(self) -> tuple[_Indices, _Indices]:
+        """Return the time slots (N,) and the ``first_beacon_pose`` indices (N,) of all poses. See :class:`Graph`."""
+    def poses(self) -> _Array:
+        """Return the initial guess (N, 3) of all poses."""
     def odometry(self) -> tuple[_Indices, _Indices, _Array, _Array]: ...
     def measurements(
         self, source: int

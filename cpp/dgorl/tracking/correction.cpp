@@ -123,7 +123,8 @@ class Correction {
         model_(mixture.model->sources[z.source]),
         number_(mixture.find_link(z.link)),
         state_(mixture.links[number_].state),
-        gap_(std::max(z.stamp - mixture.links[number_].stamp, 1e-3)) {
+        gap_(std::max(z.stamp - mixture.links[number_].stamp, 1e-3)),
+        decays_{decay_of(statistics_.short_shadowing_m), decay_of(statistics_.long_shadowing_m)} {
     const std::size_t size = mixture.best().gaussian.size();
     parents_.reserve(mixture.hypotheses.size());
     gains_.resize((mixture.hypotheses.size() + 1) * size);
@@ -161,6 +162,11 @@ class Correction {
     double* gain;                       // P h', without the link's error
     double of_poses = 0.0, unit = 1.0;  // h P h', and the standard deviation in which the fault test counts
   };
+  // The gap in correlation times of the slow error, the share of that error that it keeps, and how many
+  // measurements share it.
+  struct Decay {
+    double times, kept, run;
+  };
 
   // Returns the variance of the white noise of a clear or a blocked measurement.
   double noise(const Hypothesis& h, bool is_blocked) const {
@@ -175,14 +181,13 @@ class Correction {
     return slow_variance(*mixture_.model, h, z_.source) + z_.added_slow_variance;
   }
 
-  // Returns the time since the link's last measurement, in correlation times of its slow error.
-  double decay(const Hypothesis& h) const {
-    if (z_.type != FactorType::kRssi) return gap_ / statistics_.slow_time_s;
+  Decay decay_of(double shadowing_m) const {
     const double speed = z_.a.twist.head<2>().norm() + z_.b.twist.head<2>().norm();
-    const double distance =
-        h.choices.has_long_shadows ? statistics_.long_shadowing_m : statistics_.short_shadowing_m;
-    return gap_ * (speed / distance + 1.0 / kShadowingTime);
+    const double times = z_.type != FactorType::kRssi ? gap_ / statistics_.slow_time_s
+                                                      : gap_ * (speed / shadowing_m + 1.0 / kShadowingTime);
+    return {times, std::exp(-times), std::min(1.0 / std::tanh(0.5 * times), kLongestRun)};
   }
+  const Decay& decay(const Hypothesis& h) const { return decays_[h.choices.has_long_shadows]; }
 
   void set_error(Hypothesis& h, double kept, double added) const {
     LinkBelief& link = h.links[number_];
@@ -199,7 +204,7 @@ class Correction {
       h.gaussian.fade(offset, kept, model_.link_offset * (1.0 - square(kept)));
     }
     if (h.links[number_].is_blocked) return set_error(h, 1.0, square(kExcessWalk) * gap_);
-    const double kept = std::exp(-decay(h));
+    const double kept = decay(h).kept;
     set_error(h, kept, slow_error(h) * (1.0 - square(kept)));
   }
 
@@ -336,9 +341,8 @@ class Correction {
       link.variance *= 1.0 - share;
       if (b.is_blocked) return;
       gain = parent.gain;
-      const double run = std::min(1.0 / std::tanh(0.5 * decay(h)), kLongestRun);
       innovation = parent.expected.residual;
-      variance += run * slow_variance(*mixture_.model, h, z_.source) - b.error_variance;
+      variance += decay(h).run * slow_variance(*mixture_.model, h, z_.source) - b.error_variance;
       variance = std::max(variance, parent.of_poses + b.noise);
     }
     // With Student's distribution, a large innovation also shows a large noise (Agamennoni et al., IEEE TSP
@@ -386,7 +390,7 @@ class Correction {
     const double variance = state_ == kNoState ? link.variance : h.gaussian.covariance(state_, state_);
     const double slow = slow_error(h), known = square(std::max(1.0 - variance / slow, 1e-3));
     belief.slow.add(slow - z_.added_slow_variance + (square(error) + variance - slow) / known,
-                    known * std::min(decay(h), 1.0));
+                    known * std::min(decay(h).times, 1.0));
   }
 
   Mixture& mixture_;
@@ -394,7 +398,8 @@ class Correction {
   const FilterStatistics& statistics_;
   const SourceModel& model_;
   const int number_, state_;
-  const double gap_;  // since the link's last measurement [s]
+  const double gap_;       // since the link's last measurement [s]
+  const Decay decays_[2];  // with short and with long shadows
   Recycled<Parent> parents_;
   Recycled<double> gains_;  // those of the parents, followed by room for that of one branch
 };

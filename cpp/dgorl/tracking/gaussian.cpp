@@ -19,7 +19,8 @@ DGORL_INLINE void add_scaled(double* __restrict to, const double* __restrict fro
 
 // Applies a form to `count` rows that lie `step` apart, and writes up to three further numbers. A single sum
 // would wait for each of its additions.
-DGORL_INLINE void apply_to_rows(const LinearForm& form, const double* rows, int step, int count, double* out) {
+DGORL_INLINE void apply_to_rows(const LinearForm& form, const double* rows, int step, int count,
+                                double* out) {
   for (int i = 0; i < count; i += 4) {
     const auto row = [&](int k) { return rows + std::min(i + k, count - 1) * step; };
     const double *a = row(0), *b = row(1), *c = row(2), *d = row(3);
@@ -85,23 +86,6 @@ DGORL_INLINE void combine_rows(const double* const* rows, const double* factors,
     out[j] = 0.0;
     for (int k = 0; k < count; ++k) out[j] += factors[k] * rows[k][j];
   }
-}
-
-// Copies the first rows of a padded matrix to its first columns. The rest must be symmetric.
-DGORL_CLONES void mirror_rows(double* matrix, int stride, int rows) {
-  for (int i = 0; i < rows; i += 4) {
-    double* top = matrix + i * stride;
-    for (int r = 1; r < 4; ++r)
-      for (int c = 0; c < r; ++c) top[r * stride + i + c] = top[c * stride + i + r];
-    for (int j = i + 4; j < stride; ++j)
-      store(matrix + j * stride + i,
-            Vector4{top[j], top[stride + j], top[2 * stride + j], top[3 * stride + j]});
-  }
-}
-
-DGORL_CLONES void interpolate(double* __restrict to, const double* __restrict from, double share,
-                              std::size_t count) {
-  for (std::size_t k = 0; k < count; ++k) to[k] += share * (from[k] - to[k]);
 }
 
 }  // namespace
@@ -197,7 +181,15 @@ void Gaussian::fade(int state, double kept, double variance) {
   for (int k = 0; k < pending_; ++k) roots_[k * stride_ + state] *= kept;
 }
 
-void Gaussian::mirror(int rows) { mirror_rows(covariance_.data(), stride_, rows); }
+DGORL_CLONES void Gaussian::mirror(int rows) {
+  for (int i = 0, n = stride_; i < rows; i += 4) {
+    double *top = open_row(i), *left = open_row(0) + i;
+    for (int r = 1; r < 4; ++r)
+      for (int c = 0; c < r; ++c) top[r * n + i + c] = top[c * n + i + r];
+    for (int j = i + 4; j < n; ++j)
+      store(left + j * n, Vector4{top[j], top[n + j], top[2 * n + j], top[3 * n + j]});
+  }
+}
 
 DGORL_CLONES void Gaussian::transform(const std::vector<LinearForm>& rows) {
   settle();
@@ -244,8 +236,9 @@ DGORL_CLONES void Gaussian::remove(const Eigen::MatrixX3d& motions, const Eigen:
   mirror(count);
 }
 
-void Gaussian::blend(const Gaussian& other, const double* offset, double share) {
-  interpolate(covariance_.data(), other.covariance_.data(), share, covariance_.size());
+DGORL_CLONES void Gaussian::blend(const Gaussian& other, const double* offset, double share) {
+  for (std::size_t k = 0; k < covariance_.size(); ++k)
+    covariance_[k] += share * (other.covariance_[k] - covariance_[k]);
   for (double& each : roots_) each *= std::sqrt(1.0 - share);
   for (int k = 0; k < other.pending_; ++k) add_product(other.root(k), share * other.signs_[k]);
   add_rank_one(offset, share, share * (1.0 - share));

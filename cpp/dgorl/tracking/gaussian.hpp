@@ -107,7 +107,7 @@ class Gaussian {
   void allocate(int size);
   // Adds `factor` g g' to P.
   void add_product(const double* g, double factor);
-  // Copies the first rows of P to its first columns.
+  // Copies the first rows of P to its first columns. The rest must be symmetric.
   void mirror(int rows);
 
   int stride_ = 0;

@@ -256,7 +256,8 @@ void Tag::correct_with(const Sighting& sighting) {
   const Antennas antennas = z.is_polar ? antennas_of(mixture_, newest_) : Antennas();
   for (Hypothesis& h : mixture_.hypotheses) {
     h.gaussian.fade(kShiftState, 0.0, 0.0);
-    if (z.is_polar) bend_correction(mixture_, h, h.paths[0].second.head<2>(), h.paths[1].second.head<2>(), antennas);
+    if (z.is_polar)
+      bend_correction(mixture_, h, h.paths[0].second.head<2>(), h.paths[1].second.head<2>(), antennas);
     h.left_out.clear();
     h.paths.clear();
   }

@@ -44,7 +44,8 @@ void extend_paths(Mixture& mixture, const std::vector<int>& members) {
 
 // Moves each member as far as its odometry is known at `to` [s], and appends its motion to `moved`. Members
 // whose odometry was late catch up first. Returns the members that have reached a keyframe at `to`.
-std::vector<int> move_members(Mixture& mixture, const Component& component, double to, std::vector<Pose>& moved) {
+std::vector<int> move_members(Mixture& mixture, const Component& component, double to,
+                              std::vector<Pose>& moved) {
   std::vector<double> limits;
   std::vector<int> arrived;
   for (const Member& member : component.members) limits.push_back(member.segment->covered_until(to));

@@ -87,7 +87,7 @@ def once(compute: Callable[[], V]) -> Callable[[], V]:
     return get
 
 
-class cached(Generic[V]):  # noqa: N801 - It is a decorator.
+class cached(Generic[V]):
     """A ``cached_property`` that computes no deferred field. It takes no lock, so two threads may both compute it."""
 
     def __init__(self, compute: Callable[[Any], V]) -> None:

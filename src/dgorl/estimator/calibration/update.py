@@ -30,7 +30,6 @@ from dgorl.estimator.sensors.models import Calibration, ParameterEvidence, prior
 from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.rssi import EXPONENT, LEAST_EXPONENT, REFERENCE_POWER
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.tracking.track import Track
 
 
 def calibrate(checkpoint: Checkpoint, store: MeasurementStore, *, searches: bool = True) -> Checkpoint:

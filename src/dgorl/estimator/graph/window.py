@@ -155,7 +155,7 @@ def window_of(store: MeasurementStore, component: Component, core: _core.Window,
     This function reads no measurements from the store, so it may be called at any later time.
     """
     configuration, layout = store.configuration, dict(zip(component.segments, core.spans, strict=True))
-    slots, first_beacon_pose, initial = core.poses()
+    (slots, first_beacon_pose), initial = core.slots(), core.poses()
     world, fixed = len(slots) - 1 if component.has_world else None, np.zeros(len(slots), dtype=bool)
     fixed[_find_pinned_pose(layout, initial, pin) if world is None else world] = True
     scalars, stamps = [], []

@@ -51,8 +51,7 @@ def pair_of(a: SegmentKey, b: SegmentKey) -> Pair:
 
 def active_segments(store: MeasurementStore, now: float) -> list[Segment]:
     """Return the current trajectory segment of each robot and beacon whose odometry has not timed out."""
-    since = now - store.configuration.status.age
-    return [t for each in store.trajectories.values() if (t := each.at(now)) and t.core.covered_until(now) >= since]
+    return [t for name in store.trajectories if (t := store.segment_at(name, now, store.given.status.age))]
 
 
 class _AllPairs:

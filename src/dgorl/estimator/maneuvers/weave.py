@@ -99,8 +99,8 @@ def mean_command(segment: Segment, now: float, span: float = CHECKPOINT_INTERVAL
     first = max(segment.core.first, last - int(span * KEYFRAMES_PER_SECOND))
     if first >= last:
         return 0.0, 0.0
-    v, _, omega = (odometry([segment], [first], [last])[0].mean(axis=0) * KEYFRAMES_PER_SECOND).tolist()
-    return v, omega
+    x, _, turn = np.add.reduce(odometry([segment], [first], [last])[0]).tolist()  # `mean` is far slower.
+    return x / (last - first) * KEYFRAMES_PER_SECOND, turn / (last - first) * KEYFRAMES_PER_SECOND
 
 
 def _weaves(situation: Situation, leader: SegmentKey, command: Command, robot: SegmentKey) -> Iterator[_Weave]:

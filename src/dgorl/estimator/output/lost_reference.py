@@ -161,8 +161,10 @@ class Successions:
 
     def _find(self, frame: TeamFrame, now: float) -> _Succession | None:
         """Return the newest succession before ``now`` seconds, unless the reference has since been back for long."""
-        reference = frame.reference(self._store)
-        if reference not in self._store.trajectories or frame.is_world(self._store, now):
+        if (
+            frame.is_world(self._store, now)
+            or (reference := frame.reference(self._store)) not in self._store.trajectories
+        ):
             return None
         segments = [each for each in self._store.trajectories[reference].segments if each.key.begin <= now]
         for segment in reversed(segments):

@@ -27,13 +27,10 @@ LONGEST_DELAY_S = 1.5
 
 def find_estimate_time(store: MeasurementStore, robot: str, now: float) -> float:
     """Return the end of a robot's odometry if that is slow and on schedule at ``now`` seconds, and else ``now``."""
-    trajectory = store.trajectories.get(robot)
-    if trajectory is None or (segment := trajectory.at(now)) is None:
-        return now
-    end: float = segment.core.covered_until(now)
+    end: float = segment.core.covered_until(now) if (segment := store.segment_at(robot, now)) else now
     if not 0.0 < now - end <= LONGEST_DELAY_S:
         return now
-    step = median(last - first for first, last in trajectory.core.spans[-3:].tolist())
+    step = median(last - first for first, last in store.trajectories[robot].core.spans[-3:].tolist())
     return end if step > SLOW_STEP_S and now - end <= step + JITTER_S else now
 
 

@@ -190,11 +190,8 @@ class TeamFrame:
             return sum(key.begin <= now for key in {each.key for each in segments} | self._old_segments[robot])
 
         frames = []
-        if (
-            reference in driven
-            and not has_surveyed_world(store.configuration)
-            and driven[reference][0] < self.world_since
-        ):
+        was_first = reference in driven and driven[reference][0] < self.world_since
+        if reference is not None and was_first and not has_surveyed_world(store.configuration):
             frames = [reference]
             if store.configuration.reference is None and (self._is_live or not self.robots):
                 earlier = (name for name in driven if driven[name][0] < driven[reference][0])
@@ -222,9 +219,7 @@ class _Known(NamedTuple):
 
 def current_segment(store: MeasurementStore, robot: str, now: float) -> Segment | None:
     """Return a robot's trajectory segment at ``now`` seconds, unless its odometry has timed out."""
-    segment = store.trajectories[robot].at(now) if robot in store.trajectories else None
-    is_current = segment is not None and segment.core.covered_until(now) >= now - store.configuration.status.age
-    return segment if is_current else None
+    return store.segment_at(robot, now, store.configuration.status.age)
 
 
 def _drive(segment: Segment, first: int, last: int, pose: Array) -> Array:

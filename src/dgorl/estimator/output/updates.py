@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
+from operator import attrgetter
 
 import numpy as np
 
@@ -46,6 +47,9 @@ class Updates:
         # Estimates keep this function, so it must not keep the checkpoint's tracks and graphs.
         sensors = replace(checkpoint, tracks=(), hypothesis_sets=(), alone=())
         self._calibration = once(partial(calibration_of, sensors, store.given))
+        excluded = frozenset(checkpoint.health.in_state(HealthState.EXCLUDED))
+        team = TeamNow((), (), excluded=excluded, formation=checkpoint.formation, members=checkpoint.members)
+        self._team = changed(team, parameters=checkpoint.calibration)
         self._idle: dict[frozenset[SegmentKey], HypothesisSetNow] = {}
         self._planner = Planner(checkpoint.stamp)
 
@@ -76,14 +80,11 @@ class Updates:
         for each in checkpoint.hypothesis_sets:
             with failures.guard(each.segments):
                 hypothesis_sets.append(self._hypothesis_set_at(step, each, suspects))
-        return TeamNow(
-            tuple(states),
-            tuple(hypothesis_set for hypothesis_set in hypothesis_sets if hypothesis_set.hypotheses),
-            suspects,
-            frozenset(checkpoint.health.in_state(HealthState.EXCLUDED)),
-            formation=checkpoint.formation,
-            members=checkpoint.members,
-            parameters=checkpoint.calibration,
+        return changed(
+            self._team,
+            merged=tuple(states),
+            hypothesis_sets=tuple(filter(attrgetter("hypotheses"), hypothesis_sets)),
+            suspects=suspects,
             jumps=jumps,
             failed=checkpoint.failed | failures.segments,
             tags=tuple(filter(None, tags)),

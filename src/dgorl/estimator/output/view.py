@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
 from math import hypot, inf, radians, sqrt
@@ -61,14 +61,12 @@ class View:
 
     def __init__(self, store: MeasurementStore, team: TeamNow, robot: str, now: float) -> None:
         self._store, self._team, self._robot, self._now = store, team, robot, now
-        self._own, self._stalled = _current(store, robot, now), team.stalled
+        self._own, self._stalled = store.segment_at(robot, now), team.stalled
         own = self._own.key if self._own is not None else None
         self._twist, self._is_stalled = self._motion_of(self._own)
-        self._state = next((state for state in team.merged if own in state.members), None)
-        relative: Peers = {}
-        self._contradicted = frozenset[str]()
-        if self._state is not None and own is not None:
-            relative, self._contradicted = self._state.relative(own), self._state.contradicted
+        self._state = state = next((each for each in team.merged if own in each.members), None)
+        self._contradicted: Collection[str] = state.contradicted if state else ()
+        relative = state.relative(own) if state and own else {}
         self._relative: Peers = {key: limit_to_uniform_heading(seen) for key, seen in relative.items()}
         self._hypothesis_set = next(
             (c for c in team.hypothesis_sets if any(own in state.members for _, state in c.hypotheses)), None
@@ -85,8 +83,7 @@ class View:
             for name in sorted(team.unsynchronized - {self._robot})
         }
         for name in sorted(store.trajectories):
-            segment = _current(store, name, self._now)
-            if name != self._robot and segment is not None:
+            if name != self._robot and (segment := store.segment_at(name, self._now)):
                 peer = self._peer(segment)
                 peers[name] = without_heading(peer) if segment.key.beacon else peer
         known = store.named.keys() | {name for name, trajectory in store.trajectories.items() if trajectory.jumps}
@@ -407,9 +404,3 @@ def _as_relative(mode: PeerHypothesis) -> Relative:
 
 def _isolated(reason: Reason, age: float) -> PeerEstimate:
     return PeerEstimate(None, None, Status.ISOLATED, 0.0, age, reason.text, reason.remedy, reason_code=reason.code)
-
-
-def _current(store: MeasurementStore, robot: str, now: float) -> Segment | None:
-    trajectory = store.trajectories.get(robot)
-    segment = trajectory.at(now) if trajectory else None
-    return segment if segment is not None and segment.core.covered_until(now) > -inf else None

@@ -14,6 +14,7 @@ from functools import partial
 from itertools import chain, filterfalse, starmap
 from math import inf, nextafter
 from operator import attrgetter
+from sys import float_info
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -93,6 +94,8 @@ class MeasurementStore:
         self._antennas: dict[str, Mapping[str, Place]] = {}
         self.pending = PendingQueue(configuration.history, self.rejected)
         self.sensors = Sensors()
+        self.tracker_models: dict[object, Any] = {}
+        """The newest model of the tracker, by what it depends on. Late data often restarts a track with the same."""
         self.last_accepted: Sequence[Measurement] = ()
         """The measurements that the last call of ``accept`` accepted."""
 
@@ -159,17 +162,11 @@ class MeasurementStore:
         for trajectory in self.trajectories.values():
             trajectory.rewind(since)
             self._number_segments(trajectory)
-        self.trajectories = {
-            robot: trajectory for robot, trajectory in self.trajectories.items() if trajectory.segments
-        }
+        self.trajectories = {robot: each for robot, each in self.trajectories.items() if each.segments}
         before, self._cores = self._cores, {robot: trajectory.core for robot, trajectory in self.trajectories.items()}
         if self._beacons:
             self._beacons.rewind(since)
-            driven = [
-                trajectory.core.spans
-                for robot, trajectory in self.trajectories.items()
-                if robot not in self.configuration.beacons
-            ]
+            driven = [each.core.spans for each in self.trajectories.values() if not each.beacon]
             ranges = self.tables["range"].core.tuples(-inf, since) if self._tags else ()
             ranged = find_beacon_times(ranges, self._tags, self.configuration.beacons)
             self._extend_trajectories(self._beacons.cover(np.concatenate([np.zeros((0, 2)), *driven])))
@@ -245,6 +242,11 @@ class MeasurementStore:
             offset_b=_core.apply_calibration(rows.offset_b, since, rows.twist_b, rows.segment_b, calibrations),
         )
 
+    def segment_at(self, robot: str, now: float, max_age: float = float_info.max) -> Segment | None:
+        """Return a robot's segment at ``now``, if it has had odometry in the last ``max_age`` seconds."""
+        segment = trajectory.at(now) if (trajectory := self.trajectories.get(robot)) else None
+        return segment if segment and segment.core.covered_until(now) >= now - max_age else None
+
     def core_of(self, key: SegmentKey) -> _core.Segment:
         """Return the keyframes and odometry of a segment."""
         return self.trajectories[key.robot].cores[key]
@@ -254,10 +256,8 @@ class MeasurementStore:
 
         If there are tags, the beacons count too.
         """
-        driven = (trajectory for trajectory in self.trajectories.values() if self._tags or not trajectory.beacon)
-        return min(
-            (segment.core.next_odometry(after) for trajectory in driven for segment in trajectory.segments), default=inf
-        )
+        driven = (each.segments for each in self.trajectories.values() if self._tags or not each.beacon)
+        return min((segment.core.next_odometry(after) for segment in chain(*driven)), default=inf)
 
     @property
     def exceeds_neighborhood(self) -> bool:
@@ -336,17 +336,13 @@ class MeasurementStore:
         if not fresh:
             return inf
         by_class = defaultdict(list, fresh)
-        self._add_sightings(by_class)
+        if self._tags:
+            self._add_sightings(by_class)
         odometry = _by_robot(by_class[Odometry] + by_class[Displacement])
         earliest_change = [self._take_odometry(odometry, _by_robot(by_class[YawRate]))]
-        earliest_change += [
-            self._heights_of(robot).add(heights) for robot, heights in _by_robot(by_class[Height]).items()
-        ]
-        earliest_change += [
-            self._take_scalars(kind, by_class[measurement_class])
-            for measurement_class, kind in BY_CLASS.items()
-            if by_class[measurement_class]
-        ]
+        for robot, heights in _by_robot(by_class[Height]).items():
+            earliest_change.append(self._heights_of(robot).add(heights))
+        earliest_change += [self._take_scalars(kind, rows) for kind in KINDS if (rows := by_class[kind.measurement])]
         # The gyro checks consult the ranges and the peers' motion, so they come last.
         raw = [known_at(m) for kind in (Odometry, Displacement, YawRate) for m in by_class[kind]] if self._gyros else ()
         team_changed = min([*earliest_change, *raw])
@@ -451,10 +447,8 @@ class MeasurementStore:
                 motion = Motion() if beacon else motion_settings(self.configuration, robot)
                 self.trajectories[robot] = Trajectory(robot, motion, beacon)
                 self._cores[robot] = self.trajectories[robot].core
-            earliest_change = min(
-                earliest_change,
-                self._note_change(robot, odometry[robot], self.trajectories[robot].add(odometry[robot])),
-            )
+            rebuilt_since = self.trajectories[robot].add(odometry[robot])
+            earliest_change = min(earliest_change, self._note_change(robot, odometry[robot], rebuilt_since))
         return earliest_change
 
     def _note_change(self, robot: str, odometry: Sequence[Movement], rebuilt_since: float) -> float:
@@ -471,10 +465,10 @@ class MeasurementStore:
                 table.core.clear_segments(robot, rebuilt_since)
         # Odometry changes the state just after its start, unless it begins a segment.
         start = min(map(_START, odometry)) + self.configuration.motion.lag
-        return start if start in [t.key.begin for t in trajectory.segments] else nextafter(start, inf)
+        return start if start in map(_BEGIN, trajectory.cores) else nextafter(start, inf)
 
 
-_START, _END, _STAMP, _SEGMENTS = map(attrgetter, ("start", "end", "stamp", "segments"))
+_START, _END, _STAMP, _BEGIN, _SEGMENTS = map(attrgetter, ("start", "end", "stamp", "begin", "segments"))
 
 
 def _by_robot(measured: Iterable[Any]) -> dict[str, list[Any]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field
 from math import inf, nextafter
@@ -90,7 +90,7 @@ class Follower:
     def may_merge(self, step: Step, runs: Sequence[Run]) -> bool:
         """Return whether relative poses or beacons merge any components by the time of ``step``."""
         store, tracks = step.store, [run.track for run in runs]
-        if _is_complete(store, tracks, step.segments):
+        if _is_complete(store, tracks, step.segments.keys()):
             return False
         is_open = store.configuration.beacons and not any(t.paths.keys() >= step.segments.keys() for t in tracks)
         if not is_open and all(_is_within(each, tracks) for each in find_links(store, step.segments, self.low, step.g)):
@@ -112,7 +112,7 @@ def merge_linked(
     Returns all tracks, and the robots that remain single. If given, only components with a segment ``among`` merge,
     which known poses have just linked.
     """
-    if _is_complete(store, tracks, store.segments_within(low, now)):
+    if _is_complete(store, tracks, store.segments_within(low, now).keys()):
         return list(tracks), []
     store = store.leaving_out(left_out_of(tracks))
     components = grow(store, [track.component for track in tracks], low, now, valid_from)
@@ -144,10 +144,10 @@ def _run_each(
     return runs
 
 
-def _is_complete(store: MeasurementStore, tracks: Iterable[Track], segments: Collection[SegmentKey]) -> bool:
+def _is_complete(store: MeasurementStore, tracks: Iterable[Track], keys: Set[SegmentKey]) -> bool:
     """Return whether one track holds all the segments, and the world too if anything could link them to it."""
-    needs_world = len(segments) < 2 or store.poses or store.configuration.beacons
-    return any(track.paths.keys() >= {*segments, *([WORLD_KEY] if needs_world else [])} for track in tracks)
+    needs_world = len(keys) < 2 or store.poses or store.configuration.beacons
+    return any(track.paths.keys() >= keys and (WORLD_KEY in track.paths or not needs_world) for track in tracks)
 
 
 def _is_reshaped(track: Track, links: Iterable[Link]) -> bool:

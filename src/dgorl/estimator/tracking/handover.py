@@ -103,9 +103,10 @@ def start_track(
     """
     assert component.covariance is not None
     keys, noise = component.segments, store.sensors.estimated_noise if earlier is None else earlier.model.noise
-    model = build_model(
-        store.given, keys, judge_sensors(store, judged_at), noise, is_alone=len(component.sequences) == 1
-    )
+    circumstances, is_alone = judge_sensors(store, judged_at), len(component.sequences) == 1
+    if (model := store.tracker_models.get(inputs := (keys, circumstances, is_alone, *noise.items()))) is None:
+        store.tracker_models.clear()
+        model = store.tracker_models[inputs] = build_model(store.given, keys, circumstances, noise, is_alone=is_alone)
     poses, covariance = np.array([component.sequences[key].poses[-1] for key in keys]), component.covariance
     if component.has_world:  # Its pose lies near the team, because a distant origin would not move linearly.
         poses, covariance = np.vstack([poses, poses[0] * (1.0, 1.0, 0.0)]), np.pad(covariance, (0, 3))

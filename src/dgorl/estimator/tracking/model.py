@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
-from itertools import combinations, compress
+from itertools import chain, combinations, compress
 from math import inf, radians, sqrt
 from typing import NamedTuple
 
@@ -77,7 +77,7 @@ class _Conversion(NamedTuple):
 class TrackerModel:
     """The priors of all parameters that a track may estimate, parents first, and its model in the core."""
 
-    priors: Mapping[Parameter, ClassPriors]
+    priors: dict[Parameter, ClassPriors]
     probabilities: Sequence[float]
     """For each class of odometry, the prior probability that the team has it."""
     core: _core.TrackerModel
@@ -95,22 +95,19 @@ class TrackerModel:
 
     def extend(self, known: Calibration, wanted: Sequence[Parameter]) -> Calibration:
         """Return an estimate that also holds the ``wanted`` parameters, with their prior given their parents."""
-        return self._append(known, self._find_new(known.parameters, wanted))
+        values = dict(zip(known.parameters, known.values.tolist(), strict=True))
+        for each in (new := self._find_new(known.parameters, wanted)):
+            values[each] = self._pooled[each].weight * values[parent] if (parent := self.priors[each].parent) else 0.0
+        whole = Calibration(tuple(values), np.array(list(values.values())))
+        return defer(whole, covariance=partial(self._extend_covariance, known, new))
 
     def _find_new(self, known: Sequence[Parameter], wanted: Sequence[Parameter]) -> list[Parameter]:
         """Return the ``wanted`` parameters and their ancestors that are not ``known``, parents first."""
         needed = set(wanted)
-        for parameter, prior in reversed(list(self.priors.items())):
+        for parameter, prior in reversed(self.priors.items()):
             if parameter in needed and prior.parent is not None:
                 needed.add(prior.parent)
         return list(filter(needed.difference(known).__contains__, self.priors))
-
-    def _append(self, known: Calibration, new: Sequence[Parameter]) -> Calibration:
-        values = dict(zip(known.parameters, known.values.tolist(), strict=True))
-        for each in new:
-            values[each] = self._pooled[each].weight * values[parent] if (parent := self.priors[each].parent) else 0.0
-        whole = Calibration(tuple(values), np.array(list(values.values())))
-        return defer(whole, covariance=partial(self._extend_covariance, known, new))
 
     def _extend_covariance(self, known: Calibration, new: Sequence[Parameter]) -> Array:
         index = {parameter: k for k, parameter in enumerate((*known.parameters, *new))}
@@ -126,8 +123,8 @@ class TrackerModel:
     @cached_property
     def _pooled(self) -> dict[Parameter, Prior]:
         """The prior of each parameter around its configured value, without regard to the class of odometry."""
-        priors = np.reshape([each.priors for each in self.priors.values()], (-1, len(self.probabilities), 4))
-        variance, weight, _, mean = priors.T
+        numbers = np.fromiter(chain(*chain(*(each.priors for each in self.priors.values()))), float)
+        variance, weight, _, mean = numbers.reshape(-1, len(self.probabilities), 4).T
         variances, squares = np.dot(self.probabilities, [variance + mean**2, weight**2]).tolist()
         return dict(zip(self.priors, map(Prior, variances, map(sqrt, squares)), strict=True))
 
@@ -136,7 +133,7 @@ class TrackerModel:
         if not self._conversions or self._conversions[0][0] != (known.parameters, robots):
             self._conversions[:] = [((known.parameters, set(robots)), self._plan_conversion(known.parameters, robots))]
         new, parameters, parts, get_prior = self._conversions[0][1]
-        whole = self._append(known, new)
+        whole = self.extend(known, new)
         get = once(partial(_add_parts, whole, parts))
         found = defer(Calibration(parameters, np.append(whole.values, 0.0)[parts].sum(0)), covariance=get)
         return defer(found, released=lambda: frozenset(compress(parameters, get().diagonal() < get_prior() / 4)))
@@ -170,7 +167,7 @@ def _add_parts(known: Calibration, parts: NDArray[np.int64]) -> Array:
     covariance = _padded(known.covariance, 1)
     rows = covariance[parts[0]] + covariance[parts[1]]
     sums = rows.take(parts[0], 1) + rows.take(parts[1], 1)
-    return (sums + sums.T) / 2
+    return np.asarray((sums + sums.T) / 2)
 
 
 def _parts_of(parameter: Parameter) -> list[Parameter]:

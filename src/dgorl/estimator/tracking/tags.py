@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence, Set
 from dataclasses import replace
-from math import inf
 
 import numpy as np
 
@@ -60,5 +59,4 @@ def follow_alone(
 
 
 def _current_segments(store: MeasurementStore, now: float) -> list[Segment]:
-    segments = (each.at(now) for _, each in sorted(store.trajectories.items()) if not each.beacon)
-    return [segment for segment in segments if segment and segment.core.covered_until(now) > -inf]
+    return [t for name in sorted(store.trajectories) if (t := store.segment_at(name, now)) and not t.key.beacon]

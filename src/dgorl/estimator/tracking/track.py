@@ -244,7 +244,7 @@ class Run:
 
     def conclude(self) -> Track:
         """Return the track that continues from the end of this run."""
-        track, poses = self.track, self.window.poses()[2]
+        track, poses = self.track, self.window.poses()
         paths = {WORLD_KEY: WORLD_POSES} if track.component.has_world else {}
         for key, (offset, first, count) in zip(track.component.segments, self.window.spans, strict=True):
             before = track.paths[key]
@@ -259,7 +259,7 @@ class Run:
         track, now, window, factor = self.track, self.stamp, self.window, self.widening
         keys = track.component.segments
         (poses, covariance), modes, with_tags, tags = self.core.publish(self.loaded)
-        solution = Solution(window.poses()[2], 0.0, 0, "tracked", covariance[: 3 * len(keys), : 3 * len(keys)])
+        solution = Solution(window.poses(), 0.0, 0, "tracked", covariance[: 3 * len(keys), : 3 * len(keys)])
         make_window = partial(window_of, store, Component(track.component.sequences), window)
         stalled = frozenset([key for key, p in zip(keys, self.core.stall_probabilities(), strict=True) if p > 0.5])
         make, rest = partial(TeamState, now, track.members, stalled=stalled), (window, solution, make_window, factor)
