@@ -69,9 +69,13 @@ std::string describe(const std::vector<nb::ssize_t>& shape) {
 // Most results are small, and copying them is faster than lending their memory to NumPy.
 template <class T>
 nb::object copy_of(const T* values, const std::vector<std::size_t>& shape) {
-  static nb::handle empty;  // The GIL guards it. An initializer would hold a lock during the import.
-  if (!empty.is_valid()) empty = nb::object(nb::module_::import_("numpy").attr("empty")).release();
-  nb::object array = std::is_same_v<T, double> ? empty(shape) : empty(shape, "i8");
+  static nb::handle empty, type;  // The GIL guards them. An initializer would hold a lock during the import.
+  if (!type.is_valid()) {
+    const nb::module_ numpy = nb::module_::import_("numpy");
+    empty = nb::object(numpy.attr("empty")).release();
+    type = numpy.attr("dtype")(DType<T>::name).release();
+  }
+  nb::object array = shape.size() == 1 ? empty(shape[0], type) : empty(shape, type);
   Py_buffer view;
   if (PyObject_GetBuffer(array.ptr(), &view, PyBUF_WRITABLE) != 0) throw nb::python_error();
   std::copy_n(values, view.len / sizeof(T), static_cast<T*>(view.buf));

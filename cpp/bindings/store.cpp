@@ -127,6 +127,29 @@ nb::tuple rows_between(const Table& table, double low, double high, nb::handle n
                         of_ends(twists[0]), of_ends(twists[1]));
 }
 
+nb::list summarize_pairs(nb::handle pairs, nb::handle stamps, nb::handle distances) {
+  const IndexArgument pair("pairs", pairs);
+  const RowArgument<1> stamp("stamps", stamps, pair.rows()), distance("distances", distances, pair.rows());
+  std::map<std::int64_t, std::pair<std::vector<double>, std::vector<double>>> found;
+  for (nb::ssize_t k = 0; k < pair.rows(); ++k) {
+    if (pair.data()[k] < 0) continue;
+    auto& [times, known] = found[pair.data()[k]];
+    times.push_back(stamp.data()[k]);
+    if (!std::isnan(distance.data()[k])) known.push_back(distance.data()[k]);
+  }
+  nb::list out;
+  for (auto& [code, rows] : found) {
+    auto& [times, known] = rows;
+    const auto [first, last] = std::minmax_element(times.begin(), times.end());
+    const auto upper = known.begin() + known.size() / 2;
+    std::nth_element(known.begin(), upper, known.end());
+    const auto lower = known.size() % 2 == 1 ? upper : std::max_element(known.begin(), upper);
+    const nb::object median = known.empty() ? nb::none() : nb::cast((*lower + *upper) / 2);
+    out.append(nb::make_tuple(code, nb::make_tuple(times.size(), *first, *last, median)));
+  }
+  return out;
+}
+
 void assign_segments(Table& table, nb::dict trajectories) {
   std::vector<const Trajectory*> known;
   for (const std::string& name : table.names()) {
@@ -197,6 +220,7 @@ void bind_store(nb::module_& m) {
       .def("partners", &partners, "robot"_a, "low"_a, "high"_a)
       .def("newest", &newest, "robot"_a, "low"_a, "high"_a, "count"_a)
       .def("between", &rows_between, "low"_a, "high"_a, "numbers"_a.none(), "ends"_a);
+  m.def("summarize_pairs", &summarize_pairs, "pairs"_a, "stamps"_a, "distances"_a);
 }
 
 }  // namespace dgorl::bindings

@@ -177,8 +177,8 @@ nb::tuple publish_run(const Run& run, const Builder& builder) {
                                tag.is_contradicted(), tag.can_flip(), modes_of_tag, tag.checks.is_too_fast(),
                                tag.checks.has_anchor_misfit()));
   }
-  const auto with_tags =
-      nb::make_tuple(to_numpy(found.with_tags.poses), to_numpy(found.with_tags.covariances));
+  const auto& [poses, covariances] = found.with_tags;
+  const auto with_tags = tags.empty() ? nb::tuple() : nb::make_tuple(to_numpy(poses), to_numpy(covariances));
   return nb::make_tuple(team_of(found.team), modes, with_tags, tags);
 }
 

@@ -659,6 +659,7 @@ class TrackerRun:
         """Return the poses and covariance of ``Window.propagate``, the distinct modes, and the tags.
 
         The last two results are the ``poses`` and ``covariances`` of ``Tags``, and the fields of each ``TagState``.
+        Both are empty without tags.
         """
     def tag_jumps(self) -> dict[str, int]:
         """Return how often each tag has been found or has jumped since the tracker's start."""
@@ -740,6 +741,14 @@ def find_faults(residuals: ArrayLike, members: int) -> _Array:
 
     Each of the rows (M, 8), in time order, holds a source, two members and a pair of antennas, which identify a link,
     then the timestamp, the whitened excess, its change per meter of distance, and the prior probability of NLOS.
+    """
+
+def summarize_pairs(
+    pairs: ArrayLike, stamps: ArrayLike, distances: ArrayLike
+) -> list[tuple[int, tuple[int, float, float, float | None]]]:
+    """Return the number of measurements, their first and last timestamp and their median distance for each pair.
+
+    ``pairs`` (M,) identifies each measurement's pair by a code. Negative codes are skipped, and the median ignores NaN.
     """
 
 def heights_at(heights: ArrayLike, stamps: ArrayLike, until: float) -> tuple[_Array, _Array]:

@@ -4,11 +4,8 @@
 #include <cmath>
 
 namespace dgorl {
-namespace {
 
-using Index = Eigen::Index;
-
-}  // namespace
+using Eigen::Index;
 
 Eigen::MatrixXd propagate_covariance(const Eigen::MatrixXd& covariance,
                                      const std::vector<UncertainMotion>& motions) {

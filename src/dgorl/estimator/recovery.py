@@ -6,6 +6,7 @@ import logging
 import os
 import traceback
 from collections.abc import Iterable
+from contextlib import AbstractContextManager
 
 from dgorl.errors import ConfigurationError, MissingExtraError
 from dgorl.estimator.store.segments import SegmentKey
@@ -18,7 +19,7 @@ _LOG = logging.getLogger("dgorl.estimator")
 _logged: set[tuple[type, str, int | None]] = set()
 
 
-class Failures:
+class Failures(AbstractContextManager["Failures"]):
     """Collects the segments whose estimate an internal error has cost, during one checkpoint or update."""
 
     def __init__(self) -> None:
@@ -29,9 +30,6 @@ class Failures:
         """Catch an internal error in the work for some segments. Each line that fails is logged once per process."""
         self._guarded.append(keys)
         return self
-
-    def __enter__(self) -> None:
-        pass
 
     def __exit__(self, _: object, error: BaseException | None, __: object) -> bool:
         keys = self._guarded.pop()

@@ -38,7 +38,7 @@ class Stopwatch:
 
     def __init__(self) -> None:
         self.seconds: dict[str, float] = dict.fromkeys(STAGES, 0.0)
-        self._inside: list[str] = []
+        self._current: str | None = None
         self._since = 0.0
         self._token: Token[Stopwatch | None] | None = None
 
@@ -60,22 +60,30 @@ class Stopwatch:
             into.append([self.seconds[name] for name in STAGES])
             yield tick
 
-    @contextmanager
-    def stage(self, name: str) -> Iterator[None]:
+    def stage(self, name: str) -> AbstractContextManager[None]:
         """Attribute the CPU time of the block to the stage ``name``."""
-        self._lap()
-        self._inside.append(name)
-        try:
-            yield
-        finally:
-            self._lap()
-            self._inside.pop()
+        return _Stage(self, name)
 
-    def _lap(self) -> None:
-        now = time.process_time()
-        if self._inside:
-            self.seconds[self._inside[-1]] += now - self._since
-        self._since = now
+    def switch(self, name: str | None) -> str | None:
+        """Attribute the CPU time from now on to a stage or to none, and return the stage that it had before."""
+        now, before = time.process_time(), self._current
+        if before is not None:
+            self.seconds[before] += now - self._since
+        self._current, self._since = name, now
+        return before
+
+
+class _Stage:
+    """A block that a stopwatch times. Every update has several, and a generator would add to their time."""
+
+    def __init__(self, watch: Stopwatch, name: str) -> None:
+        self._watch, self._name = watch, name
+
+    def __enter__(self) -> None:
+        self._outer = self._watch.switch(self._name)
+
+    def __exit__(self, *_: object) -> None:
+        self._watch.switch(self._outer)
 
 
 _RUNNING: ContextVar[Stopwatch | None] = ContextVar("stopwatch", default=None)

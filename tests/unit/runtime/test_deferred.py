@@ -9,7 +9,7 @@ from dataclasses import FrozenInstanceError, asdict, replace
 import pytest
 
 from dgorl import PeerEstimate, Status
-from dgorl.runtime.deferred import changed, defer, once
+from dgorl.runtime.deferred import cached, changed, defer, once
 
 PLAIN = PeerEstimate(None, None, Status.ISOLATED, 0.0, 1.0, "why", "how")
 
@@ -44,6 +44,18 @@ def test_defaults_and_immutability_are_kept():
     assert PeerEstimate(None, None, Status.ISOLATED, 0.0, 1.0).reason == PeerEstimate.reason == ""
     with pytest.raises(FrozenInstanceError):
         deferred([]).reason = "other"
+
+
+def test_a_cached_property_is_computed_once_and_leaves_the_fields_deferred():
+    class Aged(PeerEstimate):
+        @cached
+        def is_old(self):
+            calls.append("property")
+            return self.age > 0.5
+
+    calls = []
+    peer = defer(Aged(None, None, Status.ISOLATED, 0.0, 1.0), reason=lambda: calls.append("field"))
+    assert (peer.is_old, peer.is_old, calls) == (True, True, ["property"])
 
 
 def test_a_shared_result_is_computed_once_and_only_on_demand():

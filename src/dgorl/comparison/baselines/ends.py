@@ -26,6 +26,17 @@ class Ends(NamedTuple):
     sigma: Array
 
 
+def antennas_of(store: MeasurementStore, rows: Rows) -> tuple[Array, Array]:
+    """Return the positions (M, 3) of the two antennas of each measurement, in meters in the robots' body frames."""
+    own = [list(store.mounted(key.robot).values()) for key in store.numbers]
+    most = max(map(len, own), default=1)
+    positions = np.zeros((len(own) + 1, most + 1, 3))  # The last entries are for no segment, and for the origin.
+    for row, antennas in zip(positions, own, strict=False):
+        row[: len(antennas)] = antennas
+    a, b = np.minimum(rows.antenna_a, most), np.minimum(rows.antenna_b, most)
+    return positions[rows.segment_a, a], positions[rows.segment_b, b]
+
+
 def ends_of(store: MeasurementStore, kind: str, rows: Rows, until: float) -> Ends:
     """Return the end points of measurements: the antennas for distances, and the body frames for bearings.
 
@@ -36,7 +47,7 @@ def ends_of(store: MeasurementStore, kind: str, rows: Rows, until: float) -> End
     if not measures_distance(kind):
         return Ends(at_a, at_b, height, rows.sigma)
     if store.configuration.antennas:
-        a, b = store.antennas(rows)
+        a, b = antennas_of(store, rows)
         at_a[:, :2], at_b[:, :2] = se2.transform(at_a, a[:, :2]), se2.transform(at_b, b[:, :2])
         height += a[:, 2] - b[:, 2]
     for key, number in store.numbers.items():

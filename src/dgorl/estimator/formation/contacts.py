@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from dgorl import _core
 from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.component import Step
@@ -61,8 +62,8 @@ def contacts(
         ranges.append(distances(kind, rows.value, path_loss))
     if not pairs:
         return {}
-    found = _by_pair(np.concatenate(pairs), np.concatenate(stamps), np.concatenate(ranges))
-    return {(keys[pair // len(keys)], keys[pair % len(keys)]): contact for pair, contact in found}
+    found = _core.summarize_pairs(np.concatenate(pairs), np.concatenate(stamps), np.concatenate(ranges))
+    return {(keys[pair // len(keys)], keys[pair % len(keys)]): Contact(*summary) for pair, summary in found}
 
 
 def _poses(
@@ -83,26 +84,6 @@ def _poses(
         return [], [], []
     pairs, stamps, ranges = zip(*rows, strict=True)
     return [np.array(pairs)], [np.array(stamps)], [np.array(ranges)]
-
-
-def _by_pair(pair: NDArray[np.int64], stamp: Array, distance: Array) -> list[tuple[int, Contact]]:
-    """Summarize the measurements of each pair of trajectories, which ``pair`` identifies by an integer code.
-
-    Negative codes are skipped, and the median ignores NaN distances.
-    """
-    order = np.lexsort((distance, pair))  # NaN sorts last within each pair.
-    order = order[int((pair < 0).sum()) :]
-    if not len(order):
-        return []
-    pair, stamp, distance = pair[order], stamp[order], distance[order]
-    start = np.flatnonzero(np.concatenate([[True], pair[1:] != pair[:-1]]))
-    count = np.diff(np.concatenate([start, [len(pair)]]))
-    range_count = np.add.reduceat(~np.isnan(distance), start)
-    least, most = start + np.maximum(range_count - 1, 0) // 2, start + range_count // 2
-    median = (distance[least] + distance[np.minimum(most, len(distance) - 1)]) / 2
-    first, last = np.minimum.reduceat(stamp, start), np.maximum.reduceat(stamp, start)
-    columns = (column.tolist() for column in (pair[start], count, first, last, range_count, median))
-    return [(p, Contact(n, f, e, m if t else None)) for p, n, f, e, t, m in zip(*columns, strict=True)]
 
 
 def linked_sets(

@@ -180,17 +180,15 @@ class DeadReckoning:
         return Step(motion, twist, added, noise)
 
     def _find_anchor(self, segment: Segment, stamp: float, model: Array) -> Anchor | None:
-        core, reported = segment.core, stamp - self._sensors.calibration.value("lag", segment.key.robot)
-        until, forecast = core.covered_until(reported), None
+        core, robot, forecast = segment.core, segment.key.robot, None
+        until = core.covered_until(reported := stamp - self._sensors.calibration.value("lag", robot))
         if until == -inf:
             return None
         if until < reported:
-            calibration = self._motion_calibration(segment.key.robot)
+            calibration = self._motion_calibration(robot)
             ends = [_core.propagate([core], t, model, _ORIGIN, _CERTAIN, calibration)[0][0] for t in (until, reported)]
             forecast = se2.between(*ends), core.prediction_covariance(min(stamp, reported), model)
-        twist = self._sensors.calibration.scale_twist(
-            segment.key.robot, core.last_twist(reported), core.uses_gyro(reported)
-        )
+        twist = self._sensors.calibration.scale_twist(robot, core.last_twist(reported), core.uses_gyro(reported))
         turn, sigmas = _measure_gyro_turn(core, until), core.predicted_sigmas(stamp, model)
         return Anchor(segment.key, until, forecast, turn, twist, sigmas, is_missing(segment, stamp))
 

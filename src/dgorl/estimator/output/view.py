@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from functools import cached_property, partial
 from math import hypot, inf, radians, sqrt
@@ -68,12 +68,10 @@ class View:
         self._contradicted: Collection[str] = state.contradicted if state else ()
         relative = state.relative(own) if state and own else {}
         self._relative: Peers = {key: limit_to_uniform_heading(seen) for key, seen in relative.items()}
-        self._hypothesis_set = next(
-            (c for c in team.hypothesis_sets if any(own in state.members for _, state in c.hypotheses)), None
-        )
-        self._possible: Sequence[tuple[float, Peers]] = []
-        if self._hypothesis_set is not None and own is not None:
-            self._possible = [(p, s.relative(own)) for p, s in self._hypothesis_set.hypotheses if own in s.members]
+        sets = [each for each in team.hypothesis_sets if any(own in s.members for _, s in each.hypotheses)]
+        self._hypothesis_set = sets[0] if sets else None
+        hypotheses = sets[0].hypotheses if sets else ()
+        self._possible = [(p, s.relative(own)) for p, s in hypotheses if own and own in s.members]
 
     def estimate(self) -> Estimate:
         """Return the estimate, with an entry for every peer that any measurement has named."""
@@ -99,7 +97,8 @@ class View:
             peers[WORLD] = self._with_pose(None, seen, *self._classify(seen), 0.0)
         if store.heights:
             peers = {name: self._with_height(name, peer) for name, peer in peers.items()}
-        peers |= self._with_range_bounds(peers)
+        if store.tables["range"].newest > -inf:
+            peers |= self._with_range_bounds(peers)
         graph = partial(optimized_graph, self._robot, self._own, self._state, self._relative)
         about_team = dict(store.rejected), graph, team.clocks, team.formation
         estimate = Estimate(self._robot, self._now, peers, *about_team, twist=self._twist, stalled=self._is_stalled)

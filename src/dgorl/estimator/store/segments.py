@@ -163,7 +163,7 @@ class Trajectory:
     def _update_segments(self) -> None:
         if (cores := self.core.segments) != [each.core for each in self.segments]:
             self.segments = [Segment(SegmentKey(self.robot, t.epoch, t.begin, self.beacon), t) for t in cores]
-            self.cores = {each.key: each.core for each in reversed(self.segments)}
+            self.cores = {each.key: each.core for each in self.segments}
 
 
 def motion_values(motion: Motion) -> Array:

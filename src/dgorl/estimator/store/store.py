@@ -8,7 +8,6 @@ from __future__ import annotations
 import bisect
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from copy import copy
 from dataclasses import replace
 from functools import partial
 from itertools import chain, filterfalse, starmap
@@ -44,7 +43,6 @@ from dgorl.measurements import (
     YawRate,
     known_at,
 )
-from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.gyro_check import Context
 from dgorl.sensing.kinds import BY_CLASS, KINDS, OPTIONAL, Kind
@@ -108,9 +106,7 @@ class MeasurementStore:
 
     def leaving_out(self, rows: LeftOut) -> MeasurementStore:
         """Return a view of the same measurements whose factor graphs omit these rows, instead of the present ones."""
-        view = copy(self)
-        view.sensors = replace(self.sensors, left_out=rows)
-        return view
+        return self.with_calibration(replace(self.sensors, left_out=rows))
 
     def add(self, measurement: Measurement) -> None:
         """Queue a local or received measurement. Measurements may arrive in any order, and duplicates are harmless."""
@@ -268,16 +264,6 @@ class MeasurementStore:
     def horizon(self, now: float) -> float:
         """Return the time in seconds of the oldest measurements that can still initialize robots at ``now``."""
         return -inf if self.configuration.window == "all" else now - self.configuration.history
-
-    def antennas(self, rows: Rows) -> tuple[Array, Array]:
-        """Return the positions (M, 3) of the two antennas of each measurement, in meters in the robots' body frames."""
-        own = [list(self.mounted(key.robot).values()) for key in self.numbers]
-        most = max(map(len, self._antennas.values()), default=1)
-        positions = np.zeros((len(own) + 1, most + 1, 3))  # The last entries are for no segment, and for the origin.
-        for row, antennas in zip(positions, own, strict=False):
-            row[: len(antennas)] = antennas
-        a, b = np.minimum(rows.antenna_a, most), np.minimum(rows.antenna_b, most)
-        return positions[rows.segment_a, a], positions[rows.segment_b, b]
 
     def mounted(self, robot: str) -> Mapping[str, Place]:
         """Return a robot's antenna positions in meters in its body frame, ordered by antenna index."""

@@ -14,6 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dgorl import Bearing, Configuration, Displacement, Height, Odometry, Range, RelativePose, Rssi
+from dgorl.comparison.baselines.ends import antennas_of
 from dgorl.configuration import merge
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
@@ -66,7 +67,7 @@ def contents(store: MeasurementStore) -> list[object]:
         values = [columns.stamp, columns.value, columns.sigma, columns.keyframe_a, columns.offset_a, columns.offset_b]
         values += [
             *(own.at(columns.stamp, 2.0) for _, own in sorted(store.heights.items())),
-            *store.antennas(columns),
+            *antennas_of(store, columns),
         ]
         rows.append((kind, ends, [np.asarray(value).tobytes() for value in values]))
     stamps = np.arange(0.0, 4.0, 0.1)
