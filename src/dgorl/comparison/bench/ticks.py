@@ -121,9 +121,10 @@ def _replay(log: Log, contenders: Mapping[str, _Estimator]) -> tuple[dict[str, A
         upto = taken
         while upto < len(measurements) and known_at(measurements[upto]) <= now:
             upto += 1
-        if now > WARM_UP_S:
-            references.append(reference_ms())
         for name, contender in contenders.items():
+            if now > WARM_UP_S:
+                # This evicts shared code from the caches, which would otherwise favor the later estimators.
+                references.append(reference_ms())
             began = time.process_time()
             for measurement in measurements[taken:upto]:
                 contender.add(measurement)
@@ -135,7 +136,11 @@ def _replay(log: Log, contenders: Mapping[str, _Estimator]) -> tuple[dict[str, A
         taken = upto
     gc.unfreeze()
     times = {name: np.array(each) for name, each in spent.items()}
-    return times, {name: np.array(each) for name, each in errors.items()}, np.array(references)
+    return (
+        times,
+        {name: np.array(each) for name, each in errors.items()},
+        np.reshape(references, (-1, len(spent))).mean(1),
+    )
 
 
 def _errors(log: Log, estimate: Estimate, k: int) -> list[float]:
