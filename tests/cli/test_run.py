@@ -62,6 +62,16 @@ def test_ranges_and_bearings_give_accurate_estimates(results: Path) -> None:
     assert team["coverage_95"] > 0.8
 
 
+def test_the_supplied_settings_of_a_summary_repeat_its_run(dgorl, small, tmp_path):
+    (tmp_path / "first.yaml").write_text("priors: {speed_scale: 0.05}")
+    options = "run", small, "--initial", "known", "--no-report", "--json"
+    summary = json.loads(dgorl(*options, "--config", tmp_path / "first.yaml", "--out", tmp_path / "first").stdout)
+    assert summary["supplied_settings"]["priors"] == {"speed_scale": 0.05}
+    (tmp_path / "again.yaml").write_text(yaml.safe_dump(summary["supplied_settings"]))
+    assert dgorl(*options, "--config", tmp_path / "again.yaml", "--out", tmp_path / "again").returncode == 0
+    assert files(tmp_path / "again/relative") == files(tmp_path / "first/relative")
+
+
 def test_with_json_stdout_holds_only_the_summary(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     done = dgorl("run", small, "--out", tmp_path, "--json", "--no-report", "--ego", "r2", "--ego", "r3")
     summary = json.loads(done.stdout)

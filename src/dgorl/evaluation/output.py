@@ -20,7 +20,7 @@ import msgspec
 import numpy as np
 
 import dgorl
-from dgorl.configuration import Configuration
+from dgorl.configuration import Configuration, supplied_settings
 from dgorl.errors import DgorlError
 from dgorl.estimate import TeamCalibration, TeamFormation, TeamPose
 from dgorl.evaluation.exchanges import summarize_exchanges
@@ -101,6 +101,7 @@ def write(
         **_distribution(records, configuration),
         "process": {"cpu_s": time.process_time(), "peak_rss_mb": peak_rss_mb()},
         "configuration": as_dict(configuration),
+        "supplied_settings": supplied_settings(configuration),
         "versions": versions(),
     }
     text = json.dumps(summary, indent=2, ensure_ascii=False, allow_nan=False)
