@@ -88,7 +88,8 @@ class Smoothed:
                 changes["twist"], changes["stalled"] = group.motion_of(live.robot, update)
         others = {name: self._without_faults(live, name) for name in live.peers if name not in smoothed}
         peers = {name: smoothed.get(name) or others[name] for name in {**live.peers, **smoothed}}
-        calibration = self.calibration and replace(self.calibration, stamp=checkpoint_due(live.stamp))
+        stamp = max(checkpoint_due(live.stamp), self.live[0].stamp)
+        calibration = self.calibration and replace(self.calibration, stamp=stamp)
         return replace(live, peers=peers, calibration=calibration, maneuvers={}, **changes)
 
     def _without_faults(self, live: Estimate, name: str) -> PeerEstimate:

@@ -222,3 +222,9 @@ def test_the_live_updates_of_a_smoothed_log_keep_no_estimator_state() -> None:
     smoothed = dgorl.smooth(simulate(Scenario(robots=2, area=8.0, steps=12, sensors=("range",))))
     assert count_states() == before
     assert smoothed.live[-1].estimates["r1"]["r2"].resolve_by
+
+
+def test_the_smoothed_calibration_is_never_dated_before_the_first_update():
+    smoothed = dgorl.smooth(simulate(Scenario(robots=2, area=8.0, steps=14, sensors=("range",))), initial="known")
+    stamps = [tick.estimates["r1"].calibration.stamp for tick in smoothed]
+    assert list(dict.fromkeys(stamps)) == [0.5, 5.0]
