@@ -325,9 +325,12 @@ class TeamCalibration:
     ranges. ``lever_arm`` and ``lever_arm_left`` (m) are the sensors' forward and leftward offsets from the robot's
     center. ``rssi_at_1m`` (dBm) and ``path_loss_exponent`` are absolute values.
 
-    ``noise`` holds, for each source, the true standard deviation divided by the assumed one. ``covariance`` (p, p) is
-    that of the parameters, and is None in a live robot's report. ``odometry`` names each robot's declared odometry
-    type. Without one, or if the noise is larger than that type's, it is ``generic``, ``poor`` or ``very_poor``.
+    ``noise`` holds, for each source, the true standard deviation divided by the assumed one. ``odometry`` names each
+    robot's declared odometry type. Without one, or if the noise is larger than that type's, it is ``generic``, ``poor``
+    or ``very_poor``.
+
+    ``covariance`` (p, p) has the order of ``parameters``, and is None in a live robot's report. It can be singular,
+    because the offset of a pair is the sum of two radios' offsets.
     """
 
     stamp: float

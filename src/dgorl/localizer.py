@@ -372,6 +372,7 @@ class Localizer:
     def add(self, measurement: Measurement, clock: ClockKey | None = None) -> None:
         """Add a measurement of any robot. The order does not matter, duplicates are ignored, and nothing is computed.
 
+        If measurements keep arriving more than 10 s late, they take effect only every 5 s of ``now``.
         ``clock`` is deprecated. It names the clock of the timestamps, which only a team with estimated clocks uses.
         """
         if clock is not None:

@@ -44,7 +44,8 @@ SOLVER_LEGEND = (
     "other solvers run just enough iterations to reach the optimum. GTSAM's graph is built in Python.\n"
 )
 UPDATE_LEGEND = (
-    "The mean includes the checkpoints every 5 s. RMSE is for the relative positions of the peers. With "
+    "The mean includes the checkpoints every 5 s, and each ÷ dgorl compares the column to its left. gtsam is GTSAM's "
+    "fixed-lag smoother. RMSE is for the relative positions of the peers. With "
     "calibration: false, DGORL trusts the configured sensor models, as GTSAM does here.\n"
 )
 CYCLES = 2.0
@@ -55,7 +56,7 @@ SMALL_COMPUTER_LEGEND = (
 )
 BASELINE_LEGEND = (
     "Values are medians over the graphs. The unit ref is the time of a fixed reference calculation in the same run, "
-    "and M stands for millions.\n"
+    "and M is a million instructions. With --gate, a ratio above the noise limit is an error.\n"
 )
 
 
@@ -68,7 +69,7 @@ class Options:
 
     These time the solver on a graph of robots x keyframes: 5x10, 5x60, 5x100, 20x20, 20x60, 50x20-dense,
     50x20-clusters, 50x20-sparse. These time one robot's updates: tick-5-rssi, tick-5-range, tick-20-range,
-    tick-20-sparse.
+    tick-20-sparse. The first team measures RSSI, and the others UWB ranges.
     """
     peers: tuple[Annotated[Literal["g2o", "gtsam", "none"], arg()], ...] = ("g2o", "gtsam")
     """The libraries that DGORL is compared with."""
