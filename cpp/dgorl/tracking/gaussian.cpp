@@ -17,8 +17,8 @@ DGORL_INLINE void add_scaled(double* __restrict to, const double* __restrict fro
   for (int k = 0; k < count; ++k) to[k] += factor * from[k];
 }
 
-// Applies a form to `count` rows that lie `step` apart, and writes up to three further numbers. A single sum
-// would wait for each of its additions.
+// Applies a form to `count` rows that lie `step` apart. It computes four sums at once, which hides the
+// latency of the additions, so `out` needs room for `count` rounded up to a multiple of four.
 DGORL_INLINE void apply_to_rows(const LinearForm& form, const double* rows, int step, int count,
                                 double* out) {
   for (int i = 0; i < count; i += 4) {

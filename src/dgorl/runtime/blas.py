@@ -54,8 +54,9 @@ class _OneThread(ContextDecorator):
     def __exit__(self, *exception: object) -> None:
         with self._lock:
             self._users -= 1
-            for library, count in () if self._users else self._limited:
-                _set_threads(library, count)
+            if not self._users:
+                for library, count in self._limited:
+                    _set_threads(library, count)
 
 
 def _set_threads(library: Any, count: int) -> None:

@@ -88,7 +88,10 @@ def once(compute: Callable[[], V]) -> Callable[[], V]:
 
 
 class cached(Generic[V]):
-    """A ``cached_property`` that computes no deferred field. It takes no lock, so two threads may both compute it."""
+    """A ``cached_property`` that computes no deferred field. It takes no lock, so two threads may both compute it.
+
+    :func:`changed` would copy its value, so it must not be used in a class whose instances that function changes.
+    """
 
     def __init__(self, compute: Callable[[Any], V]) -> None:
         self._compute, self.__doc__ = compute, compute.__doc__
