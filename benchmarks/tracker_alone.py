@@ -16,7 +16,7 @@ from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import load_into_core
 from dgorl.estimator.store.segments import WORLD_KEY
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.model import build_model, judge_sensors
 from dgorl.estimator.tracking.statistics import TrackerStatistics
@@ -40,7 +40,7 @@ class Case:
     """The measurements of a log, its initial poses, and its true relative poses (T, n, n, 3) at the ``times``."""
 
     platform: str
-    store: MeasurementStore
+    view: MeasurementView
     start: Component
     times: Array
     truth: Array
@@ -68,8 +68,8 @@ def load(folder: Path) -> Case:
     for measurement in log.measurements:
         team.add(measurement)
     team.receive(end)
-    store = team.history.with_calibration(Checkpoint(begin).sensors(team.configuration))
-    segments = [store.trajectories[robot].segments[0] for robot in sorted(log.robots) if robot in store.trajectories]
+    view = team.history.view.with_sensors(Checkpoint(begin).sensors(team.configuration))
+    segments = [view.trajectories[robot].segments[0] for robot in sorted(log.robots) if robot in view.trajectories]
     truths = [log.truth[each.key.robot].T for each in segments]
     first = np.ceil(max([*(each.key.begin for each in segments), *(t[0] for t, *_ in truths)], default=end))
     times = np.arange(
@@ -81,13 +81,13 @@ def load(folder: Path) -> Case:
     poses, keyframe = poses.transpose(2, 0, 1), floor(first * KEYFRAMES_PER_SECOND)
     paths = {each.key: PoseSequence(keyframe, poses[:1, k]) for k, each in enumerate(segments)}
     relative = se2.between(poses[1:, :, None], poses[1:, None])
-    return Case(folder.resolve().parent.name, store, Component({**paths, WORLD_KEY: WORLD_POSES}), times[1:], relative)
+    return Case(folder.resolve().parent.name, view, Component({**paths, WORLD_KEY: WORLD_POSES}), times[1:], relative)
 
 
 def score(case: Case, statistics: TrackerStatistics) -> Result:
     """Track a team with these statistics, and score the position of each robot as each other one sees it."""
     poses, covariances = _track(case, statistics)
-    is_peer, limits = ~np.eye(poses.shape[1], dtype=bool), case.store.given.status
+    is_peer, limits = ~np.eye(poses.shape[1], dtype=bool), case.view.given.status
     error, covariance = (poses - case.truth)[:, is_peer, :2], covariances[:, is_peer, :2, :2]
     distance, spreads = np.linalg.norm(error, axis=-1), np.linalg.eigvalsh(covariance)
     squared = np.einsum("...i,...ij,...j", error, np.linalg.inv(covariance), error)
@@ -106,14 +106,14 @@ def score(case: Case, statistics: TrackerStatistics) -> Result:
 
 def _track(case: Case, statistics: TrackerStatistics) -> tuple[Array, Array]:
     """Return the published relative poses (T, n, n, 3) and their covariances (T, n, n, 3, 3)."""
-    store, start, keys = case.store, case.start, case.start.segments
-    circumstances = judge_sensors(store, start.start + CHECKPOINT_INTERVAL)
-    model = build_model(store.given, keys, circumstances, {}, statistics=statistics)
-    loaded, count = load_into_core(store, start), len(keys)
+    view, start, keys = case.view, case.start, case.start.segments
+    circumstances = judge_sensors(view, start.start + CHECKPOINT_INTERVAL)
+    model = build_model(view.given, keys, circumstances, {}, statistics=statistics)
+    loaded, count = load_into_core(view, start), len(keys)
     poses = np.concatenate([path.poses[0] for path in start.sequences.values()])
     covariance = np.diag([START_SIGMA**2] * 3 * count + [0.0] * 3)
     core = _core.Tracker(model.core, loaded, model.roles, poses, covariance, start.start)
-    track, seen = Track(start.start, model, core, start.sequences, 0, (), store.sensors.left_out), []
+    track, seen = Track(start.start, model, core, start.sequences, 0, (), view.sensors.left_out), []
     for now in case.times.tolist():
         run = Run(track, now, loaded, track.core.run(loaded, now))
         mean, joint = run.core.publish(loaded)[0]

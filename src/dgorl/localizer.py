@@ -11,7 +11,7 @@ The estimate is a pure function of the accepted measurements, the configuration 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from functools import partial
+from functools import cache, partial
 from numbers import Real
 from threading import RLock
 from typing import NoReturn
@@ -33,11 +33,11 @@ from dgorl.estimator.output.slow_odometry import Timestamps, find_estimate_time
 from dgorl.estimator.output.team_frame import TeamFrame, current_segment
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.updates import Updates
-from dgorl.estimator.output.view import View
+from dgorl.estimator.output.view import RobotView
 from dgorl.estimator.output.world_view import view_from_world
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.store.subset import restrict_store
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import (
     DELAY,
     LATE,
@@ -49,7 +49,7 @@ from dgorl.estimator.times import (
 )
 from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Measurement, RelativePose
 from dgorl.runtime.blas import one_blas_thread
-from dgorl.runtime.deferred import changed, defer, once
+from dgorl.runtime.deferred import changed, defer
 from dgorl.runtime.resources import FORMATION, OPTIMISATION, stage
 from dgorl.sensing.corrections import Corrector, warn_of_unknown_names
 from dgorl.sensing.faults import SensorFault
@@ -99,13 +99,13 @@ class Team:
         self._defers_until = -np.inf
         """Updates before this time in seconds defer the measurements that would change their checkpoint."""
         self._around = around
-        self._near: tuple[frozenset[str], MeasurementStore] | None = None
+        self._near: tuple[frozenset[str], MeasurementView] | None = None
         """The robots of the last requested neighborhood and their measurements.
 
         It is cleared when more are accepted.
         """
         self._cache = CheckpointCache(self.history, self._around)
-        self._successions = Successions(self.history, self._past_update)
+        self._successions = Successions(self.history.view, self._past_update)
         self._last_checkpoint = -np.inf
         self._latest: tuple[float, TeamNow] | None = None
         """The time and result of the last update, which the robots that share this team request in turn."""
@@ -169,7 +169,7 @@ class Team:
             return
         g = checkpoint_due(now)
         near = self._latest[1].members if self._latest is not None else None
-        trajectories = (self.history if near is None else self._among(near)).trajectories
+        trajectories = self._among(near).trajectories
         ends = [trajectory.segments[-1].end for trajectory in trajectories.values() if trajectory.segments]
         if all(end >= g or end < g - LATE for end in ends):
             self._updates_of(self._cache.checkpoint(g))
@@ -188,7 +188,7 @@ class Team:
         """
         _check_time(now)
         self.receive(now)
-        return find_estimate_time(self.history, robot, now)
+        return find_estimate_time(self.history.view, robot, now)
 
     def update(self, now: float) -> TeamNow:
         """Return the state of the team at the time ``now`` in seconds. Raises ValueError if that is not a time."""
@@ -214,27 +214,30 @@ class Team:
         checkpoint = self._cache.checkpoint(g)
         with stage(OPTIMISATION):
             # No neighborhood has been chosen before the first checkpoint, or while few robots were known.
-            if self._around is not None and checkpoint.members is None and self.history.exceeds_neighborhood:
-                checkpoint, _ = restrict_to_neighborhood(checkpoint, self.history, self._around, now)
+            if self._around is not None and checkpoint.members is None and self.history.view.exceeds_neighborhood:
+                checkpoint, _ = restrict_to_neighborhood(checkpoint, self.history.view, self._around, now)
             return self._updates_of(checkpoint).at(self._among(checkpoint.members), now)
 
     def view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         """Return the estimate in the frame of one robot, or of the world."""
         if robot == WORLD:
             return view_from_world(self._among(state.members), state, now)
-        estimate = View(self._among(state.members), state, robot, now).estimate()
-        if (own := current_segment(self.history, robot, now)) is None or is_missing(own, now):
+        estimate = RobotView(self._among(state.members), state, robot, now).estimate()
+        if (own := current_segment(self.history.view, robot, now)) is None or is_missing(own, now):
             estimate = changed(estimate, maneuvers={})  # Nothing is known to be safe while the robot's motion is not.
-        found = self.frame.locate(self.history, state, estimate)
+        found = self.frame.locate(self.history.view, state, estimate)
         if found in (TeamFrameStatus.NO_REFERENCE, TeamFrameStatus.NOT_LOCATED):
-            needed = {robot, None if self.frame.is_world(self.history, now) else self.frame.reference(self.history)}
+            needed = {
+                robot,
+                None if self.frame.is_world(self.history.view, now) else self.frame.reference(self.history.view),
+            }
             found = TeamFrameStatus.INTERNAL_ERROR if any(key.robot in needed for key in state.failed) else found
             found = self._successions.locate(self.frame, state, estimate) or found
         elif callable(found) and self._successions.excludes(self.frame, state, estimate):
             found = TeamFrameStatus.NOT_LOCATED
         if isinstance(found, TeamFrameStatus):
             return changed(estimate, _frame_loss=found)
-        get = once(found)
+        get = cache(found)
         return defer(
             estimate,
             team_pose=lambda: pose if isinstance(pose := get(), TeamPose) else None,
@@ -242,11 +245,11 @@ class Team:
         )
 
     @one_blas_thread
-    def _past_update(self, stamp: float) -> tuple[MeasurementStore, TeamNow, Sensors]:
+    def _past_update(self, stamp: float) -> tuple[MeasurementView, TeamNow, Sensors]:
         """Repeat the update at ``stamp`` seconds with all accepted data, without disturbing the present ones."""
         checkpoint = self._cache.checkpoint(checkpoint_due(stamp))
-        store = self._among(checkpoint.members)
-        return store, Updates(checkpoint, store).at(store, stamp), checkpoint.sensors(self.configuration)
+        view = self._among(checkpoint.members)
+        return view, Updates(checkpoint, view).at(view, stamp), checkpoint.sensors(self.configuration)
 
     @property
     def checkpoint(self) -> Checkpoint | None:
@@ -260,18 +263,20 @@ class Team:
         """
         checkpoint = self.checkpoint
         assert checkpoint is not None
-        store, sensors = self._among(checkpoint.members), checkpoint.sensors(self.configuration)
+        view, sensors = self._among(checkpoint.members), checkpoint.sensors(self.configuration)
         offsets = {robot: clock.offset for robot, clock in estimate.clocks.items()} if recent else {}
-        stalled = [name for name, peer in estimate.peers.items() if peer.stalled] + [estimate.robot] * estimate.stalled
-        reckoning = DeadReckoning(store, sensors, estimate.stamp, recent or self._recent, offsets, stalled)
+        stalled = [name for name, peer in estimate.peers.items() if peer.stalled]
+        if estimate.stalled:
+            stalled.append(estimate.robot)
+        reckoning = DeadReckoning(view, sensors, estimate.stamp, recent or self._recent, offsets, stalled)
         return Predictor(estimate, self.configuration, reckoning)
 
-    def _among(self, members: frozenset[str] | None) -> MeasurementStore:
-        """Return the measurement store restricted to the named robots, or the whole store if ``members`` is None."""
+    def _among(self, members: frozenset[str] | None) -> MeasurementView:
+        """Return the measurements among the named robots, or all measurements if ``members`` is None."""
         if members is None:
-            return self.history
+            return self.history.view
         if self._near is None or self._near[0] != members:
-            self._near = members, restrict_store(self.history, members)
+            self._near = members, self.history.view.among(members)
         return self._near[1]
 
     def _updates_of(self, checkpoint: Checkpoint) -> Updates:
@@ -329,7 +334,7 @@ class Team:
         if due:
             self._recent.keep(now - LATE)
         if due and window != "all":
-            self.frame.forget(self.history, before)
+            self.frame.forget(self.history.view, before)
             self.history.forget(before)
 
 

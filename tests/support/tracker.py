@@ -18,8 +18,8 @@ def component_of(measurements, kind="range", *, kernel=_core.NONE, has_world=Fal
     store = MeasurementStore(Configuration())
     store.extend(measurements)
     store.accept(60.0, checkpoint_due=True)
-    component = _core.Component(has_world, store.motion, (-40.0, 3.0))
-    for segment, y in zip(store.segments, (0.0, 3.0), strict=True):
+    component = _core.Component(has_world, store.view.motion, (-40.0, 3.0))
+    for segment, y in zip(store.view.segments, (0.0, 3.0), strict=True):
         component.add_member(segment.core, first, np.tile([0.0, y, 0.0], (count, 1)), False, None, (1.0, 1.0, 1.0), [])
     component.add_measurements(store.tables[kind].core, kind, 1.0, kernel, 1.0, 1.0, UNCORRECTED)
     return component

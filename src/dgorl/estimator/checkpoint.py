@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from math import inf
-from typing import NamedTuple
 
 from dgorl.configuration import Configuration
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.calibration.priors import typical_rssi_noise
+from dgorl.estimator.challenges.schedule import Challenged
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.graph.component import Component, Group
 from dgorl.estimator.health.state import Health
@@ -17,21 +17,12 @@ from dgorl.estimator.sensors.accidents import Accidents, revise_accidents
 from dgorl.estimator.sensors.models import Calibration, Sensors, Source
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import window_start
 from dgorl.estimator.tracking.follow import Follower, left_out_of
 from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
-
-
-class Challenged(NamedTuple):
-    """When a component was last challenged, how long until the next time, and when its innovations last fitted (s)."""
-
-    stamp: float
-    wait: float
-    fitted: float
-    has_doubted: bool = False
-    """Whether the tracker has had doubts since the last challenge."""
 
 
 @dataclass(frozen=True)
@@ -88,7 +79,12 @@ class Checkpoint:
     @property
     def best_components(self) -> list[Component]:
         """The trajectories of each component, followed by the best hypotheses for the other robots."""
-        return [*self.components, *(hypothesis_set.hypotheses[0].component for hypothesis_set in self.hypothesis_sets)]
+        return [*self.components, *self.untracked_components]
+
+    @property
+    def untracked_components(self) -> list[Component]:
+        """The best hypothesis of each hypothesis set."""
+        return [each.hypotheses[0].component for each in self.hypothesis_sets]
 
     def with_accidents_of(self, tracks: Iterable[Track], horizon: float) -> Checkpoint:
         """Return the checkpoint with the verdict of some tracks, and no accidents before ``horizon`` seconds."""
@@ -125,6 +121,10 @@ class Checkpoint:
             self._follower.append(Follower(self.stamp, self.tracks, low, self.health.valid_from, self.alone))
         return self._follower[0]
 
+    def applied_to(self, view: MeasurementView) -> MeasurementView:
+        """Return the view with the sensor models of this checkpoint."""
+        return view.with_sensors(self.sensors(view.given))
+
     def sensors(self, configuration: Configuration) -> Sensors:
         """Return the calibration and noise levels with which factor graphs are built after this checkpoint."""
         if not self._sensors:
@@ -132,9 +132,11 @@ class Checkpoint:
                 (kind,): each.white + TRACKING.correlated_measurements * each.slow / each.stated
                 for kind, each in self.noise.items()
             }
-            rssi, share = self.noise.get("rssi"), 0.0
+            rssi = self.noise.get("rssi")
+            share = 0.0
             if rssi is not None:
-                factors["rssi",], share = rssi.total, 1.0 - rssi.white / rssi.total
+                factors["rssi",] = rssi.total
+                share = 1.0 - rssi.white / rssi.total
             elif self.has_shadowing or configuration.radio.reciprocity is None:
                 fading, shadowing = typical_rssi_noise(configuration)
                 factors["rssi",] = (fading + shadowing) / configuration.radio.sigma_db**2

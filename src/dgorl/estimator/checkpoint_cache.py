@@ -24,7 +24,8 @@ class CheckpointCache:
     """
 
     def __init__(self, store: MeasurementStore, ego: str | None = None) -> None:
-        self._store, self._ego = store, ego
+        self._store = store
+        self._ego = ego
         self._checkpoints: dict[float, Checkpoint] = {}
         self._neighborhoods: dict[float, Checkpoint] = {}
         """Only the ``members`` of the old checkpoints that are not kept. They show whom late data can affect."""
@@ -41,7 +42,7 @@ class CheckpointCache:
             checkpoint.follower(self._store.configuration).invalidate(since)
         if (
             self._ego is not None
-            and self._store.exceeds_neighborhood
+            and self._store.view.exceeds_neighborhood
             and self._earliest <= since <= max(self._checkpoints, default=-inf)
         ):
             checkpoints = [checkpoint for _, checkpoint in sorted((self._neighborhoods | self._checkpoints).items())]
@@ -55,7 +56,8 @@ class CheckpointCache:
 
         Most other old ones go too, because a mixture is large. Very late data recomputes them from those that remain.
         """
-        kept, step = {g: each for g, each in self._checkpoints.items() if g >= before}, OLD_CHECKPOINT_INTERVAL
+        kept = {g: each for g, each in self._checkpoints.items() if g >= before}
+        step = OLD_CHECKPOINT_INTERVAL
         recent = max(kept, default=-inf) - step
         self._checkpoints = {
             g: each for g, each in kept.items() if g >= recent or g % step == 0.0 or g - g % step not in kept
@@ -86,7 +88,9 @@ class CheckpointCache:
             quiet = self._quiet_until(checkpoint, g)
             with stage(OPTIMISATION):
                 checkpoint = (
-                    advance(checkpoint, self._store, self._ego) if quiet is None else replace(checkpoint, stamp=quiet)
+                    advance(checkpoint, self._store.view, self._ego)
+                    if quiet is None
+                    else replace(checkpoint, stamp=quiet)
                 )
             self._checkpoints[checkpoint.stamp] = checkpoint
             for stamp, older in self._checkpoints.items():
@@ -100,7 +104,7 @@ class CheckpointCache:
         This lets the cache skip the optimizations within a long pause or a clock jump. Returns None if the next one
         must be run.
         """
-        following = self._store.next_odometry(checkpoint.stamp)
+        following = self._store.view.next_odometry(checkpoint.stamp)
         known = checkpoint.tracks or checkpoint.hypothesis_sets or checkpoint.alone
         if following < checkpoint.stamp + CHECKPOINT_INTERVAL or (known and self._store.configuration.window != "all"):
             return None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from itertools import combinations
 
 import numpy as np
@@ -11,7 +12,7 @@ from dgorl import se2
 from dgorl.configuration import Configuration, StatusLimits
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.graph.component import Component
-from dgorl.estimator.tracking.track import Run
+from dgorl.estimator.tracking.track import Run, Track
 
 Pair = tuple[str, str]
 """Two names in sorted order, of robots or of the world frame."""
@@ -38,6 +39,14 @@ def add_tag_jumps(counts: Mapping[Pair, int], runs: Sequence[Run], configuration
     return {**counts, **more} if more else counts
 
 
+def add_search_jumps(
+    checkpoint: Checkpoint, followed: Iterable[Track], previous: Checkpoint, limits: StatusLimits
+) -> Checkpoint:
+    """Return a checkpoint with the jumps from the ``followed`` tracks and the ``previous`` hypotheses to its poses."""
+    before = [*(track.component for track in followed), *previous.untracked_components]
+    return replace(checkpoint, jumps=count_jumps(checkpoint.jumps, before, checkpoint.best_components, limits))
+
+
 def count_jumps(
     counts: Mapping[Pair, int], before: Iterable[Component], after: Iterable[Component], limits: StatusLimits
 ) -> Mapping[Pair, int]:
@@ -47,7 +56,9 @@ def count_jumps(
     a search. A counter rises when a pair regains a relative pose that it had lost. It also rises when the pair's
     past pose is revised by more than the status ``limits``, which only a change of hypothesis does.
     """
-    earlier, counted, result = list(before), set[Pair](), dict(counts)
+    earlier = list(before)
+    counted = set[Pair]()
+    result = dict(counts)
     for component in _without_replaced(list(after)):
         continued = {pair for old in earlier for pair in _continued(old, component, limits)}
         names = sorted({key.robot for key in component.sequences})
@@ -72,9 +83,12 @@ def _continued(old: Component, new: Component, limits: StatusLimits) -> list[Pai
 
     Both estimates are compared at the newest keyframe of ``old``. A change beyond the status ``limits`` is a jump.
     """
-    names, then, now = [], [], []
+    names = []
+    then = []
+    now = []
     for key in sorted(old.sequences, key=lambda key: key.robot):
-        past, present = old.sequences[key], new.sequences.get(key)
+        past = old.sequences[key]
+        present = new.sequences.get(key)
         index = -1 if present is None else past.last - present.first
         if present is not None and 0 <= index < len(present.poses):
             names.append(key.robot)

@@ -15,6 +15,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from dgorl.ellipse import major_sigma
 from dgorl.estimate import ReasonCode, Status
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.se2 import Array, wrap
@@ -67,8 +68,7 @@ def nees(record: PairRecord) -> Array:
 
 def position_sigma(covariance: Array) -> Array:
     """Return the position standard deviation (T,) along the major axis of pose covariances (T, 3, 3)."""
-    a, b, c = covariance[:, 0, 0], covariance[:, 0, 1], covariance[:, 1, 1]
-    return np.asarray(np.sqrt((a + c) / 2 + np.hypot((a - c) / 2, b)))
+    return major_sigma(covariance[:, 0, 0], covariance[:, 0, 1], covariance[:, 1, 1])
 
 
 def bound_95(record: PairRecord) -> Array:

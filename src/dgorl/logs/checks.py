@@ -6,6 +6,7 @@ from bisect import bisect_right
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import replace
+from functools import cache
 from math import inf
 
 from dgorl.configuration import Configuration
@@ -13,7 +14,6 @@ from dgorl.estimator.sensors.gyro import GyroFusion
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Bearing, Measurement, Movement, Odometry, Range, YawRate, known_at
-from dgorl.runtime.deferred import once
 from dgorl.sensing.corrections import Corrector
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.gyro_check import Context
@@ -65,7 +65,7 @@ def _with_checked_gyros(
     """Return the corrected measurements and the constant gyro scales. Add to ``rejected`` and ``faults``."""
     corrector = Corrector(configuration)  # The estimator will see the corrected data, so those are checked.
     corrected = in_order(corrector.apply_all(measurements)) if configuration.corrections else measurements
-    team = once(lambda: CollectedData(configuration, corrected))
+    team = cache(lambda: CollectedData(configuration, corrected))
     fusions = {
         robot: GyroFusion(Context(motion_settings(configuration, robot), team, robot in assumed_mountings))
         for robot in sorted({m.robot for m in measurements if isinstance(m, YawRate)})

@@ -75,18 +75,6 @@ def defer(instance: T, **computations: Callable[[], object]) -> T:
     return instance
 
 
-def once(compute: Callable[[], V]) -> Callable[[], V]:
-    """Return a function that remembers the result of ``compute``. It is much cheaper to make than a ``cache``."""
-    results: list[V] = []
-
-    def get() -> V:
-        if not results:
-            results.append(compute())
-        return results[0]
-
-    return get
-
-
 class cached(Generic[V]):
     """A ``cached_property`` that computes no deferred field. It takes no lock, so two threads may both compute it.
 

@@ -80,7 +80,7 @@ class _Stretch:
         robots = [s for piece, s in self._paths.items() if not piece.key.beacon]
         self._has_past = any(s.first == first - margin for s in robots)
         self._has_future = any(s.last == last + margin for s in robots)
-        graph = solution.builder.build(solution.graph.store, self._paths, is_held=self._has_past or self._has_future)
+        graph = solution.builder.build(solution.graph.view, self._paths, is_held=self._has_past or self._has_future)
         self._keyframes = graph.window.problem.slots + graph.window.base
         fixed = (self._keyframes == first - margin) | (self._keyframes == last + margin)
         for piece, rows in graph.rows.items():
@@ -112,7 +112,7 @@ class _Stretch:
     def _is_far(self, a: Array, b: Array) -> bool:
         """Return whether two optima (N, 3) differ anywhere by more than the accuracy of a located peer."""
         distances = np.hypot(*(a - b)[self._graph.is_trusted, :2].T)
-        return bool(distances.max() > self._graph.store.configuration.status.accuracy)
+        return bool(distances.max() > self._graph.view.configuration.status.accuracy)
 
     def _hypothesis_guesses(self) -> list[Array]:
         """Return the replay's hypotheses that agree best with the solution where the stretch is confirmed again."""

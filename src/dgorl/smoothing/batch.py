@@ -21,7 +21,7 @@ from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.sensors.models import Calibration, ParameterEvidence, Sensors, Source
 from dgorl.estimator.sensors.range import OFFSET
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.runtime.blas import one_blas_thread
 from dgorl.smoothing.calibration import estimate_parameters, hold_in_pair
 from dgorl.smoothing.causal import Paths
@@ -53,7 +53,7 @@ class Solution:
 
     def find_evidence(self, select: Indices) -> ParameterEvidence | None:
         """Return the likelihood of the calibration, with the derivatives of the poses ``select`` (m,)."""
-        return find_evidence(self.graph.store, *self.linear, select)
+        return find_evidence(self.graph.view, *self.linear, select)
 
     @property
     def paths(self) -> Paths:
@@ -72,18 +72,18 @@ class Batch:
 
 @one_blas_thread
 def optimize_batch(
-    store: MeasurementStore, sensors: Sensors, priors: Priors, guesses: Sequence[tuple[GraphBuilder, Paths]]
+    view: MeasurementView, sensors: Sensors, priors: Priors, guesses: Sequence[tuple[GraphBuilder, Paths]]
 ) -> Batch:
     """Optimize the groups from their initial guesses and the calibration ``sensors``.
 
     A group whose graph leaves a pose undetermined is left out.
     """
-    configuration, levels, is_final = store.configuration, dict[Source, Level](), False
+    configuration, levels, is_final = view.configuration, dict[Source, Level](), False
     for rounds_left in reversed(range(SMOOTHING.max_rounds)):
         solutions = []
         for builder, paths in guesses:
             with suppress(Undetermined):
-                solutions.append(_solve(store.with_calibration(sensors), builder, paths, levels))
+                solutions.append(_solve(view.with_sensors(sensors), builder, paths, levels))
         if is_final or not rounds_left or not solutions or not configuration.calibration:
             break
         guesses = [(solution.builder, solution.paths) for solution in solutions]
@@ -98,9 +98,9 @@ def optimize_batch(
     return Batch(solutions, sensors, levels)
 
 
-def _solve(store: MeasurementStore, builder: GraphBuilder, paths: Paths, levels: Mapping[Source, Level]) -> Solution:
+def _solve(view: MeasurementView, builder: GraphBuilder, paths: Paths, levels: Mapping[Source, Level]) -> Solution:
     spreads = (sqrt(level.white / level.variance) for source, level in levels.items() if source[0] == "range")
-    graph = replace(builder.build(store, paths), spread=next(spreads, 1.0))
+    graph = replace(builder.build(view, paths), spread=next(spreads, 1.0))
     fit = graph.fit(is_rough=not levels)
     poses, linear = constrain(fit.window, fit.poses)
     return Solution(builder, graph, fit._replace(poses=poses), linear)

@@ -15,7 +15,7 @@ from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.graph.component import PoseSequence
 from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.smoothing.tuning import SMOOTHING
 
@@ -147,9 +147,9 @@ class CausalRun:
             for key, faults in found.items()
         }
 
-    def groups(self, store: MeasurementStore) -> list[Group]:
-        """Return the groups of pieces, the longest first. ``store`` holds the measurements of the whole log."""
-        pieces = _Pieces(store, self.faults())
+    def groups(self, view: MeasurementView) -> list[Group]:
+        """Return the groups of pieces, the longest first. ``view`` holds the measurements of the whole log."""
+        pieces = _Pieces(view, self.faults())
         accepted = [each for each in map(pieces.snapshot, self._accepted) if len(each.paths) + each.has_world > 1]
         members = [[*each.paths, *[WORLD_PIECE] * each.has_world] for each in accepted]
         numbers = {piece: k for k, piece in enumerate(sorted({piece for each in members for piece in each}))}
@@ -185,10 +185,10 @@ def _hypotheses_of(checkpoint: Checkpoint) -> list[tuple[float, _Sequences]]:
 class _Pieces:
     """Divides the segments of a whole log at their faults, and assigns the poses of checkpoints to these pieces."""
 
-    def __init__(self, store: MeasurementStore, faults: Mapping[SegmentKey, Sequence[Fault]]) -> None:
+    def __init__(self, view: MeasurementView, faults: Mapping[SegmentKey, Sequence[Fault]]) -> None:
         self._pieces: dict[str, list[tuple[float, Piece]]] = {}
         """The pieces of each robot in time order, each with the time from which checkpoints describe it."""
-        for key, core, *_ in store.segments:
+        for key, core, *_ in view.segments:
             own = [fault for other, each in faults.items() if other.robot == key.robot for fault in each]
             overlapping = sorted(fault for fault in own if fault.start <= core.end and fault.end >= key.begin)
             self._pieces.setdefault(key.robot, []).extend(_split(Piece(key, core.first, core.last), overlapping))

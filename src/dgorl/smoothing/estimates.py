@@ -47,7 +47,7 @@ class GroupEstimates:
     def __init__(
         self, solution: Solution, rivals: Sequence[Sequence[Rival]], stamps: Array, egos: Sequence[str]
     ) -> None:
-        self._configuration, self._stamps, self._rivals = solution.graph.store.configuration, stamps, rivals
+        self._configuration, self._stamps, self._rivals = solution.graph.view.configuration, stamps, rivals
         self._fit, self._is_trusted, self._is_misfit = solution.fit, solution.graph.is_trusted, find_misfits(solution)
         relative = RelativePoses(solution, stamps)
         self.samples = relative.samples

@@ -24,7 +24,7 @@ from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Problem
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 from dgorl.smoothing.causal import Group, Paths, Piece
@@ -52,7 +52,7 @@ class Fit(NamedTuple):
 class Graph:
     """The factor graph of some poses of a group. ``rows`` indexes each piece's poses, from the keyframe ``first``."""
 
-    store: MeasurementStore
+    view: MeasurementView
     window: Window
     rows: Mapping[Piece, slice]
     first: Mapping[Piece, int]
@@ -99,7 +99,7 @@ class Graph:
         if (found := find_blocked(judging, poses)) is not None:
             is_used[found[0]] = is_used[found[0]] & ~found[1]
         window = replace(self.window, problem=self._weighted(poses, is_used))
-        solution = optimize_window(self.store.configuration, window, none, SMOOTHING.tolerance)
+        solution = optimize_window(self.view.configuration, window, none, SMOOTHING.tolerance)
         return Fit(window, solution.poses, tuple(is_used))
 
     def score(self, fit: Fit) -> float:
@@ -117,7 +117,7 @@ class Graph:
     def _with_link_model(self, poses: Array, slack_m: float) -> Problem:
         """Return the problem in which a solution decides which ranges are NLOS, with ``slack_m`` added to their σ."""
         window = replace(self.window, problem=self._weighted(poses, self._is_among_pieces))
-        problem = with_stretches(self.store, window, is_calibrated=True).problem
+        problem = with_stretches(self.view, window, is_calibrated=True).problem
         scalars = (
             s if s.stretches is None else replace(s, sigma=np.hypot(self.spread * s.sigma, slack_m))
             for s in problem.scalars
@@ -138,16 +138,16 @@ class Graph:
 class GraphBuilder:
     """Builds the graphs of one group, at a cost that depends only on their own length."""
 
-    def __init__(self, store: MeasurementStore, group: Group) -> None:
+    def __init__(self, view: MeasurementView, group: Group) -> None:
         self.group = group
-        segments = {segment.key: segment for segment in store.segments}
+        segments = {segment.key: segment for segment in view.segments}
         links = (
-            link for link in find_links(store, segments, -inf, inf) if group.has_world or link.reference != WORLD_KEY
+            link for link in find_links(view, segments, -inf, inf) if group.has_world or link.reference != WORLD_KEY
         )
         self._links = sorted(links, key=_stamp)
 
-    def build(self, store: MeasurementStore, paths: Paths, *, is_held: bool = False) -> Graph:
-        """Return the graph of these poses, with the calibration and noise levels that ``store`` applies.
+    def build(self, view: MeasurementView, paths: Paths, *, is_held: bool = False) -> Graph:
+        """Return the graph of these poses, with the calibration and noise levels that ``view`` applies.
 
         ``is_held`` says that the caller will fix the gauge by holding some poses.
         """
@@ -163,10 +163,10 @@ class GraphBuilder:
         nearby = self._links[bisect_left(self._links, low, key=_stamp) : bisect_right(self._links, limit, key=_stamp)]
         links = tuple(link for link in nearby if _is_covered(link, paths))
         priors = _weak_priors(paths, is_tied=is_held or any(link.reference == WORLD_KEY for link in links))
-        window = assemble(store, Component(sequences, priors, links), low, limit, None)
+        window = assemble(view, Component(sequences, priors, links), low, limit, None)
         starts = {piece: window.index(piece.key, s.first) for piece, s in paths.items()}
         rows = {piece: slice(start, start + len(paths[piece].poses)) for piece, start in starts.items()}
-        return Graph(store, window, rows, {piece: s.first for piece, s in paths.items()})
+        return Graph(view, window, rows, {piece: s.first for piece, s in paths.items()})
 
 
 def _stamp(link: Link) -> float:

@@ -17,7 +17,7 @@ from dgorl import _core, se2
 from dgorl.errors import Undetermined
 from dgorl.estimator.graph.component import PoseSequence
 from dgorl.estimator.store.segments import odometry
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 from dgorl.smoothing.causal import BLOCK, Paths, Piece, Snapshot, clip
@@ -25,9 +25,9 @@ from dgorl.smoothing.graph import GraphBuilder, Mask, align
 from dgorl.smoothing.tuning import SMOOTHING
 
 
-def find_initial_guess(store: MeasurementStore, builder: GraphBuilder) -> Paths:
+def find_initial_guess(view: MeasurementView, builder: GraphBuilder) -> Paths:
     """Return a pose for every keyframe of a group's pieces, in the world frame if the group is tied to it."""
-    guess, waiting = _Guess(store, builder), list(builder.group.accepted)
+    guess, waiting = _Guess(view, builder), list(builder.group.accepted)
     direction, stalled = -1, 0
     while stalled < 2 and not guess.is_complete:
         before, count = guess.count, len(waiting)
@@ -39,9 +39,9 @@ def find_initial_guess(store: MeasurementStore, builder: GraphBuilder) -> Paths:
 class _Guess:
     """The poses that are known so far. They form one unbroken span of keyframes on each piece."""
 
-    def __init__(self, store: MeasurementStore, builder: GraphBuilder) -> None:
-        self._store, self._builder, self._pieces = store, builder, builder.group.pieces
-        self._segments = {segment.key: segment for segment in store.segments}
+    def __init__(self, view: MeasurementView, builder: GraphBuilder) -> None:
+        self._view, self._builder, self._pieces = view, builder, builder.group.pieces
+        self._segments = {segment.key: segment for segment in view.segments}
         self._poses = {piece: np.zeros((piece.last + 1 - piece.first, 3)) for piece in self._pieces}
         self._is_accepted = {piece: np.zeros(len(poses), bool) for piece, poses in self._poses.items()}
         self._spans: dict[Piece, tuple[int, int]] = {}
@@ -138,7 +138,7 @@ class _Guess:
         paths = clip(self.paths, min(frontier, far), max(frontier, far))
         if not paths:
             return
-        graph = self._builder.build(self._store, paths, is_held=True)
+        graph = self._builder.build(self._view, paths, is_held=True)
         fixed: Mask = ~graph.is_trusted | (graph.window.problem.slots + graph.window.base == far)
         for piece, sequence in paths.items():
             fixed[graph.rows[piece]] |= self._is_accepted[piece][_rows(piece, sequence.first, sequence.last)]

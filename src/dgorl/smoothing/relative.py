@@ -65,8 +65,8 @@ class RelativePoses:
     """Evaluates a group's solution at the sorted times ``stamps`` (T,) in seconds."""
 
     def __init__(self, solution: Solution, stamps: Array) -> None:
-        self._solution, self._store = solution, solution.graph.store
-        segments, window = {segment.key: segment for segment in self._store.segments}, solution.fit.window
+        self._solution, self._view = solution, solution.graph.view
+        segments, window = {segment.key: segment for segment in self._view.segments}, solution.fit.window
         self.samples = {piece: self._sample(piece, segments[piece.key], stamps) for piece in solution.graph.rows}
         if solution.builder.group.has_world:
             zeros = np.zeros((len(stamps), 3))
@@ -91,7 +91,7 @@ class RelativePoses:
             np.searchsorted(stamps, (piece.last + 1) / KEYFRAMES_PER_SECOND),
             np.searchsorted(stamps, segment.end, "right"),
         )
-        own, calibration = stamps[start:stop], self._store.sensors.calibration
+        own, calibration = stamps[start:stop], self._view.sensors.calibration
         (offsets, twists), is_stalled = np.zeros((2, len(own), 3)), np.zeros(len(own), bool)
         for k, stamp in enumerate(() if piece.key.beacon else own.tolist()):
             offsets[k] = locate(segment, stamp)[1]
@@ -135,6 +135,6 @@ class RelativePoses:
                 moved[:, :, k] -= b.twists
             elif parameter == RANGE_SCALE and self._solution.fit.window.surveyed < 2:
                 moved[:, :2, k] = -se2.inverse(relative)[:, :2]  # It stretches the team, and no residual shows that.
-        tangents += moved @ self._store.sensors.calibration.covariance_of(self._parameters) @ moved.swapaxes(1, 2)
+        tangents += moved @ self._view.sensors.calibration.covariance_of(self._parameters) @ moved.swapaxes(1, 2)
         tangents = (tangents + tangents.swapaxes(1, 2)) / 2
         return Pair(peer, a, b, relative, with_second_order(relative, first_order(relative, tangents)), tangents)

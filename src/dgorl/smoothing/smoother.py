@@ -26,6 +26,7 @@ from dgorl.estimator.output.team_now import optimized_graph
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.segments import Trajectory
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import checkpoint_due
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
@@ -160,9 +161,9 @@ class Smoother:
 
     def smooth(self, live: Sequence[Tick]) -> Smoothed:
         """Return the smoothed log, given all updates that ``follow`` has yielded."""
-        store = self._accept_all()
+        view = self._accept_all()
         with explain_divergence(self._configuration.priors):
-            batch, rivals = self._optimize(store)
+            batch, rivals = self._optimize(view)
         stamps, egos = np.array([tick.stamp for tick in live]), tuple(live[0].estimates) if live else ()
         groups, has_world = [], []
         for solution, own in zip(batch.solutions, rivals, strict=True):
@@ -173,13 +174,14 @@ class Smoother:
         for key, each in self._causal.faults().items():
             faults.setdefault(key.robot, []).extend(each)
         trajectories, beacons, frame = _in_common_frame(groups[0], has_world=has_world[0]) if groups else ({}, {}, None)
-        reckoned = {robot: _dead_reckon(store.trajectories[robot], rows) for robot, rows in trajectories.items()}
-        scatter = {kind: sqrt(level.white) for (kind, *_), level in batch.levels.items() if kind in store.tables}
+        reckoned = {robot: _dead_reckon(view.trajectories[robot], rows) for robot, rows in trajectories.items()}
+        scatter = {kind: sqrt(level.white) for (kind, *_), level in batch.levels.items() if kind in view.tables}
         return Smoothed(trajectories, reckoned, beacons, frame, self._calibration(batch), scatter, live, groups, faults)
 
-    def _accept_all(self) -> MeasurementStore:
-        """Return a store with the measurements of the whole log, including those that reached a live robot too late."""
-        log, store = self._log, MeasurementStore(self._configuration)
+    def _accept_all(self) -> MeasurementView:
+        """Return the measurements of the whole log, including those that reached a live robot too late."""
+        log = self._log
+        store = MeasurementStore(self._configuration)
         measurements: Iterable[Measurement] = (
             *(known_starts(log, self._configuration.tags) if self._initial == "known" and log.live is None else ()),
             *log.measurements,
@@ -191,22 +193,22 @@ class Smoother:
             for measurement in part:
                 store.add(measurement)
             store.accept(index * span + 1e-6, checkpoint_due=True)
-        return store
+        return store.view
 
-    def _optimize(self, store: MeasurementStore) -> tuple[Batch, list[list[list[Rival]]]]:
+    def _optimize(self, view: MeasurementView) -> tuple[Batch, list[list[list[Rival]]]]:
         """Return the best solution that is found, and the rivals of each of its groups."""
         configuration, checkpoint = self._configuration, self._causal.calibrated
         known = checkpoint.sensors(configuration)
-        provenance = self._provenance or find_provenance(store, checkpoint.stamp)[0]
+        provenance = self._provenance or find_provenance(view, checkpoint.stamp)[0]
         priors = Priors(configuration, provenance, known)
         # A replay can mistake unrecognized NLOS for noise, and so wide a kernel would never recognize it.
         noise = {source: min(level, 1.0) if source[0] == "range" else level for source, level in known.noise.items()}
         sensors = Sensors(known.calibration, noise, known.correlated_share, odometry_factors=known.odometry_factors)
         sensors = replace(sensors, accidents=self._causal.accidents)
-        builders = [GraphBuilder(store, group) for group in self._causal.groups(store)]
-        guesses = [(builder, find_initial_guess(store.with_calibration(sensors), builder)) for builder in builders]
+        builders = [GraphBuilder(view, group) for group in self._causal.groups(view)]
+        guesses = [(builder, find_initial_guess(view.with_sensors(sensors), builder)) for builder in builders]
         for _ in range(SMOOTHING.max_searches):
-            batch = optimize_batch(store, sensors, priors, guesses)
+            batch = optimize_batch(view, sensors, priors, guesses)
             rivals = [find_rivals(solution) for solution in batch.solutions]
             better = list(map(adopt_better, batch.solutions, rivals))
             if not any(better):

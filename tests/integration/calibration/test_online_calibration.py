@@ -143,8 +143,8 @@ def test_low_estimated_odometry_noise_does_not_apply_to_odometry_gaps() -> None:
     for start in (0.0, 0.5, 1.7):
         store.add(Odometry("r1", start, start + 0.5, 0.5, 0.1))
     store.accept(3.0, checkpoint_due=True)
-    calibrated = store.with_calibration(Sensors(odometry_factors={"r1": (0.01, 0.01, 0.01)}))
-    component = single_component(store.segments[0], 0.0, 3.0)
+    calibrated = store.view.with_sensors(Sensors(odometry_factors={"r1": (0.01, 0.01, 0.01)}))
+    component = single_component(store.view.segments[0], 0.0, 3.0)
     assumed, estimated = (
         assemble(each, component, 0.0, 3.0, None).problem.odometry[3][:, 2, 2] for each in (store, calibrated)
     )

@@ -42,15 +42,15 @@ def test_gauss_newton_step_of_the_window_equals_that_of_the_full_problem(world, 
         store.add(measurement)
     now, boundary = 20.0, 10.0
     store.accept(now, checkpoint_due=True)
-    component = next(c for c in grow(store, (), -np.inf, now) if len(c.sequences) > 1)
+    component = next(c for c in grow(store.view, (), -np.inf, now) if len(c.sequences) > 1)
     pin = int(2 * boundary)
-    full = assemble(store, component, -np.inf, now, pin)
+    full = assemble(store.view, component, -np.inf, now, pin)
     assert component.has_world == world
     # Linearize away from the optimum, so that the gradients are not zero.
     poses = full.problem.initial + np.where(full.problem.fixed[:, None], 0.0, 0.05)
     marginalized = marginalize(full, component.priors, poses, pin)
     assert (marginalized.priors[0].reference.robot == WORLD) == world
-    window = assemble(store, marginalized, boundary, now, pin)
+    window = assemble(store.view, marginalized, boundary, now, pin)
     expected = native.graph(full.problem).gauss_newton_step(poses)
     result = native.graph(window.problem).gauss_newton_step(window.problem.initial)
     assert np.abs(expected).max() > 1e-3

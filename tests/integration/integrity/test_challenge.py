@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from dgorl import Range, Scenario, se2, simulate
-from dgorl.estimator import challenges
+from dgorl.estimator.challenges import run as challenges
 from dgorl.estimator.expansion.challenge import challenge
 from dgorl.estimator.graph.component import Component, PoseSequence, Step
 from dgorl.estimator.store.store import MeasurementStore
@@ -25,8 +25,8 @@ def tracked_team():
     store.extend(log.measurements)
     store.accept(NOW, checkpoint_due=True)
     (track,) = checkpoint.tracks
-    component = Component(track.paths, covariance=track.graph_state(store)[1])
-    return Step(store, {each.key: each for each in store.segments}, NOW), component
+    component = Component(track.paths, covariance=track.graph_state(store.view)[1])
+    return Step(store.view, {each.key: each for each in store.view.segments}, NOW), component
 
 
 def test_a_right_solution_stands_and_a_misplaced_robot_is_found():
@@ -54,7 +54,7 @@ def test_only_a_search_or_a_doubt_of_the_tracker_calls_for_a_challenge(monkeypat
     blocked = [m for m in log.measurements if isinstance(m, Range) and 80 < m.stamp < 83 and m.peer == "r2"]
     changed = (replace(m, range=m.range + excess) if m in blocked else m for m in log.measurements)
     stamps = []
-    monkeypatch.setattr(challenges, "challenge", lambda step, *_, **__: stamps.append(step.g))
+    monkeypatch.setattr(challenges, "challenge", lambda step, *_, **__: stamps.append(step.now))
     list(replay(replace(log, measurements=tuple(changed)), log.settings({"period": 5.0}), initial=initial, egos=["r1"]))
     assert (any(t <= 80 for t in stamps), any(t > 100 for t in stamps)) == (early, late)
 

@@ -333,7 +333,7 @@ def test_maneuvers_and_texts_are_planned_only_when_read_and_do_not_depend_on_whe
 
 def test_the_planner_measures_uncertainty_as_the_status_does() -> None:
     localizer = localizer_of(rigid_team(TRIANGLE, 12.0, 0.5, is_known=True))
-    situation = Situation(localizer.team.history, localizer.team.update(12.0), 12.0)
+    situation = Situation(localizer.team.history.view, localizer.team.update(12.0), 12.0)
     first, second, _ = situation.segments
     ((_, relative),) = situation.hypotheses(first, second)
     assert relative.covariance == pytest.approx(localizer.update(12.0)["r2"].covariance)

@@ -114,13 +114,13 @@ def test_a_large_component_starts_from_its_coarse_optimum(run):
     team = run.team
     component = max(team._cache.checkpoint(40.0).components, key=lambda c: len(c.segments))
     assert len(component.segments) > GRAPH.max_joint_segments
-    segments = {t.key: t for t in team.history.segments}
+    segments = {t.key: t for t in team.history.view.segments}
     firsts = {key: path._replace(poses=path.poses[:1]) for key, path in component.sequences.items()}
     grown = extend(replace(component, sequences=firsts), segments, 45.0)
-    moved = coarse_graph.smooth(Step(team.history, segments, 45.0), grown)
+    moved = coarse_graph.smooth(Step(team.history.view, segments, 45.0), grown)
     assert moved.sequences.keys() == grown.sequences.keys()
     assert all(moved.sequences[key].first == grown.sequences[key].first for key in grown.segments)
-    graph = hypothesis_graph_of(team.history, grown, [grown.segments], 45.0)
+    graph = hypothesis_graph_of(team.history.view, grown, [grown.segments], 45.0)
     starts = np.stack([graph.start(grown), graph.start(moved)])
     (before, after), (least,) = map(graph.graph.cost, starts), graph.optimize(starts[1:], iterations=100).cost
     assert after - least < 0.75 * (before - least)

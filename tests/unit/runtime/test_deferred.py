@@ -9,7 +9,7 @@ from dataclasses import FrozenInstanceError, asdict, replace
 import pytest
 
 from dgorl import PeerEstimate, Status
-from dgorl.runtime.deferred import cached, changed, defer, once
+from dgorl.runtime.deferred import cached, changed, defer
 
 PLAIN = PeerEstimate(None, None, Status.ISOLATED, 0.0, 1.0, "why", "how")
 
@@ -56,10 +56,3 @@ def test_a_cached_property_is_computed_once_and_leaves_the_fields_deferred():
     calls = []
     peer = defer(Aged(None, None, Status.ISOLATED, 0.0, 1.0), reason=lambda: calls.append("field"))
     assert (peer.is_old, peer.is_old, calls) == (True, True, ["property"])
-
-
-def test_a_shared_result_is_computed_once_and_only_on_demand():
-    calls = []
-    get = once(lambda: calls.append("computed"))
-    assert not calls
-    assert (get(), get(), calls) == (None, None, ["computed"])

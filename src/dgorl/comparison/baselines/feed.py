@@ -61,7 +61,7 @@ class MeasurementFeed:
         interval is kept, that interval must also have ended. A measurement that is still unusable after 10 s is
         dropped.
         """
-        segments = {segment.core.number: segment for segment in self._history.segments}
+        segments = {segment.core.number: segment for segment in self._history.view.segments}
         found = [
             pair_measurement for kind in self._history.tables for pair_measurement in self._of(kind, segments, now)
         ]
@@ -72,7 +72,7 @@ class MeasurementFeed:
         sensor, table = BY_NAME[kind].sensor(self._history.configuration), self._history.tables[kind]
         rows = table.between(now - LATE - sensor.thinning, now)
         known = {number: segment.core.covered_until(now) for number, segment in segments.items()}
-        ends = ends_of(self._history, kind, rows, now)
+        ends = ends_of(self._history.view, kind, rows, now)
         columns = zip(*rows[:2], *rows[3:7], *ends, strict=True)
         for stamp, value, a, b, keyframe_a, keyframe_b, at_a, at_b, height, sigma in columns:
             key = (kind, float(stamp), int(a), int(b), float(value))

@@ -64,7 +64,7 @@ class FilterTeam:
         if not abs(now) <= LARGEST:
             raise ValueError(f"now must be a time in seconds, got {now}")
         self.history.accept(now, checkpoint_due=True)
-        segments = {segment.key: segment for segment in self.history.segments}
+        segments = {segment.key: segment for segment in self.history.view.segments}
         # Late odometry replaces the trajectory segments.
         for robot, belief in self._beliefs.items():
             self._beliefs[robot] = replace(belief, segment=segments.get(belief.segment.key, belief.segment))
@@ -90,7 +90,7 @@ class FilterTeam:
     def _initialize(self, segments: Mapping[SegmentKey, Segment]) -> None:
         """Initialize the robots that have both a known initial pose and odometry."""
         for start in self.history.poses:
-            attachment = None if start in self._used_priors else self.history.place(start)
+            attachment = None if start in self._used_priors else self.history.view.place(start)
             if attachment is None:
                 continue
             _, key, _, stamp = attachment
@@ -134,5 +134,5 @@ class FilterTeam:
             elif belief is None or belief.segment.key != segment.key:
                 missing[robot] = f"{robot}: {NO_INITIAL_POSE}"
             else:
-                known[robot] = at(belief, now, self.history.motion)
+                known[robot] = at(belief, now, self.history.view.motion)
         return Beliefs(known, missing)

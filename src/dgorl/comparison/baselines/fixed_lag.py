@@ -191,7 +191,7 @@ class FixedLagTeam:
         if chains:
             cores, newest = [chain.core for chain in chains], np.array([chain.poses[chain.last] for chain in chains])
             joint = self._covariance([chain.keys[chain.last] for chain in chains])
-            poses[:-1], covariance[:-3, :-3] = _core.propagate(cores, now, self.history.motion, newest, joint)
+            poses[:-1], covariance[:-3, :-3] = _core.propagate(cores, now, self.history.view.motion, newest, joint)
         return SmootherState(now, members, poses, covariance, missing, ages)
 
     def _covariance(self, keys: list[int]) -> Array:

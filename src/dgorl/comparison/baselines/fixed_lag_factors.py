@@ -84,7 +84,7 @@ class MeasurementFactors:
         ends = np.concatenate([rows.segment_a, rows.segment_b]), np.concatenate([rows.keyframe_a, rows.keyframe_b])
         poses, place = np.unique(np.stack(ends, axis=1), axis=0, return_inverse=True)
         i, j = place.reshape(2, -1)
-        taken, sensor = ends_of(self._history, kind, rows, np.inf), self._sensors[kind]
+        taken, sensor = ends_of(self._history.view, kind, rows, np.inf), self._sensors[kind]
         loss = Loss(sensor.kernel, sensor.width)
         scalars = Scalars(kind, i, j, taken.at_a, taken.at_b, taken.height, rows.value, taken.sigma, loss)
         if kind == "rssi" and sensor.kernel == "none":

@@ -68,7 +68,7 @@ class SmootherInput:
 
     def grow(self, now: float) -> None:
         """Add each trajectory segment with a known pose to the smoother, and extend all with odometry up to ``now``."""
-        cores = {segment.key: segment.core for segment in self._history.segments}
+        cores = {segment.key: segment.core for segment in self._history.view.segments}
         self._used.intersection_update(self._history.poses)
         for chain in list(self.chains.values()):
             if chain.key in cores:
@@ -77,7 +77,7 @@ class SmootherInput:
             else:
                 del self.chains[chain.key]
         for pose in self._history.poses:
-            attachment = self._history.place(pose) if pose not in self._used else None
+            attachment = self._history.view.place(pose) if pose not in self._used else None
             if attachment is not None and self._add_pose_factor(pose, *attachment, cores, now):
                 self._used.add(pose)
 

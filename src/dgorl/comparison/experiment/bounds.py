@@ -56,9 +56,9 @@ def bound(
             history.add(pending[k])
             k += 1
         history.accept(float(now), checkpoint_due=True)
-        for component in link(history, grow(history, (), -np.inf, float(now)), float(now)):
+        for component in link(history, grow(history.view, (), -np.inf, float(now)), float(now)):
             if len(component.sequences) > 1:
-                window = assemble(history, component, -np.inf, float(now), None)
+                window = assemble(history.view, component, -np.inf, float(now), None)
                 state = _state_at_truth(window, log, float(now))
                 for ego in component.segments:
                     for peer, relative_pose in state.relative(ego).items():

@@ -219,8 +219,8 @@ def uncertain_window(log: Log, seed: int) -> Window:
         history.add(measurement)
     end = (KEYFRAMES - 1) / 2
     history.accept(end, checkpoint_due=True)
-    (component,) = grow(history, (), 0.0, end)
-    found = assemble(history, component, 0.0, end, None)
+    (component,) = grow(history.view, (), 0.0, end)
+    found = assemble(history.view, component, 0.0, end, None)
     known = found.problem.relative_poses
     assert known is not None
     off = np.random.default_rng([seed, len(log.robots)]).normal(0.0, START_SIGMA, known.delta.shape)

@@ -16,7 +16,14 @@ from numpy.typing import NDArray
 from dgorl.comparison.experiment.bounds import bound
 from dgorl.configuration import Configuration, merge
 from dgorl.estimate import Status
-from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, nees, position_error, position_nees, position_sigma
+from dgorl.evaluation.metrics import (
+    CHI2_95_2DOF,
+    heading_error,
+    is_wrong,
+    nees,
+    position_error,
+    position_nees,
+)
 from dgorl.evaluation.records import PairRecord, Records, collect, truth_at
 from dgorl.logs.log import Log
 from dgorl.measurements import WORLD, Measurement
@@ -133,8 +140,7 @@ def _errors(records: Records, bounds: Mapping[tuple[str, str], Array], log: Log,
     located = np.array([pair.located for pair in pairs]) & posed
     tracked = np.array([pair.having(Status.TRACKED) for pair in pairs])
     both, located_finite = posed & finite, located & finite
-    sigma = np.array([position_sigma(pair.covariance) for pair in pairs])
-    wrong = located & (np.sqrt(square) > np.maximum(5 * sigma, 2.0))
+    wrong = np.array([is_wrong(pair) for pair in pairs])
     return {
         **_sums("posed", posed, square=square, heading_square=turn),
         **_sums("compared", both, square=square, bound=limit_square, heading_square=turn, heading_bound=limit_turn),

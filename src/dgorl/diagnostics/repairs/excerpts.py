@@ -19,7 +19,6 @@ from dgorl.diagnostics.repairs.tuning import TUNING
 from dgorl.estimator.sensors.gyro import GYRO, GyroFusion
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.measurements import Measurement, Movement, Odometry, Range, YawRate, known_at
-from dgorl.runtime.deferred import once
 from dgorl.se2 import Array
 from dgorl.sensing.corrections import Corrector, first_stamp, shift_time
 from dgorl.sensing.gyro_check import Context
@@ -97,7 +96,7 @@ class Window:
         start, end = _span(ranges, self.ranges[0].stamp)
         low, high = start - TUNING.margin_s, end + TUNING.margin_s
         raw = cache(lambda robot: _raw_motion(streams, robot, rules, low, high))
-        team = once(lambda: CollectedData(streams.configuration, chain(ranges, *map(raw, robots))))
+        team = cache(lambda: CollectedData(streams.configuration, chain(ranges, *map(raw, robots))))
         others: list[Measurement] = [m for m in streams.heights if low <= m.stamp <= high]
         rested_at = {}
         for robot in robots:

@@ -35,6 +35,7 @@ from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.model import build_model, judge_sensors
 from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.se2 import Array
@@ -141,7 +142,7 @@ def overall_grade(fits: Sequence[Fit]) -> Grade | None:
 
 class _Data(NamedTuple):
     excerpt: Excerpt
-    store: MeasurementStore
+    view: MeasurementView
     scatter: float
     """The white noise of the ranges in the unit of the log, or NaN."""
     possible: float
@@ -149,7 +150,7 @@ class _Data(NamedTuple):
 
     def score(self, density: float, explained: int) -> tuple[float, int]:
         """Return the mean log density of all ranges and their number, given that of the ``explained`` ones."""
-        ranges, scale = self.excerpt.ranges, self.store.given.ranging.scale
+        ranges, scale = self.excerpt.ranges, self.view.given.ranging.scale
         share = min(explained / max(TUNING.least_coverage * len(ranges), 1.0), 1.0) * self.possible
         uniform = -log(2 * max((abs(m.range) for m in ranges), default=0.0) + 1.0)
         return share * (density + log(scale)) + (1 - share) * uniform, len(ranges)
@@ -182,26 +183,27 @@ def _load(window: Window, change: Change) -> _Data:
         settings["ranging"] = {"sigma": TUNING.usual_scatter_m, **settings.get("ranging", {})}
     settings.setdefault("antennas", dict(streams.configuration.antennas))
     store = MeasurementStore(merge(streams.configuration, settings, "the repair"))
-    ranges = [m for m in excerpt.ranges if _RANGE.calibrated(m, store.given)[0] > 0]
+    view = store.view
+    ranges = [m for m in excerpt.ranges if _RANGE.calibrated(m, view.given)[0] > 0]
     store.extend([*excerpt.others, *ranges])
     store.accept(excerpt.end + TUNING.margin_s, checkpoint_due=True)
-    for segment in store.segments:
+    for segment in view.segments:
         segment.core.rested_at = excerpt.rested_at.get(segment.key.robot, segment.core.rested_at)
     scatter = streams.scatter / streams.configuration.ranging.scale
-    return _Data(excerpt, store, scatter, len(ranges) / max(len(excerpt.ranges), 1))
+    return _Data(excerpt, view, scatter, len(ranges) / max(len(excerpt.ranges), 1))
 
 
 def _search(data: _Data, guess: Paths, *, from_scratch: bool, is_thorough: bool) -> Score:
-    (start, end, *_), store, *_ = data
-    by_length = (sorted(t.segments, key=lambda s: s.key.begin - s.end) for t in store.trajectories.values())
+    (start, end, *_), view, *_ = data
+    by_length = (sorted(t.segments, key=lambda s: s.key.begin - s.end) for t in view.trajectories.values())
     segments = sorted(s for own in by_length for s in own[:_MOST_SEGMENTS] if s.end > start and s.key.begin < end)
-    step = Step(store, {segment.key: segment for segment in segments}, end)
+    step = Step(view, {segment.key: segment for segment in segments}, end)
     linked = linked_sets(step, {segment.key: k for k, segment in enumerate(segments)}, {}, start)
     if not (chosen := [segments[k] for k in max((members for members, _ in linked), key=len, default=())]):
         return Score(*data.score(0.0, 0))
     union = side_by_side([single_component(segment, start, end) for segment in chosen])
     try:
-        graph = hypothesis_graph_of(store, union, [(segment.key,) for segment in chosen], end, calibrates=True)
+        graph = hypothesis_graph_of(view, union, [(segment.key,) for segment in chosen], end, calibrates=True)
         shapes = shapes_of(graph, graph.start(union), graph.drift(), step.seed)
         coarse = coarsen(graph, shapes.poses)
 
@@ -211,7 +213,7 @@ def _search(data: _Data, guess: Paths, *, from_scratch: bool, is_thorough: bool)
         known = _as_start(guess, union)
         best = None if known is None else coarse.resume(graph.start(known)[None], graph.values_of())
         if best is None or from_scratch:
-            found = optimize(shapes.starts(search_from_scratch(shapes, store.configuration.candidates)))
+            found = optimize(shapes.starts(search_from_scratch(shapes, view.configuration.candidates)))
             best = distinct(found if best is None else concatenate_optima(best, found), 1)
         if is_thorough:
             near = near_best(step, graph, replace(best, poses=coarse.whole(best)[0]))
@@ -251,12 +253,12 @@ def _evidence(coarse: CoarseGraph, best: Optima) -> tuple[float, int]:
 
 
 def _track(data: _Data, paths: Paths) -> Fit:
-    end, store = data.excerpt.end, data.store
+    end, view = data.excerpt.end, data.view
     first = Component({key: PoseSequence(path.first, path.poses[:1]) for key, path in paths.items()})
-    configuration, keys, loaded = store.given, first.segments, load_into_core(store, first)
+    configuration, keys, loaded = view.given, first.segments, load_into_core(view, first)
     # The levels grade the fit, so they must refer to the configured noise and not to that of a class.
-    circumstances = judge_sensors(store, end)._replace(with_covariance=frozenset(key.robot for key in keys))
-    if all(each.core.uses_gyro(end) for each in store.segments if not each.key.beacon):
+    circumstances = judge_sensors(view, end)._replace(with_covariance=frozenset(key.robot for key in keys))
+    if all(each.core.uses_gyro(end) for each in view.segments if not each.key.beacon):
         circumstances = circumstances._replace(shows_turns=False)  # Skidding would differ only in its wide priors.
     model = build_model(configuration, keys, circumstances, {}, statistics=_STATISTICS)
     poses = np.concatenate([first.sequences[key].poses[0] for key in keys])

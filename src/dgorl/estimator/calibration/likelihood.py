@@ -17,26 +17,26 @@ from dgorl.estimator.optimization.problem import Indices, Problem
 from dgorl.estimator.sensors.models import PARAMETERS, ParameterEvidence
 from dgorl.estimator.sensors.range import RANGE_SCALE
 from dgorl.estimator.sensors.rssi import REFERENCE_POWER
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 
 
 def find_evidence(
-    store: MeasurementStore, window: Window, poses: Array, select: Indices, names: Collection[str] = PARAMETERS
+    view: MeasurementView, window: Window, poses: Array, select: Indices, names: Collection[str] = PARAMETERS
 ) -> ParameterEvidence | None:
-    """Return the likelihood of the parameters of a window that ``store`` has built, at its optimal ``poses`` (N, 3).
+    """Return the likelihood of the parameters of a window that ``view`` has built, at its optimal ``poses`` (N, 3).
 
     It includes the derivatives of the poses ``select`` (m,). A large window has none, because its parameters grow with
     the square of the robots. Raises Undetermined if the graph leaves a pose undetermined.
     """
-    if not store.configuration.calibration or len({key.robot for key in window.layout}) > GRAPH.max_joint_segments:
+    if not view.configuration.calibration or len({key.robot for key in window.layout}) > GRAPH.max_joint_segments:
         return None
     found = find_parameters(window, names, poses)
     if not (count := len(found.parameters)):
         return None
     border = found.border(window.problem, np.zeros(count), np.zeros((count, count)))
     information, gradient, moved = border.eliminate(poses, select)
-    at = store.sensors.calibration.values_of(found.parameters)
+    at = view.sensors.calibration.values_of(found.parameters)
     evidence = ParameterEvidence(found.parameters, at, (information + information.T) / 2, gradient, moved)
     seen = window.problem.relative_poses
     is_seen = seen is not None and seen.measured is not None and seen.measured.any()

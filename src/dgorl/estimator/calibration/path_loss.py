@@ -14,7 +14,7 @@ import numpy as np
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.sensors.models import ParameterEvidence
 from dgorl.estimator.sensors.rssi import EXPONENT, LEAST_EXPONENT, REFERENCE_POWER
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 
 REFERENCE_POWERS_DBM, EXPONENTS = np.arange(-85.0, -14.0, 2.0), np.arange(LEAST_EXPONENT, 5.01, 0.2)
@@ -22,14 +22,14 @@ REFERENCE_POWERS_DBM, EXPONENTS = np.arange(-85.0, -14.0, 2.0), np.arange(LEAST_
 
 
 def initial_path_loss(
-    store: MeasurementStore, configured: tuple[float, float], now: float, sigma_db: float
+    view: MeasurementView, configured: tuple[float, float], now: float, sigma_db: float
 ) -> ParameterEvidence | None:
     """Estimate the path-loss model from the RSSI between robots and beacons at known positions, or return None.
 
     The result is a Gaussian likelihood of the deviation from ``configured``, the configured RSSI at 1 m and exponent.
     RSSI is averaged over short intervals, and ``sigma_db`` is the standard deviation of such an average.
     """
-    blocks = sorted(_blocks(store, now), key=lambda block: -block[0])[: CALIBRATION.max_path_loss_blocks]
+    blocks = sorted(_blocks(view, now), key=lambda block: -block[0])[: CALIBRATION.max_path_loss_blocks]
     if not blocks:
         return None
     log_likelihood = np.sum([_log_likelihood(beacons, rssi, sigma_db) for _, beacons, rssi in blocks], axis=0)
@@ -41,20 +41,20 @@ def initial_path_loss(
     return ParameterEvidence((REFERENCE_POWER, EXPONENT), mean, np.linalg.inv(covariance), np.zeros(2))
 
 
-def _blocks(store: MeasurementStore, now: float) -> Iterator[tuple[int, Array, Array]]:
+def _blocks(view: MeasurementView, now: float) -> Iterator[tuple[int, Array, Array]]:
     """Yield the RSSI that each robot measured to surveyed beacons in each short time interval.
 
     Each item holds the interval's number, the positions (B, 2) of the beacons, and the mean RSSI (B,) of each.
     """
-    surveyed = {name: position for name, position in store.configuration.beacons.items() if position is not None}
+    surveyed = {name: position for name, position in view.configuration.beacons.items() if position is not None}
     if len(surveyed) < CALIBRATION.min_path_loss_beacons:
         return
     received: dict[tuple[int, str], dict[str, list[float]]] = {}
-    for stamp, a, b, rssi, *_ in store.tables["rssi"].core.tuples(
-        max(now - CALIBRATION.path_loss_lookback_s, store.horizon(now)), now
+    for stamp, a, b, rssi, *_ in view.tables["rssi"].core.tuples(
+        max(now - CALIBRATION.path_loss_lookback_s, view.horizon(now)), now
     ):
         robot, beacon = (b, a) if a in surveyed else (a, b)
-        if beacon in surveyed and robot not in store.configuration.beacons:
+        if beacon in surveyed and robot not in view.configuration.beacons:
             received.setdefault((int(stamp // CALIBRATION.path_loss_block_s), robot), {}).setdefault(beacon, []).append(
                 rssi
             )

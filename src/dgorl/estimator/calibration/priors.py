@@ -24,7 +24,7 @@ from dgorl.estimator.sensors.models import (
     supplied_groups,
 )
 from dgorl.estimator.sensors.priors import supplied_sigma
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import DEFAULT_BEARING_SIGMA, DEFAULT_RANGE_SIGMA
 
@@ -69,21 +69,21 @@ NEGLIGIBLE = 1e-6
 """The factor by which prior odds are multiplied to practically rule a possibility out."""
 
 
-def find_provenance(store: MeasurementStore, g: float) -> tuple[Provenance, bool]:
+def find_provenance(view: MeasurementView, now: float) -> tuple[Provenance, bool]:
     """Return how well calibrated the sensors appear from the supplied values, and whether to estimate shadowing."""
-    sigmas = {kind: table.between(store.horizon(g), g, ends=False).sigma for kind, table in store.tables.items()}
-    is_rssi_noise_unknown = len(sigmas["rssi"]) > 0 and store.given.radio.reciprocity is None
+    sigmas = {kind: table.between(view.horizon(now), now, ends=False).sigma for kind, table in view.tables.items()}
+    is_rssi_noise_unknown = len(sigmas["rssi"]) > 0 and view.given.radio.reciprocity is None
     # A declared RSSI noise holds in line of sight. Next to ranges, RSSI matters only where obstacles shadow the link.
     has_shadowing = is_rssi_noise_unknown or (len(sigmas["rssi"]) > 0 and len(sigmas["range"]) > 0)
     if is_rssi_noise_unknown or DEFAULT_RANGE_SIGMA in sigmas["range"] or DEFAULT_BEARING_SIGMA in sigmas["bearing"]:
         return Provenance.UNKNOWN, has_shadowing
-    robots = {s.key.robot for s in store.segments if not s.key.beacon and s.key.begin < g}
-    is_declared = all(store.covariance_since.get(robot, inf) < g for robot in robots)
+    robots = {s.key.robot for s in view.segments if not s.key.beacon and s.key.begin < now}
+    is_declared = all(view.covariance_since.get(robot, inf) < now for robot in robots)
     # A stated noise says nothing about a bias, so the user must also have supplied each sensor's calibration.
     needed = {CALIBRATION_GROUPS.get(kind) for kind, sigma in sigmas.items() if len(sigma)}
     if needed - {"path_loss"}:  # RSSI cannot calibrate odometry, so a wide prior would only add uncertainty.
         needed |= {"speed_scale", "turn_scale"}
-    is_declared &= bool(needed) and needed <= supplied_groups(store.given)
+    is_declared &= bool(needed) and needed <= supplied_groups(view.given)
     return Provenance.DECLARED if is_declared else Provenance.UNKNOWN, has_shadowing
 
 

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from dgorl import se2
+from dgorl.ellipse import major_sigma
 from dgorl.estimator.expansion.hypothesis_graph import Optima
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
@@ -98,7 +99,7 @@ def _position_sigma_ratio(optima: Optima, x: int, y: int) -> float:
     """Return the position σ of robot y relative to robot x in the best hypothesis, divided by their distance."""
     T_x_y, covariance = pair_relative(optima.relative[0], optima.covariance[0], x, y)
     distance = max(float(np.hypot(T_x_y[0], T_x_y[1])), SEARCH.min_ratio_distance_m)
-    return float(np.sqrt(np.linalg.eigvalsh(covariance[:2, :2])[-1])) / distance
+    return float(major_sigma(covariance[0, 0], covariance[1, 0], covariance[1, 1])) / distance
 
 
 def select_rigid_pairs(

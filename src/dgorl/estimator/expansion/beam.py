@@ -74,7 +74,7 @@ def expand(
     ``part`` marks a subset of a large team, which gets less computing time. Raises Undetermined if the graph leaves a
     pose undetermined.
     """
-    store, g, base = step.store, step.g, _choose_first_keyframe(step, before, since)
+    view, now, base = step.view, step.now, _choose_first_keyframe(step, before, since)
     groups = [tuple(component.sequences) for component in components]
     if before is not None and (idle := idle_hypothesis_set(step, before, groups)) is not None:
         return idle
@@ -83,8 +83,8 @@ def expand(
     added = [fresh_component(step, component, base) for component in components]
     unions = [side_by_side([h, *(c for c in added if not c.sequences.keys() & h.sequences.keys())]) for h in known]
     union = with_links(step, unions[0] if unions else side_by_side(added))
-    graph = hypothesis_graph_of(store, union, groups, g, calibrates=True)
-    k = store.configuration.candidates
+    graph = hypothesis_graph_of(view, union, groups, now, calibrates=True)
+    k = view.configuration.candidates
     # The search treats each trajectory as a rigid shape, which the coarse graph preserves between its poses.
     shapes = shapes_of(graph, graph.start(rigid_shapes(step, union, components)), graph.drift(), step.seed)
     coarse = coarsen(graph, shapes.poses)
@@ -128,9 +128,9 @@ def _find_culprit(step: Step, graph: HypothesisGraph, shapes: Array) -> SegmentK
         scalars = tuple(ignoring(s, (graph.body[s.i] == body) | (graph.body[s.j] == body)) for s in problem.scalars)
         rest = replace(graph, window=replace(graph.window, problem=replace(problem, scalars=scalars)))
         rigid = shapes_of(rest, shapes, graph.drift(), step.seed)
-        guesses = candidate_graphs.search_from_scratch(rigid, step.store.configuration.candidates)
+        guesses = candidate_graphs.search_from_scratch(rigid, step.view.configuration.candidates)
         best = _search(rest, coarsen(rest, shapes), None, rigid.starts(guesses[: SEARCH.refined_guesses]))
-        if not assess_fit(rest.window_at(best.values[0]), best.poses[0], step.g, graph.bodies, Misfits()).blamed:
+        if not assess_fit(rest.window_at(best.values[0]), best.poses[0], step.now, graph.bodies, Misfits()).blamed:
             trials.append((float(best.cost[0]), graph.bodies[body][0]))
     return min(trials)[1] if trials else None
 
@@ -146,7 +146,7 @@ def _choose_first_keyframe(step: Step, before: HypothesisSet | None, since: floa
         return floor(since * KEYFRAMES_PER_SECOND)
     priors = before.hypotheses[0].component.priors
     if any(all(not {p.reference, *p.members} <= set(group) for group in before.groups) for p in priors):
-        since = min(since, step.store.horizon(step.g))
+        since = min(since, step.view.horizon(step.now))
     return floor(max(before.base, since * KEYFRAMES_PER_SECOND))
 
 
@@ -201,7 +201,7 @@ def build_hypothesis_set(
     probability = probabilities(optima.mass)
     # Updates optimize only the last seconds, so everything older is marginalized into a prior.
     newest = max(begin + count - 1 for _, begin, count in graph.window.layout.values())
-    pin = min(floor(step.g * KEYFRAMES_PER_SECOND), newest) - SEARCH.update_keyframes
+    pin = min(floor(step.now * KEYFRAMES_PER_SECOND), newest) - SEARCH.update_keyframes
     hypotheses = [
         _build_hypothesis(step, graph, optima[[b]], union, pin, p) for b, p in enumerate(probability.tolist())
     ]
@@ -215,9 +215,9 @@ def build_hypothesis_set(
     if motion not in (ReasonCode.NO_MOTION, ReasonCode.NOISY_ODOMETRY) and (groups.observed != groups.connected).any():
         motion = ReasonCode.NO_RELATIVE_MOTION
     misfits = Misfits()
-    if step.store.is_path_loss_known:
+    if step.view.is_path_loss_known:
         misfits = assess_fit(
-            window, optima.poses[0], step.g, graph.bodies, misfits if before is None else before.misfits
+            window, optima.poses[0], step.now, graph.bodies, misfits if before is None else before.misfits
         )
     first_checkpoint = step.index if before is None else before.first_checkpoint
     return HypothesisSet(
@@ -296,18 +296,18 @@ def _build_hypothesis(
     """Return the hypothesis of one optimum. Its poses before the keyframe ``pin`` are marginalized for the updates."""
     poses, values, mass = optimum.poses[0], optimum.values[0], float(optimum.mass[0])
     calibration = None if graph.calibration is None else graph.calibration.calibration_at(values)
-    store, window = with_own_calibration(step.store, calibration), without_blocked(graph.window_at(values), poses)
+    view, window = with_own_calibration(step.view, calibration), without_blocked(graph.window_at(values), poses)
     whole = Component(split_poses(window, poses, None), union.priors)
     recent, considered = marginalize(window, whole.priors, poses, pin), None
     if calibration is not None:
         keyframes = np.array([whole.sequences[key].last for key in whole.segments])
         considered = ConsiderCovariance(keyframes, optimum.considered[0])
-    recent_mass = mass if probability == 1.0 else _mass(replace(step, store=store), graph.bodies, recent)
+    recent_mass = mass if probability == 1.0 else _mass(replace(step, view=view), graph.bodies, recent)
     return Hypothesis(whole, mass, probability, recent, recent_mass, calibration, considered)
 
 
 def _mass(step: Step, groups: Sequence[Group], recent: Component) -> float:
     """Return the unnormalized log probability of a hypothesis whose older poses have been marginalized into a prior."""
     component = with_links(step, recent)
-    graph = hypothesis_graph_of(step.store, component, groups, step.g)
+    graph = hypothesis_graph_of(step.view, component, groups, step.now)
     return float(graph.optimize(graph.start(component)[None], None, GRAPH.update_tolerance).mass[0])

@@ -51,25 +51,27 @@ def challenge(
 
     A solution that ``is_given_up`` is replaced whatever the result. Raises Undetermined if a pose is undetermined.
     """
-    tracked, base = step, floor((step.g - SEARCH.challenge_window_s) * KEYFRAMES_PER_SECOND)
-    store = step.store.with_calibration(_without_prejudice(step.store.sensors))
-    step, since = Step(store, store.segments_by_key(), step.g), base / KEYFRAMES_PER_SECOND
+    tracked = step
+    base = floor((step.now - SEARCH.challenge_window_s) * KEYFRAMES_PER_SECOND)
+    view = step.view.with_sensors(_without_prejudice(step.view.sensors))
+    step = Step.at(view, step.now)
+    since = base / KEYFRAMES_PER_SECOND
     linked = linked_sets(step, {key: k for k, key in enumerate(keys)}, {}, since)
     keys = sorted(keys[k] for k in max((members for members, _ in linked), key=len, default=()))
     if not keys:
         return None
-    union = with_links(step, side_by_side([single_component(step.segments[key], since, step.g) for key in keys]))
-    graph = hypothesis_graph_of(store, union, [(key,) for key in keys], step.g, calibrates=True)
+    union = with_links(step, side_by_side([single_component(step.segments[key], since, step.now) for key in keys]))
+    graph = hypothesis_graph_of(view, union, [(key,) for key in keys], step.now, calibrates=True)
     if graph.calibration is None and all(s.kind == "rssi" for s in graph.window.problem.scalars):
         return None  # RSSI needs minutes to tell two solutions apart.
     shapes = shapes_of(graph, graph.start(union), graph.drift(), step.seed)
     coarse = coarsen(graph, shapes.poses)
     start = np.concatenate([_extend_back(tracked, key, component, union.sequences[key].first) for key in keys])
-    values = graph.values_of(tracked.store.sensors.calibration)
+    values = graph.values_of(tracked.view.sensors.calibration)
     prior = _hold(component, graph)
     held = _with_prior(graph, prior).optimize(start[None], values, SEARCH.coarse_tolerance)
 
-    scratch = shapes.starts(search_from_scratch(shapes, store.configuration.candidates)[: SEARCH.coarse_guesses])
+    scratch = shapes.starts(search_from_scratch(shapes, view.configuration.candidates)[: SEARCH.coarse_guesses])
     near = near_best(step, graph, held)
     first = np.repeat([graph.values_of(), held.values[0]], [len(scratch), len(near)], axis=0)
     found = coarse.improve(
@@ -79,7 +81,7 @@ def challenge(
     optima = distinct(graph.optimize(*coarse.whole(distinct(found, SEARCH.full_guesses)), SEARCH.coarse_tolerance))
 
     newest = np.array([component.sequences[key].poses[-1] for key in keys])
-    agrees = _find_agreement(newest, optima.relative[0], store.configuration.status)
+    agrees = _find_agreement(newest, optima.relative[0], view.configuration.status)
     gain = held.cost[0] - optima.cost[0]
     displaced = _find_displaced(agrees)
     # Any solution fits better if its poses are free. One that stems from known poses has never had that advantage.
@@ -118,7 +120,8 @@ def _hold(component: Component, graph: HypothesisGraph) -> DensePrior:
     assert component.covariance is not None
     is_gauge = graph.window.problem.fixed[graph.newest]
     index = np.array([component.segments.index(key) for key in graph.keys])
-    reference, members = int(index[is_gauge][0]), index[~is_gauge]
+    reference = int(index[is_gauge][0])
+    members = index[~is_gauge]
     newest = np.array([component.sequences[key].poses[-1] for key in component.segments])
     relative, covariance = relative_covariance(newest, component.covariance, reference, members.tolist())
     information = np.linalg.inv(covariance)

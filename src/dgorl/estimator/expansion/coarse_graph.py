@@ -152,7 +152,7 @@ def smooth(step: Step, component: Component) -> Component:
     undetermined.
     """
     linked = with_links(step, component)
-    graph = hypothesis_graph_of(step.store, linked, [tuple(linked.sequences)], step.g, is_merged=True)
+    graph = hypothesis_graph_of(step.view, linked, [tuple(linked.sequences)], step.now, is_merged=True)
     start = graph.start(linked)
     coarse = coarsen(graph, start)
     found = coarse.graph.optimize(

@@ -44,7 +44,7 @@ from dgorl.estimator.graph.component import Component, Step
 from dgorl.estimator.graph.marginalization import excerpt
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.runtime.resources import FORMATION, stage
 
@@ -72,16 +72,16 @@ class _Set:
 class Expanded(NamedTuple):
     """The components after a search, including single robots, and the hypotheses about those that remain ambiguous.
 
-    ``store`` also leaves out the ranges that were blocked before their robots were merged.
+    ``view`` also leaves out the ranges that were blocked before their robots were merged.
     """
 
     components: list[Component]
     hypothesis_sets: list[HypothesisSet]
-    store: MeasurementStore
+    view: MeasurementView
 
 
 def expand_linked(
-    store: MeasurementStore,
+    view: MeasurementView,
     previous: Sequence[HypothesisSet],
     components: Sequence[Component],
     valid_from: Mapping[SegmentKey, float],
@@ -96,9 +96,9 @@ def expand_linked(
     The segments in ``held`` are located but not merged, because they may be faulty.
     """
     if len(components) < 2:
-        return Expanded(list(components), [], store)
+        return Expanded(list(components), [], view)
     members = {key: k for k, component in enumerate(components) for key in component.segments}
-    step = Step(store, {t.key: t for t in store.segments if t.key in members}, formation.stamp, valid_from, formation)
+    step = Step(view, {t.key: t for t in view.segments if t.key in members}, formation.stamp, valid_from, formation)
     with stage(FORMATION):
         sets = list(_find_sets(step, previous, components, members))
     found: list[tuple[_Set, Agreement]] = []
@@ -119,7 +119,7 @@ def expand_linked(
     for group in groups:
         mine = [agreement for _, agreement in found if any(members[a] in group for a, _ in agreement.pairs)]
         try:
-            component, store = merge_accepted(replace(step, store=store), mine, [components[k] for k in sorted(group)])
+            component, view = merge_accepted(replace(step, view=view), mine, [components[k] for k in sorted(group)])
         except Undetermined:
             continue
         merged.append(component)
@@ -130,7 +130,7 @@ def expand_linked(
         for each, agreement in found
         if len(set(each.linked) - done) + sum(bool(group & set(each.linked)) for group in groups) > 1
     ]
-    return Expanded([*(each for k, each in enumerate(components) if k not in done), *merged], hypothesis_sets, store)
+    return Expanded([*(each for k, each in enumerate(components) if k not in done), *merged], hypothesis_sets, view)
 
 
 def _find_sets(
@@ -143,7 +143,7 @@ def _find_sets(
     before the restart is then left out, because it would make the whole set undetermined.
     """
     reach = _find_usable_times(step.valid_from, previous, components)
-    horizon = step.store.horizon(step.g)
+    horizon = step.view.horizon(step.now)
     waiting = linked_sets(step, members, reach, horizon)
     while waiting:
         linked, first = waiting.pop(0)
@@ -170,11 +170,11 @@ def _split_into_parts(
     from dgorl.estimator.expansion.parts import Parts  # Only large teams load this module.
 
     component_of = {key: k for k in linked for key in components[k].segments}
-    horizon = step.store.horizon(step.g)
+    horizon = step.view.horizon(step.now)
     # The components with the most measurements between them share a part.
     counts = {
         (a, b): contact.measurements
-        for (a, b), contact in contacts(step.store, horizon, step.g, reach).items()
+        for (a, b), contact in contacts(step.view, horizon, step.now, reach).items()
         if a in component_of and b in component_of and component_of[a] != component_of[b]
     }
 

@@ -17,7 +17,7 @@ from dgorl.estimator.graph.propagation import ConsiderCovariance
 from dgorl.estimator.health.fit import Misfits
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 
 
@@ -41,9 +41,9 @@ class Hypothesis:
     calibration: Calibration | None = None
     considered: ConsiderCovariance | None = None
 
-    def applied_to(self, store: MeasurementStore) -> MeasurementStore:
-        """Return a view of the store with the calibration of this hypothesis."""
-        return with_own_calibration(store, self.calibration)
+    def applied_to(self, view: MeasurementView) -> MeasurementView:
+        """Return the view with the calibration of this hypothesis."""
+        return with_own_calibration(view, self.calibration)
 
 
 @dataclass(frozen=True)

@@ -27,7 +27,7 @@ from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.residuals import distances, measures_distance
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 
 
@@ -156,7 +156,7 @@ class HypothesisGraph:
 
 
 def hypothesis_graph_of(
-    store: MeasurementStore,
+    view: MeasurementView,
     component: Component,
     groups: Sequence[tuple[SegmentKey, ...]],
     limit: float,
@@ -171,10 +171,10 @@ def hypothesis_graph_of(
     marginalization and that time. Unless the component ``is_merged``, each optimum decides which links are blocked.
     If the graph ``calibrates``, each optimum also has its own calibration.
     """
-    window = assemble(store, component, component.start, limit, None)
+    window = assemble(view, component, component.start, limit, None)
     if not is_merged:
         window = with_stretches(
-            store, without_redundant_rssi(window), is_calibrated=can_calibrate(store, len(window.layout))
+            view, without_redundant_rssi(window), is_calibrated=can_calibrate(view, len(window.layout))
         )
     body = np.zeros(len(window.problem.initial), np.int64)
     newest: list[int] = []
@@ -204,7 +204,7 @@ def hypothesis_graph_of(
         np.array(newest, np.int64),
         np.array(weak, np.int64),
         np.array([sigma**-2, sigma**-2, pi**-2]),
-        find_own_calibration(store, window, limit) if calibrates else None,
+        find_own_calibration(view, window, limit) if calibrates else None,
     )
 
 

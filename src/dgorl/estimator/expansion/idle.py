@@ -39,11 +39,11 @@ def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Grou
     robots = {key.robot for key in keys}
     if step.formation is None or any(edge.kept and {edge.a, edge.b} <= robots for edge in step.formation.edges):
         return None
-    base = max(before.base, floor((step.g - SEARCH.idle_window_s) * KEYFRAMES_PER_SECOND))
+    base = max(before.base, floor((step.now - SEARCH.idle_window_s) * KEYFRAMES_PER_SECOND))
     (best,) = propagate_hypotheses(step, [before.hypotheses[0].component], groups, base)
     if len(best.sequences) < len(keys) or best.priors or with_links(step, best).links:
         return None
-    graph = hypothesis_graph_of(step.store, best, groups, step.g)
+    graph = hypothesis_graph_of(step.view, best, groups, step.now)
     scalars = graph.window.problem.scalars
     if not scalars or not all(measures_distance(each.kind) and each.antennas is None for each in scalars):
         return None

@@ -17,7 +17,7 @@ from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.health.fit import find_contradicted
 from dgorl.estimator.health.residuals import Residuals
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 
 
 @dataclass(frozen=True)
@@ -35,7 +35,7 @@ class Agreement:
 
 def merge_accepted(
     step: Step, agreements: Sequence[Agreement], components: Sequence[Component]
-) -> tuple[Component, MeasurementStore]:
+) -> tuple[Component, MeasurementView]:
     """Merge components at the poses of their best hypotheses, then optimize the result and marginalize its past.
 
     A group that a hypothesis covers completely takes its trajectories from that hypothesis. A large group, of which a
@@ -62,18 +62,18 @@ def merge_accepted(
         len(whole.segments) > GRAPH.max_joint_segments
     ):  # A large component needs fewer iterations from the optimum of its coarse graph.
         whole = smooth(step, whole)
-    store = leave_out_blocked(
-        agreements[0].hypothesis_set.hypotheses[0].applied_to(step.store),
+    view = leave_out_blocked(
+        agreements[0].hypothesis_set.hypotheses[0].applied_to(step.view),
         whole,
         whole.start,
-        step.g,
+        step.now,
         is_calibrated=agreements[0].hypothesis_set.hypotheses[0].calibration is not None,
     )
-    found = optimize_and_marginalize(store, whole, whole.start, step.g, step.boundary)
+    found = optimize_and_marginalize(view, whole, whole.start, step.now, step.boundary)
     # The search tested each part of a large set on its own, so test the measurements between parts now.
     if find_contradicted(Residuals.of(found.window, found.poses), [tuple(part.sequences) for part in parts]):
         raise Undetermined("the measurements contradict the accepted relative poses")
-    return found.component, step.store.leaving_out(store.sensors.left_out)
+    return found.component, step.view.leaving_out(view.sensors.left_out)
 
 
 def _alignments(agreement: Agreement, part_of: Mapping[SegmentKey, Component]) -> Iterator[Alignment]:

@@ -18,7 +18,7 @@ from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization.problem import Problem
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, OFFSETS, Calibration
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 
 _KINDS = ("range", "bearing")
@@ -70,21 +70,21 @@ def without_own(calibration: Calibration) -> Calibration:
     return calibration.with_values(own, np.zeros(len(own)))
 
 
-def can_calibrate(store: MeasurementStore, segments: int) -> bool:
+def can_calibrate(view: MeasurementView, segments: int) -> bool:
     """Return whether the hypotheses about so many segments estimate their own calibration."""
-    return bool(store.configuration.calibration) and segments <= SEARCH.max_calibrated_segments
+    return bool(view.configuration.calibration) and segments <= SEARCH.max_calibrated_segments
 
 
-def find_own_calibration(store: MeasurementStore, window: Window, now: float) -> OwnCalibration | None:
+def find_own_calibration(view: MeasurementView, window: Window, now: float) -> OwnCalibration | None:
     """Return the parameters that the hypotheses of a window estimate, or None if they share one calibration."""
-    if not can_calibrate(store, len(window.layout)) or not any(s.kind in _KINDS for s in window.problem.scalars):
+    if not can_calibrate(view, len(window.layout)) or not any(s.kind in _KINDS for s in window.problem.scalars):
         return None
     found = find_parameters(window, _NAMES, window.problem.initial)
-    prior = expected_covariance(found.parameters, store.given, find_provenance(store, now)[0])
+    prior = expected_covariance(found.parameters, view.given, find_provenance(view, now)[0])
     information = np.asarray(np.linalg.inv(prior), float)
-    return OwnCalibration(found.parameters, found.odometry, found.scalars, store.sensors.calibration, information)
+    return OwnCalibration(found.parameters, found.odometry, found.scalars, view.sensors.calibration, information)
 
 
-def with_own_calibration(store: MeasurementStore, calibration: Calibration | None) -> MeasurementStore:
-    """Return a view of the store with the calibration of a hypothesis, if that has one."""
-    return store if calibration is None else store.with_calibration(store.sensors.with_calibration(calibration))
+def with_own_calibration(view: MeasurementView, calibration: Calibration | None) -> MeasurementView:
+    """Return the view with the calibration of a hypothesis, if that has one."""
+    return view if calibration is None else view.with_sensors(view.sensors.with_calibration(calibration))

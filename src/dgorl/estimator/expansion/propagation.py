@@ -16,19 +16,19 @@ from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.optimization.problem import Solution
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 
 
 def propagate_hypotheses(
     step: Step, hypotheses: Sequence[Component], groups: Sequence[Group], base: int
 ) -> list[Component]:
-    """Propagate pose hypotheses to the time ``step.g``, keeping the robots in ``groups`` from keyframe ``base`` on.
+    """Propagate pose hypotheses to the time ``step.now``, keeping the robots in ``groups`` from keyframe ``base`` on.
 
     Older measurements between different groups are dropped. Older data within a group is marginalized into a prior that
     all hypotheses share. Raises Undetermined if a marginalized pose is undetermined.
     """
     keys = {key for group in groups for key in group}
-    components = [extend(restrict(excerpt(component, keys), keys), step.segments, step.g) for component in hypotheses]
+    components = [extend(restrict(excerpt(component, keys), keys), step.segments, step.now) for component in hypotheses]
     old = [group for group in groups if any(_first_keyframe(components[0], key) < base for key in group)]
     if not old:
         return components
@@ -38,7 +38,7 @@ def propagate_hypotheses(
         inside = restrict(excerpt(components[0], group) if group == max(old, key=len) else components[0], group)
         if len(inside.sequences) > 1:
             inside = with_links(step, inside)
-            window = assemble(step.store, inside, inside.start, step.g, base)
+            window = assemble(step.view, inside, inside.start, step.now, base)
             priors += marginalize(window, inside.priors, window.problem.initial, base).priors
     return [Component(_from_keyframe(component, base), tuple(priors)) for component in components]
 
@@ -62,14 +62,14 @@ WeightedState = tuple[float, TeamState]
 """The probability of a hypothesis, and the state of the team under that hypothesis."""
 
 
-def hypotheses_now(store: MeasurementStore, hypothesis_set: HypothesisSet, now: float) -> list[WeightedState]:
+def hypotheses_now(view: MeasurementView, hypothesis_set: HypothesisSet, now: float) -> list[WeightedState]:
     """Propagate a set's hypotheses to ``now`` seconds, and return them with the most probable first.
 
     A hypothesis whose graph leaves a pose undetermined is omitted.
     """
     found, keys = [], hypothesis_set.segments
     for hypothesis in hypothesis_set.hypotheses:
-        own = hypothesis.applied_to(store)
+        own = hypothesis.applied_to(view)
         step = Step(own, {t.key: t for t in own.segments if t.key in keys}, now)
         try:
             found.append(_propagate_to_now(step, hypothesis_set, hypothesis))
@@ -83,14 +83,14 @@ def hypotheses_now(store: MeasurementStore, hypothesis_set: HypothesisSet, now: 
 
 
 def _propagate_to_now(step: Step, hypothesis_set: HypothesisSet, hypothesis: Hypothesis) -> tuple[float, TeamState]:
-    """Extend a hypothesis to the time ``step.g``, and return its log probability mass and the team's poses."""
-    component = recent = extend(hypothesis.recent, step.segments, step.g)
+    """Extend a hypothesis to the time ``step.now``, and return its log probability mass and the team's poses."""
+    component = recent = extend(hypothesis.recent, step.segments, step.now)
     if not component.segments:
         raise Undetermined("the hypothesis has no trajectory segment left")
     component = with_links(step, component)
-    graph = hypothesis_graph_of(step.store, component, hypothesis_set.groups, step.g)
+    graph = hypothesis_graph_of(step.view, component, hypothesis_set.groups, step.now)
     optima = graph.optimize(graph.start(component)[None], None, GRAPH.update_tolerance)
     solution = Solution(optima.poses[0], float(optima.cost[0]), 0, "converged", optima.covariance[0])
     mass = hypothesis.mass + float(optima.mass[0]) - hypothesis.recent_mass
     considered = hypothesis.considered if recent.segments == hypothesis.component.segments else None
-    return mass, propagate_team(graph.window, step.g, solution, considered)
+    return mass, propagate_team(graph.window, step.now, solution, considered)

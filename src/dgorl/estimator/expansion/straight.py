@@ -65,7 +65,7 @@ def explain_ambiguity(step: Step, graph: HypothesisGraph, poses: Array) -> Reaso
     """
     only_rssi = _has_only_rssi(graph)
     spans = graph.window.layout.items()
-    if all(is_stationary(step.segments[key], first / KEYFRAMES_PER_SECOND, step.g) for key, (_, first, _) in spans):
+    if all(is_stationary(step.segments[key], first / KEYFRAMES_PER_SECOND, step.now) for key, (_, first, _) in spans):
         return ReasonCode.NO_MOTION
     if needs_path_loss(step, graph):
         return ReasonCode.PATH_LOSS_UNKNOWN
@@ -81,14 +81,14 @@ def explain_ambiguity(step: Step, graph: HypothesisGraph, poses: Array) -> Reaso
     if mirror_fits(paths, plausible) and np.less(wander, extents).any():
         return ReasonCode.STRAIGHT_MOTION
     if only_rssi:  # RSSI needs minutes to resolve the poses, and any odometry drifts over minutes.
-        return ReasonCode.NONE if step.store.is_path_loss_known else ReasonCode.PATH_LOSS_UNKNOWN
+        return ReasonCode.NONE if step.view.is_path_loss_known else ReasonCode.PATH_LOSS_UNKNOWN
     return ReasonCode.NOISY_ODOMETRY if mirror_fits(paths, wander) else ReasonCode.NONE
 
 
 def needs_path_loss(step: Step, graph: HypothesisGraph) -> bool:
     """Return whether the robots to be localized measure only RSSI, with a path-loss model that is not known yet."""
-    store = step.store
-    return not store.is_path_loss_known and "path_loss" not in supplied_groups(store.given) and _has_only_rssi(graph)
+    view = step.view
+    return not view.is_path_loss_known and "path_loss" not in supplied_groups(view.given) and _has_only_rssi(graph)
 
 
 def find_curved_paths(step: Step, graph: HypothesisGraph, poses: Array) -> set[SegmentKey]:

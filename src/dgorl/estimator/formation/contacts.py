@@ -16,7 +16,7 @@ from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.component import Step
 from dgorl.estimator.optimization.residuals import distances
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 
@@ -35,7 +35,7 @@ class Contact(NamedTuple):
 
 
 def contacts(
-    store: MeasurementStore, low: float, high: float, valid_from: Mapping[SegmentKey, float] | None = None
+    view: MeasurementView, low: float, high: float, valid_from: Mapping[SegmentKey, float] | None = None
 ) -> dict[tuple[SegmentKey, SegmentKey], Contact]:
     """Summarize the measurements from ``low`` to ``high`` seconds, inclusive, for each pair of trajectory segments.
 
@@ -43,16 +43,16 @@ def contacts(
     the world are ignored. RSSI is converted to its most likely range, which does not bias a median. ``valid_from``
     gives, for some segments, the time before which their measurements are ignored.
     """
-    keys = sorted(store.numbers)
+    keys = sorted(view.numbers)
     rank = np.full(len(keys) + 1, -1)  # The last entry is for measurements that belong to no trajectory segment.
     for order, key in enumerate(keys):
-        rank[store.numbers[key]] = order
+        rank[view.numbers[key]] = order
     begin = np.array([(valid_from or {}).get(key, -np.inf) for key in keys] + [-np.inf])
-    pairs, stamps, ranges = _poses(store, keys, low, high)
-    radio = store.configuration.radio
+    pairs, stamps, ranges = _poses(view, keys, low, high)
+    radio = view.configuration.radio
     path_loss = radio.rssi_at_1m_dbm, radio.path_loss_exponent
-    for kind, table in store.tables.items():
-        rows = store.rows(kind, low, high, ends=False) if len(table) else None
+    for kind, table in view.tables.items():
+        rows = view.rows(kind, low, high, ends=False) if len(table) else None
         if rows is None or not len(rows.stamp):
             continue
         a, b = rank[rows.segment_a], rank[rows.segment_b]
@@ -67,16 +67,16 @@ def contacts(
 
 
 def _poses(
-    store: MeasurementStore, keys: list[SegmentKey], low: float, high: float
+    view: MeasurementView, keys: list[SegmentKey], low: float, high: float
 ) -> tuple[list[NDArray[np.int64]], list[Array], list[Array]]:
     """Return the robot pairs, timestamps and distances of the relative poses from ``low`` to ``high`` seconds.
 
     A pair of trajectory segments with the indices a < b in ``keys`` is encoded as the integer a · len(keys) + b.
     """
     rows = []
-    for pose in store.poses:
+    for pose in view.poses:
         if low <= pose.stamp <= high and pose.reference != WORLD:
-            attached = store.place(pose)
+            attached = view.place(pose)
             if attached is not None:
                 a, b = sorted(keys.index(key) for key in attached[:2])
                 rows.append((a * len(keys) + b, pose.stamp, float(np.hypot(pose.x, pose.y))))
@@ -97,7 +97,7 @@ def linked_sets(
     """
     found = {
         pair: contact
-        for pair, contact in contacts(step.store, low, step.g, valid_from).items()
+        for pair, contact in contacts(step.view, low, step.now, valid_from).items()
         if pair[0] in members and pair[1] in members and members[pair[0]] != members[pair[1]]
     }
     free_to_rotate = _find_free_rotations(members, {key for pair in found for key in pair})

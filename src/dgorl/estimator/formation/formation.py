@@ -31,7 +31,7 @@ from dgorl.estimator.formation.connectivity import component_labels
 from dgorl.estimator.formation.contacts import Contact, contacts
 from dgorl.estimator.formation.stationary import is_stationary
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 
 Vertex = TypeVar("Vertex", str, SegmentKey)
 """A graph vertex, which is the name of a robot or component, or the key of a trajectory segment."""
@@ -77,22 +77,22 @@ DEGREES_OF_FREEDOM = 3
 """The degrees of freedom d of a robot in the plane."""
 
 
-def form_graph(store: MeasurementStore, low: float, g: float) -> TeamFormation:
-    """Build the graph of which robots measured each other from ``low`` to ``g`` seconds, and test its observability.
+def form_graph(view: MeasurementView, low: float, now: float) -> TeamFormation:
+    """Build the graph of which robots measured each other from ``low`` to ``now`` seconds, and test its observability.
 
     These are Algorithms 1 and 2 of the paper.
     """
-    segments = store.segments_within(low, g)
+    segments = view.segments_within(low, now)
     newest: dict[tuple[str, str], Contact] = {}
-    for (a, b), contact in contacts(store, low, g).items():
+    for (a, b), contact in contacts(view, low, now).items():
         pair = a.robot, b.robot
         if a in segments and b in segments and (pair not in newest or contact.last > newest[pair].last):
             newest[pair] = contact  # The most recently measured epoch represents the robot.
     graph: Rpmg[str] = rpmg(newest, {key.robot for key in segments})
-    moving = {key.robot for key, segment in segments.items() if not is_stationary(segment, low, g)}
+    moving = {key.robot for key, segment in segments.items() if not is_stationary(segment, low, now)}
     kept = erpmg(graph, moving)
     edges = tuple(FormationEdge(*edge, weight, edge in kept.edges) for edge, weight in graph.edges.items())
     size, parts = len(graph.names), len(kept.components)
     return TeamFormation(
-        g, graph.names, edges, parts, DEGREES_OF_FREEDOM * (size - parts), DEGREES_OF_FREEDOM * max(size - 1, 0)
+        now, graph.names, edges, parts, DEGREES_OF_FREEDOM * (size - parts), DEGREES_OF_FREEDOM * max(size - 1, 0)
     )

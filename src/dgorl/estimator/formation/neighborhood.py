@@ -22,31 +22,31 @@ from collections.abc import Collection, Mapping
 from dgorl.estimator.formation.contacts import Contact, contacts
 from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 
 
-def find_present(store: MeasurementStore, low: float, g: float) -> dict[str, bool]:
-    """Map each robot or beacon with odometry between ``low`` and ``g`` seconds to whether it is a beacon."""
+def find_present(view: MeasurementView, low: float, now: float) -> dict[str, bool]:
+    """Map each robot or beacon with odometry between ``low`` and ``now`` seconds to whether it is a beacon."""
     return {
         name: trajectory.beacon
-        for name, trajectory in store.trajectories.items()
-        if any(segment.core.covered_until(g) >= max(low, segment.key.begin) for segment in trajectory.segments)
+        for name, trajectory in view.trajectories.items()
+        if any(segment.core.covered_until(now) >= max(low, segment.key.begin) for segment in trajectory.segments)
     }
 
 
 def choose_neighborhood(
-    store: MeasurementStore, ego: str, limit: int, low: float, g: float, before: Collection[str]
+    view: MeasurementView, ego: str, limit: int, low: float, now: float, before: Collection[str]
 ) -> frozenset[str] | None:
-    """Return the robots and beacons that ``ego`` estimates at ``g`` seconds, including itself.
+    """Return the robots and beacons that ``ego`` estimates at ``now`` seconds, including itself.
 
     Returns None, meaning the whole team, if at most ``limit`` robots have odometry since ``low``. Beacons do not count
     as robots, but at most ``limit`` beacons are added. ``before`` is the previous selection.
     """
-    known = find_present(store, low, g)
+    known = find_present(view, low, now)
     robots = {name for name, beacon in known.items() if not beacon}
     if len(robots) <= limit:
         return None
-    links = links_between(contacts(store, g - OBSERVABILITY.neighborhood_window_s, g))
+    links = links_between(contacts(view, now - OBSERVABILITY.neighborhood_window_s, now))
     chosen = members(links, ego, limit, robots, before)
     seen = {name: sum(links.get(name, {}).get(member, 0) for member in chosen) for name in known.keys() - robots}
     beacons = sorted(

@@ -18,7 +18,7 @@ from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.merging import Alignment, align
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 
 
@@ -39,7 +39,7 @@ def agreement_distance(range_m: float) -> float:
 
 
 def align_by_beacons(
-    store: MeasurementStore, components: Sequence[Component], low: float, limit: float
+    view: MeasurementView, components: Sequence[Component], low: float, limit: float
 ) -> Iterator[Alignment]:
     """Yield the transforms between components that follow from their views of beacons.
 
@@ -49,7 +49,7 @@ def align_by_beacons(
     """
     if len(components) < 2 or not any(key.beacon for component in components for key in component.segments):
         return
-    maps = _build_maps(store, components, low, limit)
+    maps = _build_maps(view, components, low, limit)
     for lone in components:
         if len(lone.sequences) == 1 and (beacon := lone.segments[0]).beacon:
             counts = [each[beacon].sightings if beacon in each else 0.0 for each in maps]
@@ -62,15 +62,15 @@ def align_by_beacons(
 
 
 def _build_maps(
-    store: MeasurementStore, parts: Sequence[Component], low: float, limit: float
+    view: MeasurementView, parts: Sequence[Component], low: float, limit: float
 ) -> list[dict[SegmentKey, BeaconPosition]]:
     """Return the beacon positions that each component in ``parts`` knows, in its own frame.
 
     They include the beacons that belong to the group, and those to which its robots measured a range and a bearing.
     """
-    component_of = {store.numbers[key]: (key, k) for k, unit in enumerate(parts) for key in unit.segments}
+    component_of = {view.numbers[key]: (key, k) for k, unit in enumerate(parts) for key in unit.segments}
     distances: dict[tuple[float, int, int], float] = {}
-    ranges, bearings = (store.rows(kind, low, limit) for kind in ("range", "bearing"))
+    ranges, bearings = (view.rows(kind, low, limit) for kind in ("range", "bearing"))
     for stamp, a, b, value in zip(
         *(c.tolist() for c in (ranges.stamp, ranges.segment_a, ranges.segment_b, ranges.value)), strict=True
     ):

@@ -18,8 +18,8 @@ from dgorl.estimator.sensors.accidents import in_stall
 from dgorl.estimator.sensors.models import with_gyro_turn
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey, odometry
 from dgorl.estimator.store.selection import pose_order, sample
-from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tuning import STORE
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, window_start
 from dgorl.measurements import RelativePose
 from dgorl.runtime.deferred import Deferring, cached, deferrable
@@ -28,37 +28,42 @@ from dgorl.se2 import Array
 
 @dataclass(frozen=True)
 class Step:
-    """The inputs of one checkpoint: measurements, trajectories and the time ``g``.
+    """The inputs of one checkpoint: measurements, trajectories and the time ``now``.
 
     For each trajectory segment that must be relocalized, ``valid_from`` gives the time from which its data is used.
     ``formation`` is the result of stage 1, which only the search needs.
     """
 
-    store: MeasurementStore
+    view: MeasurementView
     segments: Mapping[SegmentKey, Segment]
-    g: float
+    now: float
     valid_from: Mapping[SegmentKey, float] = field(default_factory=dict)
     formation: TeamFormation | None = None
+
+    @classmethod
+    def at(cls, view: MeasurementView, now: float) -> Step:
+        """Return the step to ``now`` seconds with all segments of a view."""
+        return cls(view, view.segments_by_key(), now)
 
     @property
     def low(self) -> float:
         """The start of the sliding window that is being optimized, in seconds."""
-        return window_start(self.g - CHECKPOINT_INTERVAL, self.store.configuration.window)
+        return window_start(self.now - CHECKPOINT_INTERVAL, self.view.configuration.window)
 
     @property
     def boundary(self) -> float:
         """The start of the next sliding window, in seconds. Earlier poses are marginalized."""
-        return window_start(self.g, self.store.configuration.window)
+        return window_start(self.now, self.view.configuration.window)
 
     @property
     def index(self) -> int:
         """The sequence number of this checkpoint."""
-        return int(self.g // CHECKPOINT_INTERVAL)
+        return int(self.now // CHECKPOINT_INTERVAL)
 
     @property
     def seed(self) -> tuple[int, int]:
         """The random seed for this run of the optimization."""
-        return self.store.configuration.seed, self.index % 2**31
+        return self.view.configuration.seed, self.index % 2**31
 
 
 class PoseSequence(NamedTuple):
@@ -118,6 +123,11 @@ class Component:
         return tuple(sorted(key for key in self.sequences if key != WORLD_KEY))
 
     @property
+    def members(self) -> tuple[SegmentKey, ...]:
+        """The segments, followed by the world frame if it is known."""
+        return (*self.segments, WORLD_KEY) if self.has_world else self.segments
+
+    @property
     def start(self) -> float:
         """The time of the oldest pose of this component, in seconds."""
         return min(self.sequences[key].first for key in self.segments) / KEYFRAMES_PER_SECOND
@@ -170,16 +180,16 @@ def single_component(segment: Segment, low: float, limit: float) -> Component:
     return Component({segment.key: PoseSequence(first, _core.chain(np.zeros(3), delta))})
 
 
-def find_links(store: MeasurementStore, segments: Mapping[SegmentKey, Segment], low: float, limit: float) -> list[Link]:
+def find_links(view: MeasurementView, segments: Mapping[SegmentKey, Segment], low: float, limit: float) -> list[Link]:
     """Return the pose constraints between ``low`` and ``limit`` seconds: known initial poses and measured relative
     poses.
 
     A constraint is left out unless its robots have odometry at its timestamp.
     """
     found = []
-    is_recent = store.poses and store.poses[-1].stamp + STORE.start_delay_s >= low
-    for pose in (*(sample(store.poses, pose_order, 1) if is_recent else ()), *store.places):
-        placed = store.place(pose) if pose.stamp + STORE.start_delay_s >= low else None
+    is_recent = view.poses and view.poses[-1].stamp + STORE.start_delay_s >= low
+    for pose in (*(sample(view.poses, pose_order, 1) if is_recent else ()), *view.places):
+        placed = view.place(pose) if pose.stamp + STORE.start_delay_s >= low else None
         if placed is None:
             continue
         link = Link(pose, *placed)
@@ -248,7 +258,7 @@ def links_within(component: Component, found: Iterable[Link]) -> tuple[Link, ...
 def with_links(step: Step, component: Component) -> Component:
     """Return a component with all known or measured relative poses between them attached."""
     return replace(
-        component, links=links_within(component, find_links(step.store, step.segments, component.start, step.g))
+        component, links=links_within(component, find_links(step.view, step.segments, component.start, step.now))
     )
 
 

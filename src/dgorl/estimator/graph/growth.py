@@ -24,12 +24,12 @@ from dgorl.estimator.graph.heading import has_unknown_heading
 from dgorl.estimator.graph.merging import Alignment, align, merge_components
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 
 
 def grow(
-    store: MeasurementStore,
+    view: MeasurementView,
     components: Iterable[Component],
     low: float,
     limit: float,
@@ -41,7 +41,7 @@ def grow(
     up in exactly one returned component, which is its own if nothing links it. For each segment that must be
     relocalized, ``valid_from`` gives the time from which its data is used.
     """
-    segments = store.segments_within(low, limit)
+    segments = view.segments_within(low, limit)
     grown = [extend(component, segments, limit) for component in components]
     taken = {key for component in grown for key in component.sequences}
     grown += [
@@ -53,29 +53,29 @@ def grow(
         grown.append(Component({WORLD_KEY: WORLD_POSES}))
 
     # One known pose is enough to merge two components. Measured ones must agree with each other.
-    found = find_links(store, segments, low, limit)
+    found = find_links(view, segments, low, limit)
     known, measured = _select_known_poses(found, grown), [link for link in found if not link.pose.prior]
     for link in known:
         a, b = (next(each for each in grown if key in each.sequences) for key in (link.reference, link.robot))
         if a is b or (T_a_b := _transform_from_link(link, a, b, segments)) is None:
             continue
-        if not any(_can_rotate_about(store, *end, known, limit) for end in ((a, link.reference), (b, link.robot))):
+        if not any(_can_rotate_about(view, *end, known, limit) for end in ((a, link.reference), (b, link.robot))):
             grown = merge_components(grown, [align(a, b, T_a_b)], is_known=True)
     grown = [component for component in grown if component.segments]
     grown = merge_components(grown, _align_by_measured_poses(grown, measured, segments))
-    grown = merge_components(grown, align_by_beacons(store, grown, low, limit))
+    grown = merge_components(grown, align_by_beacons(view, grown, low, limit))
     if found:
         grown = [replace(each, links=links_within(each, (*known, *measured))) for each in grown]
     return sorted(grown, key=lambda component: component.segments[0])
 
 
 def _can_rotate_about(
-    store: MeasurementStore, component: Component, key: SegmentKey, known: Sequence[Link], limit: float
+    view: MeasurementView, component: Component, key: SegmentKey, known: Sequence[Link], limit: float
 ) -> bool:
     """Return whether the rest of a group can rotate freely about robot ``key``, given the data up to ``limit``."""
     if component.has_world or len(component.sequences) < 2 or key.beacon:
         return False
-    return has_unknown_heading(store, replace(component, links=links_within(component, known)), key, limit)
+    return has_unknown_heading(view, replace(component, links=links_within(component, known)), key, limit)
 
 
 def _select_known_poses(found: Iterable[Link], components: Iterable[Component]) -> list[Link]:

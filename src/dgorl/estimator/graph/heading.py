@@ -17,12 +17,12 @@ from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.optimization import native
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 
 
-def has_unknown_heading(store: MeasurementStore, component: Component, key: SegmentKey, limit: float) -> bool:
+def has_unknown_heading(view: MeasurementView, component: Component, key: SegmentKey, limit: float) -> bool:
     """Return whether a robot is stationary until ``limit`` and its heading relative to a moving robot is unknown."""
-    window = assemble(store, component, -np.inf, limit, None)
+    window = assemble(view, component, -np.inf, limit, None)
     newest = dict(zip(window.layout, window.newest.tolist(), strict=True))
     driver = next(filter(window.has_moved, window.layout), None)
     if driver is None or window.has_moved(key):

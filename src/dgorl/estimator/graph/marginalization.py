@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cache, partial
 
 import numpy as np
 
@@ -17,9 +17,9 @@ from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Solution
 from dgorl.estimator.optimization.solver import solve
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from dgorl.runtime.deferred import defer, once
+from dgorl.runtime.deferred import defer
 from dgorl.se2 import Array
 
 
@@ -48,15 +48,15 @@ class OptimizedComponent:
 
 
 def optimize_and_marginalize(
-    store: MeasurementStore, component: Component, low: float, g: float, boundary: float
+    view: MeasurementView, component: Component, low: float, now: float, boundary: float
 ) -> OptimizedComponent:
-    """Optimize a component's poses from ``low`` to ``g``, and marginalize those before ``boundary`` into a prior.
+    """Optimize a component's poses from ``low`` to ``now``, and marginalize those before ``boundary`` into a prior.
 
     All times are in seconds. Raises Undetermined if the graph leaves a pose undetermined.
     """
     pin = None if boundary == -np.inf else int(boundary * KEYFRAMES_PER_SECOND)
-    window = assemble(store, component, low, g, pin)
-    solution = optimize_window(store.configuration, window, window.newest, GRAPH.checkpoint_tolerance)
+    window = assemble(view, component, low, now, pin)
+    solution = optimize_window(view.configuration, window, window.newest, GRAPH.checkpoint_tolerance)
     poses = solution.poses
     stays = np.repeat([pin is None or first + count > pin for _, first, count in window.layout.values()], 3)
     result = marginalize(window, component.priors, poses, pin)
@@ -128,7 +128,7 @@ def prior_from_covariance(keyframe: int, members: Sequence[SegmentKey], poses: A
     """
     k = members.index(WORLD_KEY) if WORLD_KEY in members else int(covariance.diagonal()[2::3].argmin())
     others = [j for j in range(len(members)) if j != k]
-    found, zeros = once(partial(relative_covariance, poses, covariance, k, others)), np.zeros(3 * len(others))
+    found, zeros = cache(partial(relative_covariance, poses, covariance, k, others)), np.zeros(3 * len(others))
     prior = Prior(keyframe, members[k], tuple(members[j] for j in others), zeros, zeros, zeros)
     return defer(prior, relative=lambda: found()[0], information=lambda: _invert(found()[1]))
 

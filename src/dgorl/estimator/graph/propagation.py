@@ -23,7 +23,7 @@ from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization.problem import Indices, Solution
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 
 
@@ -142,13 +142,13 @@ class TeamState:
         return {key: one for key, one in zip(self.members, seen, strict=True) if key != ego}
 
 
-def team_state(store: MeasurementStore, component: Component, low: float, now: float) -> TeamState:
+def team_state(view: MeasurementView, component: Component, low: float, now: float) -> TeamState:
     """Optimize a component's sliding window from ``low`` to ``now`` seconds, and propagate every robot to ``now``.
 
     Raises Undetermined if the graph leaves a pose undetermined.
     """
-    window = assemble(store, component, low, now, None)
-    solution = _optimize_for_update(store.configuration, window, window.newest)
+    window = assemble(view, component, low, now, None)
+    solution = _optimize_for_update(view.configuration, window, window.newest)
     return propagate_team(window, now, solution)
 
 

@@ -13,7 +13,7 @@ from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import OUTLIERS, Problem, Scalars
 from dgorl.estimator.store.selection import UNREPORTED
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import BY_NAME
 
@@ -24,7 +24,7 @@ IGNORED_SIGMA_FACTOR = 1e3
 """A measurement has no influence if its σ is multiplied by this factor."""
 
 
-def with_stretches(store: MeasurementStore, window: Window, *, is_calibrated: bool = False) -> Window:
+def with_stretches(view: MeasurementView, window: Window, *, is_calibrated: bool = False) -> Window:
     """Return the window with the model of long NLOS for its ranges, if its site has obstacles.
 
     Unless the offsets of the radios are known or among the variables (``is_calibrated``), a range that is always too
@@ -34,7 +34,7 @@ def with_stretches(store: MeasurementStore, window: Window, *, is_calibrated: bo
     assert window.core is not None
     scalars = list(window.problem.scalars)
     for k, s in enumerate(scalars):
-        if s.kind != "range" or s.loss != OUTLIERS or not store.configuration.ranging.link_model:
+        if s.kind != "range" or s.loss != OUTLIERS or not view.configuration.ranging.link_model:
             continue
         keys, reported = window.core.reported(RANGES)
         bursts, total = window.core.count_nlos(RANGES)
@@ -84,18 +84,18 @@ def without_blocked(window: Window, poses: Array) -> Window:
 
 
 def leave_out_blocked(
-    store: MeasurementStore, component: Component, low: float, limit: float, *, is_calibrated: bool = False
-) -> MeasurementStore:
-    """Return a view of the store without a component's blocked ranges from ``low`` to ``limit`` seconds.
+    view: MeasurementView, component: Component, low: float, limit: float, *, is_calibrated: bool = False
+) -> MeasurementView:
+    """Return the view without a component's blocked ranges from ``low`` to ``limit`` seconds.
 
     They are judged at the optimum nearest to its poses. Raises Undetermined if the graph leaves a pose undetermined.
     """
-    plain = assemble(store, component, low, limit, None)
-    if (window := with_stretches(store, plain, is_calibrated=is_calibrated)) is plain:
-        return store
+    plain = assemble(view, component, low, limit, None)
+    if (window := with_stretches(view, plain, is_calibrated=is_calibrated)) is plain:
+        return view
     found = find_blocked(
         window.problem, native.solve(window.problem, np.zeros(0, np.int64), GRAPH.update_tolerance).poses
     )
     assert found is not None
     assert window.core is not None
-    return store.leaving_out(store.sensors.left_out.adding(window.core.reported(RANGES)[0][found[1]]))
+    return view.leaving_out(view.sensors.left_out.adding(window.core.reported(RANGES)[0][found[1]]))

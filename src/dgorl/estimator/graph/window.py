@@ -22,7 +22,7 @@ from dgorl.estimator.optimization.native import KERNELS
 from dgorl.estimator.optimization.problem import DensePrior, Indices, Loss, Problem, RelativePoses, Scalars
 from dgorl.estimator.optimization.residuals import MODELS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import KINDS
 
@@ -107,28 +107,28 @@ class Window:
         return offset + keyframe - first
 
 
-def assemble(store: MeasurementStore, component: Component, low: float, limit: float, pin: int | None) -> Window:
+def assemble(view: MeasurementView, component: Component, low: float, limit: float, pin: int | None) -> Window:
     """Build the factor graph of a component for the sliding window from ``low`` to ``limit`` seconds.
 
     If the component is not tied to the world frame, one robot's pose at the keyframe ``pin`` is held fixed.
     """
-    return window_of(store, component, load_into_core(store, component).window(low, limit), pin)
+    return window_of(view, component, load_into_core(view, component).window(low, limit), pin)
 
 
-def load_into_core(store: MeasurementStore, component: Component) -> _core.Component:
+def load_into_core(view: MeasurementView, component: Component) -> _core.Component:
     """Load a component's poses, heights, relative poses and calibration into the C++ core.
 
     The result is valid until the store accepts heights or rebuilds its segments.
     """
-    configuration, sensors, keys = store.configuration, store.sensors, component.segments
-    core, start = _core.Component(component.has_world, store.motion, _path_loss(store)), component.start
+    configuration, sensors, keys = view.configuration, view.sensors, component.segments
+    core, start = _core.Component(component.has_world, view.motion, _path_loss(view)), component.start
     for key in keys:
         robot = key.robot
-        antennas = list(store.mounted(robot).values()) if configuration.antennas else []
+        antennas = list(view.mounted(robot).values()) if configuration.antennas else []
         calibration, noise = sensors.calibration.of_odometry.get(robot), sensors.odometry_noise(robot)
-        heights = store.heights[robot].since(start) if robot in store.heights else None
+        heights = view.heights[robot].since(start) if robot in view.heights else None
         (first, poses), accidents = component.sequences[key], sensors.accidents.get(robot, ())
-        core.add_member(store.core_of(key), first, poses, key.beacon, calibration, noise, antennas, heights, accidents)
+        core.add_member(view.core_of(key), first, poses, key.beacon, calibration, noise, antennas, heights, accidents)
     robots = tuple(key.robot for key in keys)
     for kind in KINDS:
         name, sensor, model = kind.name, kind.sensor(configuration), MODELS[kind.name]
@@ -136,7 +136,7 @@ def load_into_core(store: MeasurementStore, component: Component) -> _core.Compo
         scale, delay = (sensors.calibration.value(f"{name}_{each}") for each in ("scale", "delay"))
         corrections = sensors.corrections(name, robots), sensors.correlated_share, delay
         core.add_measurements(
-            store.tables[name].core, factor, unit, KERNELS[sensor.kernel], sensor.width, exp(scale), *corrections
+            view.tables[name].core, factor, unit, KERNELS[sensor.kernel], sensor.width, exp(scale), *corrections
         )
     core.leave_out(sensors.left_out.since(start).rows)
     number = {WORLD_KEY: -1} | {key: k for k, key in enumerate(keys)}
@@ -149,12 +149,12 @@ def load_into_core(store: MeasurementStore, component: Component) -> _core.Compo
     return core
 
 
-def window_of(store: MeasurementStore, component: Component, core: _core.Window, pin: int | None = None) -> Window:
+def window_of(view: MeasurementView, component: Component, core: _core.Window, pin: int | None = None) -> Window:
     """Convert a window of the C++ core to arrays, and add the component's priors.
 
     This function reads no measurements from the store, so it may be called at any later time.
     """
-    configuration, layout = store.configuration, dict(zip(component.segments, core.spans, strict=True))
+    configuration, layout = view.configuration, dict(zip(component.segments, core.spans, strict=True))
     (slots, first_beacon_pose), initial = core.slots(), core.poses()
     world, fixed = len(slots) - 1 if component.has_world else None, np.zeros(len(slots), dtype=bool)
     fixed[_find_pinned_pose(layout, initial, pin) if world is None else world] = True
@@ -172,7 +172,7 @@ def window_of(store: MeasurementStore, component: Component, core: _core.Window,
         odometry=core.odometry(),
         scalars=tuple(scalars),
         relative_poses=RelativePoses(*seen[:6], seen[6] > 0) if (seen := core.relative_poses()) else None,
-        radio=_path_loss(store),
+        radio=_path_loss(view),
         first_beacon_pose=first_beacon_pose if beacons else None,
     )
     surveyed = sum(configuration.beacons.get(name) is not None for name in beacons)
@@ -180,8 +180,8 @@ def window_of(store: MeasurementStore, component: Component, core: _core.Window,
     return replace(window, problem=replace(problem, priors=tuple(_dense(each, window) for each in component.priors)))
 
 
-def _path_loss(store: MeasurementStore) -> tuple[float, float]:
-    return store.configuration.radio.rssi_at_1m_dbm, store.configuration.radio.path_loss_exponent
+def _path_loss(view: MeasurementView) -> tuple[float, float]:
+    return view.configuration.radio.rssi_at_1m_dbm, view.configuration.radio.path_loss_exponent
 
 
 def _find_pinned_pose(layout: Mapping[SegmentKey, tuple[int, int, int]], poses: Array, pin: int | None) -> int:

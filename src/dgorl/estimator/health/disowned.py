@@ -8,13 +8,13 @@ from itertools import chain
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.sensors.gyro import after_breaks
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 
 
-def find_disowned(store: MeasurementStore, now: float) -> set[SegmentKey]:
+def find_disowned(view: MeasurementView, now: float) -> set[SegmentKey]:
     """Return the segments whose epoch the gyro's checks have ended by ``now`` seconds."""
-    begun = {(s.key.robot, s.key.epoch) for s in store.segments if s.core.covered_until(now) > s.key.begin}
-    return {s.key for s in store.segments if (s.key.robot, after_breaks(s.key.epoch, 1)) in begun}
+    begun = {(s.key.robot, s.key.epoch) for s in view.segments if s.core.covered_until(now) > s.key.begin}
+    return {s.key for s in view.segments if (s.key.robot, after_breaks(s.key.epoch, 1)) in begun}
 
 
 def without_disowned(checkpoint: Checkpoint, disowned: Set[SegmentKey]) -> Checkpoint:

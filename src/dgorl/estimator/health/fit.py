@@ -44,17 +44,17 @@ class Misfits:
         return replace(self, blamed=_count(frozenset([culprit]), before.blamed))
 
 
-def assess_fit(window: Window, poses: Array, g: float, bodies: Sequence[Group], before: Misfits) -> Misfits:
-    """Return the robots whose data the best hypothesis, at ``poses`` (N, 3), does not explain at ``g`` seconds.
+def assess_fit(window: Window, poses: Array, now: float, bodies: Sequence[Group], before: Misfits) -> Misfits:
+    """Return the robots whose data the best hypothesis, at ``poses`` (N, 3), does not explain at ``now`` seconds.
 
     ``bodies`` lists the trajectory segments of each component, and ``before`` is the result of 5 s
     earlier.
     """
-    faulty = find_faults(window, poses, g, bodies)
+    faulty = find_faults(window, poses, now, bodies)
     return Misfits(_count(faulty, before.unfit), _count(faulty, before.blamed))
 
 
-def find_faults(window: Window, poses: Array, g: float, bodies: Sequence[Group]) -> Keys:
+def find_faults(window: Window, poses: Array, now: float, bodies: Sequence[Group]) -> Keys:
     """Return the robots whose recent residuals at ``poses`` (N, 3) the tracker's fault test would not accept.
 
     A hypothesis may declare any long range blocked, but an obstacle's excess begins abruptly and then varies slowly.
@@ -66,7 +66,7 @@ def find_faults(window: Window, poses: Array, g: float, bodies: Sequence[Group])
         a, b, antennas = window.links(s)
         share = HEALTH.searched_nlos_share if s.kind == "range" else 0.0
         columns = np.broadcast_arrays(k, a, b, antennas, stamps, -residual, np.hypot(*jacobian[:, 3:5].T), share)
-        rows.append(np.column_stack(columns)[(body[a] != body[b]) & (stamps > g - HEALTH.lookback_s)])
+        rows.append(np.column_stack(columns)[(body[a] != body[b]) & (stamps > now - HEALTH.lookback_s)])
     series = np.concatenate(rows)
     onsets = _core.find_faults(series[np.argsort(series[:, 4], kind="stable")], len(body))
     faulty = [bodies[k] for k in body[np.isfinite(onsets)]]

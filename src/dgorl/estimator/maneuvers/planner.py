@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
 from math import ceil, floor
 
 from dgorl.estimate import Maneuver
@@ -22,9 +22,8 @@ from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.maneuvers.weave import mean_command, plan_weaves
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY
-from dgorl.runtime.deferred import once
 
 
 @dataclass(frozen=True)
@@ -53,22 +52,22 @@ class Planner:
         self._plan: Callable[[], _Plan] | None = None
 
     def prepare(
-        self, store: MeasurementStore, team: TeamNow, now: float, team_at: Callable[[float], TeamNow]
+        self, view: MeasurementView, team: TeamNow, now: float, team_at: Callable[[float], TeamNow]
     ) -> Callable[[], dict[str, Maneuver]]:
         """Return a function that returns the maneuvers for the state ``team`` at ``now`` seconds, by robot name.
 
         ``team_at`` returns the team's state at another time. It is called only once, for the plan.
         """
-        if not store.given.maneuvers.enabled:
+        if not view.given.maneuvers.enabled:
             return dict
         if self._plan is None:
             stamp = self._checkpoint
-            then, segments = team_at(stamp), active_segments(store, stamp)
+            then, segments = team_at(stamp), active_segments(view, stamp)
             driven = {each.key: mean_command(each, stamp) for each in segments}
-            pasts = look_back(store, then, segments, stamp)
-            self._plan = once(partial(_make_plan, Situation(store, then, stamp), driven, pasts))
-        situation, elapsed = Situation(store, team, now), now - self._checkpoint - DELAY
-        return partial(_follow, self._plan, situation, _find_rests(store, situation.segments, now), elapsed)
+            pasts = look_back(view, then, segments, stamp)
+            self._plan = cache(partial(_make_plan, Situation(view, then, stamp), driven, pasts))
+        situation, elapsed = Situation(view, team, now), now - self._checkpoint - DELAY
+        return partial(_follow, self._plan, situation, _find_rests(view, situation.segments, now), elapsed)
 
 
 def _follow(
@@ -92,12 +91,12 @@ def _make_plan(situation: Situation, driven: Mapping[SegmentKey, Command], pasts
     return _Plan(linked, unresolved, limit, arcs | back, weaves, retreats)
 
 
-def _find_rests(store: MeasurementStore, keys: Iterable[SegmentKey], now: float) -> dict[SegmentKey, float]:
+def _find_rests(view: MeasurementView, keys: Iterable[SegmentKey], now: float) -> dict[SegmentKey, float]:
     """Return the robots that should rest to measure their gyro's bias, with the remaining time in seconds."""
     ends = {
-        key: min(end, store.driven[key.robot][0] + TUNING.longest_rest_s)
+        key: min(end, view.driven[key.robot][0] + TUNING.longest_rest_s)
         for key in keys
-        if now < (end := store.core_of(key).rested_at + TUNING.rest_s) and not key.beacon
+        if now < (end := view.core_of(key).rested_at + TUNING.rest_s) and not key.beacon
     }
     return {key: end - now for key, end in ends.items() if end > now}
 

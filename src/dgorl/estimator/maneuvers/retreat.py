@@ -16,7 +16,7 @@ from dgorl.estimator.maneuvers.weave import mean_command
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.sensors.odometry import largest_turn_rate
 from dgorl.estimator.store.segments import Segment, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 
 
@@ -27,16 +27,16 @@ class Past(NamedTuple):
     commands: Mapping[SegmentKey, Command]
 
 
-def look_back(store: MeasurementStore, team: TeamNow, segments: Sequence[Segment], now: float) -> list[Past]:
+def look_back(view: MeasurementView, team: TeamNow, segments: Sequence[Segment], now: float) -> list[Past]:
     """Return the situations to which robots could retreat from ``now`` seconds. There are none without a car."""
-    if all(largest_turn_rate(store.given, each.key.robot, 0.0) for each in segments):
+    if all(largest_turn_rate(view.given, each.key.robot, 0.0) for each in segments):
         return []
     found = []
     for span in TUNING.retreat_spans_s:
         means = {each.key: mean_command(each, now, span) for each in segments if each.key.begin <= now - span + 1.0}
         share = -span / CHECKPOINT_INTERVAL
         commands = {key: (share * v, share * omega) for key, (v, omega) in means.items()}
-        found.append(Past(Situation(store, team, now - span + 1.0), commands))
+        found.append(Past(Situation(view, team, now - span + 1.0), commands))
     return found
 
 

@@ -20,8 +20,8 @@ from dgorl.estimator.output.status import measure_uncertainty
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.sensors.odometry import largest_turn_rate, motion_settings
 from dgorl.estimator.store.segments import Segment, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.tables import Rows
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import DEFAULT_RANGE_SIGMA
 
@@ -49,9 +49,9 @@ def pair_of(a: SegmentKey, b: SegmentKey) -> Pair:
     return (a, b) if a < b else (b, a)
 
 
-def active_segments(store: MeasurementStore, now: float) -> list[Segment]:
+def active_segments(view: MeasurementView, now: float) -> list[Segment]:
     """Return the current trajectory segment of each robot and beacon whose odometry has not timed out."""
-    return [t for name in store.trajectories if (t := store.segment_at(name, now, store.given.status.age))]
+    return [t for name in view.trajectories if (t := view.segment_at(name, now, view.given.status.age))]
 
 
 class _AllPairs:
@@ -97,13 +97,13 @@ class Situation:
     ``segments`` lists, in sorted order, the robots and beacons whose odometry has not timed out.
     """
 
-    def __init__(self, store: MeasurementStore, team: TeamNow, now: float) -> None:
-        self.configuration, self.now, self._team = store.given, now, team
-        self._reported = {key: (t.twist(now), t.uses_gyro(now)) for key, t, _, _ in sorted(active_segments(store, now))}
+    def __init__(self, view: MeasurementView, team: TeamNow, now: float) -> None:
+        self.configuration, self.now, self._team = view.given, now, team
+        self._reported = {key: (t.twist(now), t.uses_gyro(now)) for key, t, _, _ in sorted(active_segments(view, now))}
         self.segments = self._reported.keys()
-        since, self._radio, self._numbers = now - TUNING.link_window_s, store.configuration.radio, dict(store.numbers)
-        self._rows = {k: t.between(since, now, ends=False) for k, t in store.tables.items() if t.newest >= since}
-        self._sensors = store.sensors
+        since, self._radio, self._numbers = now - TUNING.link_window_s, view.configuration.radio, dict(view.numbers)
+        self._rows = {k: t.between(since, now, ends=False) for k, t in view.tables.items() if t.newest >= since}
+        self._sensors = view.sensors
         self._odometry_variance: dict[SegmentKey, float] = {}
 
     @cached_property

@@ -18,12 +18,14 @@ from dgorl.sensing.kinds import BY_NAME
 
 def calibration_of(checkpoint: Checkpoint, configuration: Configuration) -> TeamCalibration | None:
     """Return the estimated sensor calibration in user-facing units, or None if nothing has been estimated."""
-    known, radio = checkpoint.calibration, configuration.radio
+    known = checkpoint.calibration
+    radio = configuration.radio
     if not known.parameters and not checkpoint.noise:
         return None
     configured = {"rssi_at_1m": radio.rssi_at_1m_dbm, "path_loss_exponent": radio.path_loss_exponent}
     estimated = [parameter for parameter in known.parameters if PARAMETERS[parameter.name].odds < inf]
-    names, values = [parameter.name for parameter in estimated], known.values_of(estimated)
+    names = [parameter.name for parameter in estimated]
+    values = known.values_of(estimated)
     scale = np.array([name.endswith("_scale") for name in names], dtype=bool)
     values = np.where(scale, np.exp(values), values + [configured.get(name, 0.0) for name in names])
     slope = np.where(scale, values, 1.0)
@@ -56,7 +58,8 @@ def _noise(checkpoint: Checkpoint) -> Iterator[LearnedParameter]:
             yield LearnedParameter(f"{name}_noise", (robot,), factor, factor * each.spread, each.spread < 0.5)
     pairs = sorted((min(e.a, e.b), max(e.a, e.b)) for e in checkpoint.formation.edges) if checkpoint.formation else []
     for kind, noise in sorted(checkpoint.noise.items()):
-        factor, is_known = sqrt(noise.total), noise.samples >= CALIBRATION.min_scatter_differences
+        factor = sqrt(noise.total)
+        is_known = noise.samples >= CALIBRATION.min_scatter_differences
         ends = sorted([*pairs, *(pair[::-1] for pair in pairs if BY_NAME[kind].directed)])
         for robots in [()] if kind == "rssi" and noise.slow else ends:
             yield LearnedParameter(f"{kind}_noise", robots, factor, factor / sqrt(2 * noise.samples + 4), is_known)

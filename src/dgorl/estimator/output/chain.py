@@ -76,7 +76,8 @@ def chain(
         expect(known, Mapping, by_robot)
     stamps = {name: known.stamp for name, known in estimates.items() if isinstance(known, Estimate)}
     if stamps and max(stamps.values()) - min(stamps.values()) > 1e-3:
-        first, last = min(stamps, key=stamps.__getitem__), max(stamps, key=stamps.__getitem__)
+        first = min(stamps, key=stamps.__getitem__)
+        last = max(stamps, key=stamps.__getitem__)
         raise ValueError(
             f"estimates must share one timestamp: {first} is at {stamps[first]:g} s and {last} at {stamps[last]:g} s"
         )

@@ -21,7 +21,7 @@ from dgorl.estimator.sensors.gyro import GYRO
 from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY, ODOMETRY_PARAMETERS, Calibration, Sensors
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.store.segments import Row, Segment, SegmentKey, motion_values, odometry_row
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.measurements import Movement, YawRate
@@ -31,7 +31,8 @@ Twist = tuple[float, float, float]
 """A velocity (vx, vy, omega) in the robot's own frame, in m/s and rad/s."""
 
 _LAG = ODOMETRY_PARAMETERS.index("lag")
-_ORIGIN, _CERTAIN = np.zeros((1, 3)), np.zeros((3, 3))
+_ORIGIN = np.zeros((1, 3))
+_CERTAIN = np.zeros((3, 3))
 _ROUNDING_S = 1e-6
 
 
@@ -93,7 +94,7 @@ def move_covariance(covariance: Array, motion: Array) -> Array:
 
 
 class DeadReckoning:
-    """Continues each robot's trajectory from the update at ``stamp`` seconds. Only the constructor reads ``store``.
+    """Continues each robot's trajectory from the update at ``stamp`` seconds. Only the constructor reads ``view``.
 
     ``offsets`` holds the seconds to add to the timestamps of each robot in ``recent``, if its clock differs. The robots
     that are ``stalled`` stay where they are.
@@ -101,7 +102,7 @@ class DeadReckoning:
 
     def __init__(
         self,
-        store: MeasurementStore,
+        view: MeasurementView,
         sensors: Sensors,
         stamp: float,
         recent: RecentOdometry,
@@ -109,15 +110,19 @@ class DeadReckoning:
         stalled: Collection[str] = (),
     ) -> None:
         self._stalled = stalled
-        self._configuration, self._sensors, self._recent, self._offsets = store.configuration, sensors, recent, offsets
-        self._limits = store.motion
+        self._configuration = view.configuration
+        self._sensors = sensors
+        self._recent = recent
+        self._offsets = offsets
+        self._limits = view.motion
         self._integrated: dict[str, tuple[int, _core.Trajectory]] = {}
         """Each robot's newer odometry, with the number of measurements from which it was integrated."""
         self._driven: dict[str, tuple[_core.Segment, float, Array, Array]] = {}
         """The arguments and results of the last ``_drive`` of each robot, which a fast control loop repeats."""
         self._models: dict[str, Array] = {}
-        self._stamp, self._tails = stamp, dict[SegmentKey, _core.Segment]()
-        for robot, trajectory in store.trajectories.items():
+        self._stamp = stamp
+        self._tails = dict[SegmentKey, _core.Segment]()
+        for robot, trajectory in view.trajectories.items():
             if not trajectory.beacon and (segment := trajectory.at(stamp)):
                 self._tails[segment.key] = segment.core.tail(stamp - max(sensors.calibration.value("lag", robot), 0.0))
 
@@ -134,11 +139,14 @@ class DeadReckoning:
         step = self._reported_step(robot, now, twist, elapsed)
         if step is None or robot not in self._stalled or robot not in self._anchors:
             return step
-        has_gyro, statistics = self._anchors[robot].gyro_turn is not None, STATISTICS.filter
+        has_gyro = self._anchors[robot].gyro_turn is not None
+        statistics = STATISTICS.filter
         motion = np.array(in_stall(step.motion, has_gyro=has_gyro))
         # The robot may get free at any time, and would then move as its wheels report.
-        doubted, free = step.motion - motion, -expm1(-elapsed * exp(-statistics.stall_end_cost))
-        shaking = np.diag([statistics.stall_position_noise] * 2 + [statistics.stall_heading_noise * (not has_gyro)])
+        doubted = step.motion - motion
+        free = -expm1(-elapsed * exp(-statistics.stall_end_cost))
+        of_heading = 0.0 if has_gyro else statistics.stall_heading_noise
+        shaking = np.diag([statistics.stall_position_noise, statistics.stall_position_noise, of_heading])
         noise = step.noise + free * np.outer(doubted, doubted) + elapsed * shaking**2
         return step._replace(motion=motion, twist=in_stall(step.twist, has_gyro=has_gyro), noise=noise)
 
@@ -180,8 +188,11 @@ class DeadReckoning:
         return Step(motion, twist, added, noise)
 
     def _find_anchor(self, segment: Segment, stamp: float, model: Array) -> Anchor | None:
-        core, robot, forecast = segment.core, segment.key.robot, None
-        until = core.covered_until(reported := stamp - self._sensors.calibration.value("lag", robot))
+        core = segment.core
+        robot = segment.key.robot
+        forecast = None
+        reported = stamp - self._sensors.calibration.value("lag", robot)
+        until = core.covered_until(reported)
         if until == -inf:
             return None
         if until < reported:
@@ -189,7 +200,8 @@ class DeadReckoning:
             ends = [_core.propagate([core], t, model, _ORIGIN, _CERTAIN, calibration)[0][0] for t in (until, reported)]
             forecast = se2.between(*ends), core.prediction_covariance(min(stamp, reported), model)
         twist = self._sensors.calibration.scale_twist(robot, core.last_twist(reported), core.uses_gyro(reported))
-        turn, sigmas = _measure_gyro_turn(core, until), core.predicted_sigmas(stamp, model)
+        turn = _measure_gyro_turn(core, until)
+        sigmas = core.predicted_sigmas(stamp, model)
         return Anchor(segment.key, until, forecast, turn, twist, sigmas, is_missing(segment, stamp))
 
     def _motion_calibration(self, robot: str) -> Array:
@@ -203,13 +215,15 @@ class DeadReckoning:
 
         The trajectory's time is zero at the anchor, which makes the anchor a keyframe.
         """
-        robot, lag = anchor.key.robot, self._configuration.motion.lag
+        robot = anchor.key.robot
+        lag = self._configuration.motion.lag
         offset = self._offsets.get(robot, 0.0)
         zero = anchor.stamp - offset
         odometry, samples = self._recent.between(robot, zero - lag - OUTPUT.prediction_overlap_s, now - offset)
         if not odometry or max(m.end for m in odometry) + lag <= zero + _ROUNDING_S:
             return None
-        count, known = len(odometry) + len(samples), self._integrated.get(robot)
+        count = len(odometry) + len(samples)
+        known = self._integrated.get(robot)
         if known is not None and known[0] == count:
             return known[1]
         stated = self._configuration.motion.stated_covariance
@@ -228,19 +242,23 @@ class DeadReckoning:
 
     def _step_along(self, anchor: Anchor, core: _core.Segment, now: float) -> Step:
         """Return the step to ``now`` seconds along the odometry ``core``, whose time is zero at the anchor."""
-        robot, motion, sensors = anchor.key.robot, self._configuration.motion, self._sensors
+        robot = anchor.key.robot
+        motion = self._configuration.motion
+        sensors = self._sensors
         elapsed = now - anchor.stamp
         reported = max(elapsed - sensors.calibration.value("lag", robot), _ROUNDING_S)
         until = max(core.covered_until(reported), _ROUNDING_S)
         known = self._driven.get(robot)
         if known is None or known[0] is not core or known[1] != until:
             known = self._driven[robot] = core, until, *self._drive(robot, core, until)
-        moved, noise, predicted = *known[2:], _CERTAIN
+        moved, noise = known[2:]
+        predicted = _CERTAIN
         twist = calibrated_twist(Segment(anchor.key, core), sensors.calibration, elapsed)
         if until < reported:
             last = sensors.calibration.scale_twist(robot, core.last_twist(reported), core.uses_gyro(reported))
             rest, predicted = _core.unknown_motion(last, reported - until, self._limits, anchor.sigmas)
-            moved, noise = se2.compose(moved, rest), move_covariance(noise, rest) + predicted
+            moved = se2.compose(moved, rest)
+            noise = move_covariance(noise, rest) + predicted
         age = max(elapsed - (core.end - motion.lag), 0.0)
         if anchor.forecast is None:
             return Step(moved, twist, noise, predicted, None, age)
@@ -248,10 +266,13 @@ class DeadReckoning:
 
     def _drive(self, robot: str, core: _core.Segment, until: float) -> tuple[Array, Array]:
         """Return the calibrated motion (3,) from time zero to ``until`` seconds, and its covariance (3, 3)."""
-        pose, noise, calibration = _ORIGIN, _CERTAIN, self._motion_calibration(robot)
+        pose = _ORIGIN
+        noise = _CERTAIN
+        calibration = self._motion_calibration(robot)
         if (newest := core.newest(until)) > 0:
             for delta, information in zip(*_core.odometry([core], [0], [newest], calibration), strict=True):
-                pose, noise = se2.compose(pose, delta), move_covariance(noise, delta) + _core.invert_3x3(information)
+                pose = se2.compose(pose, delta)
+                noise = move_covariance(noise, delta) + _core.invert_3x3(information)
         pose, noise = _core.propagate([core], until, self._model(robot), pose, noise, calibration)
         factors = np.sqrt(self._sensors.odometry_noise(robot))
         return pose[0], noise * factors * factors[:, None]
@@ -313,5 +334,6 @@ def _with_turn_rate(row: Row, rate: float) -> Row:
     if is_twist:
         return start, end, epoch, 3.0, x, y, rate, *covariance
     half = (rate * (end - start) - remainder(turn, tau)) / 2  # The chord of an arc turns half as far as the heading.
-    c, s = cos(half), sin(half)
+    c = cos(half)
+    s = sin(half)
     return start, end, epoch, 2.0, c * x - s * y, s * x + c * y, rate * (end - start), *covariance

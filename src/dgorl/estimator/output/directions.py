@@ -23,7 +23,8 @@ def weak_directions(
     means that the coordinate is unknown. A description reads like "its heading" or "its bearing from r1 together
     with its heading". Each component is named only once.
     """
-    (x, y, _), is_known = np.asarray(pose).tolist(), np.isfinite(np.diagonal(covariance))
+    x, y, _ = np.asarray(pose).tolist()
+    is_known = np.isfinite(np.diagonal(covariance))
     to_polar = se2.adjoint(np.array([0.0, 0.0, -atan2(y, x)])) / [[position_limit], [position_limit], [heading_limit]]
     finite = np.where(np.outer(is_known, is_known), covariance, UNKNOWN_VARIANCE * np.eye(3))
     variances, axes = np.linalg.eigh(to_polar @ np.nan_to_num(finite) @ to_polar.T)

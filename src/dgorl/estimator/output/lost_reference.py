@@ -31,16 +31,17 @@ from dgorl.estimator.output.team_frame import (
 )
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.output.view import View
+from dgorl.estimator.output.view import RobotView
 from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY, ODOMETRY_PARAMETERS, Parameter, Sensors
 from dgorl.estimator.store.segments import Segment, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 
-_ORIGIN, _CERTAIN = np.zeros((1, 3)), np.zeros((3, 3))
+_ORIGIN = np.zeros((1, 3))
+_CERTAIN = np.zeros((3, 3))
 
-PastUpdate = Callable[[float], tuple[MeasurementStore, TeamNow, Sensors]]
+PastUpdate = Callable[[float], tuple[MeasurementView, TeamNow, Sensors]]
 """Returns the estimated robots' measurements, their state and their calibration at an earlier time in seconds."""
 
 
@@ -94,8 +95,9 @@ class _Succession(NamedTuple):
 class Successions:
     """The successions of one estimator's team frame."""
 
-    def __init__(self, store: MeasurementStore, past_update: PastUpdate) -> None:
-        self._store, self._past_update = store, past_update
+    def __init__(self, view: MeasurementView, past_update: PastUpdate) -> None:
+        self._view = view
+        self._past_update = past_update
         self._cached: dict[float, _Succession | None] = {}
         self._settled: _Succession | None = None
         """The succession that applied at ``_settled_at`` seconds. No later data can change it."""
@@ -108,11 +110,12 @@ class Successions:
 
     def settle(self, frame: TeamFrame, settled: float, before: float) -> None:
         """Keep the succession that applies at ``settled`` seconds, because the data up to ``before`` is dropped."""
-        found, self._settled_at = self._find(frame, settled), settled
+        found = self._find(frame, settled)
+        self._settled_at = settled
         oldest = settled - OUTPUT.missing_odometry_s
         self._cached = {stamp: each for stamp, each in self._cached.items() if stamp >= oldest}
         if found is not None:
-            cores = {segment.key: segment.core for segment in self._store.segments}
+            cores = {segment.key: segment.core for segment in self._view.segments}
             last = floor(max(before, found.stamp) * KEYFRAMES_PER_SECOND)
             paths = {k: p.advance(cores[k], min(last, cores[k].last)) for k, p in found.paths.items() if k in cores}
             found = found._replace(paths=paths)
@@ -122,31 +125,34 @@ class Successions:
         self, frame: TeamFrame, team: TeamNow, estimate: Estimate
     ) -> Callable[[], TeamPose | TeamFrameStatus] | None:
         """Return a function that gives the ego's pose in the propagated frame, or None if nobody propagates it."""
-        store, ego, now = self._store, estimate.robot, estimate.stamp
+        view = self._view
+        ego = estimate.robot
+        now = estimate.stamp
         if (succession := self._in_force(frame, team, now)) is None or ego == succession.reference:
             return None
         located = located_by_odometry(estimate)
         for key, path in succession.paths.items():
-            segment, name = current_segment(store, key.robot, now), key.robot
+            segment = current_segment(view, key.robot, now)
+            name = key.robot
             if segment is None or segment.key != key or is_missing(segment, now) or name not in {ego, *located}:
                 continue
             if name == ego:
-                last = Step(_ORIGIN[0], segment.core.prediction_covariance(now, store.motion))
+                last = Step(_ORIGIN[0], segment.core.prediction_covariance(now, view.motion))
             else:
-                last = step_from(estimate[name], cancelling_noise(store, team, segment, now))
+                last = step_from(estimate[name], cancelling_noise(view, team, segment, now))
             jumps = succession.frame_jumps + count_relocalizations(succession.jumps, ego, succession.reference)
             jumps += count_relocalizations(team.jumps, ego, name) - count_relocalizations(succession.jumps, ego, name)
-            steps = [path.start, path.step_to(segment.core, now, store.motion), last]
-            is_shared = bool(located - {succession.reference} - store.configuration.beacons.keys())
-            return partial(_propagated_pose, succession, name, jumps, steps, store.configuration.status, is_shared)
+            steps = [path.start, path.step_to(segment.core, now, view.motion), last]
+            is_shared = bool(located - {succession.reference} - view.configuration.beacons.keys())
+            return partial(_propagated_pose, succession, name, jumps, steps, view.configuration.status, is_shared)
         return None
 
     def excludes(self, frame: TeamFrame, team: TeamNow, estimate: Estimate) -> bool:
         """Return whether the ego is a returned reference whose frame may differ from the one that the others use."""
-        if estimate.robot != frame.reference(self._store) or not (found := self._in_force(frame, team, estimate.stamp)):
+        if estimate.robot != frame.reference(self._view) or not (found := self._in_force(frame, team, estimate.stamp)):
             return False
         # A robot that seems silent counts too, because its backlog takes a few seconds to arrive.
-        segments = (each.at(estimate.stamp) for each in self._store.trajectories.values())
+        segments = (each.at(estimate.stamp) for each in self._view.trajectories.values())
         others = {each.key.robot for each in segments if each is not None and each.key in found.paths}
         return bool(others) and others.isdisjoint(located_by_odometry(estimate))
 
@@ -154,19 +160,17 @@ class Successions:
         """Return the succession that applies at ``now`` seconds, unless the reference has returned and is merged."""
         if (succession := self._find(frame, now)) is None:
             return None
-        returned = current_segment(self._store, succession.reference, now)
+        returned = current_segment(self._view, succession.reference, now)
         if returned and not is_missing(returned, now) and any(returned.key in each.members for each in team.merged):
             return None
         return succession
 
     def _find(self, frame: TeamFrame, now: float) -> _Succession | None:
         """Return the newest succession before ``now`` seconds, unless the reference has since been back for long."""
-        if (
-            frame.is_world(self._store, now)
-            or (reference := frame.reference(self._store)) not in self._store.trajectories
-        ):
+        reference = frame.reference(self._view)
+        if frame.is_world(self._view, now) or reference is None or reference not in self._view.trajectories:
             return None
-        segments = [each for each in self._store.trajectories[reference].segments if each.key.begin <= now]
+        segments = [each for each in self._view.trajectories[reference].segments if each.key.begin <= now]
         for segment in reversed(segments):
             end = segment.core.covered_until(now)
             if end < self._settled_at - OUTPUT.missing_odometry_s:
@@ -182,23 +186,26 @@ class Successions:
 
     def _choose_successors(self, frame: TeamFrame, reference: Segment, stamp: float) -> _Succession | None:
         """Return the succession at the end of one of the reference's segments, or None if it tracked nobody."""
-        store, team, sensors = self._past_update(stamp)
-        name, paths = reference.key.robot, {}
-        estimate, carrier = View(store, team, name, stamp).estimate(), frame.carrier(store, team, reference, stamp)
-        if carrier is None or current_segment(store, name, stamp) != reference:
+        view, team, sensors = self._past_update(stamp)
+        name = reference.key.robot
+        paths = {}
+        estimate = RobotView(view, team, name, stamp).estimate()
+        carrier = frame.carrier(view, team, reference, stamp)
+        if carrier is None or current_segment(view, name, stamp) != reference:
             return None
         for robot, peer in sorted(estimate.items()):
-            segment = current_segment(store, robot, stamp)
+            segment = current_segment(view, robot, stamp)
             if peer.status is Status.TRACKED and segment is not None and not segment.key.beacon:
                 assert peer.pose is not None
                 assert peer.tangent_covariance is not None
                 start = Step(peer.pose, peer.tangent_covariance + move_covariance(carrier.tangent, peer.pose))
-                calibrations = _sample_calibrations(sensors, robot, store.configuration)
-                ahead = _core.propagate([segment.core], stamp, store.motion, _ORIGIN, _CERTAIN, calibrations[:1])[0]
-                poses, factors = se2.inverse(ahead).repeat(len(calibrations), 0), np.sqrt(sensors.odometry_noise(robot))
+                calibrations = _sample_calibrations(sensors, robot, view.configuration)
+                ahead = _core.propagate([segment.core], stamp, view.motion, _ORIGIN, _CERTAIN, calibrations[:1])[0]
+                poses = se2.inverse(ahead).repeat(len(calibrations), 0)
+                factors = np.sqrt(sensors.odometry_noise(robot))
                 keyframe = segment.core.newest(stamp)
                 paths[segment.key] = _Path(start, calibrations, np.outer(factors, factors), keyframe, poses, _CERTAIN)
-        jumps = frame.count_jumps(self._store, team, estimate)
+        jumps = frame.count_jumps(self._view, team, estimate)
         return _Succession(name, stamp, carrier.pose, paths, jumps, team.jumps) if paths else None
 
 

@@ -65,7 +65,8 @@ def find_modes(
         for k, mode in enumerate(found):
             # Compare with the tangent covariance. The published one is widened to cover the curve of the range ring, so
             # it would merge distinct poses on that ring.
-            difference, known = se2.between(mode.pose, pose), mode.tangent_covariance
+            difference = se2.between(mode.pose, pose)
+            known = mode.tangent_covariance
             if known is not None and difference @ np.linalg.solve(known, difference) <= SEARCH.same_optimum_sigmas**2:
                 found[k] = replace(mode, probability=mode.probability + probability)
                 break

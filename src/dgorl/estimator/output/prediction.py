@@ -39,8 +39,10 @@ _AT_REST = Step(np.zeros(3), (0.0, 0.0, 0.0), np.zeros((3, 3)), np.zeros((3, 3))
 def relative_velocity(pose: Array, own: Twist, peer: Twist) -> Array:
     """Return the time derivative (3,) of a peer's relative pose (3,), given the twists of both robots."""
     x, y, theta = pose.tolist()
-    c, s = cos(theta), sin(theta)
-    vx, vy = c * peer[0] - s * peer[1], s * peer[0] + c * peer[1]
+    c = cos(theta)
+    s = sin(theta)
+    vx = c * peer[0] - s * peer[1]
+    vy = s * peer[0] + c * peer[1]
     return np.array([vx - own[0] + own[2] * y, vy - own[1] - own[2] * x, peer[2] - own[2]])
 
 
@@ -57,15 +59,19 @@ class Predictor(NamedTuple):
         Each robot follows its odometry as far as that is known, and its motion is unknown after that. A status can only
         become worse.
         """
-        estimate, configuration = self.estimate, self.configuration
+        estimate = self.estimate
+        configuration = self.configuration
         elapsed = now - estimate.stamp
         if not elapsed > 0:
             return estimate
         is_world = estimate.robot == WORLD
         own = _AT_REST if is_world else self.dead_reckoning.step(estimate.robot, now, estimate.twist, elapsed)
-        peers, moving, tags = dict(estimate.peers), {}, set[str]()
+        peers = dict(estimate.peers)
+        moving = {}
+        tags = set[str]()
         for name, peer in estimate.peers.items():
-            age, is_fixed = peer.age + elapsed, name in configuration.beacons or name == WORLD
+            age = peer.age + elapsed
+            is_fixed = name in configuration.beacons or name == WORLD
             if peer.measurement_age is not None:
                 peer = peers[name] = changed(peer, measurement_age=peer.measurement_age + elapsed)
             if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
@@ -109,7 +115,8 @@ class Predictor(NamedTuple):
         if peer.status not in (Status.TRACKED, Status.POSITION):
             return peer
         pose, covariance, _ = seen
-        ego, configuration = self.estimate.robot, self.configuration
+        ego = self.estimate.robot
+        configuration = self.configuration
         status, reason = classify(ego, pose, covariance, configuration)
         if _RANK[status] <= _RANK[peer.status]:
             return peer
@@ -151,19 +158,20 @@ def _moved_team_pose(known: TeamPose | None, own: Step | None, configuration: Co
     """Return the ego's pose in the team frame after its own step, or None if that step is too uncertain."""
     if known is None or own is None or not is_tracked(own.motion, own.noise, configuration.status):
         return None
-    pose, tangent = (
-        se2.compose(known.pose, own.motion),
-        move_covariance(known.tangent_covariance, own.motion) + own.noise,
-    )
+    pose = se2.compose(known.pose, own.motion)
+    tangent = move_covariance(known.tangent_covariance, own.motion) + own.noise
     second_order = known.covariance - first_order(known.pose, known.tangent_covariance)
     return replace(known, pose=pose, covariance=first_order(pose, tangent) + second_order, tangent_covariance=tangent)
 
 
 def twist_of(pose: Array, velocity: Array, own: Twist) -> Twist:
     """Return a peer's twist in its own frame, from its relative pose (3,), its rate (3,) and the ego's twist."""
-    (x, y, theta), (dx, dy, dtheta) = pose.tolist(), velocity.tolist()
-    c, s = cos(theta), sin(theta)
-    vx, vy = dx + own[0] - own[2] * y, dy + own[1] + own[2] * x
+    x, y, theta = pose.tolist()
+    dx, dy, dtheta = velocity.tolist()
+    c = cos(theta)
+    s = sin(theta)
+    vx = dx + own[0] - own[2] * y
+    vy = dy + own[1] + own[2] * x
     return c * vx + s * vy, c * vy - s * vx, dtheta + own[2]
 
 
@@ -173,7 +181,8 @@ def _propagate(peers: Sequence[_Moving], own: Step) -> Iterator[Relative]:
     steps = [peer.step for peer in peers for _ in peer.poses]
     if any(step.replaced_noise is not None for step in (own, *steps)):
         tangents = _without_replaced_noise(poses, tangents, own, steps)
-    motions, noises = np.array([step.motion for step in steps]), np.array([step.noise for step in steps])
+    motions = np.array([step.motion for step in steps])
+    noises = np.array([step.noise for step in steps])
     moved = se2.between(own.motion, se2.compose(poses, motions))
     grown = move_covariance(tangents, motions) + move_covariance(own.noise, moved) + noises
     return map(Relative, moved, with_second_order(moved, first_order(moved, grown)), grown)

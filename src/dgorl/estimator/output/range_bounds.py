@@ -8,7 +8,7 @@ from math import exp, hypot, sqrt
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.range import OFFSET, RANGE_SCALE
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 
 _ORIGIN = (0.0, 0.0, 0.0)
 
@@ -16,9 +16,12 @@ _ORIGIN = (0.0, 0.0, 0.0)
 class RecentRanges:
     """The newest ranges between the robot ``ego`` and each of its peers at the time ``now``."""
 
-    def __init__(self, store: MeasurementStore, calibration: Calibration, ego: str, now: float) -> None:
-        self._store, self._calibration, self._ego, self._now = store, calibration, ego, now
-        self._rows = store.tables["range"].core.newest(ego, now - OUTPUT.fresh_range_s, now, OUTPUT.bounding_ranges)
+    def __init__(self, view: MeasurementView, calibration: Calibration, ego: str, now: float) -> None:
+        self._view = view
+        self._calibration = calibration
+        self._ego = ego
+        self._now = now
+        self._rows = view.tables["range"].core.newest(ego, now - OUTPUT.fresh_range_s, now, OUTPUT.bounding_ranges)
 
     def __contains__(self, peer: str) -> bool:
         return peer in self._rows
@@ -29,16 +32,21 @@ class RecentRanges:
         ``speed`` limits how fast the distance changes, in m/s, and ``height`` is the peer's height above the ego. Most
         of the ranges must agree on a bound, so that a single outlier only widens them.
         """
-        rows, calibration = self._rows[peer], self._calibration
+        rows = self._rows[peer]
+        calibration = self._calibration
         offset = calibration.value(OFFSET.name, *sorted((self._ego, peer)))
-        scale, oldest = exp(calibration.value(RANGE_SCALE.name)), rows[0][0] - OUTPUT.bounding_span_s
-        own, other = (list(self._store.mounted(name).values()) for name in (self._ego, peer))
-        lows, highs = [], []
+        scale = exp(calibration.value(RANGE_SCALE.name))
+        oldest = rows[0][0] - OUTPUT.bounding_span_s
+        own, other = (list(self._view.mounted(name).values()) for name in (self._ego, peer))
+        lows = []
+        highs = []
         for stamp, value, sigma, near, far in rows:
             if stamp < oldest:
                 break
-            (ax, ay, az), (bx, by, bz) = _antenna(own, near), _antenna(other, far)
-            slant, rise = scale * (value - offset), height + bz - az
+            ax, ay, az = _antenna(own, near)
+            bx, by, bz = _antenna(other, far)
+            slant = scale * (value - offset)
+            rise = height + bz - az
             noise = OUTPUT.range_margin_sigmas * sigma + OUTPUT.range_margin_m
             slack = hypot(ax, ay) + hypot(bx, by) + speed * (self._now - stamp)
             lows.append(_horizontal(slant - noise, rise) - slack)

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from math import inf
 from statistics import median
 
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.measurements import Measurement, Movement
 
 SLOW_STEP_S = 0.22
@@ -25,12 +25,13 @@ LONGEST_DELAY_S = 1.5
 """No estimate describes a time that is more than this many seconds ago."""
 
 
-def find_estimate_time(store: MeasurementStore, robot: str, now: float) -> float:
+def find_estimate_time(view: MeasurementView, robot: str, now: float) -> float:
     """Return the end of a robot's odometry if that is slow and on schedule at ``now`` seconds, and else ``now``."""
-    end: float = segment.core.covered_until(now) if (segment := store.segment_at(robot, now)) else now
+    segment = view.segment_at(robot, now)
+    end: float = segment.core.covered_until(now) if segment else now
     if not 0.0 < now - end <= LONGEST_DELAY_S:
         return now
-    step = median(last - first for first, last in store.trajectories[robot].core.spans[-3:].tolist())
+    step = median(last - first for first, last in view.trajectories[robot].core.spans[-3:].tolist())
     return end if step > SLOW_STEP_S and now - end <= step + JITTER_S else now
 
 

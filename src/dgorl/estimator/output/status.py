@@ -7,13 +7,14 @@ from typing import NamedTuple
 
 from dgorl import se2
 from dgorl.configuration import Configuration, StatusLimits
+from dgorl.ellipse import major_sigma
 from dgorl.estimate import ReasonCode, Status
 from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.directions import weak_directions
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import Segment
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 
@@ -23,9 +24,10 @@ def measure_uncertainty(pose: Array, covariance: Array, limits: StatusLimits) ->
 
     ``pose`` (3,) and the ``covariance`` (3, 3) of (x, y, theta) are in the observing robot's frame.
     """
-    (x, y, _), ((a, b, _), (_, d, _), (_, _, t)) = pose.tolist(), covariance.tolist()
-    sigma = sqrt(max((a + d) / 2 + sqrt(((a - d) / 2) ** 2 + b * b), 0.0))
-    return sigma, max(limits.accuracy, limits.accuracy_per_metre * hypot(x, y)), degrees(sqrt(max(t, 0.0)))
+    x, y, _ = pose.tolist()
+    (xx, xy, _), (_, yy, _), (_, _, tt) = covariance.tolist()
+    limit = max(limits.accuracy, limits.accuracy_per_metre * hypot(x, y))
+    return major_sigma(xx, xy, yy), limit, degrees(sqrt(max(tt, 0.0)))
 
 
 def is_tracked(pose: Array, covariance: Array, limits: StatusLimits) -> bool:
@@ -82,12 +84,12 @@ def blame_own_odometry(
     return because(ReasonCode.OWN_ODOMETRY_LATE, robot=ego, seconds=age)
 
 
-def is_heading_outdated(store: MeasurementStore, peer: Segment, covariance: Array, now: float) -> bool:
+def is_heading_outdated(view: MeasurementView, peer: Segment, covariance: Array, now: float) -> bool:
     """Return whether a peer's heading exceeds its status limit only because the peer's odometry is late.
 
     ``covariance`` (3, 3) is that of its relative pose at ``now`` seconds.
     """
     if peer.core.covered_until(now) >= now:
         return False
-    rest = covariance[2, 2] - peer.core.prediction_covariance(now, store.motion)[2, 2]
-    return bool(rest <= radians(store.configuration.status.heading) ** 2)
+    rest = covariance[2, 2] - peer.core.prediction_covariance(now, view.motion)[2, 2]
+    return bool(rest <= radians(view.configuration.status.heading) ** 2)

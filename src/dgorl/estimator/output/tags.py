@@ -19,7 +19,7 @@ from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import classify
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.odometry import top_speed
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 
 _ANY_HEADING = np.diag([0.0, 0.0, UNIFORM_ANGLE_VARIANCE])
 _POSITION = np.array([1.0, 1.0, 0.0])
@@ -44,18 +44,24 @@ def estimate_tag(
     # A tag has no heading that could be its least certain part.
     status, reason = classify(ego, whole.pose, whole.covariance, configuration, whole.covariance * _POSITIONS)
     hypotheses: tuple[PeerHypothesis, ...] = ()
-    index, probability = 0, 1.0
+    index = 0
+    probability = 1.0
     if tag.is_too_fast and configuration.odometry.get(tag.name) == "none":
         speed = top_speed(configuration, tag.name)
-        status, reason = Status.UNOBSERVABLE, because(ReasonCode.TAG_TOO_FAST, robot=tag.name, speed=speed)
+        status = Status.UNOBSERVABLE
+        reason = because(ReasonCode.TAG_TOO_FAST, robot=tag.name, speed=speed)
     elif tag.has_anchor_misfit:
-        status, reason = Status.UNOBSERVABLE, because(ReasonCode.ANCHOR_MISMATCH, robot=tag.name)
+        status = Status.UNOBSERVABLE
+        reason = because(ReasonCode.ANCHOR_MISMATCH, robot=tag.name)
     elif tag.is_contradicted:
-        status, reason = Status.UNOBSERVABLE, because(ReasonCode.PREDICTION_CONTRADICTED, robot=tag.name)
+        status = Status.UNOBSERVABLE
+        reason = because(ReasonCode.PREDICTION_CONTRADICTED, robot=tag.name)
     elif status is not Status.UNOBSERVABLE:
-        status, reason = Status.POSITION, because(ReasonCode.TAG, robot=tag.name)
+        status = Status.POSITION
+        reason = because(ReasonCode.TAG, robot=tag.name)
         if not tag.is_confirmed:
-            status, reason = Status.AMBIGUOUS, Reason(ReasonCode.UNCONFIRMED)
+            status = Status.AMBIGUOUS
+            reason = Reason(ReasonCode.UNCONFIRMED)
             probability = 1.0 - OUTPUT.missed_mode_probability
             hypotheses = (PeerHypothesis(probability, *whole),)
     elif tag.observers == 1:
@@ -64,8 +70,11 @@ def estimate_tag(
         shares = [(1.0 - OUTPUT.missed_mode_probability) * share for share, _, _ in tag.modes[1:]]
         hypotheses = tuple(PeerHypothesis(share, *mode) for share, mode in zip(shares, modes, strict=True))
         code = ReasonCode.FLIP_AMBIGUITY if tag.can_flip else ReasonCode.SEVERAL_HYPOTHESES
-        status, reason = Status.AMBIGUOUS, because(code, robot=tag.name)
-        index, probability, whole = 1, shares[0], modes[0]
+        status = Status.AMBIGUOUS
+        reason = because(code, robot=tag.name)
+        index = 1
+        probability = shares[0]
+        whole = modes[0]
     velocity = relative_velocity(relative[index].pose, twist, (*tag.modes[index][1:], 0.0)) * _POSITION
     peer = PeerEstimate(
         whole.pose,
@@ -95,13 +104,14 @@ def advise_among_anchors(name: str, reason: Reason) -> str:
 
 
 def explain_unfound_tags(
-    store: MeasurementStore, names: Set[str], ego: str, now: float
+    view: MeasurementView, names: Set[str], ego: str, now: float
 ) -> dict[str, tuple[Status, Reason, float]]:
     """Return for declared tags without a position the status, its reason, and the age of the last measurement."""
-    tags, newest = store.configuration.tags, dict[str, float]()
+    tags = view.configuration.tags
+    newest = dict[str, float]()
     sensors = defaultdict[str, set[tuple[str, str, int]]](set)
-    for kind, table in store.tables.items() if names else ():
-        for stamp, a, b, _, _, of_a, of_b, _ in table.core.tuples(now - store.configuration.status.age, now):
+    for kind, table in view.tables.items() if names else ():
+        for stamp, a, b, _, _, of_a, of_b, _ in table.core.tuples(now - view.configuration.status.age, now):
             name, observer, antenna = (b, a, of_a) if b in tags else (a, b, of_b)
             if name in names and observer not in tags and (kind != "bearing" or observer == a):
                 newest[name] = max(newest.get(name, -inf), stamp)

@@ -30,12 +30,13 @@ from dgorl.estimator.output.status import is_tracked
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import Segment, SegmentKey, odometry
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import WORLD, Covariance, FramePose
 from dgorl.se2 import Array
 
-_ORIGIN, _CERTAIN = np.zeros(3), np.zeros((3, 3))
+_ORIGIN = np.zeros(3)
+_CERTAIN = np.zeros((3, 3))
 _ROUNDING_S = 1e-3
 
 
@@ -78,16 +79,18 @@ class TeamFrame:
         if announced is None:
             return
         epochs = self._announced.setdefault(announced.robot, {})
-        if announced not in (known := epochs.setdefault(announced.epoch, [])):
+        known = epochs.setdefault(announced.epoch, [])
+        if announced not in known:
             insort(known, announced, key=attrgetter("stamp"))
             del known[: -OUTPUT.kept_frame_poses]
         if len(epochs) > OUTPUT.kept_frame_poses:
             del epochs[next(iter(epochs))]
 
-    def forget(self, store: MeasurementStore, before: float) -> None:
+    def forget(self, view: MeasurementView, before: float) -> None:
         """Keep what the frame needs of the odometry before this time in seconds, which the store is about to drop."""
-        reference, origins = self.reference(store), {}
-        for robot, trajectory in store.trajectories.items():
+        reference = self.reference(view)
+        origins = {}
+        for robot, trajectory in view.trajectories.items():
             for segment in trajectory.segments:
                 if segment.key.begin < before:
                     self._old_segments[robot].add(segment.key)
@@ -98,62 +101,67 @@ class TeamFrame:
         self._origins = origins
 
     def locate(
-        self, store: MeasurementStore, team: TeamNow, estimate: Estimate
+        self, view: MeasurementView, team: TeamNow, estimate: Estimate
     ) -> Callable[[], TeamPose | TeamFrameStatus] | TeamFrameStatus:
         """Return a function that gives the ego's pose in the team frame, or else the reason why it has none.
 
-        The function does not read ``store``.
+        The function does not read ``view``.
         """
-        ego, now, limits = estimate.robot, estimate.stamp, store.configuration.status
-        own, reference, is_world = current_segment(store, ego, now), self.reference(store), self.is_world(store, now)
+        ego = estimate.robot
+        now = estimate.stamp
+        limits = view.configuration.status
+        own = current_segment(view, ego, now)
+        reference = self.reference(view)
+        is_world = self.is_world(view, now)
         if own is None:
             return TeamFrameStatus.OWN_ODOMETRY_LATE
         if not is_world and reference is None:
             return TeamFrameStatus.NO_REFERENCE
         frame = WORLD if is_world else f"{reference}/odom"
-        finish = partial(compose_team_pose, frame, self.count_jumps(store, team, estimate), limits)
+        finish = partial(compose_team_pose, frame, self.count_jumps(view, team, estimate), limits)
         if not is_world and reference == ego:
-            if (carrier := self.carrier(store, team, own, now)) is None:
+            if (carrier := self.carrier(view, team, own, now)) is None:
                 return TeamFrameStatus.NO_REFERENCE
-            return partial(finish, carrier.pose, [Step(_ORIGIN, own.core.prediction_covariance(now, store.motion))])
+            return partial(finish, carrier.pose, [Step(_ORIGIN, own.core.prediction_covariance(now, view.motion))])
         if own.key in team.suspects or own.key in team.excluded:
             return TeamFrameStatus.INCONSISTENT
         if is_world and WORLD in estimate:
             return partial(_through, finish, _Carrier(_ORIGIN, _CERTAIN, _CERTAIN), estimate[WORLD])
         status = TeamFrameStatus.NO_REFERENCE
         for name in sorted(self._announced) if is_world else [str(reference)]:
-            segment = current_segment(store, name, now)
+            segment = current_segment(view, name, now)
             # Ranges correct the prediction of missing odometry, so that prediction would not cancel.
             if segment is None or is_missing(segment, now):
                 continue
             if name not in located_by_odometry(estimate):
                 status = TeamFrameStatus.OWN_ODOMETRY_LATE if is_missing(own, now) else TeamFrameStatus.NOT_LOCATED
-            elif carrier := self.carrier(store, team, segment, now):
+            elif carrier := self.carrier(view, team, segment, now):
                 return partial(_through, finish, carrier, estimate[name])
         return status
 
-    def is_world(self, store: MeasurementStore, now: float) -> bool:
+    def is_world(self, view: MeasurementView, now: float) -> bool:
         """Return whether the team frame is the world frame at ``now`` seconds."""
-        return self.world_since <= now or has_surveyed_world(store.configuration)
+        return self.world_since <= now or has_surveyed_world(view.configuration)
 
-    def reference(self, store: MeasurementStore) -> str | None:
+    def reference(self, view: MeasurementView) -> str | None:
         """Return the configured reference robot, or else the first by name. In a live team, only it announces poses."""
-        names = self._announced if self._is_live else self.robots | store.driven.keys()
-        return store.configuration.reference or min(names, default=None)
+        names = self._announced if self._is_live else self.robots | view.driven.keys()
+        return view.configuration.reference or min(names, default=None)
 
     def _origin(self, segment: Segment) -> tuple[int, Array]:
         return self._origins.get(segment.key) or (segment.core.first, _ORIGIN)
 
-    def carrier(self, store: MeasurementStore, team: TeamNow, segment: Segment, now: float) -> _Carrier | None:
+    def carrier(self, view: MeasurementView, team: TeamNow, segment: Segment, now: float) -> _Carrier | None:
         """Return a robot's pose in the team frame at ``now`` seconds by its odometry, or None if it has no origin."""
         core = segment.core
-        known = list(self._announced_on(store, team, segment, now))[-2:]
+        known = list(self._announced_on(view, team, segment, now))[-2:]
         if self._is_live and not known:
             return None
         first, start = (known[-1].keyframe, known[-1].pose) if known else self._origin(segment)
         newest = max(core.newest(now), first)
-        pose = _core.propagate([core], now, store.motion, _drive(segment, first, newest, start)[None], _CERTAIN)[0][0]
-        error, tangent = _odometry_error(team, segment, now), _CERTAIN
+        pose = _core.propagate([core], now, view.motion, _drive(segment, first, newest, start)[None], _CERTAIN)[0][0]
+        error = _odometry_error(team, segment, now)
+        tangent = _CERTAIN
         if known and known[-1].covariance is not None:  # The robot has driven on since it knew its world pose.
             motion = se2.between(known[-1].announced, pose)
             noise = np.linalg.inv(odometry([segment], [first], [newest])[1]).sum(axis=0)
@@ -164,40 +172,45 @@ class TeamFrame:
             expected = se2.compose(_drive(segment, old.keyframe, new.keyframe, old.pose), new.offset)
             drift = se2.between(expected, new.announced) * (now - new.stamp) / (new.stamp - old.stamp)
             tangent = np.diag(drift**2)
-        return _Carrier(pose, tangent, cancelling_noise(store, team, segment, now))
+        return _Carrier(pose, tangent, cancelling_noise(view, team, segment, now))
 
-    def _announced_on(self, store: MeasurementStore, team: TeamNow, segment: Segment, now: float) -> Iterator[_Known]:
+    def _announced_on(self, view: MeasurementView, team: TeamNow, segment: Segment, now: float) -> Iterator[_Known]:
         """Yield the newest two announced poses within the odometry that a segment has at ``now``, the older first."""
-        core, robot = segment.core, segment.key.robot
-        since, until = max(core.begin, core.first / KEYFRAMES_PER_SECOND), core.covered_until(now)
+        core = segment.core
+        robot = segment.key.robot
+        since = max(core.begin, core.first / KEYFRAMES_PER_SECOND)
+        until = core.covered_until(now)
         offset = team.clocks[robot].offset if robot in team.clocks else 0.0
         usable = []
         for each in self._announced.get(robot, {}).get(segment.key.epoch, ()):
             # The store shifts odometry by the configured lag, whereas a world pose is that of the robot itself.
-            stamp = each.stamp + offset + (store.configuration.motion.lag if each.covariance is None else 0.0)
+            stamp = each.stamp + offset + (view.configuration.motion.lag if each.covariance is None else 0.0)
             if since - _ROUNDING_S <= stamp <= until + _ROUNDING_S:
                 usable.append((min(max(stamp, since), until), each))
         for stamp, each in usable[-2:]:
             yield _Known(stamp, np.array([each.x, each.y, each.theta]), each.covariance, *core.locate(stamp))
 
-    def count_jumps(self, store: MeasurementStore, team: TeamNow, estimate: Estimate) -> int:
+    def count_jumps(self, view: MeasurementView, team: TeamNow, estimate: Estimate) -> int:
         """Count the restarts of the frame, its changes to another one, and the ego's relocalizations in it."""
-        ego, now, driven = estimate.robot, estimate.stamp, store.driven
-        reference, relocalizations = self.reference(store), partial(count_relocalizations, team.jumps, ego)
+        ego = estimate.robot
+        now = estimate.stamp
+        driven = view.driven
+        reference = self.reference(view)
+        relocalizations = partial(count_relocalizations, team.jumps, ego)
 
         def runs(robot: str) -> int:
-            segments = store.trajectories[robot].segments if robot in store.trajectories else ()
+            segments = view.trajectories[robot].segments if robot in view.trajectories else ()
             return sum(key.begin <= now for key in {each.key for each in segments} | self._old_segments[robot])
 
         frames = []
-        was_first = reference in driven and driven[reference][0] < self.world_since
-        if reference is not None and was_first and not has_surveyed_world(store.configuration):
+        was_first = reference is not None and reference in driven and driven[reference][0] < self.world_since
+        if reference is not None and was_first and not has_surveyed_world(view.configuration):
             frames = [reference]
-            if store.configuration.reference is None and (self._is_live or not self.robots):
+            if view.configuration.reference is None and (self._is_live or not self.robots):
                 earlier = (name for name in driven if driven[name][0] < driven[reference][0])
                 frames += [name for name in earlier if name in self._announced or not self._is_live]
         count = sum(runs(name) + relocalizations(name) for name in frames)
-        if self.is_world(store, now):
+        if self.is_world(view, now):
             count += 1 + relocalizations(WORLD) + (0 if WORLD in estimate else sum(map(relocalizations, estimate)))
         return max(count - 1, 0)
 
@@ -217,9 +230,9 @@ class _Known(NamedTuple):
         return se2.compose(self.announced, se2.inverse(self.offset))
 
 
-def current_segment(store: MeasurementStore, robot: str, now: float) -> Segment | None:
+def current_segment(view: MeasurementView, robot: str, now: float) -> Segment | None:
     """Return a robot's trajectory segment at ``now`` seconds, unless its odometry has timed out."""
-    return store.segment_at(robot, now, store.configuration.status.age)
+    return view.segment_at(robot, now, view.configuration.status.age)
 
 
 def _drive(segment: Segment, first: int, last: int, pose: Array) -> Array:
@@ -243,11 +256,11 @@ def _odometry_error(team: TeamNow, segment: Segment, now: float) -> float:
     return max(OUTPUT.least_odometry_error, *scales)
 
 
-def cancelling_noise(store: MeasurementStore, team: TeamNow, segment: Segment, now: float) -> Array:
+def cancelling_noise(view: MeasurementView, team: TeamNow, segment: Segment, now: float) -> Array:
     """Return the noise (3, 3) of a robot's predicted motion that is in both its relative pose and its odometry pose."""
     lag = max(team.parameters.value("lag", segment.key.robot), 0.0)
     share = 1.0 - min(_odometry_error(team, segment, now), 1.0) ** 2
-    return share * segment.core.prediction_covariance(now - lag, store.motion)
+    return share * segment.core.prediction_covariance(now - lag, view.motion)
 
 
 def step_from(seen: PeerEstimate, cancelling: Array) -> Step:

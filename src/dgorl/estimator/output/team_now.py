@@ -26,7 +26,7 @@ from dgorl.estimator.optimization.residuals import reported, residuals, weights
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import Segment, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.runtime.deferred import Deferring, deferrable
 from dgorl.sensing.kinds import BY_NAME
 
@@ -90,11 +90,11 @@ class TeamNow(Deferring):
 
 
 def hypothesis_set_now(
-    store: MeasurementStore, hypothesis_set: HypothesisSet, now: float, faulty_robots: frozenset[SegmentKey]
+    view: MeasurementView, hypothesis_set: HypothesisSet, now: float, faulty_robots: frozenset[SegmentKey]
 ) -> HypothesisSetNow:
     """Propagate the pose hypotheses of robots that are not localized yet to the time ``now`` in seconds."""
     return HypothesisSetNow(
-        tuple(hypotheses_now(store, hypothesis_set, now)),
+        tuple(hypotheses_now(view, hypothesis_set, now)),
         hypothesis_set.motion,
         hypothesis_set.faulty | (faulty_robots & hypothesis_set.segments),
         [pair for pair in hypothesis_set.accepted_pairs if not faulty_robots & set(pair)],
@@ -121,8 +121,10 @@ def optimized_graph(
         weight = weights(residual, scalars.loss)
         error = reported(scalars.kind, residual * scalars.sigma)
         for i, j, stamp, *values in zip(scalars.i, scalars.j, stamps, residual, weight, error, strict=True):
-            a, b = robots[i], robots[j]
-            row, column = names.index(a), names.index(b)
+            a = robots[i]
+            b = robots[j]
+            row = names.index(a)
+            column = names.index(b)
             adjacency[row, column] += 1
             adjacency[column, row] += 1
             if stamp > state.stamp - OUTPUT.edge_age_s:

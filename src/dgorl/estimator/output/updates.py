@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from operator import attrgetter
 
 import numpy as np
@@ -27,55 +27,61 @@ from dgorl.estimator.output.calibration import calibration_of
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, hypothesis_set_now
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.follow import merge_linked
 from dgorl.estimator.tracking.track import Run
 from dgorl.estimator.tracking.tuning import TRACKING
-from dgorl.runtime.deferred import changed, defer, once
+from dgorl.runtime.deferred import changed, defer
 
 
 class Updates:
     """Computes the updates that follow one checkpoint. No update affects the result of another.
 
-    ``store`` holds the measurements of the robots that the checkpoint estimates. With ``optimizes``, every update
+    ``view`` holds the measurements of the robots that the checkpoint estimates. With ``optimizes``, every update
     optimizes the graph.
     """
 
-    def __init__(self, checkpoint: Checkpoint, store: MeasurementStore, *, optimizes: bool = False) -> None:
+    def __init__(self, checkpoint: Checkpoint, view: MeasurementView, *, optimizes: bool = False) -> None:
         self._optimizes = optimizes
-        self.checkpoint, self._follower = checkpoint, checkpoint.follower(store.configuration)
+        self.checkpoint = checkpoint
+        self._follower = checkpoint.follower(view.configuration)
         # Estimates keep this function, so it must not keep the checkpoint's tracks and graphs.
         sensors = replace(checkpoint, tracks=(), hypothesis_sets=(), alone=())
-        self._calibration = once(partial(calibration_of, sensors, store.given))
+        self._calibration = cache(partial(calibration_of, sensors, view.given))
         excluded = frozenset(checkpoint.health.in_state(HealthState.EXCLUDED))
         team = TeamNow((), (), excluded=excluded, formation=checkpoint.formation, members=checkpoint.members)
         self._team = changed(team, parameters=checkpoint.calibration)
         self._idle: dict[frozenset[SegmentKey], HypothesisSetNow] = {}
         self._planner = Planner(checkpoint.stamp)
 
-    def at(self, store: MeasurementStore, now: float) -> TeamNow:
+    def at(self, view: MeasurementView, now: float) -> TeamNow:
         """Return the team's state at ``now`` (seconds), using all measurements that the store has accepted by then."""
-        store = store.with_calibration(self.checkpoint.sensors(store.configuration))
-        team = self._team_at(store, now)
-        maneuvers = self._planner.prepare(store, team, now, partial(self._team_at, store))
+        view = self.checkpoint.applied_to(view)
+        team = self._team_at(view, now)
+        maneuvers = self._planner.prepare(view, team, now, partial(self._team_at, view))
         return defer(changed(team), calibration=self._calibration, maneuvers=maneuvers)
 
-    def _team_at(self, store: MeasurementStore, now: float) -> TeamNow:
-        checkpoint, failures = self.checkpoint, Failures()
-        step = Step(store, store.segments_by_key(), now)
-        runs, jumps, states, hypothesis_sets = list[Run](), checkpoint.jumps, [], []
+    def _team_at(self, view: MeasurementView, now: float) -> TeamNow:
+        checkpoint = self.checkpoint
+        failures = Failures()
+        step = Step.at(view, now)
+        runs = list[Run]()
+        jumps = checkpoint.jumps
+        states = []
+        hypothesis_sets = []
         with failures.guard(step.segments):
             runs, jumps = self._follow(step, failures)
         for run in runs:
             with failures.guard(run.track.members):
-                state = run.state(store)
+                state = run.state(view)
                 states.append(_optimize(step, run, state) if self._optimizes else state)
-        alone, tags = self._follower.run_alone(step, failures), [state.tags for state in states]
+        alone = self._follower.run_alone(step, failures)
+        tags = [state.tags for state in states]
         for run in alone:
             with failures.guard(run.track.members):
-                tags.append(run.state(store).tags)
+                tags.append(run.state(view).tags)
         if any(tags):
-            jumps = add_tag_jumps(jumps, [*runs, *alone], store.configuration)
+            jumps = add_tag_jumps(jumps, [*runs, *alone], view.configuration)
         suspects = frozenset(key for run in runs for key in run.aside)
         for each in checkpoint.hypothesis_sets:
             with failures.guard(each.segments):
@@ -92,29 +98,30 @@ class Updates:
 
     def _follow(self, step: Step, failures: Failures) -> tuple[list[Run], Mapping[tuple[str, str], int]]:
         """Return the tracks at the time of ``step``, and how often each pair has jumped by then."""
-        checkpoint, follower, store, now = self.checkpoint, self._follower, step.store, step.g
+        checkpoint = self.checkpoint
+        follower = self._follower
+        view = step.view
+        now = step.now
         runs = follower.run(step, failures)
-        jumps = add_jumps(checkpoint, runs, store.configuration.status)
+        jumps = add_jumps(checkpoint, runs, view.configuration.status)
         if follower.may_merge(step, runs):
             ended = [run.conclude() for run in runs]
-            tracks, _ = merge_linked(store, ended, follower.low, now, follower.valid_from)
-            before = [*(track.component for track in ended), *checkpoint.best_components[len(checkpoint.tracks) :]]
-            jumps = count_jumps(jumps, before, [track.component for track in tracks], store.configuration.status)
-            runs = [track.run(store, (), now) for track in tracks]
+            tracks, _ = merge_linked(view, ended, follower.low, now, follower.valid_from)
+            before = [*(track.component for track in ended), *checkpoint.untracked_components]
+            jumps = count_jumps(jumps, before, [track.component for track in tracks], view.configuration.status)
+            runs = [track.run(view, (), now) for track in tracks]
         return runs, jumps
 
     def _hypothesis_set_at(
         self, step: Step, hypothesis_set: HypothesisSet, faulty_robots: frozenset[SegmentKey]
     ) -> HypothesisSetNow:
         """Propagate pose hypotheses to the update, or reuse their earlier state while their robots are stationary."""
-        segments, since = (
-            [step.segments[k] for k in hypothesis_set.segments if k in step.segments],
-            self.checkpoint.stamp,
-        )
-        if faulty_robots or not hypothesis_set.is_idle or not all(has_no_motion(s, since, step.g) for s in segments):
-            return hypothesis_set_now(step.store, hypothesis_set, step.g, faulty_robots)
+        segments = [step.segments[k] for k in hypothesis_set.segments if k in step.segments]
+        since = self.checkpoint.stamp
+        if faulty_robots or not hypothesis_set.is_idle or not all(has_no_motion(s, since, step.now) for s in segments):
+            return hypothesis_set_now(step.view, hypothesis_set, step.now, faulty_robots)
         if hypothesis_set.segments not in self._idle:
-            self._idle[hypothesis_set.segments] = hypothesis_set_now(step.store, hypothesis_set, since, faulty_robots)
+            self._idle[hypothesis_set.segments] = hypothesis_set_now(step.view, hypothesis_set, since, faulty_robots)
         return self._idle[hypothesis_set.segments]
 
 
@@ -122,9 +129,9 @@ def _optimize(step: Step, run: Run, tracked: TeamState) -> TeamState:
     """Return the optimum of a track's last seconds, or the ``tracked`` state if there is none."""
     track = run.conclude()
     component = with_links(step, track.recent_window(run.track.stamp - TRACKING.graph_update_s))
-    sensors = replace(step.store.sensors, left_out=track.left_out, accidents=track.accidents)
+    sensors = replace(step.view.sensors, left_out=track.left_out, accidents=track.accidents)
     try:
-        optimum = team_state(step.store.with_calibration(sensors), component, component.start, step.g)
+        optimum = team_state(step.view.with_sensors(sensors), component, component.start, step.now)
     except Undetermined:  # The tracker's poses are then the only ones.
         return tracked
     return _widen(optimum, tracked)

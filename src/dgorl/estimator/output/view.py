@@ -28,7 +28,7 @@ from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unf
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import changed, defer
 
@@ -53,15 +53,19 @@ _RESOLVED_BY_MOTION = frozenset(
 _FAULTS = frozenset({ReasonCode.INCONSISTENT, ReasonCode.SUSPECTED, ReasonCode.CLOCK_UNKNOWN})
 
 _AT_REST: Twist = (0.0, 0.0, 0.0)
-_TRACKED, _NO_REASON = defer(PeerEstimate(None, None, Status.TRACKED, 1.0, 0.0)), Reason()
+_NO_REASON = Reason()
 
 
-class View:
+class RobotView:
     """Builds the estimate that ``robot`` has of its peers at the time ``now``."""
 
-    def __init__(self, store: MeasurementStore, team: TeamNow, robot: str, now: float) -> None:
-        self._store, self._team, self._robot, self._now = store, team, robot, now
-        self._own, self._stalled = store.segment_at(robot, now), team.stalled
+    def __init__(self, view: MeasurementView, team: TeamNow, robot: str, now: float) -> None:
+        self._view = view
+        self._team = team
+        self._robot = robot
+        self._now = now
+        self._own = view.segment_at(robot, now)
+        self._stalled = team.stalled
         own = self._own.key if self._own is not None else None
         self._twist, self._is_stalled = self._motion_of(self._own)
         self._state = state = next((each for each in team.merged if own in each.members), None)
@@ -75,32 +79,33 @@ class View:
 
     def estimate(self) -> Estimate:
         """Return the estimate, with an entry for every peer that any measurement has named."""
-        store, team = self._store, self._team
+        view = self._view
+        team = self._team
         peers = {
             name: _isolated(because(ReasonCode.CLOCK_UNKNOWN, robot=name), 0.0)
             for name in sorted(team.unsynchronized - {self._robot})
         }
-        for name in sorted(store.trajectories):
-            if name != self._robot and (segment := store.segment_at(name, self._now)):
+        for name in sorted(view.trajectories):
+            if name != self._robot and (segment := view.segment_at(name, self._now)):
                 peer = self._peer(segment)
                 peers[name] = without_heading(peer) if segment.key.beacon else peer
-        known = store.named.keys() | {name for name, trajectory in store.trajectories.items() if trajectory.jumps}
+        known = view.named.keys() | {name for name, trajectory in view.trajectories.items() if trajectory.jumps}
         if team.members is not None:
             known &= team.members
             peers = dict(sorted((self._outside(team.members) | peers).items()))
         for name in sorted(known - peers.keys() - {self._robot}):
-            peers[name] = _isolated(rejected_odometry(store, name) or self._lacking_odometry(name), inf)
-        if team.tags or store.configuration.odometry:
+            peers[name] = _isolated(rejected_odometry(view, name) or self._lacking_odometry(name), inf)
+        if team.tags or view.configuration.odometry:
             peers |= self._tags(peers)
         if WORLD_KEY in self._relative:
             seen = self._relative[WORLD_KEY]
             peers[WORLD] = self._with_pose(None, seen, *self._classify(seen), 0.0)
-        if store.heights:
+        if view.heights:
             peers = {name: self._with_height(name, peer) for name, peer in peers.items()}
-        if store.tables["range"].newest > -inf:
+        if view.tables["range"].newest > -inf:
             peers |= self._with_range_bounds(peers)
         graph = partial(optimized_graph, self._robot, self._own, self._state, self._relative)
-        about_team = dict(store.rejected), graph, team.clocks, team.formation
+        about_team = dict(view.rejected), graph, team.clocks, team.formation
         estimate = Estimate(self._robot, self._now, peers, *about_team, twist=self._twist, stalled=self._is_stalled)
         return defer(estimate, calibration=lambda: team.calibration, maneuvers=lambda: dict(team.maneuvers))
 
@@ -111,34 +116,40 @@ class View:
 
     def _lacking_odometry(self, name: str) -> Reason:
         """Return why a peer has no trajectory. That of a beacon begins with the odometry of any robot."""
-        if name in self._store.configuration.beacons:
+        if name in self._view.configuration.beacons:
             return because(ReasonCode.NO_OWN_ODOMETRY, robot=self._robot)
         return because(ReasonCode.NO_ODOMETRY, robot=name)
 
     def _tags(self, peers: Mapping[str, PeerEstimate]) -> dict[str, PeerEstimate]:
         """Return the estimates of the declared tags, and of the robots that only their radios locate."""
-        store, own, now, found = self._store, self._own, self._now, {}
+        view = self._view
+        own = self._own
+        now = self._now
+        found = {}
         tags = next((each for each in self._team.tags if own is not None and own.key in each.members), None)
         seen = tags.relative(own.key) if tags is not None and own is not None else {}
-        declared = store.configuration.tags - {self._robot}
-        unfound_tags = explain_unfound_tags(store, declared - seen.keys(), self._robot, now)
+        declared = view.configuration.tags - {self._robot}
+        unfound_tags = explain_unfound_tags(view, declared - seen.keys(), self._robot, now)
         for name in sorted(declared | (seen.keys() - {self._robot})):
             if name not in seen:
                 status, reason, age = unfound_tags[name]
                 if own is None:
-                    status, reason = Status.ISOLATED, because(ReasonCode.NO_OWN_ODOMETRY, robot=self._robot)
+                    status = Status.ISOLATED
+                    reason = because(ReasonCode.NO_OWN_ODOMETRY, robot=self._robot)
                 elif own.key in self._team.failed:
-                    status, reason = Status.ISOLATED, Reason(ReasonCode.INTERNAL_ERROR)
+                    status = Status.ISOLATED
+                    reason = Reason(ReasonCode.INTERNAL_ERROR)
                 unfound = self._without_pose(name, reason, age, status)
                 found[name] = changed(unfound, measurement_age=age if age < inf else None)
                 continue
             assert own is not None
-            peer, reason = estimate_tag(*seen[name], self._robot, self._twist, store.configuration, now)
+            peer, reason = estimate_tag(*seen[name], self._robot, self._twist, view.configuration, now)
             fault = self._fault(own, self._team.suspects, ReasonCode.SUSPECTED)
             if fault is None and self._robot in self._contradicted:
                 fault = because(ReasonCode.PREDICTION_CONTRADICTED, robot=self._robot)
             if fault is not None:
-                peer, reason = changed(peer, status=Status.UNOBSERVABLE, reason_code=fault.code), fault
+                peer = changed(peer, status=Status.UNOBSERVABLE, reason_code=fault.code)
+                reason = fault
             if name in declared or (peer.status is Status.POSITION and _yields_to_tag(peers.get(name))):
                 robot = None if name in declared else peers.get(name)
                 age = peer.age if name in declared else inf if robot is None else robot.age
@@ -152,15 +163,16 @@ class View:
 
     def _outside(self, members: frozenset[str]) -> dict[str, PeerEstimate]:
         """Return, by name, an estimate without a pose for each robot outside the nearby robots ``members``."""
-        store, configuration = self._store, self._store.configuration
-        is_full = sum(not trajectory.beacon for trajectory in store.trajectories.values()) >= float(
+        view = self._view
+        configuration = self._view.configuration
+        is_full = sum(not trajectory.beacon for trajectory in view.trajectories.values()) >= float(
             configuration.neighbourhood
         )
         since = self._now - configuration.status.age
-        measured = {name for t in store.tables.values() for name in t.core.partners(self._robot, since, self._now)}
+        measured = {name for t in view.tables.values() for name in t.core.partners(self._robot, since, self._now)}
         found = {}
-        for name in (store.driven.keys() | store.named.keys()) - members - {self._robot}:
-            age = max(self._now - store.driven[name][1], 0.0) if name in store.driven else inf
+        for name in (view.driven.keys() | view.named.keys()) - members - {self._robot}:
+            age = max(self._now - view.driven[name][1], 0.0) if name in view.driven else inf
             code = ReasonCode.OUTSIDE_NEIGHBORHOOD if is_full else ReasonCode.NOT_LINKED
             if name in measured and age == inf:
                 code = ReasonCode.NO_ODOMETRY
@@ -171,17 +183,20 @@ class View:
 
     def _with_height(self, name: str, peer: PeerEstimate) -> PeerEstimate:
         """Add the peer's height above the ego, if either robot has reported its height."""
-        heights, now = self._store.heights, np.array([self._now])
+        heights = self._view.heights
+        now = np.array([self._now])
         signs = {robot: sign for robot, sign in ((name, 1.0), (self._robot, -1.0)) if robot in heights}
         if not signs:
             return peer
         known = [(sign, *heights[robot].at(now, self._now)) for robot, sign in signs.items()]
-        z, variance = sum(sign * float(z[0]) for sign, z, _ in known), sum(float(v[0]) for _, _, v in known)
+        z = sum(sign * float(z[0]) for sign, z, _ in known)
+        variance = sum(float(v[0]) for _, _, v in known)
         return changed(peer, z=z, z_sigma=sqrt(variance))
 
     def _with_range_bounds(self, peers: Mapping[str, PeerEstimate]) -> dict[str, PeerEstimate]:
         """Return the peers that have a pose and fresh ranges, with the bounds that these put on their distance."""
-        ranges, found = RecentRanges(self._store, self._team.parameters, self._robot, self._now), {}
+        ranges = RecentRanges(self._view, self._team.parameters, self._robot, self._now)
+        found = {}
         for name, peer in peers.items():
             if name in ranges and peer.pose is not None and peer.velocity is not None:
                 # The pose may be wrong, so only the speeds count, and not their directions.
@@ -190,15 +205,17 @@ class View:
         return found
 
     def _peer(self, segment: Segment) -> PeerEstimate:
-        store, own, name = self._store, self._own, segment.key.robot
-        age = max(self._now - (segment.end - store.configuration.motion.lag), 0.0)
+        view = self._view
+        own = self._own
+        name = segment.key.robot
+        age = max(self._now - (segment.end - view.configuration.motion.lag), 0.0)
         if own is None:
             if self._robot in self._team.unsynchronized:
                 return _isolated(because(ReasonCode.CLOCK_UNKNOWN, robot=self._robot), age)
             missing = because(ReasonCode.NO_OWN_ODOMETRY, robot=self._robot)
-            return _isolated(rejected_odometry(store, self._robot) or missing, age)
-        if age > store.configuration.status.age:
-            fault = rejected_odometry(store, name, segment.end) or clock_mismatch(store, self._robot, name)
+            return _isolated(rejected_odometry(view, self._robot) or missing, age)
+        if age > view.configuration.status.age:
+            fault = rejected_odometry(view, name, segment.end) or clock_mismatch(view, self._robot, name)
             return self._without_pose(name, fault or because(ReasonCode.ODOMETRY_TIMEOUT, robot=name, seconds=age), age)
         fault = self._fault(segment, self._team.excluded) or self._fault(
             segment, self._team.suspects, ReasonCode.SUSPECTED
@@ -217,13 +234,15 @@ class View:
 
     def _from_tracker(self, own: Segment, segment: Segment, seen: Relative, age: float) -> PeerEstimate:
         """Return the estimate of a merged peer. It is ambiguous if distinct modes are why it is not located."""
-        peer, state = self._located(own, segment, seen, age), self._state
+        peer = self._located(own, segment, seen, age)
+        state = self._state
         if peer.reason_code is not ReasonCode.POSITION_UNCERTAIN or state is None or not state.modes:
             return peer
         modes = find_modes(segment.key, self._modes, is_tempered=True)
         if len(modes) < 2 or self._classify(_as_relative(modes[0]))[0] is Status.UNOBSERVABLE:
             return peer
-        reason, tracked = Reason(ReasonCode.SEVERAL_HYPOTHESES), state.modes[0][1]
+        reason = Reason(ReasonCode.SEVERAL_HYPOTHESES)
+        tracked = state.modes[0][1]
         layout = dict(zip(tracked.members, tracked.core.spans, strict=False))
         if passes := find_close_passes(layout, tracked.solution.poses, tracked.core.base):
             reason = because(ReasonCode.CLOSE_PASS, robot=passes[0].pair[0].robot, other=passes[0].pair[1].robot)
@@ -245,11 +264,11 @@ class View:
         """Return an estimate without a pose for a peer that has no candidate pose yet, with the reason why."""
         name = segment.key.robot
         if any({own.key, segment.key} <= set(part) for part in self._in_contact):
-            after = last_discontinuity(self._store, (segment, own), self._now)
+            after = last_discontinuity(self._view, (segment, own), self._now)
             reason = fault or Reason(ReasonCode.TOO_FEW_MEASUREMENTS, after=after)
             return self._without_pose(name, reason, age, Status.AMBIGUOUS)
         return self._without_pose(
-            name, clock_mismatch(self._store, self._robot, name) or Reason(ReasonCode.NOT_LINKED), age
+            name, clock_mismatch(self._view, self._robot, name) or Reason(ReasonCode.NOT_LINKED), age
         )
 
     def _from_hypotheses(
@@ -270,7 +289,7 @@ class View:
             hypothesis_set, own, segment, len(modes)
         )
         if not reason.remedy:
-            reason = replace(reason, after=last_discontinuity(self._store, (segment, own), self._now))
+            reason = replace(reason, after=last_discontinuity(self._view, (segment, own), self._now))
         return self._with_modes(segment, modes, reason, age)
 
     def _ambiguity(self, hypothesis_set: HypothesisSetNow, own: Segment, segment: Segment, modes: int) -> Reason:
@@ -278,7 +297,8 @@ class View:
 
         ``modes`` is its number of distinct candidate poses.
         """
-        code, antennas = hypothesis_set.motion, self._store.configuration.antennas.values()
+        code = hypothesis_set.motion
+        antennas = self._view.configuration.antennas.values()
         if code is ReasonCode.NO_MOTION and any(isinstance(each, Mapping) for each in antennas):
             return Reason(ReasonCode.COLLINEAR_ANTENNAS)
         if code is ReasonCode.NOISY_ODOMETRY and (robot := self._stationary(segment, own)) is not None:
@@ -300,10 +320,10 @@ class View:
             return self._with_pose(segment, seen, Status.POSITION, Reason(ReasonCode.BEACON), age)
         if status is Status.TRACKED:
             return self._with_pose(segment, seen, status, reason, age)
-        if status is Status.POSITION and is_heading_outdated(self._store, segment, seen.covariance, self._now):
+        if status is Status.POSITION and is_heading_outdated(self._view, segment, seen.covariance, self._now):
             return self._with_pose(segment, seen, status, replace(reason, code=ReasonCode.HEADING_OUTDATED), age)
         robot = self._stationary(own if status is Status.UNOBSERVABLE else segment)
-        if robot is not None and seen.covariance[2, 2] > radians(self._store.configuration.status.heading) ** 2:
+        if robot is not None and seen.covariance[2, 2] > radians(self._view.configuration.status.heading) ** 2:
             reason = because(ReasonCode.HEADING_UNOBSERVABLE, robot=robot)
         return self._with_pose(segment, seen, status, reason, age)
 
@@ -311,11 +331,11 @@ class View:
         self, segment: Segment | None, seen: Relative, status: Status, reason: Reason, age: float
     ) -> PeerEstimate:
         twist, is_stalled = self._motion_of(segment)
-        peer = changed(  # This is faster than the constructor of a frozen dataclass.
-            _TRACKED,
+        peer = PeerEstimate(
             pose=seen.pose,
             covariance=seen.covariance,
             status=status,
+            probability=1.0,
             age=age,
             tangent_covariance=seen.tangent,
             velocity=relative_velocity(seen.pose, self._twist, twist),
@@ -345,19 +365,21 @@ class View:
 
     def _classify(self, seen: Relative, *, has_heading: bool = True) -> tuple[Status, Reason]:
         """Classify a peer by its covariance. The reason says if the ego's own late odometry is the cause."""
-        store, own, now = self._store, self._own, self._now
+        view = self._view
+        own = self._own
+        now = self._now
         assert own is not None
         is_lost = self._robot in self._contradicted
-        if not is_lost and is_tracked(seen.pose, seen.covariance, store.configuration.status):
+        if not is_lost and is_tracked(seen.pose, seen.covariance, view.configuration.status):
             return Status.TRACKED, _NO_REASON
         linear = first_order(seen.pose, seen.tangent)
         if not has_heading:  # The reason must not name it as an uncertain direction.
             linear[2, :] = linear[:, 2] = 0.0
-        status, reason = classify(self._robot, seen.pose, seen.covariance, store.configuration, linear)
+        status, reason = classify(self._robot, seen.pose, seen.covariance, view.configuration, linear)
         status = Status.UNOBSERVABLE if is_lost else status
         if (age := now - own.core.covered_until(now)) > 0.0:
-            noise = own.core.prediction_covariance(now, store.motion)
-            reason = blame_own_odometry(self._robot, seen, status, noise, age, store.configuration) or reason
+            noise = own.core.prediction_covariance(now, view.motion)
+            reason = blame_own_odometry(self._robot, seen, status, noise, age, view.configuration) or reason
         return status, reason
 
     def _fault(
@@ -372,7 +394,7 @@ class View:
     @cached_property
     def _in_contact(self) -> tuple[tuple[SegmentKey, ...], ...]:
         """The groups of robots that the stored measurements connect, directly or through other robots."""
-        return rpmg(contacts(self._store, self._store.horizon(self._now), self._now)).components
+        return rpmg(contacts(self._view, self._view.horizon(self._now), self._now)).components
 
 
 def _advise(team: TeamNow, peer: str, ego: str, reason: Reason) -> str:

@@ -7,5 +7,5 @@ Start with ``store``, which holds the set of measurements that every estimate is
 - ``gyro`` fuses yaw rates into the odometry.
 - ``beacons`` gives stationary beacons a trajectory.
 - ``tables`` stores ranges, RSSI and bearings, and ``selection`` decides which of them are used.
-- ``subset`` restricts the store to some of the robots.
+- ``view`` gives the estimator read access to all of this, under one set of sensor models.
 """

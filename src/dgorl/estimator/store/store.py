@@ -8,31 +8,28 @@ from __future__ import annotations
 import bisect
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from itertools import chain, filterfalse, starmap
 from math import inf, nextafter
 from operator import attrgetter
-from sys import float_info
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from dgorl import _core
-from dgorl.configuration import Configuration, Motion, Place
-from dgorl.estimator.sensors.left_out import LeftOut
-from dgorl.estimator.sensors.models import Sensors
+from dgorl.configuration import Configuration, Motion
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.store.gyro import GyroRecord, StoredData
 from dgorl.estimator.store.pending import Batch, PendingQueue
-from dgorl.estimator.store.segments import Segment, SegmentKey, Trajectory, find_pose_segments, motion_values
+from dgorl.estimator.store.segments import SegmentKey, Trajectory, motion_values
 from dgorl.estimator.store.selection import UNREPORTED, ScalarMeasurement
-from dgorl.estimator.store.tables import Rows, Table
+from dgorl.estimator.store.tables import Table
 from dgorl.estimator.store.tags import explain_unused, find_beacon_times, find_named_antennas, sight_tag
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import (
     BODY_ORIGIN,
-    START_SIGMA,
     WORLD,
     Displacement,
     Height,
@@ -66,7 +63,7 @@ class MeasurementStore:
     """
 
     def __init__(self, configuration: Configuration) -> None:
-        self.configuration = self.given = configuration
+        self.configuration = configuration
         self.rejected: Counter[str] = Counter()
         self.trajectories: dict[str, Trajectory] = {}
         self.tables = {
@@ -76,7 +73,6 @@ class MeasurementStore:
         self.poses: list[RelativePose] = []
         self.heights: dict[str, Heights] = {}
         self.numbers: dict[SegmentKey, int] = {}
-        self.motion = motion_values(configuration.motion)
         self.named: dict[str, tuple[float, float]] = {}
         self.driven: dict[str, tuple[float, float]] = {}
         self._cores: dict[str, _core.Trajectory] = {}
@@ -89,24 +85,26 @@ class MeasurementStore:
             from dgorl.estimator.store import beacons
 
             self._beacons = beacons.Beacons(configuration.beacons)
-        self._antennas: dict[str, Mapping[str, Place]] = {}
         self.pending = PendingQueue(configuration.history, self.rejected)
-        self.sensors = Sensors()
-        self.tracker_models: dict[object, Any] = {}
-        """The newest model of the tracker, by what it depends on. Late data often restarts a track with the same."""
         self.last_accepted: Sequence[Measurement] = ()
         """The measurements that the last call of ``accept`` accepted."""
-
-    def with_calibration(self, sensors: Sensors) -> MeasurementStore:
-        """Return a view of the same measurements that applies this sensor calibration."""
-        known = object.__new__(MeasurementStore)  # Every update calls this, and copy.copy is ten times slower.
-        vars(known).update(vars(self))
-        known.sensors, known.configuration = sensors, sensors.applied_to(self.given)
-        return known
-
-    def leaving_out(self, rows: LeftOut) -> MeasurementStore:
-        """Return a view of the same measurements whose factor graphs omit these rows, instead of the present ones."""
-        return self.with_calibration(replace(self.sensors, left_out=rows))
+        self.view = MeasurementView(
+            given=configuration,
+            configuration=configuration,
+            motion=motion_values(configuration.motion),
+            mounted=cache(partial(antennas_of, configuration)),
+            trajectories=MappingProxyType(self.trajectories),
+            numbers=MappingProxyType(self.numbers),
+            tables=MappingProxyType(self.tables),
+            poses=self.poses,
+            heights=MappingProxyType(self.heights),
+            beacons=self._beacons,
+            named=MappingProxyType(self.named),
+            driven=MappingProxyType(self.driven),
+            covariance_since=MappingProxyType(self.covariance_since),
+            rejected=MappingProxyType(self.rejected),
+        )
+        """Read access to the measurements, with the configured sensor models."""
 
     def add(self, measurement: Measurement) -> None:
         """Queue a local or received measurement. Measurements may arrive in any order, and duplicates are harmless."""
@@ -131,7 +129,7 @@ class MeasurementStore:
 
     def forget(self, before: float) -> None:
         """Drop everything older than ``before`` seconds, which must be a multiple of the keyframe interval."""
-        self.poses = [pose for pose in self.poses if pose.stamp >= before or self._is_still_needed(pose, before)]
+        self.poses[:] = [pose for pose in self.poses if pose.stamp >= before or self._is_still_needed(pose, before)]
         for trajectory in self.trajectories.values():
             trajectory.forget(int(np.floor(before * KEYFRAMES_PER_SECOND)))
         for heights in self.heights.values():
@@ -148,7 +146,7 @@ class MeasurementStore:
 
         If thinning is enabled, ``since`` must lie on a bin boundary, because thinned measurements cannot be restored.
         """
-        self.poses = [pose for pose in self.poses if pose.stamp <= since]
+        self.poses[:] = [pose for pose in self.poses if pose.stamp <= since]
         self.pending.forget_after(since)
         self.last_accepted = ()
         for heights in self.heights.values():
@@ -158,8 +156,10 @@ class MeasurementStore:
         for trajectory in self.trajectories.values():
             trajectory.rewind(since)
             self._number_segments(trajectory)
-        self.trajectories = {robot: each for robot, each in self.trajectories.items() if each.segments}
-        before, self._cores = self._cores, {robot: trajectory.core for robot, trajectory in self.trajectories.items()}
+        for robot in [robot for robot, each in self.trajectories.items() if not each.segments]:
+            del self.trajectories[robot]
+        before = self._cores
+        self._cores = {robot: trajectory.core for robot, trajectory in self.trajectories.items()}
         if self._beacons:
             self._beacons.rewind(since)
             driven = [each.core.spans for each in self.trajectories.values() if not each.beacon]
@@ -183,97 +183,8 @@ class MeasurementStore:
 
         This holds for a known initial pose whose trajectory segment has not begun, or begins at or after ``before``.
         """
-        ends = self.place(pose) if pose.prior else None
+        ends = self.view.place(pose) if pose.prior else None
         return pose.prior and (ends is None or max(ends[2:]) >= before)
-
-    @property
-    def places(self) -> list[RelativePose]:
-        """The known positions of beacons, expressed as known initial poses."""
-        return self._beacons.starts(self.trajectories) if self._beacons else []
-
-    def add_outer_anchors(self, component: _core.Component, since: float) -> None:
-        """Let the surveyed beacons that may have no trajectory measure a component's tags from ``since`` seconds on."""
-        for name, place in self._beacons.outer.items() if self._beacons and self._tags else ():
-            heights = self.heights[name].since(since) if name in self.heights else None
-            component.add_anchor(name, (*place, START_SIGMA[0]), list(self.mounted(name).values()), heights)
-
-    @property
-    def segments(self) -> list[Segment]:
-        """All trajectory segments in sorted order, with robots before beacons."""
-        return list(self.segments_by_key().values())
-
-    def segments_by_key(self) -> dict[SegmentKey, Segment]:
-        """Return the same segments by their keys."""
-        found = sorted(chain.from_iterable(map(_SEGMENTS, self.trajectories.values())))
-        calibration, accidents = self.sensors.calibration.of_odometry.get, self.sensors.accidents.get
-        return {key: Segment(key, core, calibration(key.robot), accidents(key.robot, ())) for key, core, _, _ in found}
-
-    def segments_within(self, low: float, high: float) -> dict[SegmentKey, Segment]:
-        """Return the segments that have odometry from ``low`` to ``high`` seconds, by their keys."""
-        return {t.key: t for t in self.segments if t.core.covered_until(high) >= max(low, t.key.begin)}
-
-    @property
-    def is_path_loss_known(self) -> bool:
-        """Whether the path-loss model is accurate enough that large residuals indicate a faulty robot."""
-        if not self.configuration.calibration or not len(self.tables["rssi"]):
-            return True
-        return self.sensors.calibration.path_loss_sigma() < self.configuration.radio.sigma_db
-
-    def rows(self, kind: str, low: float, high: float, *, ends: bool = True) -> Rows:
-        """Return the calibrated measurements of one kind with timestamps from ``low`` to ``high`` seconds, inclusive.
-
-        ``ends`` has the same meaning as in :meth:`Table.between`.
-        """
-        rows = self.tables[kind].between(low, high, ends=ends)
-        robots = tuple(key.robot for key in self.numbers)  # The order is that of the segment numbers.
-        rows = rows.corrected(kind, self.sensors, robots)
-        if not (ends and len(rows.stamp) and self.sensors.calibration.of_odometry):
-            return rows
-        calibrations, since = (
-            self.sensors.odometry_parameters_of(robots),
-            rows.stamp - rows.keyframe_a / KEYFRAMES_PER_SECOND,
-        )
-        return rows._replace(
-            offset_a=_core.apply_calibration(rows.offset_a, since, rows.twist_a, rows.segment_a, calibrations),
-            offset_b=_core.apply_calibration(rows.offset_b, since, rows.twist_b, rows.segment_b, calibrations),
-        )
-
-    def segment_at(self, robot: str, now: float, max_age: float = float_info.max) -> Segment | None:
-        """Return a robot's segment at ``now``, if it has had odometry in the last ``max_age`` seconds."""
-        segment = trajectory.at(now) if (trajectory := self.trajectories.get(robot)) else None
-        return segment if segment and segment.core.covered_until(now) >= now - max_age else None
-
-    def core_of(self, key: SegmentKey) -> _core.Segment:
-        """Return the keyframes and odometry of a segment."""
-        return self.trajectories[key.robot].cores[key]
-
-    def next_odometry(self, after: float) -> float:
-        """Return the first time from ``after`` seconds on at which a robot has new odometry, or infinity.
-
-        If there are tags, the beacons count too.
-        """
-        driven = (each.segments for each in self.trajectories.values() if self._tags or not each.beacon)
-        return min((segment.core.next_odometry(after) for segment in chain(*driven)), default=inf)
-
-    @property
-    def exceeds_neighborhood(self) -> bool:
-        """Whether more robots are known than fit into the neighborhood that one robot estimates."""
-        limit = self.configuration.neighbourhood
-        return limit != "all" and len(self.trajectories.keys() - self.configuration.beacons.keys()) > limit
-
-    def horizon(self, now: float) -> float:
-        """Return the time in seconds of the oldest measurements that can still initialize robots at ``now``."""
-        return -inf if self.configuration.window == "all" else now - self.configuration.history
-
-    def mounted(self, robot: str) -> Mapping[str, Place]:
-        """Return a robot's antenna positions in meters in its body frame, ordered by antenna index."""
-        if robot not in self._antennas:
-            self._antennas[robot] = antennas_of(self.configuration, robot)
-        return self._antennas[robot]
-
-    def place(self, pose: RelativePose) -> tuple[SegmentKey, SegmentKey, float, float] | None:
-        """Return the trajectory segments and timestamps of both robots of a relative pose, or None without odometry."""
-        return find_pose_segments(pose, self.trajectories)
 
     def _select_new(self, of_class: type, measured: list[Any]) -> list[Any]:
         """Return those of some time-ordered measurements of one class that were not accepted before.
@@ -302,8 +213,9 @@ class MeasurementStore:
 
     def _calibrate(self, kind: Kind, measured: Iterable[Measurement]) -> Iterator[ScalarMeasurement]:
         """Yield measurements of one kind with their configured calibration applied, skipping unknown antennas."""
-        values, calibrated, padding = kind.values, kind.calibrated, (None,) * (len(OPTIONAL) - len(kind.optional))
-        make = partial(tuple.__new__, ScalarMeasurement)  # The constructor would take three times as long.
+        values = kind.values
+        calibrated = kind.calibrated
+        padding = (None,) * (len(OPTIONAL) - len(kind.optional))
         for m in measured:
             first, second, stamp, _, _, exchange, one, other, nlos = values(m) + padding
             value, sigma = calibrated(m, self.configuration)
@@ -312,10 +224,12 @@ class MeasurementStore:
                 a = b = ORIGIN_INDEX if needs_origin(self.configuration, first, second) else 0
             elif one or other:
                 try:
-                    a, b = list(self.mounted(first)).index(one or ""), list(self.mounted(second)).index(other or "")
+                    a = list(self.view.mounted(first)).index(one or "")
+                    b = list(self.view.mounted(second)).index(other or "")
                 except ValueError:
                     continue
-            yield make((stamp, first, second, value, sigma, a, b, UNREPORTED if nlos is None else nlos, exchange))
+            reported = UNREPORTED if nlos is None else nlos
+            yield ScalarMeasurement(stamp, first, second, value, sigma, a, b, reported, exchange)
 
     def _take(self, fresh: Batch) -> float:
         """Store new measurements, and return the earliest time in seconds that changed."""
@@ -345,7 +259,8 @@ class MeasurementStore:
 
     def _add_sightings(self, by_class: dict[type, list[Any]]) -> None:
         """Add the range and the bearing of each relative pose of a tag to the lists of their classes."""
-        tags, sightings = self._tags, list[Any]()
+        tags = self._tags
+        sightings = list[Any]()
         for pose in (m for m in by_class[RelativePose] if m.robot in tags or m.reference in tags):
             if isinstance(found := sight_tag(pose, tags, self.configuration.beacons), str):
                 self.rejected[found] += 1
@@ -369,7 +284,8 @@ class MeasurementStore:
             first = dict(map(get, reversed(scalars)))  # They are in time order, and a dictionary keeps the last value.
             for robot, last in dict(map(get, scalars)).items():
                 _widen(self.named, robot, first[robot], last)
-        changed, beacons = self.tables[kind.name].add(scalars), self.configuration.beacons
+        changed = self.tables[kind.name].add(scalars)
+        beacons = self.configuration.beacons
         if self._tags:
             self.rejected.update(explain_unused(kind.name, scalars, self._tags, beacons))
             if kind.name == "range":
@@ -396,7 +312,7 @@ class MeasurementStore:
         with_gyro = (yaw_rates.keys() | (odometry.keys() & self._gyros.keys())) - self.configuration.beacons.keys()
         for robot in with_gyro - self._tags:
             if robot not in self._gyros:
-                self._gyros[robot] = GyroRecord(Context(motion_settings(self.given, robot), self._team_data))
+                self._gyros[robot] = GyroRecord(Context(motion_settings(self.configuration, robot), self._team_data))
                 self._gyros[robot].add(
                     self.trajectories[robot].measurements() if robot in self.trajectories else (), ()
                 )
@@ -405,7 +321,7 @@ class MeasurementStore:
         return self._extend_trajectories(odometry)
 
     def _team_data(self) -> StoredData:
-        return StoredData(self.given, self.tables["range"].core.tuples, self.trajectories, self._gyros)
+        return StoredData(self.configuration, self.tables["range"].core.tuples, self.trajectories, self._gyros)
 
     def sensor_faults(self) -> list[SensorFault]:
         """Return what the checks of the robots' gyros have found."""
@@ -454,7 +370,7 @@ class MeasurementStore:
         return start if start in map(_BEGIN, trajectory.cores) else nextafter(start, inf)
 
 
-_START, _END, _STAMP, _BEGIN, _SEGMENTS = map(attrgetter, ("start", "end", "stamp", "begin", "segments"))
+_START, _END, _STAMP, _BEGIN = map(attrgetter, ("start", "end", "stamp", "begin"))
 
 
 def _by_robot(measured: Iterable[Any]) -> dict[str, list[Any]]:

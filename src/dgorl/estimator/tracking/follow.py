@@ -15,7 +15,7 @@ from dgorl.estimator.graph.stretches import leave_out_blocked
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.handover import hand_over_linked, start_track
 from dgorl.estimator.tracking.model import judge_sensors
 from dgorl.estimator.tracking.track import Run, Track
@@ -50,57 +50,63 @@ class Follower:
 
     def run_alone(self, step: Step, failures: Failures) -> list[Run]:
         """Return each track with one member at the time of ``step``."""
-        return _run_each(step.store, self.alone, (), step.g, failures)
+        return _run_each(step.view, self.alone, (), step.now, failures)
 
     def run(self, step: Step, failures: Failures) -> list[Run]:
         """Return each track at the time of ``step``. Known initial poses start their tracks at their own time."""
-        store, now, tracks = step.store, step.g, self.tracks
-        links = find_links(store, step.segments, self.stamp, now)
+        view = step.view
+        now = step.now
+        tracks = self.tracks
+        links = find_links(view, step.segments, self.stamp, now)
         if known := [link for link in links if link.pose.prior and not _is_within(link, tracks)]:
-            inputs, stamp = (known, judge_sensors(store, now)), max(link.stamp_robot for link in known)
+            inputs = (known, judge_sensors(view, now))
+            stamp = max(link.stamp_robot for link in known)
             if self._started is None or self._started[0] != inputs:
                 started = tracks
                 with failures.guard(link.robot for link in known):
-                    started = self._start(store, links, stamp, now, failures)
+                    started = self._start(view, links, stamp, now, failures)
                 self._started = inputs, stamp, started
             tracks = self._started[2]
             links = [link for link in links if link not in known]
-        return _run_each(store, tracks, links, now, failures)
+        return _run_each(view, tracks, links, now, failures)
 
     def _start(
-        self, store: MeasurementStore, links: Sequence[Link], stamp: float, now: float, failures: Failures
+        self, view: MeasurementView, links: Sequence[Link], stamp: float, now: float, failures: Failures
     ) -> Sequence[Track]:
         """Return the tracks with the robots whose initial poses are known by ``stamp`` seconds."""
         after = nextafter(stamp, inf)  # Odometry covers a time only once it has begun before it.
-        components = grow(store, [track.component for track in self.tracks], self.low, after, self.valid_from)
+        components = grow(view, [track.component for track in self.tracks], self.low, after, self.valid_from)
         tracks = list(self.tracks)
         for component in _select_new(components, self.tracks):
             parts = [track for track in self.tracks if not component.sequences.keys().isdisjoint(track.members)]
             with suppress(Undetermined):  # The search then finds these robots.
                 if all(key.beacon for track in parts for key in track.component.segments):
                     # The tracker judges even the first ranges, so the graph gets none.
-                    found = optimize_and_marginalize(store, component, inf, after, -inf).component
-                    new = [start_track(store, found, nextafter(stamp, -inf), None, now)]
+                    found = optimize_and_marginalize(view, component, inf, after, -inf).component
+                    new = [start_track(view, found, nextafter(stamp, -inf), None, now)]
                 else:
-                    ended = [run.conclude() for run in _run_each(store, parts, links, stamp, failures)]
-                    new = merge_linked(store, ended, self.low, after, self.valid_from, component.sequences.keys())[0]
+                    ended = [run.conclude() for run in _run_each(view, parts, links, stamp, failures)]
+                    new = merge_linked(view, ended, self.low, after, self.valid_from, component.sequences.keys())[0]
                 tracks = [*(track for track in tracks if track not in parts), *new]
         return tracks
 
     def may_merge(self, step: Step, runs: Sequence[Run]) -> bool:
         """Return whether relative poses or beacons merge any components by the time of ``step``."""
-        store, tracks = step.store, [run.track for run in runs]
-        if _is_complete(store, tracks, step.segments.keys()):
+        view = step.view
+        tracks = [run.track for run in runs]
+        if _is_complete(view, tracks, step.segments.keys()):
             return False
-        is_open = store.configuration.beacons and not any(t.paths.keys() >= step.segments.keys() for t in tracks)
-        if not is_open and all(_is_within(each, tracks) for each in find_links(store, step.segments, self.low, step.g)):
+        is_open = view.configuration.beacons and not any(t.paths.keys() >= step.segments.keys() for t in tracks)
+        if not is_open and all(
+            _is_within(each, tracks) for each in find_links(view, step.segments, self.low, step.now)
+        ):
             return False
-        components = grow(store, [track.component for track in tracks], self.low, step.g, self.valid_from)
+        components = grow(view, [track.component for track in tracks], self.low, step.now, self.valid_from)
         return bool(_select_new(components, tracks))
 
 
 def merge_linked(
-    store: MeasurementStore,
+    view: MeasurementView,
     tracks: Sequence[Track],
     low: float,
     now: float,
@@ -112,15 +118,16 @@ def merge_linked(
     Returns all tracks, and the robots that remain single. If given, only components with a segment ``among`` merge,
     which known poses have just linked.
     """
-    if _is_complete(store, tracks, store.segments_within(low, now).keys()):
+    if _is_complete(view, tracks, view.segments_within(low, now).keys()):
         return list(tracks), []
-    store = store.leaving_out(left_out_of(tracks))
-    components = grow(store, [track.component for track in tracks], low, now, valid_from)
-    merged, wanted = list(tracks), None if among is None else set(among)
+    view = view.leaving_out(left_out_of(tracks))
+    components = grow(view, [track.component for track in tracks], low, now, valid_from)
+    merged = list(tracks)
+    wanted = None if among is None else set(among)
     for component in _select_new(components, tracks):
         if wanted is None or not wanted.isdisjoint(component.segments):
             with suppress(Undetermined):  # The parts then stay apart.
-                judged = leave_out_blocked(store, component, component.start, now)
+                judged = leave_out_blocked(view, component, component.start, now)
                 found = optimize_and_marginalize(judged, component, component.start, now, -inf).component
                 before = [track for track in tracks if not _is_reshaped(track, component.links)]
                 new = hand_over_linked(judged, found, now, before, is_known=wanted is not None)
@@ -134,19 +141,19 @@ def left_out_of(tracks: Iterable[Track]) -> LeftOut:
 
 
 def _run_each(
-    store: MeasurementStore, tracks: Iterable[Track], links: Sequence[Link], now: float, failures: Failures
+    view: MeasurementView, tracks: Iterable[Track], links: Sequence[Link], now: float, failures: Failures
 ) -> list[Run]:
     runs = []
     for track in tracks:
         # Absurd measurements can make a state undetermined. The search then finds its robots again.
         with failures.guard(track.component.segments), suppress(Undetermined):
-            runs.append(track.run(store, links, now))
+            runs.append(track.run(view, links, now))
     return runs
 
 
-def _is_complete(store: MeasurementStore, tracks: Iterable[Track], keys: Set[SegmentKey]) -> bool:
+def _is_complete(view: MeasurementView, tracks: Iterable[Track], keys: Set[SegmentKey]) -> bool:
     """Return whether one track holds all the segments, and the world too if anything could link them to it."""
-    needs_world = len(keys) < 2 or store.poses or store.configuration.beacons
+    needs_world = len(keys) < 2 or view.poses or view.configuration.beacons
     return any(track.paths.keys() >= keys and (WORLD_KEY in track.paths or not needs_world) for track in tracks)
 
 

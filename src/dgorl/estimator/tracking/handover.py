@@ -25,7 +25,7 @@ from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.model import TrackerModel, build_model, judge_sensors
 from dgorl.estimator.tracking.track import Paths, Track, excess_of
@@ -33,53 +33,56 @@ from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.se2 import Array
 
 
-def hand_over(store: MeasurementStore, component: Component, stamp: float, before: Sequence[Track]) -> Track:
+def hand_over(view: MeasurementView, component: Component, stamp: float, before: Sequence[Track]) -> Track:
     """Return the track of a component that was optimized with the measurements up to ``stamp`` seconds.
 
-    It continues the largest of the tracks ``before`` that it covers. ``store`` leaves out the blocked ranges. Raises
+    It continues the largest of the tracks ``before`` that it covers. ``view`` leaves out the blocked ranges. Raises
     Undetermined if the measurements leave a pose undetermined, or if the replay does not fit them.
     """
-    step, earlier = Step(store, store.segments_by_key(), stamp), _continued(component, before)
+    step = Step.at(view, stamp)
+    earlier = _continued(component, before)
     # Newcomers are not to blame for the misfit that a team has without them.
     allowed = 1.0 if earlier is None else excess_of(earlier.misfit)
     firsts = (component.sequences[key].first for key in component.segments)
     begin = max(floor(KEYFRAMES_PER_SECOND * (stamp - TRACKING.replay_s)), *firsts) / KEYFRAMES_PER_SECOND
     if earlier is not None:
-        origin, kept = earlier.rewound(begin, stamp - _kept_s(store)), earlier.paths.keys() & component.sequences.keys()
+        origin = earlier.rewound(begin, stamp - _kept_s(view))
+        kept = earlier.paths.keys() & component.sequences.keys()
         earlier = origin.without(origin.paths.keys() - kept)
     if earlier is not None:
-        earlier = _replay(step, earlier, begin := max(begin, earlier.stamp))
+        begin = max(begin, earlier.stamp)
+        earlier = _replay(step, earlier, begin)
     early = _until(component, begin)
-    window = assemble(store, with_links(step, component), component.start, stamp, None)
+    window = assemble(view, with_links(step, component), component.start, stamp, None)
     rows = np.array([window.index(key, early.sequences[key].last) for key in component.segments])
     covariance = TRACKING.replay_variance_factor * native.covariance(window.problem, window.problem.initial, rows)
-    covariance += _spread_by_offsets(store, window, rows, stamp)
-    surveyed = store.given.beacons if component.has_world else {}
+    covariance += _spread_by_offsets(view, window, rows, stamp)
+    surveyed = view.given.beacons if component.has_world else {}
     is_loose = np.repeat([surveyed.get(key.robot) is None for key in component.segments], 3)
-    covariance += np.diag(is_loose * np.tile(TRACKING.replay_sigmas, len(rows)) ** 2)
+    covariance += np.diag(np.where(is_loose, np.tile(TRACKING.replay_sigmas, len(rows)) ** 2, 0.0))
     # With far too little noise, the tracker would take most ranges for blocked ones, and never learn better.
-    noise = {**store.sensors.estimated_noise, **measure_scatter(window, store.sensors)}
-    store = store.with_calibration(replace(store.sensors, estimated_noise=noise))
-    track = _replay(step, start_track(store, replace(early, covariance=covariance), begin, earlier, stamp), stamp)
+    noise = {**view.sensors.estimated_noise, **measure_scatter(window, view.sensors)}
+    view = view.with_sensors(replace(view.sensors, estimated_noise=noise))
+    track = _replay(step, start_track(view, replace(early, covariance=covariance), begin, earlier, stamp), stamp)
     if excess_of(track.misfit) > allowed:
         raise Undetermined("the innovations of the replay contradict the merged poses")
     return track
 
 
-def _spread_by_offsets(store: MeasurementStore, window: Window, rows: Indices, now: float) -> Array | float:
+def _spread_by_offsets(view: MeasurementView, window: Window, rows: Indices, now: float) -> Array | float:
     """Return the covariance (3m, 3m) that the unknown range offsets give the poses ``rows`` (m,) of a graph.
 
     The graph holds these offsets fixed. Poses without this covariance would seem to confirm their values.
     """
-    found = find_evidence(store, window, window.problem.initial, rows, [OFFSET.name])
+    found = find_evidence(view, window, window.problem.initial, rows, [OFFSET.name])
     if found is None:
         return 0.0
-    prior = expected_covariance(found.parameters, store.given, find_provenance(store, now)[0])
+    prior = expected_covariance(found.parameters, view.given, find_provenance(view, now)[0])
     return np.asarray(found.moved @ prior @ found.moved.T)
 
 
 def hand_over_linked(
-    store: MeasurementStore, component: Component, stamp: float, before: Sequence[Track], *, is_known: bool
+    view: MeasurementView, component: Component, stamp: float, before: Sequence[Track], *, is_known: bool
 ) -> Track:
     """Return the track of a component that relative poses have merged at ``stamp`` seconds.
 
@@ -90,11 +93,11 @@ def hand_over_linked(
         component = replace(component, covariance=TRACKING.linked_variance_factor * component.covariance)
     earlier = _continued(component, before)
     earlier = earlier and earlier.without(earlier.paths.keys() - component.sequences.keys())
-    return start_track(store, component, stamp, earlier, stamp)
+    return start_track(view, component, stamp, earlier, stamp)
 
 
 def start_track(
-    store: MeasurementStore, component: Component, stamp: float, earlier: Track | None, judged_at: float
+    view: MeasurementView, component: Component, stamp: float, earlier: Track | None, judged_at: float
 ) -> Track:
     """Return a track that starts at ``stamp`` seconds from the newest poses of a component and their covariance.
 
@@ -102,17 +105,20 @@ def start_track(
     show which sensors the team has.
     """
     assert component.covariance is not None
-    keys, noise = component.segments, store.sensors.estimated_noise if earlier is None else earlier.model.noise
-    circumstances, is_alone = judge_sensors(store, judged_at), len(component.sequences) == 1
-    if (model := store.tracker_models.get(inputs := (keys, circumstances, is_alone, *noise.items()))) is None:
-        store.tracker_models.clear()
-        model = store.tracker_models[inputs] = build_model(store.given, keys, circumstances, noise, is_alone=is_alone)
-    poses, covariance = np.array([component.sequences[key].poses[-1] for key in keys]), component.covariance
+    keys = component.segments
+    noise = view.sensors.estimated_noise if earlier is None else earlier.model.noise
+    is_alone = len(component.sequences) == 1
+    model = build_model(view.given, keys, judge_sensors(view, judged_at), noise, is_alone=is_alone)
+    poses = np.array([component.sequences[key].poses[-1] for key in keys])
+    covariance = component.covariance
     if component.has_world:  # Its pose lies near the team, because a distant origin would not move linearly.
-        poses, covariance = np.vstack([poses, poses[0] * (1.0, 1.0, 0.0)]), np.pad(covariance, (0, 3))
-    loaded, paths = load_into_core(store, replace(component, links=())), component.sequences
-    first, left_out = min(paths[key].first for key in keys), store.sensors.left_out.since(component.start)
-    left_out = left_out.among([store.core_of(key).number for key in keys]).until(stamp)
+        poses = np.vstack([poses, poses[0] * (1.0, 1.0, 0.0)])
+        covariance = np.pad(covariance, (0, 3))
+    loaded = load_into_core(view, replace(component, links=()))
+    paths = component.sequences
+    first = min(paths[key].first for key in keys)
+    left_out = view.sensors.left_out.since(component.start)
+    left_out = left_out.among([view.core_of(key).number for key in keys]).until(stamp)
     if earlier is None:
         core = _core.Tracker(model.core, loaded, model.roles, poses.ravel(), covariance, stamp)
         return Track(stamp, model, core, paths, first, component.priors, left_out)
@@ -127,7 +133,7 @@ def _join(
 
     Also returns the paths of all members, in the frame of the new track.
     """
-    members = component.segments + (WORLD_KEY,) * component.has_world
+    members = component.members
     continued = [earlier.members.index(key) if key in earlier.members else -1 for key in members]
     new = [k for k, there in enumerate(continued) if there < 0]
     spreads = {k: relative_covariance(poses, covariance, k, new)[1] for k, there in enumerate(continued) if there >= 0}
@@ -137,7 +143,8 @@ def _join(
     core = earlier.core.start().join(
         model.core, loaded, model.roles, poses.ravel(), spreads[anchor], continued, parameters, anchor
     )
-    old, added = dict(earlier.paths), {key: component.sequences[key] for key in members if key not in earlier.paths}
+    old = dict(earlier.paths)
+    added = {key: component.sequences[key] for key in members if key not in earlier.paths}
     T_track_graph = se2.compose(old[members[anchor]].poses[-1], se2.inverse(poses[anchor]))
     if not component.has_world:
         added = _transform(T_track_graph, added)
@@ -160,15 +167,16 @@ def _continued(component: Component, tracks: Sequence[Track]) -> Track | None:
     return max(covered, key=lambda each: (each.component.has_world, count_robots(each)), default=None)
 
 
-def _kept_s(store: MeasurementStore) -> float:
+def _kept_s(view: MeasurementView) -> float:
     """Return for how many seconds before any checkpoint the measurements are certain to be stored."""
-    window = store.given.window
-    return inf if window == "all" else max(store.given.history, float(window))
+    window = view.given.window
+    return inf if window == "all" else max(view.given.history, float(window))
 
 
 def _until(component: Component, stamp: float) -> Component:
     """Return a component without the poses after ``stamp`` seconds. Each member keeps at least one."""
-    last, paths = floor(stamp * KEYFRAMES_PER_SECOND), component.sequences.items()
+    last = floor(stamp * KEYFRAMES_PER_SECOND)
+    paths = component.sequences.items()
     early = {key: PoseSequence(path.first, path.poses[: max(last - path.first, 0) + 1]) for key, path in paths}
     return Component({**early, **{key: path for key, path in paths if key == WORLD_KEY}}, component.priors)
 
@@ -177,7 +185,8 @@ def _replay(step: Step, track: Track, until: float) -> Track:
     """Follow a track to ``until`` seconds, one checkpoint at a time."""
     while track.stamp < until:
         now = min((floor(track.stamp / CHECKPOINT_INTERVAL) + 1) * CHECKPOINT_INTERVAL, until)
-        links = find_links(step.store, step.segments, nextafter(track.stamp, inf), now)
-        earlier, track = track, track.as_origin().run(step.store, links, now).conclude()
+        links = find_links(step.view, step.segments, nextafter(track.stamp, inf), now)
+        earlier = track
+        track = track.as_origin().run(step.view, links, now).conclude()
         earlier.free()  # It may stay as an origin.
     return track

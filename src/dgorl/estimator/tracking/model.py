@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from itertools import chain, combinations, compress
 from math import inf, radians, sqrt
 from typing import NamedTuple
@@ -20,11 +20,11 @@ from dgorl.estimator.sensors.models import GYRO_PARAMETERS, ODOMETRY_PARAMETERS,
 from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.priors import supplied_sigma
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.priors import Circumstances, ClassNoise, ClassPriors, Prior, TeamPriors
 from dgorl.estimator.tracking.statistics import STATISTICS, TrackerStatistics
 from dgorl.estimator.tracking.tuning import TRACKING
-from dgorl.runtime.deferred import defer, once
+from dgorl.runtime.deferred import defer
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import KINDS, Kind, LinkModel
 
@@ -96,8 +96,10 @@ class TrackerModel:
     def extend(self, known: Calibration, wanted: Sequence[Parameter]) -> Calibration:
         """Return an estimate that also holds the ``wanted`` parameters, with their prior given their parents."""
         values = dict(zip(known.parameters, known.values.tolist(), strict=True))
-        for each in (new := self._find_new(known.parameters, wanted)):
-            values[each] = self._pooled[each].weight * values[parent] if (parent := self.priors[each].parent) else 0.0
+        new = self._find_new(known.parameters, wanted)
+        for each in new:
+            parent = self.priors[each].parent
+            values[each] = self._pooled[each].weight * values[parent] if parent else 0.0
         whole = Calibration(tuple(values), np.array(list(values.values())))
         return defer(whole, covariance=partial(self._extend_covariance, known, new))
 
@@ -113,9 +115,11 @@ class TrackerModel:
         index = {parameter: k for k, parameter in enumerate((*known.parameters, *new))}
         covariance = _padded(known.covariance, len(new))
         for k, parameter in enumerate(new, len(known.parameters)):
-            parent, (variance, weight, *_) = self.priors[parameter].parent, self._pooled[parameter]
+            parent = self.priors[parameter].parent
+            variance, weight, *_ = self._pooled[parameter]
             if parent is not None:
-                variance += weight**2 * covariance[j := index[parent], j]
+                j = index[parent]
+                variance += weight**2 * covariance[j, j]
                 covariance[k, :k] = covariance[:k, k] = weight * covariance[j, :k]
             covariance[k, k] = variance
         return covariance
@@ -134,7 +138,7 @@ class TrackerModel:
             self._conversions[:] = [((known.parameters, set(robots)), self._plan_conversion(known.parameters, robots))]
         new, parameters, parts, get_prior = self._conversions[0][1]
         whole = self.extend(known, new)
-        get = once(partial(_add_parts, whole, parts))
+        get = cache(partial(_add_parts, whole, parts))
         found = defer(Calibration(parameters, np.append(whole.values, 0.0)[parts].sum(0)), covariance=get)
         return defer(found, released=lambda: frozenset(compress(parameters, get().diagonal() < get_prior() / 4)))
 
@@ -149,7 +153,7 @@ class TrackerModel:
             own += [Parameter(name, pair) for pair in combinations(ends, 2) if not self.beacons >= set(pair)]
         numbers = [[*map(index.__getitem__, _parts_of(each)), -1, -1][:2] for each in sorted(own)]
         parts = np.array(numbers, np.int64).reshape(-1, 2).T
-        prior = once(
+        prior = cache(
             lambda: _add_parts(self.extend(Calibration(), [*index]).marginal([*index]), parts).diagonal().copy()
         )
         return _Conversion(new, tuple(sorted(own)), parts, prior)
@@ -177,11 +181,11 @@ def _parts_of(parameter: Parameter) -> list[Parameter]:
     return [parameter]
 
 
-def judge_sensors(store: MeasurementStore, now: float) -> Circumstances:
+def judge_sensors(view: MeasurementView, now: float) -> Circumstances:
     """Return what the measurements up to ``now`` seconds show about the sensors."""
-    precise = (store.tables[kind].between(store.horizon(now), now, ends=False).sigma for kind in ("range", "bearing"))
-    stating = frozenset(robot for robot in store.trajectories if store.covariance_since.get(robot, inf) < now)
-    return Circumstances(*find_provenance(store, now), any(map(len, precise)), stating)
+    precise = (view.tables[kind].between(view.horizon(now), now, ends=False).sigma for kind in ("range", "bearing"))
+    stating = frozenset(robot for robot in view.trajectories if view.covariance_since.get(robot, inf) < now)
+    return Circumstances(*find_provenance(view, now), any(map(len, precise)), stating)
 
 
 def build_model(
@@ -202,14 +206,18 @@ def build_model(
     team = TeamPriors(statistics, configuration, circumstances, robots, beacons)
     has_parameters = configuration.calibration and len(robots) <= GRAPH.max_joint_segments and not is_alone
     priors = team.parameters() if has_parameters else {}
-    index, numbers = {p: k for k, p in enumerate(priors)}, {robot: k for k, robot in enumerate(robots)}
+    index = {p: k for k, p in enumerate(priors)}
+    numbers = {robot: k for k, robot in enumerate(robots)}
     parameters = [
         CoreParameter(index[parent] if parent else -1, numbers.get(owners[0], -1) if owners else -1, by_class)
         for (_, owners), (parent, by_class) in priors.items()
     ]
-    radio, limits, learns = configuration.radio, configuration.status, configuration.calibration is True
+    radio = configuration.radio
+    limits = configuration.status
+    learns = configuration.calibration is True
     lowest, highest = statistics.odometry_levels if learns and configuration.motion.learned_noise else (0, 0)
-    has_scale, jump = team.has_baseline or "ranging.scale" in supplied_names(configuration), TRACKING.jump_factor
+    has_scale = team.has_baseline or "ranging.scale" in supplied_names(configuration)
+    jump = TRACKING.jump_factor
     has_tail = supplied_sigma("range_bias", configuration) is None
     core = _core.TrackerModel(
         statistics=statistics.filter if has_tail else replace(statistics.filter, offset_freedom=inf),
@@ -224,7 +232,8 @@ def build_model(
         tag_offset=team.tag_offset_variance() if configuration.calibration else 0.0,
         antenna_offset=_antenna_offset_sigma(configuration, statistics) ** 2,
     )
-    offsets, roles = [OFFSETS[kind.name].name if kind.name in OFFSETS else "" for kind in KINDS], []
+    offsets = [OFFSETS[kind.name].name if kind.name in OFFSETS else "" for kind in KINDS]
+    roles = []
     for key in keys:
         own = ([index.get(Parameter(n, (key.robot,)), -1) for n in names] for names in (ODOMETRY_PARAMETERS, offsets))
         role = Role(configuration.beacons.get(key.robot) is not None, next(own), next(own))
@@ -250,18 +259,22 @@ def _describe_source(team: TeamPriors, kind: Kind, index: Mapping[Parameter, int
 
 def _guess_noise(team: TeamPriors, kind: Kind, known: Noise | None) -> tuple[float, float, float, float]:
     """Return the first guess of the white noise and its lower limit, as factors, and those of the slow variance."""
-    configuration, statistics = team.configuration, team.statistics
+    configuration = team.configuration
+    statistics = team.statistics
     is_supplied = not supplied_names(configuration).isdisjoint((f"{kind.section}.sigma", f"{kind.section}.sigma_db"))
-    white, slow = 1.0, 0.0
+    white = 1.0
+    slow = 0.0
     if kind.name == "rssi":
         if team.circumstances.has_shadowing or configuration.radio.reciprocity is None:
             fading, slow = typical_rssi_noise(configuration)
-            white, is_supplied = fading / configuration.radio.sigma_db**2, False
+            white = fading / configuration.radio.sigma_db**2
+            is_supplied = False
     elif configuration.calibration:
         sigmas = {"range": statistics.slow_range_error_m, "bearing": statistics.slow_bearing_error_rad}
         slow = sigmas.get(kind.name, 0.0) ** 2
     least_slow = slow * (statistics.least_white_share if kind.name == "rssi" else statistics.least_slow_share)
     if known is not None:
-        white, slow = known.white, max(known.slow, least_slow) if slow else 0.0
+        white = known.white
+        slow = max(known.slow, least_slow) if slow else 0.0
     is_fixed = is_supplied or configuration.calibration is not True
     return white, 1.0 if is_fixed else statistics.least_white_share, slow, least_slow

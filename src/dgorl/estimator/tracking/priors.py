@@ -105,7 +105,8 @@ class TeamPriors:
 
     def noise_of(self, robot: str) -> list[ClassNoise]:
         """Return a robot's noise in each class. Noise that is supplied or stated holds in all of them."""
-        motion, learns = motion_settings(self.configuration, robot), self.configuration.calibration is True
+        motion = motion_settings(self.configuration, robot)
+        learns = self.configuration.calibration is True
         is_fixed = self.is_noise_supplied or robot in self.circumstances.with_covariance
         is_fixed |= not (learns and motion.learned_noise)
         return [
@@ -133,7 +134,8 @@ class TeamPriors:
 
     def _choose_classes(self, robot: str) -> list[tuple[OdometryClass, float]]:
         """Return a robot's classes with their odds. All robots get equally many, some of which are impossible."""
-        statistics, kind = self.statistics, declared_type(self.configuration, robot)
+        statistics = self.statistics
+        kind = declared_type(self.configuration, robot)
         found = statistics.classes_of(kind)
         if self.is_declared:
             found = [(statistics.classes.poor, each) for each in (1.0, statistics.wrong_declaration_odds)]
@@ -162,7 +164,8 @@ class TeamPriors:
         return widths
 
     def _spread(self, name: str, owner: str = "") -> Spread:
-        statistics, configuration = self.statistics, self.configuration
+        statistics = self.statistics
+        configuration = self.configuration
         if name == "range_scale" and not self.has_baseline and supplied_sigma(name, configuration) is None:
             return Spread(statistics.sensors.range_scale)
         return spread_of(name, presumed_class(statistics, configuration, owner), statistics, configuration)
@@ -171,25 +174,30 @@ class TeamPriors:
         used = {id(each): each for classes in self._classes.values() for each, _ in classes}
         scales = {robot: motion_settings(self.configuration, robot).angular_scale for robot in self.robots}
         for name in _BY_CLASS:
-            parent, widths = Parameter(name, ()) if self._spread(name).shared else None, self._widths(name)
+            parent = Parameter(name, ()) if self._spread(name).shared else None
+            widths = self._widths(name)
             if parent:
                 other, correlation = CORRELATIONS.get(name, ("", 0.0))
                 unit = Prior(1.0 - correlation**2, correlation)
                 yield parent, ClassPriors(Parameter(other, ()) if other else None, (unit,) * len(widths))
             spreads = {key: spread_of(name, each, self.statistics, self.configuration) for key, each in used.items()}
             for robot, classes in self._classes.items():
-                priors, configured = [], scales[robot]
+                priors = []
+                configured = scales[robot]
                 has_mean = name in _TURN_SCALES and not self._has_turn_scale(robot) and not self.is_declared
                 for (each, _), width in zip(classes, widths, strict=True):
                     shared, own, _ = spreads[id(each)]
-                    variance, mean = (width * own) ** 2, has_mean * log(each.typical_turn_scale / configured)
+                    variance = (width * own) ** 2
+                    mean = log(each.typical_turn_scale / configured) if has_mean else 0.0
                     priors.append(Prior(variance, width * shared, variance / self.statistics.drift_time_s, mean))
                 yield Parameter(name, (robot,)), ClassPriors(parent, tuple(priors))
 
     def _sensor_priors(self) -> Iterator[tuple[Parameter, ClassPriors]]:
-        statistics, everyone = self.statistics, (*self.robots, *sorted(self.beacons))
+        statistics = self.statistics
+        everyone = (*self.robots, *sorted(self.beacons))
         for name in (name for name in PARAMETERS if name not in _BY_CLASS):
-            (shared, own, pair), widths = self._spread(name), self._widths(name)
+            shared, own, pair = self._spread(name)
+            widths = self._widths(name)
             shared /= 2 if pair else 1  # A pair gets the shared part from both of its robots.
             parent = Parameter(name, ()) if shared else None
             if parent:

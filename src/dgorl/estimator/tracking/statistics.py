@@ -338,7 +338,8 @@ class TrackerStatistics:
 
     def classes_of(self, kind: DeclaredType | None) -> list[tuple[OdometryClass, float]]:
         """Return the classes that an odometry type allows, with their odds."""
-        classes, kind = self.classes, kind if kind in self.class_odds else None
+        classes = self.classes
+        kind = kind if kind in self.class_odds else None
         turns = {name: getattr(classes.skidding, name) for name in ("typical_turn_scale", "turn_scale")}
         return [(getattr(classes, name), odds) for name, odds in self.class_odds[kind].items()] + [
             (replace(getattr(classes, name), **turns), odds) for name, odds in self.skid_odds.get(kind, {}).items()

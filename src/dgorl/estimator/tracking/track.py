@@ -11,7 +11,7 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, links_within
+from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, Step, links_within
 from dgorl.estimator.graph.marginalization import excerpt, prior_from_covariance
 from dgorl.estimator.graph.propagation import Tags, TagState, TeamState
 from dgorl.estimator.graph.window import load_into_core, window_of
@@ -23,7 +23,7 @@ from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND, OLD_CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.model import TrackerModel
 from dgorl.estimator.tracking.tuning import TRACKING
@@ -84,7 +84,8 @@ class Track:
     def odometry_noise(self) -> dict[str, OdometryNoise]:
         """Each robot's root mean square factors over the hypotheses, and their spread."""
         weights, factors = self.core.start().odometry_noise()
-        shares, own = np.array(weights), factors[:, ::2].reshape(len(weights), -1)
+        shares = np.array(weights)
+        own = factors[:, ::2].reshape(len(weights), -1)
         sizes = np.sqrt(shares @ own**2)
         spreads = np.sqrt(shares @ np.log(own / sizes) ** 2 + log(2.0) ** 2 / 12)  # The levels are powers of two.
         rows = zip(self.component.segments, sizes.reshape(-1, 2).tolist(), spreads.reshape(-1, 2).tolist(), strict=True)
@@ -93,32 +94,35 @@ class Track:
     @property
     def accidents(self) -> Accidents:
         """The recent accidents of each robot according to the best hypothesis. Robots without any are listed too."""
-        keys, found = self.component.segments, self.core.start().accidents()
+        keys = self.component.segments
+        found = self.core.start().accidents()
         return {
             robot: tuple(sorted(Accident(*row[1:]) for row in found if keys[row[0]].robot == robot))
             for robot in {key.robot for key in keys}
         }
 
-    def run(self, store: MeasurementStore, links: Sequence[Link], now: float) -> Run:
+    def run(self, view: MeasurementView, links: Sequence[Link], now: float) -> Run:
         """Follow the component to ``now`` seconds. ``links`` holds the relative poses since this track's time."""
-        loaded = self.load(store, links)
+        loaded = self.load(view, links)
         return Run(self, now, loaded, self.core.run(loaded, now))
 
-    def load(self, store: MeasurementStore, links: Sequence[Link]) -> _core.Component:
+    def load(self, view: MeasurementView, links: Sequence[Link]) -> _core.Component:
         """Return the component in the core, with the last poses, whose residuals an estimate's graph shows."""
-        inputs = store.sensors.tagged_robots, *map(store.core_of, self.component.segments)
-        if not links and not store.heights and inputs in self._loaded:
+        inputs = view.sensors.tagged_robots, *map(view.core_of, self.component.segments)
+        if not links and not view.heights and inputs in self._loaded:
             return self._loaded[inputs]
         recent = Component(clip(self.paths, floor((self.stamp - OUTPUT.edge_age_s) * KEYFRAMES_PER_SECOND)))
-        loaded = load_into_core(store.leaving_out(self.left_out), replace(recent, links=links_within(recent, links)))
+        loaded = load_into_core(view.leaving_out(self.left_out), replace(recent, links=links_within(recent, links)))
         members = {key.robot: k for k, key in enumerate(recent.segments) if not key.beacon}
-        tags, bearings = store.configuration.tags, store.given.bearings
-        for name in sorted({*members, *store.sensors.tagged_robots, *tags}):
-            heights = store.heights[name].since(recent.start) if name in store.heights else None
-            speed, antennas = top_speed(store.configuration, name), list(store.mounted(name).values())
+        tags = view.configuration.tags
+        bearings = view.given.bearings
+        for name in sorted({*members, *view.sensors.tagged_robots, *tags}):
+            heights = view.heights[name].since(recent.start) if name in view.heights else None
+            speed = top_speed(view.configuration, name)
+            antennas = list(view.mounted(name).values())
             mirror = bearings.offset if bearings.is_mirrored(name) else nan, bearings.starts_in_front
             loaded.add_radio(name, members.get(name, -1), speed, antennas, heights, name in tags, *mirror)
-        store.add_outer_anchors(loaded, recent.start)
+        view.add_outer_anchors(loaded, recent.start)
         if not links:
             self._loaded.clear()
             self._loaded[inputs] = loaded
@@ -147,7 +151,8 @@ class Track:
 
     def without_parameters(self, name: str) -> Track:
         """Return the track in which the calibration parameters of this name start from their prior again."""
-        members, parameters = [True] * len(self.component.segments), [each.name != name for each in self.model.priors]
+        members = [True] * len(self.component.segments)
+        parameters = [each.name != name for each in self.model.priors]
         return replace(self, core=self.core.start().restart(members, parameters), origins=())
 
     def as_origin(self) -> Track:
@@ -161,6 +166,10 @@ class Track:
         """Return the last origin up to ``stamp`` seconds, or else the first after it. None precedes ``earliest``."""
         states = [*(each for each in self.origins if each.stamp >= earliest), self]
         return next((each for each in reversed(states) if each.stamp <= stamp), states[0])
+
+    def slide_window(self, step: Step, loaded: _core.Component | None = None) -> Track | None:
+        """Give the track its snapshot, and shorten its window. ``loaded`` saves loading its members into the core."""
+        return self.with_snapshot(loaded or self.load(step.view, ())).with_window_from(step.boundary)
 
     def with_window_from(self, boundary: float) -> Track | None:
         """Return the track whose window begins at its first snapshot from ``boundary`` seconds on.
@@ -189,14 +198,14 @@ class Track:
         snapshot = prior_from_covariance(keyframe, self.members, *self.core.start().graph_state(loaded))
         return replace(self, snapshots=(*self.snapshots, snapshot)).as_origin()
 
-    def graph_state(self, store: MeasurementStore) -> tuple[Array, Array]:
+    def graph_state(self, view: MeasurementView) -> tuple[Array, Array]:
         """Return the poses (n, 3) of the ``members`` as a factor graph defines them, and their covariance."""
-        return self.core.start().graph_state(self.load(store, ()))
+        return self.core.start().graph_state(self.load(view, ()))
 
     @cached
     def members(self) -> tuple[SegmentKey, ...]:
         """The segments in the order of the core, followed by the world if it is known."""
-        return self.component.segments + (WORLD_KEY,) * self.component.has_world
+        return self.component.members
 
     def recent_window(self, since: float) -> Component:
         """Return the shortest sliding window that reaches back to ``since`` seconds, and holds every member."""
@@ -229,7 +238,8 @@ class Run:
     @cached
     def misfit(self) -> tuple[float, float]:
         """The fading χ² statistic of the innovations, and its degrees of freedom."""
-        (earlier, degrees), (recent, more) = self.track.misfit, self.core.misfit()
+        earlier, degrees = self.track.misfit
+        recent, more = self.core.misfit()
         return TRACKING.misfit_fading * earlier + recent, TRACKING.misfit_fading * degrees + more
 
     @property
@@ -244,7 +254,8 @@ class Run:
 
     def conclude(self) -> Track:
         """Return the track that continues from the end of this run."""
-        track, poses = self.track, self.window.poses()
+        track = self.track
+        poses = self.window.poses()
         paths = {WORLD_KEY: WORLD_POSES} if track.component.has_world else {}
         for key, (offset, first, count) in zip(track.component.segments, self.window.spans, strict=True):
             before = track.paths[key]
@@ -254,15 +265,19 @@ class Run:
         left_out = track.left_out.adding(self.core.left_out())
         return replace(track, stamp=self.stamp, core=core, paths=paths, left_out=left_out, misfit=self.misfit)
 
-    def state(self, store: MeasurementStore) -> TeamState:
+    def state(self, view: MeasurementView) -> TeamState:
         """Return the published poses, which are the moments of the mixture."""
-        track, now, window, factor = self.track, self.stamp, self.window, self.widening
+        track = self.track
+        now = self.stamp
+        window = self.window
+        factor = self.widening
         keys = track.component.segments
         (poses, covariance), modes, with_tags, tags = self.core.publish(self.loaded)
         solution = Solution(window.poses(), 0.0, 0, "tracked", covariance[: 3 * len(keys), : 3 * len(keys)])
-        make_window = partial(window_of, store, Component(track.component.sequences), window)
+        make_window = partial(window_of, view, Component(track.component.sequences), window)
         stalled = frozenset([key for key, p in zip(keys, self.core.stall_probabilities(), strict=True) if p > 0.5])
-        make, rest = partial(TeamState, now, track.members, stalled=stalled), (window, solution, make_window, factor)
+        make = partial(TeamState, now, track.members, stalled=stalled)
+        rest = (window, solution, make_window, factor)
         parts = tuple([(p, make(at, factor * spread, *rest)) for p, (at, spread) in modes])
         state = make(poses, factor * covariance, *rest, parts)
         if not tags:
@@ -277,7 +292,8 @@ def excess_of(misfit: tuple[float, float]) -> float:
 
     It rises continuously from the limit of chance to the maximum likelihood estimate.
     """
-    (statistic, freedom), sigmas = misfit, TRACKING.widening_sigmas
+    statistic, freedom = misfit
+    sigmas = TRACKING.widening_sigmas
     excess = statistic / (freedom + sigmas * sqrt(2 * freedom) + sigmas**2)
     return min(excess**2, statistic / freedom) if excess > 1.0 else 1.0
 

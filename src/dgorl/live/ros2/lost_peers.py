@@ -9,6 +9,7 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import se2
+from dgorl.ellipse import major_sigma
 from dgorl.estimate import PeerEstimate, ReasonCode, Status, data_age
 from dgorl.live.ros2.messages import LOCATED
 from dgorl.live.telemetry.report import Pose
@@ -73,7 +74,7 @@ class LostPeers:
             poses, covariances = zip(
                 *((each.pose, each.covariance) for each in peer.hypotheses or (peer,)), strict=True
             )
-            sigmas = np.sqrt(np.linalg.eigvalsh(np.array(covariances)[:, :2, :2])[:, 1].clip(0.0))
+            sigmas = np.array([major_sigma(each[0, 0], each[0, 1], each[1, 1]) for each in covariances])
             self._sightings[name] = _Sighting(se2.compose(T_odom_ego, np.array(poses)), sigmas, self._driven_m)
         elif peer.reason_code is ReasonCode.NOT_LINKED:
             self._sightings.pop(name, None)

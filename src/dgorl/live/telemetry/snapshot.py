@@ -7,6 +7,7 @@ from math import degrees, sqrt
 from statistics import median
 from typing import Any
 
+from dgorl.ellipse import major_sigma
 from dgorl.live.gossip.neighbors import LINK_TIMEOUT_S
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen
@@ -54,7 +55,7 @@ def position_sigma(peer: Peer) -> float | None:
     if peer.covariance is None:
         return None
     xx, xy, _, yy, _, _ = peer.covariance
-    return sqrt(max((xx + yy) / 2 + sqrt((xx - yy) ** 2 / 4 + xy**2), 0.0))
+    return major_sigma(xx, xy, yy)
 
 
 def _robot(

@@ -125,7 +125,7 @@ def test_contacts_of_a_simulated_team(sensors: tuple[str, ...], window: tuple[fl
     log = simulate(Scenario(steps=40, comm_range=30.0, sensors=sensors))  # type: ignore[arg-type]
     measurements = sorted(log.measurements, key=known_at)
     store = store_with(measurements, merge(Configuration(), log.configuration, "log"), 20.0)
-    result, reference = contacts(store, *window), expected(measurements, store, *window)
+    result, reference = contacts(store.view, *window), expected(measurements, store, *window)
     assert result.keys() == reference.keys()
     assert list(result) == sorted(result)
     for pair, contact in result.items():
@@ -145,14 +145,14 @@ def test_measurements_without_odometry_are_not_contacts() -> None:
         Range("a", "b", 8.0, 5.0),
         Range("a", "c", 3.0, 1.0),
     ]
-    result = contacts(store_with([*odometry, *ranges], Configuration(), 10.0), 0.0, 10.0)
+    result = contacts(store_with([*odometry, *ranges], Configuration(), 10.0).view, 0.0, 10.0)
     assert [(a.robot, b.robot, c) for (a, b), c in result.items()] == [("a", "b", Contact(2, 2.0, 4.0, 6.0))]
 
 
 def test_a_new_epoch_is_a_separate_vertex() -> None:
     odometry = [*driving("a", 20.0), *driving("b", 10.0), *driving("b", 20.0, 10.0, epoch=1)]
     ranges = [Range("a", "b", 2.0, 3.0), Range("a", "b", 15.0, 7.0)]
-    result = contacts(store_with([*odometry, *ranges], Configuration(), 20.0), 0.0, 20.0)
+    result = contacts(store_with([*odometry, *ranges], Configuration(), 20.0).view, 0.0, 20.0)
     assert [(b.epoch, c.median_range) for (_, b), c in result.items()] == [(0, 3.0), (1, 7.0)]
 
 
@@ -164,9 +164,9 @@ def test_relative_poses_are_contacts_but_not_with_the_world() -> None:
         RelativePose("world", "a", 0.0, 0.0, 0.0, 0.0, covariance, prior=True),
     ]
     store = store_with([*odometry, *poses], Configuration(), 10.0)
-    result = contacts(store, 0.0, 10.0)
+    result = contacts(store.view, 0.0, 10.0)
     assert [(a.robot, b.robot, c) for (a, b), c in result.items()] == [("a", "b", Contact(1, 4.0, 4.0, 5.0))]
-    assert contacts(store, 5.0, 10.0) == {}
+    assert contacts(store.view, 5.0, 10.0) == {}
 
 
 def test_the_rpmg_weights_edges_by_median_range_and_keeps_isolated_vertices() -> None:

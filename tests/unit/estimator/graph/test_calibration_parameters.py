@@ -41,23 +41,23 @@ def merged_team(sensors: tuple[str, ...]) -> tuple[Team, Component, Calibration]
         team.add(measurement)
     team.update(NOW)
     checkpoint = team._cache.checkpoint(CHECKPOINT)
-    store = team.history.with_calibration(checkpoint.sensors(team.configuration))
-    components = grow(store, checkpoint.components, WINDOW_START, NOW, checkpoint.health.valid_from)
+    view = team.history.view.with_sensors(checkpoint.sensors(team.configuration))
+    components = grow(view, checkpoint.components, WINDOW_START, NOW, checkpoint.health.valid_from)
     nominal = replace(checkpoint.calibration, values=0.0 * checkpoint.calibration.values)  # where the search begins
     return team, next(c for c in components if len(c.sequences) == 3), nominal
 
 
-def evidence_of(store, component):
+def evidence_of(view, component):
     """Return the likelihood of the parameters at the optimum of the window."""
-    found = optimize_and_marginalize(store, component, WINDOW_START, NOW, WINDOW_START)
-    return likelihood.find_evidence(store, found.window, found.poses, found.window.newest)
+    found = optimize_and_marginalize(view, component, WINDOW_START, NOW, WINDOW_START)
+    return likelihood.find_evidence(view, found.window, found.poses, found.window.newest)
 
 
 def cost(team: Team, component: Component, calibration: Calibration) -> float:
     """Return the optimal cost of the window."""
-    store = team.history.with_calibration(Sensors(calibration))
-    window = assemble(store, component, WINDOW_START, NOW, None)
-    return optimize_window(store.configuration, window, np.zeros(0, np.int64), 1e-10).cost
+    view = team.history.view.with_sensors(Sensors(calibration))
+    window = assemble(view, component, WINDOW_START, NOW, None)
+    return optimize_window(view.configuration, window, np.zeros(0, np.int64), 1e-10).cost
 
 
 @pytest.mark.long
@@ -69,7 +69,7 @@ def test_gradient_and_information_match_finite_differences(
     monkeypatch.setattr(likelihood, "_add_volume", lambda evidence, *_: evidence)
     monkeypatch.setattr(likelihood, "_remove_scale", lambda evidence, _: evidence)
     team, component, calibration = merged_team(sensors)
-    evidence = evidence_of(team.history.with_calibration(Sensors(calibration)), component)
+    evidence = evidence_of(team.history.view.with_sensors(Sensors(calibration)), component)
     assert evidence is not None
     for k, parameter in enumerate(calibration.parameters):
         if parameter.name == "range_scale":  # The range scale is unobservable without surveyed beacons.
@@ -112,11 +112,11 @@ def test_sensitivities_predict_how_the_optimum_follows_a_parameter(
     team, component, calibration = merged_team(("range", "bearing"))
     changed = next(each for each in calibration.parameters if each.name == name)
     values = calibration.values + 1e-3 * np.array([each == changed for each in calibration.parameters])
-    stores = [team.history.with_calibration(Sensors(c)) for c in (calibration, replace(calibration, values=values))]
-    first, second = (assemble(store, component, WINDOW_START, NOW, None) for store in stores)
+    views = [team.history.view.with_sensors(Sensors(c)) for c in (calibration, replace(calibration, values=values))]
+    first, second = (assemble(view, component, WINDOW_START, NOW, None) for view in views)
     before = native.solve(first.problem, first.newest, 1e-10).poses
     after = native.graph(second.problem).optimize(before[None], iterations, 1e-10, 0.0).poses[0]
-    evidence = likelihood.find_evidence(stores[1], second, after, second.newest)
+    evidence = likelihood.find_evidence(views[1], second, after, second.newest)
     moved = se2.between(before, after)[second.newest].ravel() / 1e-3
     np.testing.assert_allclose(
         evidence.moved[:, evidence.parameters.index(changed)], moved, atol=tolerance * abs(moved).max()
@@ -126,17 +126,17 @@ def test_sensitivities_predict_how_the_optimum_follows_a_parameter(
 def test_ranges_keep_their_evidence_on_the_scale_of_the_wheels_but_rssi_has_none() -> None:
     for sensors, has_scale in ((("range", "bearing"), True), (("rssi",), False)):
         team, component, calibration = merged_team(sensors)
-        store = team.history.with_calibration(Sensors(calibration))
-        evidence = evidence_of(store, component)
-        of_name = {"speed_scale": 1.0, "rssi_at_1m": 10 * store.configuration.radio.path_loss_exponent / np.log(10)}
+        view = team.history.view.with_sensors(Sensors(calibration))
+        evidence = evidence_of(view, component)
+        of_name = {"speed_scale": 1.0, "rssi_at_1m": 10 * view.configuration.radio.path_loss_exponent / np.log(10)}
         larger = np.array([of_name.get(each.name, 0.0) for each in evidence.parameters])
         assert (larger @ evidence.information @ larger > 1.0) == has_scale
 
 
 def test_the_core_refuses_the_parameters_of_another_window() -> None:
     team, component, calibration = merged_team(("rssi",))
-    store = team.history.with_calibration(Sensors(calibration))
-    window, other = (assemble(store, component, low, NOW, None) for low in (WINDOW_START, NOW - 2.0))
+    view = team.history.view.with_sensors(Sensors(calibration))
+    window, other = (assemble(view, component, low, NOW, None) for low in (WINDOW_START, NOW - 2.0))
     found = find_parameters(other, ["rssi_at_1m"], other.problem.initial)
     with pytest.raises(ValueError, match="one row per factor"):
         found.border(window.problem, np.zeros(1), np.eye(1))
@@ -145,7 +145,7 @@ def test_the_core_refuses_the_parameters_of_another_window() -> None:
 @pytest.mark.parametrize("sensors", [("range", "bearing"), ("rssi",)])
 def test_the_cores_derivatives_match_numpy(sensors: tuple[str, ...]) -> None:
     team, component, calibration = merged_team(sensors)
-    problem = assemble(team.history.with_calibration(Sensors(calibration)), component, WINDOW_START, NOW, None).problem
+    problem = assemble(team.history.view.with_sensors(Sensors(calibration)), component, WINDOW_START, NOW, None).problem
     poses = problem.initial
     pairs = [(native.odometry_residuals(problem, poses), linearization.odometry(problem))]
     pairs += [

@@ -14,8 +14,8 @@ def test_an_equal_range_on_another_link_is_kept():
     store.extend(Odometry(robot, t / 2, t / 2 + 0.5, 0.1, 0.0) for robot in "abc" for t in range(4))
     store.extend([Range("a", "b", 1.0, 5.0), Range("a", "c", 1.0, 5.0)])
     store.accept(2.0, checkpoint_due=True)
-    team = side_by_side([single_component(segment, 0.0, 2.0) for segment in store.segments])
-    keys, _ = assemble(store, team, 0.0, 2.0, None).core.reported(RANGES)
-    kept, _ = assemble(store.leaving_out(LeftOut(keys[:1])), team, 0.0, 2.0, None).core.reported(RANGES)
+    team = side_by_side([single_component(segment, 0.0, 2.0) for segment in store.view.segments])
+    keys, _ = assemble(store.view, team, 0.0, 2.0, None).core.reported(RANGES)
+    kept, _ = assemble(store.view.leaving_out(LeftOut(keys[:1])), team, 0.0, 2.0, None).core.reported(RANGES)
     assert len(keys) == 2
     assert kept.tolist() == keys[1:].tolist()

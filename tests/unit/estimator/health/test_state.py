@@ -5,8 +5,8 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 from dgorl import Configuration
-from dgorl.estimator import pipeline
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.following import Followed, conclude_tracking
 from dgorl.estimator.graph.component import Step
 from dgorl.estimator.health.state import Condition, Health, HealthState
 from dgorl.estimator.health.tuning import HEALTH
@@ -53,6 +53,8 @@ def test_hypotheses_that_rest_on_data_from_before_a_fault_are_dropped():
     faulty, healthy = SegmentKey(False, "faulty", 0, 0.0), SegmentKey(False, "healthy", 0, 0.0)
     sets = tuple(SimpleNamespace(segments={key}) for key in (faulty, healthy))
     health = Health({faulty: Condition(HealthState.RELOCALIZING, 45.0)})
-    step = Step(MeasurementStore(Configuration()), dict.fromkeys((faulty, healthy)), 50.0)
-    concluded, _ = pipeline._conclude(Checkpoint(50.0, hypothesis_sets=sets, health=health), [], step)
+    step = Step(MeasurementStore(Configuration()).view, dict.fromkeys((faulty, healthy)), 50.0)
+    concluded = conclude_tracking(
+        Checkpoint(45.0, hypothesis_sets=sets, health=health), Followed([], [], []), None, step
+    )
     assert concluded.hypothesis_sets == sets[1:]

@@ -49,8 +49,8 @@ def window(seed: int = 0, steps: int = 6, robots: int = 3, area: float = 20.0) -
     for measurement in [*known_starts(log), *log.measurements]:
         store.add(measurement)
     store.accept(steps / 2, checkpoint_due=True)
-    (component,) = grow(store, (), 0.0, steps / 2)
-    return assemble(store, component, 0.0, steps / 2, None)
+    (component,) = grow(store.view, (), 0.0, steps / 2)
+    return assemble(store.view, component, 0.0, steps / 2, None)
 
 
 def violated_limits(name: str, poses: np.ndarray) -> Limits:

@@ -116,7 +116,7 @@ def candidate_graph(seed: int) -> Problem:
     for measurement in log.measurements:
         store.add(measurement)
     store.accept(10.0, checkpoint_due=True)
-    components = grow(store, (), 0.0, 10.0)
+    components = grow(store.view, (), 0.0, 10.0)
 
     def start(component: Component) -> np.ndarray:
         (key,) = component.segments
@@ -126,7 +126,7 @@ def candidate_graph(seed: int) -> Problem:
     for component in components[1:]:
         wrong = se2.compose(se2.between(start(components[0]), start(component)), rng.normal(size=3) * [0.5, 0.5, 0.1])
         merged = unite(merged, component, wrong)
-    window = assemble(store, merged, 0.0, 10.0, None)
+    window = assemble(store.view, merged, 0.0, 10.0, None)
     near = native.solve(window.problem, NO_POSES, 1e-9).poses
     for offset, _, count in list(window.layout.values())[1:]:
         segment = slice(offset, offset + count)

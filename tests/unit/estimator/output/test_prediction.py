@@ -162,7 +162,12 @@ def test_the_tracker_lets_other_threads_run():
         localizer.add(m)
     localizer.update(10.0)
     (track,) = localizer.team.checkpoint.tracks
-    loaded, go, woken, interval = track.load(localizer.team.history, ()), threading.Event(), [], sys.getswitchinterval()
+    loaded, go, woken, interval = (
+        track.load(localizer.team.history.view, ()),
+        threading.Event(),
+        [],
+        sys.getswitchinterval(),
+    )
     sys.setswitchinterval(1000.0)  # Python itself then never hands over the GIL.
     try:
         threading.Thread(target=lambda: woken.append(go.wait()), daemon=True).start()

@@ -37,8 +37,8 @@ def unused(team):
     """Return the timestamps of the ranges between 6 s and 20 s that are not in the graph."""
     team.update(21.0)
     checkpoint = team._cache.checkpoint(20.0)
-    store = team.history.with_calibration(checkpoint.sensors(team.configuration))
-    used = assemble(store, checkpoint.components[0], 0.0, 20.0, None).stamps[0]
+    view = team.history.view.with_sensors(checkpoint.sensors(team.configuration))
+    used = assemble(view, checkpoint.components[0], 0.0, 20.0, None).stamps[0]
     return [t for t in STAMPS.tolist() if t > 6 and t not in used]
 
 

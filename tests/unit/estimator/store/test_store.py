@@ -67,11 +67,11 @@ def contents(store: MeasurementStore) -> list[object]:
         values = [columns.stamp, columns.value, columns.sigma, columns.keyframe_a, columns.offset_a, columns.offset_b]
         values += [
             *(own.at(columns.stamp, 2.0) for _, own in sorted(store.heights.items())),
-            *antennas_of(store, columns),
+            *antennas_of(store.view, columns),
         ]
         rows.append((kind, ends, [np.asarray(value).tobytes() for value in values]))
     stamps = np.arange(0.0, 4.0, 0.1)
-    return [*rows, *((t.key, [t.core.locate(s) for s in stamps[stamps < t.end]]) for t in store.segments)]
+    return [*rows, *((t.key, [t.core.locate(s) for s in stamps[stamps < t.end]]) for t in store.view.segments)]
 
 
 @settings(max_examples=40, deadline=None)
@@ -165,7 +165,7 @@ def test_beacon_keys_sort_after_robot_keys_and_keys_can_be_copied() -> None:
 def test_measurements_of_derived_classes_count_once() -> None:
     odometry_class, range_class = type("Wheels", (Odometry,), {}), type("Radio", (Range,), {})
     store = filled_store(2 * [odometry_class("a", 0.0, 1.0, 0.3, 0.1), range_class("a", "b", 0.5, 2.0)], (1,), {})
-    assert (len(store.segments), len(store.tables["range"])) == (1, 1)
+    assert (len(store.view.segments), len(store.tables["range"])) == (1, 1)
 
 
 def test_a_rewind_detaches_measurements_from_removed_segments() -> None:

@@ -192,7 +192,7 @@ def test_composed_odometry_gives_the_same_trajectory() -> None:
                 for measurement in bundle.measurements:
                     history.add(measurement)
         history.accept(6.0, checkpoint_due=True)
-        (segment,) = history.segments
+        (segment,) = history.view.segments
         result.append([segment.core.locate(stamp) for stamp in np.arange(0.01, 5.0, 0.01)])
         assert len(history.trajectories["r1"].core.spans) == (50 if substep == 0.0 else 10)
     for (frame, pose), (other, same) in zip(*result, strict=True):

@@ -190,7 +190,7 @@ def rigid_shapes(step: Step, union: Component, components: Sequence[Component]) 
     singles = {}
     for key in (c.segments[0] for c in components if len(c.sequences) == 1):
         first = union.sequences[key].first / KEYFRAMES_PER_SECOND
-        singles[key] = single_component(step.segments[key], first, step.g).sequences[key]
+        singles[key] = single_component(step.segments[key], first, step.now).sequences[key]
     return Component({**union.sequences, **singles})
 
 
@@ -219,7 +219,7 @@ def fresh_component(step: Step, component: Component, base: int) -> Component:
         return Component(component.sequences, component.priors)
     key = component.segments[0]
     return single_component(
-        step.segments[key], max(base / KEYFRAMES_PER_SECOND, step.valid_from.get(key, -inf)), step.g
+        step.segments[key], max(base / KEYFRAMES_PER_SECOND, step.valid_from.get(key, -inf)), step.now
     )
 
 

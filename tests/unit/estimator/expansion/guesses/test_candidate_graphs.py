@@ -65,11 +65,11 @@ def team(sensor: str = "range", noise: float = 0.0, kernel: str = "none", odomet
 
 def hypothesis_set(store: MeasurementStore, starts: Array = STARTS) -> tuple[HypothesisGraph, Array]:
     """Return the graph of three separate segments, and its poses (N, 3) by dead reckoning from ``starts``."""
-    components = grow(store, (), -np.inf, LAST / 2)
+    components = grow(store.view, (), -np.inf, LAST / 2)
     assert [len(c.segments) for c in components] == [1, 1, 1]
     groups = [c.segments for c in components]
     union = Component({key: sequence for c in components for key, sequence in c.sequences.items()})
-    graph = hypothesis_graph_of(store, union, groups, LAST / 2)
+    graph = hypothesis_graph_of(store.view, union, groups, LAST / 2)
     initial_poses = {key: start for (key,), start in zip(groups, starts, strict=True)}
     placed = Component(
         {key: s._replace(poses=se2.compose(initial_poses[key], s.poses)) for key, s in union.sequences.items()}

@@ -1,0 +1,76 @@
+"""The search step of a checkpoint: locate the components relative to each other, and track those that merge."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from dgorl.errors import Undetermined
+from dgorl.estimator.calibration.update import calibrate
+from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.expansion.expansion import Expanded, expand_linked
+from dgorl.estimator.graph.component import Component, Step
+from dgorl.estimator.health.state import HealthState
+from dgorl.estimator.recovery import Failures
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.tracking.follow import left_out_of, merge_linked
+from dgorl.estimator.tracking.handover import hand_over
+from dgorl.estimator.tracking.track import Track
+
+
+def search_and_merge(
+    checkpoint: Checkpoint, view: MeasurementView, disowned: Collection[SegmentKey], failures: Failures
+) -> Checkpoint:
+    """Return the checkpoint after the search, with a track for each component that it has merged."""
+    step = Step(view, {}, checkpoint.stamp)
+    tracks, singles = merge_linked(view, checkpoint.tracks, step.low, step.now, checkpoint.health.valid_from)
+    singles = [each for each in singles if each.segments[0] not in disowned]
+    components = sorted([*(track.component for track in tracks), *singles], key=lambda each: each.segments)
+    unblocked = view.leaving_out(left_out_of(tracks))
+    sets = []
+    with failures.guard(key for each in singles for key in each.segments):
+        found = _expand_trusted_first(checkpoint, unblocked, components)
+        for component in _select_merged(found, components):
+            with suppress(Undetermined):  # The parts then stay apart.
+                started = hand_over(found.view, component, step.now, tracks)
+                tracks = [*(each for each in tracks if component.sequences.keys().isdisjoint(each.members)), started]
+        sets = found.hypothesis_sets
+    kept = _slide_new_windows(tracks, checkpoint.tracks, step)
+    health = checkpoint.health.after_search(sets, {key for track in kept for key in track.members}, step.now)
+    searched = replace(checkpoint, tracks=kept, hypothesis_sets=tuple(sets), health=health)
+    return calibrate(searched.with_accidents_of(kept, view.horizon(step.now)), unblocked)
+
+
+def _expand_trusted_first(checkpoint: Checkpoint, view: MeasurementView, components: Sequence[Component]) -> Expanded:
+    """Search for the relative poses of components, and merge those that are confirmed.
+
+    Excluded robots are searched for only if no trusted robot is ambiguous, so that they influence nobody.
+    """
+    health = checkpoint.health
+    formation = checkpoint.formation
+    assert formation is not None
+    excluded = health.in_state(HealthState.EXCLUDED).keys()
+    trusted = [each for each in components if excluded.isdisjoint(each.segments)]
+    of_trusted = [each for each in checkpoint.hypothesis_sets if excluded.isdisjoint(each.segments)]
+    found = expand_linked(view, of_trusted, trusted, health.valid_from, formation, health.on_probation(formation.stamp))
+    everyone = [*found.components, *(each for each in components if not excluded.isdisjoint(each.segments))]
+    if len(everyone) == len(found.components) or found.hypothesis_sets:
+        return found._replace(components=everyone)
+    of_excluded = [each for each in checkpoint.hypothesis_sets if not excluded.isdisjoint(each.segments)]
+    held = frozenset(key for each in everyone for key in each.segments)
+    return expand_linked(found.view, of_excluded, everyone, health.valid_from, formation, held)
+
+
+def _select_merged(found: Expanded, before: Sequence[Component]) -> list[Component]:
+    """Return the components that a search has formed."""
+    # A merge loses the segments that have ended before the sliding window, which may leave nothing to track.
+    several = (each for each in found.components if len(each.sequences) > 1)
+    return [each for each in several if all(each is not old for old in before)]
+
+
+def _slide_new_windows(tracks: Sequence[Track], old: Sequence[Track], step: Step) -> tuple[Track, ...]:
+    """Return the tracks in their canonical order, all with the sliding window of this checkpoint."""
+    current = (track if track in old else track.slide_window(step) for track in tracks)
+    return tuple(sorted(filter(None, current), key=lambda track: track.members))

@@ -1,0 +1,163 @@
+"""What the estimator reads: the accepted measurements, together with the sensor models that apply to them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import chain
+from math import inf
+from sys import float_info
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from dgorl import _core
+from dgorl.configuration import Configuration, Place
+from dgorl.estimator.sensors.left_out import LeftOut
+from dgorl.estimator.sensors.models import Sensors
+from dgorl.estimator.store.segments import Segment, SegmentKey, Trajectory, find_pose_segments
+from dgorl.estimator.store.tables import Rows, Table
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.measurements import START_SIGMA, WORLD, RelativePose
+from dgorl.se2 import Array
+
+if TYPE_CHECKING:  # These modules are loaded only if there are heights or beacons.
+    from dgorl.estimator.sensors.height import Heights
+    from dgorl.estimator.store.beacons import Beacons
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class MeasurementView:
+    """Read access to the measurements of a store, under one set of sensor models.
+
+    A view copies no measurement, so it shows what the store holds when it is read. ``MeasurementStore`` explains the
+    fields that both have.
+    """
+
+    given: Configuration
+    """The user's settings."""
+    configuration: Configuration
+    """The same settings, with the path-loss model of ``sensors``."""
+    sensors: Sensors = field(default_factory=Sensors)
+    """The calibration, the noise levels, and the rows that factor graphs leave out."""
+    motion: Array
+    """The settings under ``motion``, as the core expects them."""
+    mounted: Callable[[str], Mapping[str, Place]]
+    """Returns a robot's antenna positions in meters in its body frame, ordered by antenna index."""
+    trajectories: Mapping[str, Trajectory]
+    numbers: Mapping[SegmentKey, int]
+    tables: Mapping[str, Table]
+    poses: Sequence[RelativePose]
+    heights: Mapping[str, Heights]
+    beacons: Beacons | None
+    named: Mapping[str, tuple[float, float]]
+    driven: Mapping[str, tuple[float, float]]
+    covariance_since: Mapping[str, float]
+    rejected: Mapping[str, int]
+
+    def with_sensors(self, sensors: Sensors) -> MeasurementView:
+        """Return a view of the same measurements under other sensor models."""
+        return replace(self, sensors=sensors, configuration=sensors.applied_to(self.given))
+
+    def leaving_out(self, rows: LeftOut) -> MeasurementView:
+        """Return a view whose factor graphs omit these rows, instead of the present ones."""
+        return self.with_sensors(replace(self.sensors, left_out=rows))
+
+    def among(self, names: Collection[str]) -> MeasurementView:
+        """Return a view of the measurements among some robots and beacons. It is valid until the store accepts more."""
+        trajectories = {name: self.trajectories[name] for name in sorted(names) if name in self.trajectories}
+        keys = sorted(segment.key for each in trajectories.values() for segment in each.segments)
+        renumbering = np.full(len(self.numbers) + 1, -1, np.int64)
+        for number, key in enumerate(keys):
+            renumbering[self.numbers[key]] = number
+        ends = {WORLD, *names}
+        return replace(
+            self,
+            trajectories=trajectories,
+            numbers={key: number for number, key in enumerate(keys)},
+            tables={kind: table.among(renumbering) for kind, table in self.tables.items()},
+            poses=[pose for pose in self.poses if pose.robot in ends and pose.reference in ends],
+            heights={name: heights for name, heights in self.heights.items() if name in ends},
+        )
+
+    @property
+    def places(self) -> list[RelativePose]:
+        """The known positions of beacons, expressed as known initial poses."""
+        return self.beacons.starts(self.trajectories) if self.beacons else []
+
+    def add_outer_anchors(self, component: _core.Component, since: float) -> None:
+        """Let the surveyed beacons that may have no trajectory measure a component's tags from ``since`` seconds on."""
+        for name, place in self.beacons.outer.items() if self.beacons and self.given.tags else ():
+            heights = self.heights[name].since(since) if name in self.heights else None
+            component.add_anchor(name, (*place, START_SIGMA[0]), list(self.mounted(name).values()), heights)
+
+    @property
+    def segments(self) -> list[Segment]:
+        """All trajectory segments in sorted order, with robots before beacons."""
+        return list(self.segments_by_key().values())
+
+    def segments_by_key(self) -> dict[SegmentKey, Segment]:
+        """Return the same segments by their keys."""
+        found = sorted(segment for each in self.trajectories.values() for segment in each.segments)
+        calibration = self.sensors.calibration.of_odometry.get
+        accidents = self.sensors.accidents.get
+        return {key: Segment(key, core, calibration(key.robot), accidents(key.robot, ())) for key, core, _, _ in found}
+
+    def segments_within(self, low: float, high: float) -> dict[SegmentKey, Segment]:
+        """Return the segments that have odometry from ``low`` to ``high`` seconds, by their keys."""
+        return {t.key: t for t in self.segments if t.core.covered_until(high) >= max(low, t.key.begin)}
+
+    @property
+    def is_path_loss_known(self) -> bool:
+        """Whether the path-loss model is accurate enough that large residuals indicate a faulty robot."""
+        if not self.configuration.calibration or not len(self.tables["rssi"]):
+            return True
+        return self.sensors.calibration.path_loss_sigma() < self.configuration.radio.sigma_db
+
+    def rows(self, kind: str, low: float, high: float, *, ends: bool = True) -> Rows:
+        """Return the calibrated measurements of one kind with timestamps from ``low`` to ``high`` seconds, inclusive.
+
+        ``ends`` has the same meaning as in :meth:`Table.between`.
+        """
+        rows = self.tables[kind].between(low, high, ends=ends)
+        robots = tuple(key.robot for key in self.numbers)  # The order is that of the segment numbers.
+        rows = rows.corrected(kind, self.sensors, robots)
+        if not (ends and len(rows.stamp) and self.sensors.calibration.of_odometry):
+            return rows
+        calibrations = self.sensors.odometry_parameters_of(robots)
+        since = rows.stamp - rows.keyframe_a / KEYFRAMES_PER_SECOND
+        return rows._replace(
+            offset_a=_core.apply_calibration(rows.offset_a, since, rows.twist_a, rows.segment_a, calibrations),
+            offset_b=_core.apply_calibration(rows.offset_b, since, rows.twist_b, rows.segment_b, calibrations),
+        )
+
+    def segment_at(self, robot: str, now: float, max_age: float = float_info.max) -> Segment | None:
+        """Return a robot's segment at ``now``, if it has had odometry in the last ``max_age`` seconds."""
+        segment = trajectory.at(now) if (trajectory := self.trajectories.get(robot)) else None
+        return segment if segment and segment.core.covered_until(now) >= now - max_age else None
+
+    def core_of(self, key: SegmentKey) -> _core.Segment:
+        """Return the keyframes and odometry of a segment."""
+        return self.trajectories[key.robot].cores[key]
+
+    def next_odometry(self, after: float) -> float:
+        """Return the first time from ``after`` seconds on at which a robot has new odometry, or infinity.
+
+        If there are tags, the beacons count too.
+        """
+        driven = (each.segments for each in self.trajectories.values() if self.given.tags or not each.beacon)
+        return min((segment.core.next_odometry(after) for segment in chain(*driven)), default=inf)
+
+    @property
+    def exceeds_neighborhood(self) -> bool:
+        """Whether more robots are known than fit into the neighborhood that one robot estimates."""
+        limit = self.configuration.neighbourhood
+        return limit != "all" and len(self.trajectories.keys() - self.configuration.beacons.keys()) > limit
+
+    def horizon(self, now: float) -> float:
+        """Return the time in seconds of the oldest measurements that can still initialize robots at ``now``."""
+        return -inf if self.configuration.window == "all" else now - self.configuration.history
+
+    def place(self, pose: RelativePose) -> tuple[SegmentKey, SegmentKey, float, float] | None:
+        """Return the trajectory segments and timestamps of both robots of a relative pose, or None without odometry."""
+        return find_pose_segments(pose, self.trajectories)
