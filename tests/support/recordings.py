@@ -8,12 +8,26 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-DATA = Path(os.environ.get("DGORL_DATA") or ROOT.parent / "shared" / "data")
+
+_CORA = "MarineRoboticsGroup/cora on GitHub"
+_TIERS = "TIERS/uwb-cooperative-mrs-localization on GitHub"
+SOURCES = {
+    "mrclam5a.pyfg": _CORA,
+    "mrclam": "the UTIAS MRCLAM dataset of the University of Toronto",
+    "tiers/tiers.pyfg": _CORA,
+    "tiers/": _TIERS,
+    "archives/4robots": _TIERS,
+    "plaza": _CORA,
+    "murp": "mit-acl/murp-datasets on GitHub",
+    "rssi/wsr_wifi.csv": "the dataset of Harvard's WSR Toolbox",
+}
+"""The source of the recordings whose names begin like this. The first match counts."""
 
 
 def recording(name: str) -> Path:
-    """Return the path of a recording, or skip the test if it is missing."""
-    path = DATA / name
-    if not path.exists():
-        pytest.skip(f"{name} is not in {DATA}; CONTRIBUTING.md says where to get it")
-    return path
+    """Return the path of a recording in the folder ``DGORL_DATA``, or skip the test if it is missing."""
+    source = next(source for prefix, source in SOURCES.items() if name.startswith(prefix))
+    folder = os.environ.get("DGORL_DATA")
+    if not folder or not Path(folder, name).exists():
+        pytest.skip(f"set DGORL_DATA to a folder with {name}, which comes from {source}; see benchmarks/RESULTS.md")
+    return Path(folder, name).resolve()
