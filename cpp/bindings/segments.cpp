@@ -111,6 +111,13 @@ nb::object relative(nb::handle poses, nb::handle covariance, std::int64_t ego, d
   return nb::make_tuple(to_numpy(found), to_numpy(covariances), to_numpy(tangents));
 }
 
+nb::object parked_steps(nb::handle delta) {
+  std::vector<double> out;
+  for (const Pose& step : to_poses(RowArgument<3>("delta", delta)))
+    out.push_back(is_parked(step.vec(), 1.0 / kKeyframesPerSecond));
+  return to_numpy(out);
+}
+
 }  // namespace
 
 void bind_segments(nb::module_& m) {
@@ -164,6 +171,7 @@ void bind_segments(nb::module_& m) {
           "stamp"_a);
   m.def("odometry", &odometry, "segments"_a, "first"_a, "last"_a, "calibration"_a = nb::none(),
         "noise"_a = nb::none(), "accidents"_a = nb::tuple());
+  m.def("parked_steps", &parked_steps, "delta"_a);
   m.def("propagate", &propagate_team, "segments"_a, "stamp"_a, "motion"_a, "poses"_a, "covariance"_a,
         "calibration"_a = nb::none());
   m.def("unknown_motion", &predict, "twist"_a, "duration"_a, "motion"_a,

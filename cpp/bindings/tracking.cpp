@@ -232,12 +232,6 @@ nb::tuple odometry_noise_of(const Run& run) {
   return nb::make_tuple(mixture.shares(), to_numpy(factors));
 }
 
-bool doubts_odometry(const Run& run) {
-  const Choices& choices = run.track->mixture.best().choices;
-  return std::max(choices.levels[0], choices.levels[1]) > 0 || choices.odd.any() ||
-         !run.track->mixture.best().accidents.empty();
-}
-
 nb::list accidents_in(const Run& run) {
   nb::list out;
   for (const auto& [member, a] : run.track->mixture.best().accidents)
@@ -268,13 +262,26 @@ std::vector<std::array<int, 3>> jumps_of(const Run& run) {
   return out;
 }
 
-Tracker restart(const Run& run, const std::vector<bool>& members, const std::vector<bool>& parameters) {
+Tracker restart(const Run& run, const std::vector<bool>& members, const std::vector<bool>& parameters,
+                bool keeps_world) {
   const Mixture& mixture = run.track->mixture;
   require(members.size() == mixture.members.size() && parameters.size() == mixture.parameter_states.size(),
           "members, parameters: must have one entry for each");
   require(std::count(members.begin(), members.end(), true) > 0, "members: must keep at least one");
-  return Tracker(
-      run.track->restarted({members.begin(), members.end()}, {parameters.begin(), parameters.end()}));
+  return Tracker(run.track->restarted({members.begin(), members.end()},
+                                      {parameters.begin(), parameters.end()}, keeps_world));
+}
+
+Tracker with_recalled(const Run& run, const std::vector<std::tuple<int, double, double, double>>& rows) {
+  Track track = *run.track;
+  std::vector<Recalled> estimates;
+  for (const auto& [parameter, mean, variance, age] : rows) {
+    require(parameter != kNoParameter && is_parameter(parameter, track.mixture.parameter_states.size()),
+            "estimates: index out of range");
+    estimates.push_back({parameter, mean, variance, age});
+  }
+  recall(track.mixture, estimates);
+  return Tracker(std::move(track));
 }
 
 nb::object faults_of(nb::handle residuals, std::size_t members) {
@@ -315,14 +322,15 @@ void bind_tracking(nb::module_& m) {
       .def("parameters", &parameters_of)
       .def("noise", &noise_of)
       .def("odometry_noise", &odometry_noise_of)
-      .def("doubts_odometry", &doubts_odometry)
       .def("accidents", &accidents_in)
       .def("stall_probabilities", &stall_probabilities)
       .def("aside_since", &aside_since)
       .def("jumps", &jumps_of)
       .def("join", &join, "model"_a, "component"_a, "roles"_a, "poses"_a, "covariance"_a, "continued"_a,
            "parameters"_a, "anchor"_a)
-      .def("restart", &restart, "members"_a, "parameters"_a);
+      .def("recall", &with_recalled, "estimates"_a)
+      .def("coast", [](const Run& run) { return Tracker(run.track->coasting()); })
+      .def("restart", &restart, "members"_a, "parameters"_a, "keeps_world"_a = true);
   nb::class_<Tracker>(m, "Tracker")
       .def("__init__", &make_tracker, "model"_a, "component"_a, "roles"_a, "poses"_a, "covariance"_a,
            "stamp"_a)

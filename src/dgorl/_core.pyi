@@ -677,8 +677,6 @@ class TrackerRun:
         """Return the fields of ``sensors.noise.Noise`` for each table."""
     def odometry_noise(self) -> tuple[list[float], _Array]:
         """Return the shares of the H hypotheses, and the factors (H n, 3) on each member's odometry noise."""
-    def doubts_odometry(self) -> bool:
-        """Return whether the best hypothesis gives any robot more noise than the team's class has, or an accident."""
     def accidents(self) -> list[tuple[int, float, float, bool, float, float, float]]:
         """Return the best hypothesis's recent accidents, each as its member and the fields of ``Accident``."""
     def stall_probabilities(self) -> list[float]:
@@ -687,8 +685,15 @@ class TrackerRun:
         """Return for each member the time since which it is set aside as faulty, or infinity."""
     def jumps(self) -> list[list[int]]:
         """Return the two members and the count of each pair whose pose has jumped since the tracker's start."""
-    def restart(self, members: Sequence[bool], parameters: Sequence[bool]) -> Tracker:
+    def restart(self, members: Sequence[bool], parameters: Sequence[bool], keeps_world: bool = True) -> Tracker:
         """Return a tracker that starts from the marginal of the marked members and parameters."""
+    def coast(self) -> Tracker:
+        """Return a tracker with one Gaussian over the same poses and parameters, which uses only odometry."""
+    def recall(self, estimates: Sequence[tuple[int, float, float, float]]) -> Tracker:
+        """Return a tracker that starts with earlier estimates of the parameters that have had no effect yet.
+
+        Each consists of the parameter's number, a mean, a variance and its age in seconds.
+        """
     def join(
         self,
         model: TrackerModel,
@@ -778,6 +783,9 @@ def unknown_motion(
     The covariance is that of a right perturbation. ``motion`` (15,) is the motion model, as in :class:`Trajectory`.
     ``sigmas`` is the result of :meth:`Segment.predicted_sigmas`.
     """
+
+def parked_steps(delta: ArrayLike) -> NDArray[np.float64]:
+    """Return 1 for each of the motions (K, 3) between keyframes in which a robot is parked, and otherwise 0."""
 
 def propagate(
     segments: Sequence[Segment],

@@ -74,6 +74,7 @@ class ReasonCode(StrEnum):
     NO_RANGES = "no_ranges"
     TAG_TOO_FAST = "tag_too_fast"
     ANCHOR_MISMATCH = "anchor_mismatch"
+    OUT_OF_REACH = "out_of_reach"
 
 
 class TeamFrameStatus(StrEnum):

@@ -9,8 +9,8 @@
 namespace dgorl {
 namespace {
 
-// Transition rates of the link state: an NLOS burst begins about every 30 s and lasts about 3 s.
-constexpr double kBurstRate = 1.0 / 30.0, kRecoveryRate = 1.0 / 3.0;  // [1/s]
+// Transition rates of the link state: an NLOS burst begins about every 30 s.
+constexpr double kBurstRate = 1.0 / 30.0, kRecoveryRate = 1.0 / kPassingTime;  // [1/s]
 // Without poses, a bias cannot be told from the distance for longer than this [s]. The tracking filter and
 // the hypotheses judge longer stretches.
 constexpr double kLongestBurst = 8.0;

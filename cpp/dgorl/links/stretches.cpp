@@ -9,9 +9,8 @@
 namespace dgorl {
 namespace {
 
-constexpr double kBlock = 1.0;                            // [s]
-constexpr double kClearTime = 40.0, kBlockedTime = 15.0;  // mean durations of the two states [s]
-constexpr double kJumpTime = 10.0;      // A blocked link meets another obstacle this often [s].
+constexpr double kBlock = 1.0;          // [s]
+constexpr double kClearTime = 40.0;     // the mean duration of a line of sight [s]
 constexpr double kLastingError = 0.03;  // Multipath does not average out within a block [m].
 // A smaller excess [m] is not NLOS. Larger ones spread around the typical one by this much [m].
 constexpr double kLeastExcess = 0.3, kExcessSpread = 0.7;
@@ -46,7 +45,7 @@ int trimmed(int count) { return (count + 1) / 4; }  // at each end
 }  // namespace
 
 Stretches::Stretches(const Rows<3>& rows) : order_(rows.rows()) {
-  constexpr double kShare = kBlockedTime / (kClearTime + kBlockedTime);
+  constexpr double kShare = kStandingTime / (kClearTime + kStandingTime);
   std::iota(order_.begin(), order_.end(), 0);
   std::stable_sort(order_.begin(), order_.end(), [&](int a, int b) { return rows(a, 0) < rows(b, 0); });
   const auto name = [&](int k) {
@@ -58,9 +57,9 @@ Stretches::Stretches(const Rows<3>& rows) : order_(rows.rows()) {
     const bool continues = first > 0 && name(first - 1).first == name(first).first;
     const double dt =
         continues ? kBlock * std::max(name(first).second - name(first - 1).second, 1.0) : INFINITY;
-    const double mixed = -std::expm1(-dt / kClearTime - dt / kBlockedTime);
+    const double mixed = -std::expm1(-dt / kClearTime - dt / kStandingTime);
     blocks_.push_back({first, end - first, dt, kShare * mixed, (1.0 - kShare) * mixed,
-                       -std::expm1(-dt / kJumpTime), std::exp(reported / (end - first))});
+                       -std::expm1(-dt / kExcessJumpTime), std::exp(reported / (end - first))});
   }
 }
 

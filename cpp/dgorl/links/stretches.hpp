@@ -22,8 +22,9 @@ struct RangeError {
 
 class Stretches {
  public:
-  // Each row describes one range: the number of its link, its timestamp [s], and the probability of NLOS that
-  // its radio reports. The ranges of a link must be in time order.
+  // Each row describes one range: the number of its link, its time [s], and the probability of NLOS that
+  // its radio reports. That time stands still while the link is parked. The ranges of a link must be in time
+  // order.
   explicit Stretches(const Rows<3>& rows);
 
   // For one range, the derivative of the cost by its residual, a positive approximation of the second

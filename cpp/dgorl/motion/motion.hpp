@@ -63,6 +63,13 @@ struct OdometryRow {
   bool gyro;             // whether a gyro measured the turn
 };
 
+// Returns whether a motion (x, y, heading) in some seconds is too slow to change the errors of a radio link.
+inline bool is_parked(const Vector3& motion, double seconds) {
+  constexpr double kSpeed = 0.02;  // [m/s]
+  constexpr double kRadius = 0.3;  // A turn counts like the travel of a point at this distance [m].
+  return motion.head<2>().norm() + kRadius * std::abs(motion.z()) < kSpeed * seconds;
+}
+
 // Returns the newest keyframe at or before a timestamp.
 std::int64_t keyframe_before(double stamp);
 

@@ -2,6 +2,7 @@
 
 #include <Eigen/Cholesky>
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "dgorl/links/nlos.hpp"
@@ -20,6 +21,7 @@ constexpr double kAbsurd = 1e4;
 constexpr double kLongestRun = 20.0;
 // The rotation of a formation can be linearized up to this standard deviation [rad].
 constexpr double kLinearRotation = 0.15;
+constexpr double kSettling = 0.5;  // A robot comes to rest within this time [s] after its odometry does.
 
 // Returns the log density of Student's distribution.
 double log_student(double x, double variance, double freedom) {
@@ -39,10 +41,10 @@ double excess_probability(double mean, double variance, double least) {
 
 // Returns how often per second a link leaves the clear or the blocked state.
 double change_rate(const FilterStatistics& statistics, const SourceBelief& belief, bool is_blocked) {
-  const double guess = is_blocked ? statistics.blocked_time_s : statistics.clear_time_s;
+  const double guess = is_blocked ? kBlockedTime : statistics.clear_time_s;
   const double rate =
       (belief.changes[is_blocked] + kFirstChanges) / (belief.seconds[is_blocked] + kFirstChanges * guess);
-  return is_blocked ? std::max(rate, 1.0 / statistics.longest_blocked_time_s) : rate;
+  return is_blocked ? std::max(rate, 1.0 / kLongestBlockedTime) : rate;
 }
 
 // Applies a Kalman update with the gain P h' / `variance`, except to the states that are held.
@@ -62,6 +64,14 @@ void apply(const Mixture& mixture, Hypothesis& h, const double* gain, double inn
   h.gaussian.undo_update(part.data(), innovation, variance);
 }
 
+// Returns for how long [s] neither end of a range has moved. A change of height is motion too.
+double parked_time(const Mixture& mixture, const Observation& z, const TrackedLink& link) {
+  if (z.type != FactorType::kRange || z.height != link.height) return 0.0;
+  const double moved_at = std::max(mixture.members[z.a.member].odometry_record.moved_at,
+                                   mixture.members[z.b.member].odometry_record.moved_at);
+  return std::max(z.stamp - moved_at - kSettling, 0.0);
+}
+
 // One meaning of a measurement under one hypothesis, its parent.
 struct Branch {
   enum Kind { kContinues, kBegins, kOutlier } kind;
@@ -73,6 +83,23 @@ struct Branch {
 };
 
 bool is_less_likely(const Branch& a, const Branch& b) { return a.weight < b.weight; }
+
+// Lets branches compete only within their mode. A parked link repeats one error, so small differences
+// between the noise models of two modes would otherwise add up to certainty.
+void keep_odds_of_modes(const Mixture& mixture, Recycled<Branch>& branches) {
+  const std::vector<std::size_t> mode_of = mixture.modes();
+  std::vector<double> before(mode_of.size()), after(mode_of.size());
+  const double best = std::max_element(branches.begin(), branches.end(), is_less_likely)->weight;
+  for (std::size_t k = 0; k < mode_of.size(); ++k)
+    before[mode_of[k]] += std::exp(mixture.hypotheses[k].weight - mixture.best().weight);
+  for (const Branch& b : branches) after[mode_of[b.parent]] += std::exp(b.weight - best);
+  const double density =
+      std::accumulate(after.begin(), after.end(), 0.0) / std::accumulate(before.begin(), before.end(), 0.0);
+  for (Branch& b : branches) {
+    const std::size_t mode = mode_of[b.parent];
+    if (after[mode] > 0.0) b.weight += std::log(density * before[mode]) - std::log(after[mode]);
+  }
+}
 
 // Replaces the hypotheses by their likely branches, which are listed by parent, and passes each to `follow`.
 template <class Follow>
@@ -124,6 +151,8 @@ class Correction {
         number_(mixture.find_link(z.link)),
         state_(mixture.links[number_].state),
         gap_(std::max(z.stamp - mixture.links[number_].stamp, 1e-3)),
+        parked_(std::min(parked_time(mixture, z, mixture.links[number_]), gap_)),
+        aged_(gap_ - (1.0 - statistics_.parked_aging) * parked_),
         decays_{decay_of(statistics_.short_shadowing_m), decay_of(statistics_.long_shadowing_m)} {
     const std::size_t size = mixture.best().gaussian.size();
     parents_.reserve(mixture.hypotheses.size());
@@ -144,6 +173,7 @@ class Correction {
     Recycled<Branch> branches;
     branches.reserve(4 * parents_.size());
     for (std::size_t k = 0; k < parents_.size(); ++k) add_branches(k, branches);
+    if (is_parked()) keep_odds_of_modes(mixture_, branches);
     const Branch likeliest = *std::max_element(branches.begin(), branches.end(), is_less_likely);
     const Verdict verdict{likeliest.kind != Branch::kOutlier && !likeliest.is_blocked,
                           likeliest.kind == Branch::kContinues &&
@@ -168,10 +198,12 @@ class Correction {
     double times, kept, run;
   };
 
+  bool is_parked() const { return parked_ == gap_; }
+
   // Returns the variance of the white noise of a clear or a blocked measurement.
   double noise(const Hypothesis& h, bool is_blocked) const {
     const double own = square(z_.sigma), clear = own * white_noise(*mixture_.model, h, z_.source);
-    if (!is_blocked) return clear;
+    if (!is_blocked || is_parked()) return clear;  // Only motion makes the multipath of an obstacle scatter.
     const double guess = (clear + square(kBlockedScatter)) / own;
     return std::max(clear,
                     own * h.sources[z_.source].white[1].variance(guess, statistics_.blocked_noise_samples));
@@ -183,7 +215,7 @@ class Correction {
 
   Decay decay_of(double shadowing_m) const {
     const double speed = z_.a.twist.head<2>().norm() + z_.b.twist.head<2>().norm();
-    const double times = z_.type != FactorType::kRssi ? gap_ / statistics_.slow_time_s
+    const double times = z_.type != FactorType::kRssi ? aged_ / statistics_.slow_time_s
                                                       : gap_ * (speed / shadowing_m + 1.0 / kShadowingTime);
     return {times, std::exp(-times), std::min(1.0 / std::tanh(0.5 * times), kLongestRun)};
   }
@@ -200,10 +232,10 @@ class Correction {
   void age_link(Hypothesis& h) const {
     if (mixture_.links[number_].stamp > z_.stamp) return;
     if (const int offset = mixture_.links[number_].offset; offset != kNoState) {
-      const double kept = std::exp(-gap_ / statistics_.link_offset_time_s);
+      const double kept = std::exp(-aged_ / statistics_.link_offset_time_s);
       h.gaussian.fade(offset, kept, model_.link_offset * (1.0 - square(kept)));
     }
-    if (h.links[number_].is_blocked) return set_error(h, 1.0, square(kExcessWalk) * gap_);
+    if (h.links[number_].is_blocked) return set_error(h, 1.0, square(kExcessWalk) * aged_);
     const double kept = decay(h).kept;
     set_error(h, kept, slow_error(h) * (1.0 - square(kept)));
   }
@@ -238,7 +270,7 @@ class Correction {
     const double after = excess_probability(b.error + gain * b.innovation,
                                             b.error_variance - square(gain) * b.variance, least);
     b.weight += std::log(after / excess_probability(b.error, b.error_variance, least)) +
-                z_.radio_log_odds * std::min(gap_ / statistics_.nlos_report_time_s, 1.0);
+                z_.radio_log_odds * std::min(aged_ / statistics_.nlos_report_time_s, 1.0);
     return b;
   }
 
@@ -263,7 +295,7 @@ class Correction {
       const double switches =
           -std::expm1(-rates * gap_) * change_rate(statistics_, belief, link.is_blocked) / rates;
       const double jumps =
-          link.is_blocked ? (switches - 1.0) * std::expm1(-gap_ / statistics_.excess_time_s) : switches;
+          link.is_blocked ? (switches - 1.0) * std::expm1(-gap_ / kExcessJumpTime) : switches;
       const auto begins = [&](double mean, double sigma, double share) {
         return weigh({Branch::kBegins, k, weight, true, mean, square(sigma)}, jumps * share, 0.0);
       };
@@ -279,7 +311,8 @@ class Correction {
             std::max(out.back(), begins(excess, statistics_.partial_jump_sigma_m, partial), is_less_likely);
         out.push_back(weigh({Branch::kBegins, k, weight, false, 0.0, slow_error(h)}, switches, 0.0));
       }
-      stays -= jumps + link.is_blocked * switches;
+      // An obstacle between parked robots can stay for any time.
+      if (!is_parked()) stays -= jumps + link.is_blocked * switches;
     }
     Branch continues{Branch::kContinues, k, weight, link.is_blocked, link.error, link.variance};
     if (state_ != kNoState) {
@@ -301,7 +334,7 @@ class Correction {
     SourceBelief& belief = h.sources[z_.source];
     LinkBelief& link = h.links[number_];
     if (link.is_blocked && !b.is_blocked) link.test.end_excess();
-    if (std::isfinite(gap_)) {
+    if (std::isfinite(gap_) && !is_parked()) {
       belief.seconds[link.is_blocked] += std::min(gap_, kLongestCounted);
       belief.changes[link.is_blocked] += link.is_blocked != b.is_blocked;
     }
@@ -383,6 +416,7 @@ class Correction {
     SourceBelief& belief = h.sources[z_.source];
     const double surplus =
         std::min(square(b.innovation), square(statistics_.clipping_sigmas) * b.variance) - b.variance;
+    if (b.is_blocked && is_parked()) return;
     belief.white[b.is_blocked].add((b.noise + surplus) / square(z_.sigma), square(b.noise / b.variance));
     if (b.is_blocked || model_.slow == 0.0 || !mixture_.model->learns) return;
     const LinkBelief& link = h.links[number_];
@@ -399,6 +433,8 @@ class Correction {
   const SourceModel& model_;
   const int number_, state_;
   const double gap_;       // since the link's last measurement [s]
+  const double parked_;    // the part of that time in which both ends were parked
+  const double aged_;      // the time by which the link's errors have aged meanwhile
   const Decay decays_[2];  // with short and with long shadows
   Recycled<Parent> parents_;
   Recycled<double> gains_;  // those of the parents, followed by room for that of one branch

@@ -19,6 +19,8 @@ constexpr double kSamePosition = 1e-3;  // Positions that differ by this varianc
 // The weights of members in the shape frame, where a robot has 1. Surveyed beacons are the best frame, and a
 // robot without odometry for kStale seconds is left behind.
 constexpr double kSurveyedWeight = 1e3, kMinorWeight = 1e-3, kStale = 2.0;
+// A member that no link of this age [s] connects to the others has almost no weight, however far away it is.
+constexpr double kLinkedWithin = 10.0, kUnlinkedWeight = 1e-7;
 // A heading counts like a position at this squared distance [m^2]. It holds the frame while the robots are
 // close.
 constexpr double kHeadingWeight = 0.25;
@@ -26,6 +28,22 @@ constexpr double kHeadingWeight = 0.25;
 int count_robots(const Mixture& mixture) {
   return static_cast<int>(std::count_if(mixture.members.begin(), mixture.members.end(),
                                         [](const TrackedMember& member) { return !member.is_beacon; }));
+}
+
+// Marks the largest group of members that measurements since a time [s] connect, or all if there are none.
+std::vector<char> find_linked_group(const Mixture& mixture, double since) {
+  std::vector<int> group(mixture.size());
+  std::iota(group.begin(), group.end(), 0);
+  for (const TrackedLink& link : mixture.links) {
+    const int one = group[link.key[1]], other = group[link.key[2]];
+    if (link.stamp > since && one != other) std::replace(group.begin(), group.end(), one, other);
+  }
+  std::vector<int> sizes(mixture.size());
+  for (const int each : group) ++sizes[each];
+  const auto largest = std::max_element(sizes.begin(), sizes.end());
+  std::vector<char> out;
+  for (const int each : group) out.push_back(*largest == 1 || each == largest - sizes.begin());
+  return out;
 }
 
 // The rigid motion that best fits the members' errors, by weighted least squares.
@@ -39,6 +57,9 @@ class ShapeFit {
       weights_.push_back(member.is_surveyed && mixture.has_world ? kSurveyedWeight
                          : member.stamp < newest - kStale        ? kMinorWeight
                                                                  : 1.0);
+    const std::vector<char> is_linked = find_linked_group(mixture, newest - kLinkedWithin);
+    for (int k = 0; k < mixture.size(); ++k)
+      if (!is_linked[k]) weights_[k] = kUnlinkedWeight;
     total_ = std::accumulate(weights_.begin(), weights_.end(), 0.0);
   }
 
@@ -283,14 +304,15 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
 }
 
 Mixture Mixture::marginal(const std::vector<char>& of_members, const std::vector<char>& of_links,
-                          const std::vector<char>& of_parameters) const {
-  Mixture out{model, {}, has_world, anchor};
+                          const std::vector<char>& of_parameters, bool keeps_world) const {
+  Mixture out{model, {}, has_world && keeps_world, keeps_world ? anchor : Vector2(0.0, 0.0)};
+  out.is_coasting = is_coasting;
   out.most_hypotheses = most_hypotheses;
   out.pruning = pruning;
   out.holds_offsets = holds_offsets;
   std::vector<int> kept_poses, kept_parameters;
   for (int k = 0; k < poses(); ++k) {
-    if (k < size() && !of_members[k]) continue;
+    if (k < size() ? !of_members[k] : !keeps_world) continue;
     if (k < size()) out.members.push_back(members[k]);
     kept_poses.push_back(k);
   }

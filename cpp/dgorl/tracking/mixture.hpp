@@ -22,6 +22,7 @@ struct OdometryRecord {
   double moving = 0.0, repeating = 0.0;  // as in OdometrySum
   bool is_commanded = false;             // whether the repeats have counted as evidence
   bool is_slow = false;                  // whether its present speed may be creep
+  double moved_at = INFINITY;            // when it last drove or turned [s]; infinity if that is unknown
 };
 
 // What all hypotheses know about one member.
@@ -182,6 +183,7 @@ struct Mixture {
   std::size_t most_hypotheses = SIZE_MAX;   // a limit besides the one for the number of robots
   double pruning = 11.0;                    // Hypotheses this far behind the best are dropped [nats].
   bool holds_offsets = false;               // whether the offsets of the members only widen the covariance
+  bool is_coasting = false;                 // whether only odometry moves it, and no measurement corrects it
   int scale_state = kNoState;               // within a step, a state that gives the log of the team's size
 
   int size() const { return static_cast<int>(members.size()); }
@@ -225,6 +227,8 @@ struct Mixture {
   void end_step();
   // Prunes the unlikely hypotheses, merges those that are alike, and truncates the rest to the budget.
   void reduce();
+  // Replaces the hypotheses by one that has their published moments, and the choices of the best.
+  void collapse();
   // Gives an empty mixture the hypotheses of another one. The lists hold the index in `other` of each pose
   // and of each parameter, or -1. A new pose is zero, and the rest of `other` is marginalized. Only the
   // marked links are kept.
@@ -232,7 +236,7 @@ struct Mixture {
                const std::vector<int>& parameters_there, const std::vector<char>& is_link_kept);
   // Returns the marginal of some members, links and parameters, which the masks select.
   Mixture marginal(const std::vector<char>& of_members, const std::vector<char>& of_links,
-                   const std::vector<char>& of_parameters) const;
+                   const std::vector<char>& of_parameters, bool keeps_world = true) const;
 };
 
 // Squared Mahalanobis distances between poses: the largest within a mode, and the largest that is computed.

@@ -15,9 +15,9 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
 #define DGORL_FILTER_STATISTICS(X) \
   X(slow_time_s) X(link_offset_time_s) X(offset_freedom) X(white_noise_samples) X(slow_error_samples) \
   X(blocked_noise_samples) X(noise_memory_s) X(level_memory_s) X(clipping_sigmas) X(freedom) \
-  X(outlier_share) X(outlier_samples) X(outlier_scale_m) X(clear_time_s) X(blocked_time_s) \
-  X(longest_blocked_time_s) X(excess_m) X(excess_sigma_m) X(large_excess_share) X(large_excess_m) \
-  X(large_excess_sigma_m) X(least_excess_m) X(excess_time_s) X(partial_jump_share) X(partial_jump_sigma_m) \
+  X(outlier_share) X(outlier_samples) X(outlier_scale_m) X(clear_time_s) X(parked_aging) \
+  X(excess_m) X(excess_sigma_m) X(large_excess_share) X(large_excess_m) \
+  X(large_excess_sigma_m) X(least_excess_m) X(partial_jump_share) X(partial_jump_sigma_m) \
   X(nlos_report_time_s) X(raising_cost) X(lowering_cost) X(supplied_noise_cost) X(odd_robot_cost) \
   X(team_change_cost) X(failure_cost) X(recovery_cost) \
   X(failure_position_noise) X(failure_heading_noise) X(stall_cost) X(stall_end_cost) \

@@ -13,6 +13,9 @@ constexpr double kLongestShift = 2.0;  // A longer lag [s] is linearized here.
 // range also weakens the RSSI, which would then confirm the wrong distance.
 constexpr double kRangedWithin = 5.0;
 
+// A replay may know that the search has found a range blocked. That counts like this report of a radio.
+constexpr double kLabelProbability = 0.9;
+
 // Lags are linearized at multiples of this time [s], so that the restart of a track rarely moves that point.
 constexpr double kShiftGrid = 0.05;
 constexpr std::size_t kUsualInputs = 512;  // The inputs of five robots for one keyframe are fewer numbers.
@@ -168,6 +171,7 @@ Observation Reader::observe(int number, const Measurement& row, const A& a, cons
   z.radio_log_odds = radio_log_odds(row.nlos);
   z.is_burst = (row.result.labels.nlos & 1U) != 0;
   z.key = key_of(row, number);
+  if (component_.is_left_out(z.key)) z.radio_log_odds += radio_log_odds(kLabelProbability);
   if (source.type == FactorType::kBearing || row.a.antenna == kOrigin) return z;
   double height_variance = 0.0;
   const auto mount = [&](SensorPlace& end, const auto& owner, int antenna) {
@@ -187,6 +191,7 @@ Observation Reader::observe(int number, const Measurement& row, const A& a, cons
 
 std::vector<Observation> Reader::observations(const Mixture& mixture, double from, double to) const {
   std::vector<Observation> out;
+  if (mixture.is_coasting) return out;
   // Radios often measure all peers at the same time, so each member's last place is kept.
   std::vector<std::pair<std::pair<double, int>, SensorPlace>> last(mixture.size(), {{NAN, 0}, {0}});
   const auto cached = [&](int member, double stamp, int source) {
@@ -209,6 +214,7 @@ std::vector<Observation> Reader::observations(const Mixture& mixture, double fro
 
 std::vector<PoseObservation> Reader::poses(const Mixture& mixture, double from, double to) const {
   std::vector<PoseObservation> out;
+  if (mixture.is_coasting) return out;
   for (const PoseLink& link : component_.links)
     if (link.stamp_b > from && link.stamp_b <= std::min(to, mixture.members[link.b].stamp) &&
         (link.a < 0 || link.stamp_a <= mixture.members[link.a].stamp))

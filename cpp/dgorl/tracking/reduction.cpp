@@ -124,4 +124,13 @@ void Mixture::reduce() {
   sort_by_weight(hypotheses);
 }
 
+void Mixture::collapse() {
+  const std::vector<double> published = shares();
+  for (std::size_t k = 0; k < hypotheses.size(); ++k) {
+    hypotheses[k].weight = std::log(published[k]);
+    if (k > 0) absorb(hypotheses.front(), hypotheses[k], poses());
+  }
+  hypotheses.resize(1);
+}
+
 }  // namespace dgorl

@@ -75,4 +75,22 @@ Track join_track(const Track& earlier, const Continuation& continuation, Mixture
   return {std::move(mixture), earlier.stamp, std::move(aside), Eigen::MatrixXi::Zero(n, n), earlier.tags};
 }
 
+void recall(Mixture& mixture, const std::vector<Recalled>& estimates) {
+  for (const Recalled& each : estimates) {
+    if (mixture.state_of(each.parameter) != kNoState) continue;
+    const int state = mixture.activate(each.parameter);
+    std::vector<double> gain(mixture.best().gaussian.size());
+    for (Hypothesis& h : mixture.hypotheses) {
+      const double drift = h.prior_of(mixture.model->parameters[each.parameter]).drift;
+      const double variance = each.variance + drift * each.age;
+      h.gaussian.times(LinearForm().add(state, 1.0), gain.data());
+      // The estimate includes the prior, so it replaces the marginal instead of counting as a measurement.
+      const double prior = gain[state];
+      if (variance < prior)
+        h.gaussian.add_rank_one(gain.data(), (each.mean - h.gaussian[state]) / prior,
+                                (variance / prior - 1.0) / prior);
+    }
+  }
+}
+
 }  // namespace dgorl

@@ -62,6 +62,8 @@ std::vector<int> move_members(Mixture& mixture, const Component& component, doub
       if (member.stamp >= until) continue;
       if (!member.is_beacon) steps[k] = read_step(*component.members[k].segment, member.stamp, until);
       weigh_repeats(mixture, k, steps[k]);
+      double& moved_at = member.odometry_record.moved_at;
+      moved_at = is_parked(steps[k].delta, until - member.stamp) ? std::min(moved_at, member.stamp) : until;
       member.stamp = until;
       if (is_keyframe(until)) (until < to ? at_keyframe : arrived).push_back(k);
     }
@@ -290,7 +292,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
           {z.a.member, z.b.member, log_total_weight(mixture) - before, is_clear, std::log2(factor)});
     }
     mixture.end_step();
-    follow_tags(track, component, reader, from);
+    if (!mixture.is_coasting) follow_tags(track, component, reader, from);
     extend_paths(mixture, arrived);
   }
   if (has_diverged(mixture)) throw Undetermined("the measurements exceed the tracker's precision");
@@ -339,10 +341,11 @@ Window Track::window(Component component, double low) const {
   return {std::make_shared<Component>(std::move(component)), low, stamp};
 }
 
-Track Track::restarted(const std::vector<char>& members, const std::vector<char>& parameters) const {
+Track Track::restarted(const std::vector<char>& members, const std::vector<char>& parameters,
+                       bool keeps_world) const {
   std::vector<char> links;
   for (const TrackedLink& link : mixture.links) links.push_back(stamp - link.stamp <= kForgottenLink);
-  Track out{mixture.marginal(members, links, parameters), stamp, {}, {}};
+  Track out{mixture.marginal(members, links, parameters, keeps_world), stamp, {}, {}};
   out.jumps.setZero(out.mixture.size(), out.mixture.size());
   const auto is_old = [&](const auto& each) {
     return each.second.end < stamp - mixture.model->statistics.accident_memory_s;
@@ -358,6 +361,16 @@ Track Track::restarted(const std::vector<char>& members, const std::vector<char>
     out.tags.emplace_back(tag).forget_links(stamp - kForgottenLink);
     out.tags.back().jumps = 0;
   }
+  return out;
+}
+
+Track Track::coasting() const {
+  const std::vector<char> all_members(mixture.size(), 1), no_links(mixture.links.size(), 0);
+  const std::vector<char> all_parameters(mixture.parameter_states.size(), 1);
+  Track out{mixture.marginal(all_members, no_links, all_parameters), stamp, std::vector<Aside>(aside.size()),
+            jumps};
+  out.mixture.collapse();
+  out.mixture.is_coasting = true;
   return out;
 }
 

@@ -27,7 +27,10 @@ struct Track {
   // hypothesis appended to its own.
   Window window(Component component, double low) const;
   // Returns the track with which the marked members and parameters continue after a checkpoint.
-  Track restarted(const std::vector<char>& members, const std::vector<char>& parameters) const;
+  Track restarted(const std::vector<char>& members, const std::vector<char>& parameters,
+                  bool keeps_world = true) const;
+  // Returns one Gaussian over the same poses and parameters, which continues by odometry alone.
+  Track coasting() const;
 };
 
 // How the members and parameters of a new track continue those of an earlier one.
@@ -45,6 +48,15 @@ Track start_track(Mixture empty, const Eigen::VectorXd& poses, const Matrix& cov
 // `start_track`. `covariance` covers only the new poses, relative to the anchor.
 Track join_track(const Track& earlier, const Continuation& continuation, Mixture empty,
                  const Eigen::VectorXd& poses, const Matrix& covariance);
+
+// What an earlier track has estimated for a calibration parameter, `age` seconds ago.
+struct Recalled {
+  int parameter;
+  double mean, variance, age;
+};
+
+// Applies such estimates to the parameters that have no state in a mixture yet.
+void recall(Mixture& mixture, const std::vector<Recalled>& estimates);
 
 // Poses whose errors are independent, each with the covariance of its right perturbation.
 struct SeparatePoses {

@@ -9,20 +9,21 @@ from math import inf
 from dgorl.configuration import Configuration
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.calibration.priors import typical_rssi_noise
-from dgorl.estimator.challenges.schedule import Challenged
+from dgorl.estimator.challenges.schedule import Trust
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
-from dgorl.estimator.graph.component import Component, Group
+from dgorl.estimator.graph.component import Component
 from dgorl.estimator.health.state import Health
 from dgorl.estimator.sensors.accidents import Accidents, revise_accidents
-from dgorl.estimator.sensors.models import Calibration, Sensors, Source
+from dgorl.estimator.sensors.models import Calibration, Learned, Sensors, Source
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.times import window_start
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
 from dgorl.estimator.tracking.follow import Follower, left_out_of
 from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.runtime.deferred import cached
 
 
 @dataclass(frozen=True)
@@ -51,8 +52,8 @@ class Checkpoint:
     """Whether RSSI has shadowing, even if its noise is declared (see ``find_provenance``)."""
     jumps: Mapping[tuple[str, str], int] = field(default_factory=dict)
     """For each pair of robots, how often its relative pose has changed discontinuously (see ``count_jumps``)."""
-    challenges: Mapping[Group, Challenged] = field(default_factory=dict)
-    """The schedule of each component's challenges."""
+    trust: Mapping[SegmentKey, Trust] = field(default_factory=dict)
+    """How well the pose of each tracked robot is confirmed."""
     displaced: frozenset[SegmentKey] = frozenset()
     """The segments whose earlier poses a challenge has contradicted at this checkpoint."""
     failed: frozenset[SegmentKey] = frozenset()
@@ -63,6 +64,12 @@ class Checkpoint:
     """A track for each robot without a team that can locate tags by itself."""
     accidents: Accidents = field(default_factory=dict)
     """The accidents that the tracker has found within the stored history."""
+    coasting: tuple[Track, ...] = ()
+    """The components that have parted, newest first. Odometry alone continues them (see ``parting``)."""
+    parted_at: Mapping[SegmentKey, float] = field(default_factory=dict)
+    """When each segment's component last parted, in seconds. The search uses no older data of it."""
+    learned: Mapping[str, Learned] = field(default_factory=dict)
+    """Each robot's calibration when it was last proven."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
     _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
 
@@ -71,10 +78,15 @@ class Checkpoint:
         """The sliding window of each track."""
         return tuple(track.component for track in self.tracks)
 
+    @cached
+    def tracked(self) -> frozenset[SegmentKey]:
+        """The members of all tracks."""
+        return frozenset(key for track in self.tracks for key in track.members)
+
     @property
     def empty(self) -> bool:
         """Whether nothing is estimated, because no robot has had odometry yet or for a long time."""
-        return self.members is None and not (self.tracks or self.hypothesis_sets or self.alone)
+        return self.members is None and not (self.tracks or self.hypothesis_sets or self.alone or self.coasting)
 
     @property
     def best_components(self) -> list[Component]:
@@ -101,6 +113,10 @@ class Checkpoint:
         }
         return replace(self, accidents={robot: own for robot, own in kept.items() if own})
 
+    def has_new_accident(self, robot: str) -> bool:
+        """Return whether a robot's wheels have not rolled at some time since the previous checkpoint."""
+        return any(each.end > self.stamp - CHECKPOINT_INTERVAL for each in self.accidents.get(robot, ()))
+
     def accidents_after(self, earlier: Accidents) -> Accidents:
         """Return all accidents of a run so far, given that result for the previous checkpoint."""
         recent = {
@@ -118,7 +134,9 @@ class Checkpoint:
         """Return what follows the tracks from this checkpoint on. It keeps the work that its callers share."""
         if not self._follower:
             low = window_start(self.stamp, configuration.window)
-            self._follower.append(Follower(self.stamp, self.tracks, low, self.health.valid_from, self.alone))
+            self._follower.append(
+                Follower(self.stamp, self.tracks, low, self.health.valid_from, self.alone, self.coasting)
+            )
         return self._follower[0]
 
     def applied_to(self, view: MeasurementView) -> MeasurementView:
@@ -143,5 +161,5 @@ class Checkpoint:
                 share = shadowing / (fading + shadowing)
             odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
             noises = factors, share, left_out_of(self.tracks), odometry, self.noise
-            self._sensors.append(Sensors(self.calibration, *noises, self.tagged_robots, self.accidents))
+            self._sensors.append(Sensors(self.calibration, *noises, self.tagged_robots, self.accidents, self.learned))
         return self._sensors[0]

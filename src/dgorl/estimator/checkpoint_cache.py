@@ -105,7 +105,7 @@ class CheckpointCache:
         must be run.
         """
         following = self._store.view.next_odometry(checkpoint.stamp)
-        known = checkpoint.tracks or checkpoint.hypothesis_sets or checkpoint.alone
+        known = checkpoint.tracks or checkpoint.hypothesis_sets or checkpoint.alone or checkpoint.coasting
         if following < checkpoint.stamp + CHECKPOINT_INTERVAL or (known and self._store.configuration.window != "all"):
             return None
         return g if following >= g else floor(following / CHECKPOINT_INTERVAL) * CHECKPOINT_INTERVAL

@@ -27,6 +27,7 @@ class Followed(NamedTuple):
     """The track that continues each of the ``runs``."""
     alone: Sequence[Run]
     """The runs of the single robots that locate tags."""
+    coasting: Sequence[Run] = ()
 
 
 def follow_tracks(previous: Checkpoint, step: Step, failures: Failures) -> Followed:
@@ -34,7 +35,7 @@ def follow_tracks(previous: Checkpoint, step: Step, failures: Failures) -> Follo
     follower = previous.follower(step.view.given)
     runs = follower.run(step, failures)
     alone = follower.run_alone(step, failures)
-    return Followed(runs, [run.conclude() for run in runs], alone)
+    return Followed(runs, [run.conclude() for run in runs], alone, follower.run_coasting(step, failures))
 
 
 def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamFormation, step: Step) -> Checkpoint:

@@ -18,6 +18,7 @@ from dgorl.estimator.graph.marginalization import excerpt
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
+from dgorl.estimator.tracking.track import Track
 from dgorl.measurements import WORLD, Displacement, Odometry
 from dgorl.sensing.kinds import KINDS, robots_of
 
@@ -85,11 +86,11 @@ def restrict_checkpoint(checkpoint: Checkpoint, members: frozenset[str]) -> Chec
     """Return the team's estimate with all robots and beacons except those named in ``members`` marginalized out."""
     if members == checkpoint.members:
         return checkpoint
-    tracks = (t.without([k for k in t.component.segments if k.robot not in members]) for t in checkpoint.tracks)
     return replace(
         checkpoint,
         members=members,
-        tracks=tuple(filter(None, tracks)),
+        tracks=_restrict_tracks(checkpoint.tracks, members),
+        coasting=_restrict_tracks(checkpoint.coasting, members),
         alone=tuple(track for track in checkpoint.alone if track.members[0].robot in members),
         hypothesis_sets=tuple(
             _restrict_hypothesis_set(c, members)
@@ -97,6 +98,11 @@ def restrict_checkpoint(checkpoint: Checkpoint, members: frozenset[str]) -> Chec
             if sum(k.robot in members for k in c.segments) > 1
         ),
     )
+
+
+def _restrict_tracks(tracks: Sequence[Track], members: Collection[str]) -> tuple[Track, ...]:
+    kept = (each.without([key for key in each.component.segments if key.robot not in members]) for each in tracks)
+    return tuple(filter(None, kept))
 
 
 def _restrict_hypothesis_set(hypothesis_set: HypothesisSet, members: Collection[str]) -> HypothesisSet:

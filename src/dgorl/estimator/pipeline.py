@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from dgorl.estimator.calibration.update import calibrate
+from dgorl.estimator.calibration.update import calibrate, remember_calibration
 from dgorl.estimator.challenges.run import run_challenges
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.following import conclude_tracking, continue_tags, follow_tracks
@@ -18,6 +18,7 @@ from dgorl.estimator.graph.component import Step
 from dgorl.estimator.health.disowned import find_disowned, without_disowned
 from dgorl.estimator.jumps import add_search_jumps
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
+from dgorl.estimator.parting import continue_coasting, part_components
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.search import search_and_merge
 from dgorl.estimator.store.view import MeasurementView
@@ -52,11 +53,14 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
 
     followed = follow_tracks(start, step, failures)
     tracked = conclude_tracking(start, followed, formation, step)
-    calibrated = calibrate(tracked, step.view, searches=False)
+    coasted = continue_coasting(tracked, followed.coasting, view)
+    calibrated = calibrate(coasted, step.view, searches=False)
 
     with stage(EXPANSION):  # Stages 2 and 3 locate the robots that are not merged yet, or not rightly.
-        challenged = run_challenges(calibrated, followed.runs, calibrated.applied_to(view), failures)
-        merged = search_and_merge(challenged, challenged.applied_to(view), disowned, failures)
+        challenged = run_challenges(calibrated, calibrated.applied_to(view), failures)
+        remembered = remember_calibration(challenged)
+        parted = part_components(remembered, calibrated.applied_to(view))
+        merged = search_and_merge(parted, parted.applied_to(view), disowned, failures)
 
     counted = add_search_jumps(merged, followed.tracks, previous, view.given.status)
     return continue_tags(counted, followed, calibrated.applied_to(view))

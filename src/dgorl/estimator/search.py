@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Sequence, Set
 from contextlib import suppress
 from dataclasses import replace
+from math import inf
 
 from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.update import calibrate
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.expansion import Expanded, expand_linked
+from dgorl.estimator.expansion.hypotheses import HypothesisSet
+from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.component import Component, Step
 from dgorl.estimator.health.state import HealthState
+from dgorl.estimator.parting import find_coarse_poses
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
@@ -36,7 +40,8 @@ def search_and_merge(
             with suppress(Undetermined):  # The parts then stay apart.
                 started = hand_over(found.view, component, step.now, tracks)
                 tracks = [*(each for each in tracks if component.sequences.keys().isdisjoint(each.members)), started]
-        sets = found.hypothesis_sets
+        held = checkpoint.health.on_probation(step.now)
+        sets = [_withdraw_refused(each, tracks, held) for each in _select_open(found, [t.component for t in tracks])]
     kept = _slide_new_windows(tracks, checkpoint.tracks, step)
     health = checkpoint.health.after_search(sets, {key for track in kept for key in track.members}, step.now)
     searched = replace(checkpoint, tracks=kept, hypothesis_sets=tuple(sets), health=health)
@@ -49,18 +54,38 @@ def _expand_trusted_first(checkpoint: Checkpoint, view: MeasurementView, compone
     Excluded robots are searched for only if no trusted robot is ambiguous, so that they influence nobody.
     """
     health = checkpoint.health
-    formation = checkpoint.formation
-    assert formation is not None
+    valid_from = dict(health.valid_from)
+    for key, stamp in checkpoint.parted_at.items():  # Older measurements would merge again what has parted.
+        valid_from[key] = max(valid_from.get(key, -inf), stamp - OBSERVABILITY.contact_s)
+    step = Step(view, {}, checkpoint.stamp, valid_from, checkpoint.formation, find_coarse_poses(checkpoint, view))
     excluded = health.in_state(HealthState.EXCLUDED).keys()
     trusted = [each for each in components if excluded.isdisjoint(each.segments)]
     of_trusted = [each for each in checkpoint.hypothesis_sets if excluded.isdisjoint(each.segments)]
-    found = expand_linked(view, of_trusted, trusted, health.valid_from, formation, health.on_probation(formation.stamp))
+    found = expand_linked(step, of_trusted, trusted, health.on_probation(step.now))
     everyone = [*found.components, *(each for each in components if not excluded.isdisjoint(each.segments))]
-    if len(everyone) == len(found.components) or found.hypothesis_sets:
+    if len(everyone) == len(found.components) or _select_open(found, found.components):
         return found._replace(components=everyone)
     of_excluded = [each for each in checkpoint.hypothesis_sets if not excluded.isdisjoint(each.segments)]
     held = frozenset(key for each in everyone for key in each.segments)
-    return expand_linked(found.view, of_excluded, everyone, health.valid_from, formation, held)
+    return expand_linked(replace(step, view=found.view), of_excluded, everyone, held)
+
+
+def _select_open(found: Expanded, components: Sequence[Component]) -> list[HypothesisSet]:
+    """Return the hypothesis sets whose remaining segments do not all lie in one of the ``components``."""
+    remaining = {key for each in found.components for key in each.segments}
+
+    def is_merged(each: HypothesisSet) -> bool:
+        return any(component.sequences.keys() >= each.segments & remaining for component in components)
+
+    return [each for each in found.hypothesis_sets if len(each.segments & remaining) > 1 and not is_merged(each)]
+
+
+def _withdraw_refused(hypothesis_set: HypothesisSet, tracks: Sequence[Track], held: Set[SegmentKey]) -> HypothesisSet:
+    """Take back one confirmation of each pair whose merge has failed, so that it is not reported as located."""
+    tried = (pair for pair in hypothesis_set.accepted_pairs if held.isdisjoint(pair))
+    refused = [pair for pair in tried if not any(track.paths.keys() >= set(pair) for track in tracks)]
+    agreed = {**hypothesis_set.agreed, **dict.fromkeys(refused, hypothesis_set.needed - 1)}
+    return replace(hypothesis_set, agreed=agreed)
 
 
 def _select_merged(found: Expanded, before: Sequence[Component]) -> list[Component]:

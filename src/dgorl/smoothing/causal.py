@@ -100,7 +100,7 @@ class CausalRun:
             return
         stamp, inconsistent = checkpoint.stamp, checkpoint.health.inconsistent
         if checkpoint.displaced:
-            self._forget(checkpoint.displaced, stamp - SEARCH.max_challenge_interval_s)
+            self._forget(checkpoint.displaced, stamp - 2 * SEARCH.challenge_window_s)
         found = [component.sequences for component in checkpoint.components]
         found += [each for hypothesis_set in checkpoint.hypothesis_sets for each in _agreed(hypothesis_set, stamp)]
         found = [{key: s for key, s in each.items() if key not in inconsistent} for each in found]

@@ -20,13 +20,14 @@ from dgorl.estimator.calibration.path_loss import initial_path_loss
 from dgorl.estimator.calibration.priors import expected_covariance, find_provenance, typical_rssi_noise
 from dgorl.estimator.calibration.scatter import measure_scatter
 from dgorl.estimator.calibration.tuning import CALIBRATION
+from dgorl.estimator.challenges.schedule import Trust
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.hypotheses import Hypothesis
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Step, with_links
 from dgorl.estimator.graph.stretches import without_redundant_rssi
 from dgorl.estimator.graph.window import Window, assemble
-from dgorl.estimator.sensors.models import Calibration, ParameterEvidence, prior_covariance, supplied_groups
+from dgorl.estimator.sensors.models import Calibration, Learned, ParameterEvidence, prior_covariance, supplied_groups
 from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.rssi import EXPONENT, LEAST_EXPONENT, REFERENCE_POWER
 from dgorl.estimator.store.view import MeasurementView
@@ -50,14 +51,28 @@ def calibrate(checkpoint: Checkpoint, view: MeasurementView, *, searches: bool =
     if tracks:
         shared = [each for each in earlier.parameters if not each.robots and each not in tracked.parameters]
         earlier = earlier.marginal(shared) if shared else Calibration()
+    away = checkpoint.learned.keys() - {key.robot for key in checkpoint.tracked}
+    for robot in sorted(away):
+        tracked = tracked.completed_by(checkpoint.learned[robot].odometry_of(robot))
     checkpoint = replace(checkpoint, calibration=tracked.completed_by(earlier))
     if configuration.calibration is not True:
         return checkpoint
     noise = {kind: each for track in reversed(tracks) for kind, each in track.noise.items()}
     odometry = {robot: each for track in tracks for robot, each in track.odometry_noise.items()}
+    odometry |= {robot: each for robot, each in checkpoint.odometry.items() if robot in away}
     searched = {**checkpoint.noise, **(_find_scatter(checkpoint, view) if searches else {})}
     learned = {kind: each for kind, each in noise.items() if each.samples >= CALIBRATION.min_scatter_differences}
     return replace(checkpoint, noise={**noise, **searched, **learned}, odometry=odometry)
+
+
+def remember_calibration(checkpoint: Checkpoint) -> Checkpoint:
+    """Return a checkpoint that remembers the calibration of its proven robots, and forgets that of faulty ones."""
+    faulty = {key.robot for key in (*checkpoint.health.valid_from, *checkpoint.displaced)}
+    learned = {robot: each for robot, each in checkpoint.learned.items() if robot not in faulty}
+    for track in checkpoint.tracks:
+        proven = (key.robot for key in track.members if checkpoint.trust.get(key, Trust()).is_proven)
+        learned |= dict.fromkeys(proven, Learned(checkpoint.stamp, track.estimate))
+    return replace(checkpoint, learned=learned)
 
 
 def _find_path_loss_evidence(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Set
 from dataclasses import replace
 
 from dgorl.estimator.checkpoint import Checkpoint
@@ -9,14 +10,28 @@ from dgorl.estimator.expansion.challenge import Contradiction
 from dgorl.estimator.expansion.own_calibration import without_own
 from dgorl.estimator.health.state import Health
 from dgorl.estimator.sensors.range import OFFSET
+from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.track import Track
 
 
-def replace_solution(checkpoint: Checkpoint, track: Track, found: Contradiction) -> Checkpoint:
+def apply_contradiction(
+    checkpoint: Checkpoint, track: Track, found: Contradiction, proven: Set[SegmentKey]
+) -> Checkpoint:
     """Return the checkpoint in which a track has given way to the result of its challenge.
 
-    If the search has covered all of it, the hypotheses take its place. Otherwise it loses only the displaced robots,
-    so that the world frame stays with those on which both solutions agree.
+    The ``proven`` robots stay, with their calibration, provided that there are two whose relative pose is thus known.
+    """
+    if len(proven) < 2:
+        return _replace_solution(checkpoint, track, found)
+    displaced = found.displaced - proven
+    return _remove_robots(checkpoint, track, track.without(displaced), displaced, displaced)
+
+
+def _replace_solution(checkpoint: Checkpoint, track: Track, found: Contradiction) -> Checkpoint:
+    """Let the hypotheses of a challenge take the place of a track, if its search has covered all of it.
+
+    Otherwise the track loses only the displaced robots, so that the world frame stays with those on which both
+    solutions agree.
     """
     is_whole = found.hypothesis_set.segments == track.paths.keys()
     apart = frozenset(track.component.segments) if is_whole else found.displaced
@@ -26,18 +41,31 @@ def replace_solution(checkpoint: Checkpoint, track: Track, found: Contradiction)
     kept = track.without_parameters(OFFSET.name).without(apart)
     others = [each for each in checkpoint.calibration.parameters if each.name != OFFSET.name]
     known = checkpoint.calibration.marginal(others)
-    tracks = tuple(filter(None, (kept if each is track else each for each in checkpoint.tracks)))
-    outdated = [each for each in checkpoint.hypothesis_sets if not apart.isdisjoint(each.segments)]
-    sets = [each for each in checkpoint.hypothesis_sets if apart.isdisjoint(each.segments)]
-    # The wrong solution has blamed robots and distorted the sensor models.
-    cleared = apart.union(*(each.segments for each in outdated)) if is_whole else apart
+    rest = _remove_robots(checkpoint, track, kept, apart, found.displaced)
+    # The wrong solution may also have blamed the robots that were searched for relative to it.
+    outdated = [each.segments for each in checkpoint.hypothesis_sets if is_whole and apart & each.segments]
+    return replace(
+        rest,
+        hypothesis_sets=rest.hypothesis_sets if kept else (*rest.hypothesis_sets, found.hypothesis_set),
+        health=_acquit(rest.health, apart.union(*outdated)),
+        calibration=known if rest.tracks else without_own(known),
+    )
+
+
+def _remove_robots(
+    checkpoint: Checkpoint, track: Track, kept: Track | None, apart: Set[SegmentKey], displaced: Set[SegmentKey]
+) -> Checkpoint:
+    """Replace a track by its part ``kept``, and drop what it has concluded about the segments ``apart``."""
     robots = {key.robot for key in apart}
     return replace(
         checkpoint.without_accidents_of(apart),
-        tracks=tracks,
-        hypothesis_sets=tuple(sets if kept else [*sets, found.hypothesis_set]),
-        health=Health({key: each for key, each in checkpoint.health.conditions.items() if key not in cleared}),
-        displaced=checkpoint.displaced | found.displaced,
+        tracks=tuple(filter(None, (kept if each is track else each for each in checkpoint.tracks))),
+        hypothesis_sets=tuple(each for each in checkpoint.hypothesis_sets if apart.isdisjoint(each.segments)),
+        health=_acquit(checkpoint.health, apart),
+        displaced=checkpoint.displaced.union(displaced),
         odometry={robot: noise for robot, noise in checkpoint.odometry.items() if robot not in robots},
-        calibration=known if tracks else without_own(known),
     )
+
+
+def _acquit(health: Health, keys: Set[SegmentKey]) -> Health:
+    return Health({key: each for key, each in health.conditions.items() if key not in keys})

@@ -1,4 +1,8 @@
-"""Decides whether a component is due for a challenge."""
+"""Decides when a robot is due for a challenge.
+
+A newly merged robot is challenged at growing intervals. Once it has passed these challenges it is *proven*, and stays
+so until the tracker doubts it. Only time in which its measurements could reveal a wrong pose counts.
+"""
 
 from __future__ import annotations
 
@@ -9,43 +13,53 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL
 
 
 class Signs(NamedTuple):
-    """What is known about a component at one checkpoint."""
+    """What the time since the previous checkpoint has shown about one robot."""
 
-    has_world: bool = False
-    is_given: bool = False
-    """Whether the window holds the known poses of all robots, which would restore the same solution."""
-    has_doubts: bool = False
+    is_tested: bool = False
+    """Whether it has moved relative to a member that measures it."""
+    is_doubted: bool = False
+    """Whether it is suspected of a fault, or has had an accident."""
     is_mismatch: bool = False
-    has_suspects: bool = False
-    is_obstructed: bool = False
+    """Whether the innovations of its component are too large."""
 
 
-class Challenged(NamedTuple):
-    """When a component was last challenged, how long until the next time, and when its innovations last fitted (s)."""
+class Trust(NamedTuple):
+    """How well the tracked pose of one robot is confirmed. All values are in seconds."""
 
-    stamp: float
-    wait: float
-    fitted: float
-    has_doubted: bool = False
-    """Whether the tracker has had doubts since the last challenge."""
+    tested_s: float = 0.0
+    """For how long it has been tested since its merge, or since the last doubt."""
+    passed_s: float = 0.0
+    """The value of ``tested_s`` at its last challenge."""
+    mismatch_s: float = 0.0
+    """For how long the innovations have been too large without a break."""
+
+    @property
+    def is_proven(self) -> bool:
+        """Whether it has passed a challenge with data that is all newer than its merge."""
+        return self.passed_s >= SEARCH.challenge_window_s
+
+    @property
+    def is_due(self) -> bool:
+        """Whether it should be challenged now."""
+        return not self.is_proven and self.tested_s > 2 * self.passed_s
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether its challenge replaces the solution whatever the result."""
+        return self.mismatch_s >= SEARCH.longest_mismatch_s
+
+    def after_tracking(self, signs: Signs) -> Trust:
+        """Return the trust one checkpoint later. A doubt makes a challenge due at once."""
+        if signs.is_mismatch:
+            return Trust(CHECKPOINT_INTERVAL, mismatch_s=self.mismatch_s + CHECKPOINT_INTERVAL)
+        if signs.is_doubted:
+            return Trust(CHECKPOINT_INTERVAL)
+        return Trust(self.tested_s + CHECKPOINT_INTERVAL if signs.is_tested else self.tested_s, self.passed_s)
+
+    def after_passing(self) -> Trust:
+        """Return the trust after a challenge that has left the robot in its place."""
+        return self._replace(passed_s=self.tested_s)
 
 
-def plan_challenge(before: Challenged | None, signs: Signs, now: float) -> tuple[bool, Challenged]:
-    """Return whether a challenge is due at ``now`` seconds, and the component's record if its solution stands."""
-    longest = SEARCH.max_challenge_interval_s
-    # Known poses need no early challenge, because no search has chosen them.
-    first_wait = SEARCH.challenge_window_s if signs.has_world else CHECKPOINT_INTERVAL
-    merged_at = now - CHECKPOINT_INTERVAL
-    record = before or Challenged(merged_at, first_wait, merged_at, not signs.is_given)
-    has_doubted = record.has_doubted or signs.has_doubts
-    if signs.is_given:
-        return False, Challenged(now, first_wait, now, has_doubted)
-    fitted = record.fitted if signs.is_mismatch else now
-    wait = 0.0 if signs.is_mismatch or signs.has_suspects else record.wait
-    if signs.is_obstructed:
-        wait = min(wait, SEARCH.obstructed_interval_s)
-    if now - record.stamp < wait:
-        return False, Challenged(record.stamp, record.wait, fitted, has_doubted)
-    # The early challenges check the search, and the later ones check the tracker.
-    is_early = wait < (SEARCH.challenge_window_s if signs.has_world else longest)
-    return has_doubted or is_early, Challenged(now, min(2 * record.wait, longest), fitted)
+PROVEN = Trust(SEARCH.challenge_window_s, SEARCH.challenge_window_s)
+"""The trust in a known pose, which no search has chosen."""

@@ -12,6 +12,7 @@ from math import floor
 
 import numpy as np
 
+from dgorl import se2
 from dgorl.estimate import ReasonCode
 from dgorl.estimator.expansion.agreement import (
     agreement,
@@ -40,9 +41,10 @@ from dgorl.estimator.expansion.hypotheses import (
     select_new_optima,
 )
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
-from dgorl.estimator.expansion.idle import idle_hypothesis_set
+from dgorl.estimator.expansion.idle import has_rested, idle_hypothesis_set
 from dgorl.estimator.expansion.own_calibration import with_own_calibration
 from dgorl.estimator.expansion.propagation import propagate_hypotheses
+from dgorl.estimator.expansion.reunion import place_by_ties, select_ties
 from dgorl.estimator.expansion.standing import find_standing
 from dgorl.estimator.expansion.straight import explain_ambiguity, find_curved_paths, needs_path_loss
 from dgorl.estimator.expansion.tuning import SEARCH
@@ -84,6 +86,7 @@ def expand(
     unions = [side_by_side([h, *(c for c in added if not c.sequences.keys() & h.sequences.keys())]) for h in known]
     union = with_links(step, unions[0] if unions else side_by_side(added))
     graph = hypothesis_graph_of(view, union, groups, now, calibrates=True)
+    graph = replace(graph, ties=select_ties(step.coarse, graph.keys, graph.body[graph.newest]))
     k = view.configuration.candidates
     # The search treats each trajectory as a rigid shape, which the coarse graph preserves between its poses.
     shapes = shapes_of(graph, graph.start(rigid_shapes(step, union, components)), graph.drift(), step.seed)
@@ -97,8 +100,13 @@ def expand(
             starts, values = add_new_components(step, graph, starts, new, k), values[0]
         tried = coarse.improve(coarse.optimize(starts, values)) if new else coarse.resume(starts, values)
         optima = distinct(graph.optimize(*coarse.whole(tried)))
+        if tuple(groups) == before.groups and has_rested(step, before):
+            return build_hypothesis_set(step, graph, optima, union, base, before)
     # Build candidate graphs from scratch, in the order of their scores.
     starts = shapes.starts(candidate_graphs.search_from_scratch(shapes, k)[: SEARCH.coarse_guesses])
+    if graph.ties:
+        tied = place_by_ties(graph.ties, starts[0], graph.body, graph.newest)
+        starts = np.concatenate([starts, [se2.between(tied[graph.window.problem.fixed], tied)]])
     if optima is None:
         optima = _search(graph, coarse, None, starts)
         starts = starts[:0]

@@ -23,12 +23,13 @@ from dgorl.estimator.expansion.coarse_graph import coarsen
 from dgorl.estimator.expansion.guesses.candidate_graphs import near_best, search_from_scratch, side_by_side
 from dgorl.estimator.expansion.guesses.shapes import shapes_of
 from dgorl.estimator.expansion.hypotheses import HypothesisSet, concatenate_optima, distinct
-from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, hypothesis_graph_of
+from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
 from dgorl.estimator.expansion.own_calibration import without_own
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.contacts import linked_sets
 from dgorl.estimator.graph.component import Component, Step, single_component, with_links
 from dgorl.estimator.graph.marginalization import relative_covariance
+from dgorl.estimator.graph.stretches import find_blocked
 from dgorl.estimator.optimization.problem import DensePrior
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Sensors
@@ -86,14 +87,27 @@ def challenge(
     displaced = _find_displaced(agrees)
     # Any solution fits better if its poses are free. One that stems from known poses has never had that advantage.
     price = SEARCH.contradiction_nats * (min(len(displaced), len(keys) - 1) if component.has_world else 1)
+    if displaced:
+        price += SEARCH.blocked_nats_per_s * max(_count_blocked(graph, held) - _count_blocked(graph, optima), 0)
     if not is_given_up and (not displaced or gain < price):
         return None
     hypothesis_set = build_hypothesis_set(step, graph, optima, union, base, None)
     if hypothesis_set.misfits.blamed and not is_given_up:  # No solution explains the data, so a robot is faulty.
         return None
-    same = {(keys[a], keys[b]) for a, b in np.argwhere(agrees).tolist()}
+    same = {(keys[a], keys[b]) for a, b in np.argwhere(agrees).tolist() if {a, b}.isdisjoint(displaced)}
     agreed = dict.fromkeys(same & hypothesis_set.agreed.keys(), SEARCH.confirmations)
     return Contradiction(replace(hypothesis_set, agreed=agreed), frozenset(keys[k] for k in displaced))
+
+
+def _count_blocked(graph: HypothesisGraph, optima: Optima) -> int:
+    """Return for how many seconds the best optimum calls a link blocked, summed over the links."""
+    problem = graph.window_at(optima.values[0]).problem
+    if (found := find_blocked(problem, optima.poses[0])) is None:
+        return 0
+    source, is_blocked = found
+    rows = problem.scalars[source].stretches
+    assert rows is not None
+    return len({(link, floor(age)) for link, age, _ in rows[is_blocked].tolist()})
 
 
 def _without_prejudice(sensors: Sensors) -> Sensors:
@@ -103,7 +117,7 @@ def _without_prejudice(sensors: Sensors) -> Sensors:
     """
     factors = {robot: (max(x, 1.0), max(y, 1.0), max(t, 1.0)) for robot, (x, y, t) in sensors.odometry_factors.items()}
     fresh = sensors.with_calibration(without_own(sensors.calibration))
-    return replace(fresh, left_out=LeftOut(), odometry_factors=factors)
+    return replace(fresh, left_out=LeftOut(), odometry_factors=factors, learned={})
 
 
 def _extend_back(step: Step, key: SegmentKey, component: Component, first: int) -> Array:

@@ -3,7 +3,7 @@
 Robots that start at unknown poses measure ranges to each other, and several arrangements of the team may explain these
 ranges. This stage keeps the possible arrangements as hypotheses until the measurements leave only one. It takes the
 components and the previous checkpoint's hypothesis sets. It returns the components, some of them merged, and the
-hypothesis sets of those that are still ambiguous. This is the part of Algorithm 3 that generates the possible graphs
+hypothesis sets. This is the part of Algorithm 3 that generates the possible graphs
 over the horizon. Each checkpoint has four steps:
 
 1. Sets (``formation.contacts``). Components that are linked by at least four measurements are expanded together. Sets
@@ -33,13 +33,12 @@ from math import inf
 from typing import NamedTuple
 
 from dgorl.errors import Undetermined
-from dgorl.estimate import TeamFormation
 from dgorl.estimator.expansion.beam import expand
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.merge import Agreement, merge_accepted
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.connectivity import connected_sets
-from dgorl.estimator.formation.contacts import contacts, linked_sets
+from dgorl.estimator.formation.contacts import contacts, linked_sets, recent_contacts
 from dgorl.estimator.graph.component import Component, Step
 from dgorl.estimator.graph.marginalization import excerpt
 from dgorl.estimator.graph.tuning import GRAPH
@@ -70,7 +69,7 @@ class _Set:
 
 
 class Expanded(NamedTuple):
-    """The components after a search, including single robots, and the hypotheses about those that remain ambiguous.
+    """The components after a search, including single robots, and the hypotheses of all searched sets.
 
     ``view`` also leaves out the ranges that were blocked before their robots were merged.
     """
@@ -81,27 +80,21 @@ class Expanded(NamedTuple):
 
 
 def expand_linked(
-    view: MeasurementView,
-    previous: Sequence[HypothesisSet],
-    components: Sequence[Component],
-    valid_from: Mapping[SegmentKey, float],
-    formation: TeamFormation,
-    held: frozenset[SegmentKey] = frozenset(),
+    step: Step, previous: Sequence[HypothesisSet], components: Sequence[Component], held: frozenset[SegmentKey]
 ) -> Expanded:
-    """Merge the components whose relative poses are confirmed at the time of ``formation``, and keep other hypotheses.
+    """Merge the components whose relative poses are confirmed at the time of ``step``, and keep other hypotheses.
 
-    ``previous`` holds the hypotheses of 5 s earlier. All times are in seconds.
-
-    For each trajectory segment that must be relocalized, ``valid_from`` gives the time from which its data is used.
-    The segments in ``held`` are located but not merged, because they may be faulty.
+    ``previous`` holds the hypotheses of 5 s earlier. The segments in ``held`` are located but not merged, because they
+    may be faulty.
     """
+    view = step.view
     if len(components) < 2:
         return Expanded(list(components), [], view)
     members = {key: k for k, component in enumerate(components) for key in component.segments}
-    step = Step(view, {t.key: t for t in view.segments if t.key in members}, formation.stamp, valid_from, formation)
+    step = replace(step, segments={t.key: t for t in view.segments if t.key in members})
     with stage(FORMATION):
-        sets = list(_find_sets(step, previous, components, members))
-    found: list[tuple[_Set, Agreement]] = []
+        sets = list(_find_sets(step, previous, components, _select_in_contact(step, members)))
+    found: list[Agreement] = []
     for each in sets:
         try:
             hypothesis_set = expand(
@@ -111,26 +104,29 @@ def expand_linked(
             continue
         hypothesis_set = replace(hypothesis_set, needed=each.needed)
         pairs = [pair for pair in hypothesis_set.accepted_pairs if not held & set(pair)]
-        found.append((each, Agreement(hypothesis_set, pairs)))
+        found.append(Agreement(hypothesis_set, pairs))
     # Pairs accepted in different sets may merge several components at once.
-    groups = connected_sets((members[a], members[b]) for _, agreement in found for a, b in agreement.pairs)
+    groups = connected_sets((members[a], members[b]) for agreement in found for a, b in agreement.pairs)
     done: set[int] = set()
     merged: list[Component] = []
     for group in groups:
-        mine = [agreement for _, agreement in found if any(members[a] in group for a, _ in agreement.pairs)]
+        mine = [agreement for agreement in found if any(members[a] in group for a, _ in agreement.pairs)]
         try:
             component, view = merge_accepted(replace(step, view=view), mine, [components[k] for k in sorted(group)])
         except Undetermined:
             continue
         merged.append(component)
         done |= group
-    # A hypothesis set continues as long as it has more than one component.
-    hypothesis_sets = [
-        agreement.hypothesis_set
-        for each, agreement in found
-        if len(set(each.linked) - done) + sum(bool(group & set(each.linked)) for group in groups) > 1
-    ]
+    hypothesis_sets = [agreement.hypothesis_set for agreement in found]
     return Expanded([*(each for k, each in enumerate(components) if k not in done), *merged], hypothesis_sets, view)
+
+
+def _select_in_contact(step: Step, members: Mapping[SegmentKey, int]) -> dict[SegmentKey, int]:
+    """Return the members of the components that have recently measured another one. The rest has nothing new."""
+    recent = recent_contacts(step.view, step.now)
+    pairs = ((members[a], members[b]) for a, b in recent if a in members and b in members)
+    in_contact = {k for a, b in pairs if a != b for k in (a, b)}
+    return {key: k for key, k in members.items() if k in in_contact}
 
 
 def _find_sets(

@@ -17,6 +17,7 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, Drift, bin_measurements, drift
 from dgorl.estimator.expansion.own_calibration import OwnCalibration, can_calibrate, find_own_calibration
+from dgorl.estimator.expansion.reunion import Tie, weigh_ties
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.stretches import with_stretches, without_redundant_rssi
@@ -79,11 +80,13 @@ class HypothesisGraph:
     pi: Array
     """The diagonal (3,) of the weak prior's information matrix Π."""
     calibration: OwnCalibration | None = None
+    ties: tuple[Tie, ...] = ()
+    """The coarse poses between bodies that have parted, which weigh the optima."""
 
     @cached_property
     def _border(self) -> _core.Border | None:
         own = self.calibration
-        return None if own is None else own.border(self.window.problem, own.values_of(Calibration()), own.information)
+        return None if own is None else own.border(self.window.problem, own.values_of(own.expected), own.information)
 
     @cached_property
     def graph(self) -> _core.Graph:
@@ -140,7 +143,8 @@ class HypothesisGraph:
             poses, values, cost = self._border.optimize(starts, values, calibrates, iterations, tolerance)
             logdet, covariance, considered = self._border.evidence(poses, values, *weak)
         relative = se2.between(poses[:, self.window.problem.fixed], poses[:, self.newest])
-        return Optima(poses, cost, -cost - logdet / 2, relative, covariance, values, considered)
+        mass = -cost - logdet / 2 + weigh_ties(self.ties, relative, covariance, self.pi[0] ** -0.5)
+        return Optima(poses, cost, mass, relative, covariance, values, considered)
 
     def drift(self) -> Drift:
         """Return the accumulated odometry uncertainty at every pose of the graph."""

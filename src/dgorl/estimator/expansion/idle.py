@@ -22,7 +22,7 @@ from dgorl.estimator.graph.marginalization import split_poses
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.optimization.residuals import measures_distance
 from dgorl.estimator.store.segments import Segment, odometry
-from dgorl.estimator.times import KEYFRAMES_PER_SECOND, MAX_ODOMETRY_GAP_S
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, MAX_ODOMETRY_GAP_S
 
 
 def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Group]) -> HypothesisSet | None:
@@ -51,6 +51,14 @@ def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Grou
     best, mass = Component(split_poses(graph.window, optima.poses[0], None)), float(optima.mass[0])
     hypothesis = Hypothesis(best, mass, 1.0, best, mass)
     return replace(before, base=base, hypotheses=(hypothesis,), is_idle=True)
+
+
+def has_rested(step: Step, before: HypothesisSet) -> bool:
+    """Return whether a set fits its data, and was searched repeatedly since any of its robots moved."""
+    since = step.now - SEARCH.idle_window_s
+    if before.first_checkpoint * CHECKPOINT_INTERVAL >= since or before.misfits.unfit or before.agreed:
+        return False
+    return all(key in step.segments and has_no_motion(step.segments[key], since, step.now) for key in before.segments)
 
 
 def has_no_motion(segment: Segment, since: float, now: float) -> bool:

@@ -2,7 +2,7 @@
 
 A wrong arrangement can absorb the scale error of a wheel or the offset of a radio, and then fits better than the true
 one. These parameters are therefore variables of the graph on which hypotheses are optimized and weighed. They change
-its factors linearly. Their prior is the configured one, so that no earlier solution prejudices a hypothesis.
+its factors linearly. Only proven robots narrow their prior, so that no doubtful solution prejudices a hypothesis.
 """
 
 from __future__ import annotations
@@ -18,7 +18,10 @@ from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization.problem import Problem
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, OFFSETS, Calibration
+from dgorl.estimator.sensors.priors import presumed_class, spread_of
 from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.se2 import Array
 
 _KINDS = ("range", "bearing")
@@ -36,8 +39,9 @@ class OwnCalibration(GraphParameters):
     """
 
     shared: Calibration
+    expected: Calibration
     information: Array
-    """The information matrix (p, p) of the prior."""
+    """The mean and the information matrix (p, p) of the prior."""
 
     @cached_property
     def _is_scale(self) -> Array:
@@ -81,8 +85,31 @@ def find_own_calibration(view: MeasurementView, window: Window, now: float) -> O
         return None
     found = find_parameters(window, _NAMES, window.problem.initial)
     prior = expected_covariance(found.parameters, view.given, find_provenance(view, now)[0])
-    information = np.asarray(np.linalg.inv(prior), float)
-    return OwnCalibration(found.parameters, found.odometry, found.scalars, view.sensors.calibration, information)
+    expected = _narrow_by_learned(Calibration(found.parameters, np.zeros(len(prior)), prior), view, now)
+    information = np.asarray(np.linalg.inv(expected.covariance), float)
+    return OwnCalibration(
+        found.parameters, found.odometry, found.scalars, view.sensors.calibration, expected, information
+    )
+
+
+def _narrow_by_learned(prior: Calibration, view: MeasurementView, now: float) -> Calibration:
+    """Return a prior with what the tracker learned about the odometry of proven robots, and its drift since then."""
+    values = prior.values.copy()
+    covariance = prior.covariance.copy()
+    for robot, learned in view.sensors.learned.items():
+        odometry = presumed_class(STATISTICS, view.given, robot)
+        drifted = max(now - learned.stamp, 0.0) / STATISTICS.drift_time_s
+        for parameter, (mean, tracked) in learned.of_robot(robot).items():
+            if parameter not in prior.parameters:
+                continue
+            k = prior.parameters.index(parameter)
+            drift = drifted * spread_of(parameter.name, odometry, STATISTICS, view.given).own ** 2
+            variance = TRACKING.linked_variance_factor * tracked + drift
+            if 0.0 < variance < covariance[k, k]:
+                values[k] = mean
+                covariance[k, :] = covariance[:, k] = 0.0
+                covariance[k, k] = variance
+    return Calibration(prior.parameters, values, covariance)
 
 
 def with_own_calibration(view: MeasurementView, calibration: Calibration | None) -> MeasurementView:

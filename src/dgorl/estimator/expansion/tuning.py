@@ -131,6 +131,9 @@ class SearchTuning:
     max_group_sigma_ratio: float = 0.5
     """Two components may still rotate freely if a position σ is larger than this fraction of the distance."""
 
+    lost_while_apart: float = 0.001
+    """The probability that a robot's odometry has failed while no peer measured it."""
+
     doubted_travel_m: float = 3.0
     """A shorter path is compared with standing still. The ranges would not fit a longer one that did not happen."""
 
@@ -153,18 +156,15 @@ class SearchTuning:
 
     challenge_window_s: float = 30.0
     """A challenge searches the data of this many seconds."""
-    max_challenge_interval_s: float = 60.0
-    """Without a sign of trouble, the time between challenges doubles from 5 s up to this value."""
-    doubted_share: float = 0.05
-    """The tracker has doubts if its other modes have more than this share, which is what a 95 % region omits."""
-    obstructed_interval_s: float = 15.0
-    """The longest time between challenges while many ranges are left out, which may hide a wrong solution."""
-    obstructed_share: float = 0.15
-    """Above this share, many ranges are left out."""
     max_challenged_segments: int = 8
     """A larger component is challenged in neighborhoods of this many segments."""
     contradiction_nats: float = 14.0
     """A solution is contradicted if another one lowers the cost of the recent data by this much."""
+    blocked_nats_per_s: float = 0.5
+    """A wrong solution gains this much for each second in which it makes a blocked link look clear.
+
+    It is the typical gain of 32 false contradictions among simulated racks. The tracker has seen such a blockage begin.
+    """
     longest_mismatch_s: float = 30.0
     """A solution whose innovations have not fitted for this long is replaced by the result of the search."""
 

@@ -66,6 +66,11 @@ def contacts(
     return {(keys[pair // len(keys)], keys[pair % len(keys)]): Contact(*summary) for pair, summary in found}
 
 
+def recent_contacts(view: MeasurementView, now: float) -> dict[tuple[SegmentKey, SegmentKey], Contact]:
+    """Return the pairs that are within reach of each other at ``now`` seconds."""
+    return contacts(view, now - OBSERVABILITY.contact_s, now)
+
+
 def _poses(
     view: MeasurementView, keys: list[SegmentKey], low: float, high: float
 ) -> tuple[list[NDArray[np.int64]], list[Array], list[Array]]:

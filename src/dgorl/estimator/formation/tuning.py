@@ -11,6 +11,8 @@ class ObservabilityTuning:
 
     min_link_measurements: int = 4
     """The search for the relative pose of two components starts once they have this many measurements between them."""
+    contact_s: float = 30.0
+    """Two robots that have not measured each other for this long are out of reach."""
     motion_sigmas: float = 3.0
     """A displacement is real if it exceeds this many standard deviations of the odometry."""
     negligible_motion_m: float = 0.2

@@ -184,8 +184,12 @@ def excerpt(component: Component, keys: Collection[SegmentKey]) -> Component:
     if {*keys, WORLD_KEY} >= component.sequences.keys():
         return component
     kept = {key: s for key, s in component.sequences.items() if key in keys or key == WORLD_KEY}
-    priors = (_restrict_prior(prior, kept.keys()) for prior in component.priors)
-    return Component(kept, tuple(prior for prior in priors if prior is not None))
+    return Component(kept, restrict_priors(component.priors, kept.keys()))
+
+
+def restrict_priors(priors: Sequence[Prior], keys: Collection[SegmentKey]) -> tuple[Prior, ...]:
+    """Return the marginals of some priors on the members ``keys``."""
+    return tuple(filter(None, (_restrict_prior(prior, keys) for prior in priors)))
 
 
 def _restrict_prior(prior: Prior, keys: Collection[SegmentKey]) -> Prior | None:

@@ -7,11 +7,12 @@ from dataclasses import replace
 import numpy as np
 from numpy.typing import NDArray
 
+from dgorl import _core
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
-from dgorl.estimator.optimization.problem import OUTLIERS, Problem, Scalars
+from dgorl.estimator.optimization.problem import OUTLIERS, Indices, Problem, Scalars
 from dgorl.estimator.store.selection import UNREPORTED
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
@@ -40,9 +41,32 @@ def with_stretches(view: MeasurementView, window: Window, *, is_calibrated: bool
         bursts, total = window.core.count_nlos(RANGES)
         if not is_calibrated and bursts + np.count_nonzero(reported > UNREPORTED) < GRAPH.obstructed_share * total:
             break
-        scalars[k] = replace(s, stretches=np.column_stack([window.link_numbers(s), keys[:, 0], reported]))
+        links = window.link_numbers(s)
+        ages = (keys[:, 0] - _accumulate_parked_time(window.problem, s, links, keys[:, 0])).round(5)
+        scalars[k] = replace(s, stretches=np.column_stack([links, ages, reported]))
         return replace(window, problem=replace(window.problem, scalars=tuple(scalars)))
     return window
+
+
+def _accumulate_parked_time(problem: Problem, ranges: Scalars, links: Indices, stamps: Array) -> Array:
+    """Return for each range (M,) the seconds for which both ends of its link have been parked so far.
+
+    A link's errors do not age in that time, so all ranges of one stop count as a single observation.
+    """
+    starts, _, delta, _ = problem.odometry
+    is_moving = np.zeros(len(problem.initial), bool)
+    is_moving[starts + 1] = is_moving[starts] = _core.parked_steps(delta) == 0.0
+    after = is_moving.cumsum()
+    before = after - is_moving
+    order = np.argsort(links, kind="stable")
+    moves_before = (before[ranges.i] + before[ranges.j])[order]
+    moves_after = (after[ranges.i] + after[ranges.j])[order]
+    is_first = np.diff(links[order], prepend=-1) != 0
+    has_stood = (moves_after[1:] == moves_before[:-1]) & (np.diff(np.abs(ranges.height[order])) == 0.0) & ~is_first[1:]
+    total = np.append(0.0, np.where(has_stood, np.diff(stamps[order]), 0.0).cumsum())
+    parked = np.empty(len(order))
+    parked[order] = total - np.maximum.accumulate(np.where(is_first, total, 0.0))
+    return parked
 
 
 def without_redundant_rssi(window: Window) -> Window:

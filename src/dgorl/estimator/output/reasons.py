@@ -41,6 +41,10 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "put the timestamps of {robot} on the team's clock",
     ),
     ReasonCode.NOT_LINKED: ("no measurement connects the two robots", "come into range"),
+    ReasonCode.OUT_OF_REACH: (
+        "{robot} is out of reach, and odometry alone gives only a coarse pose",
+        "come into range",
+    ),
     ReasonCode.OUTSIDE_NEIGHBORHOOD: (
         "the peer is outside the neighborhood that this robot estimates",
         "come into range, or raise `neighbourhood`",

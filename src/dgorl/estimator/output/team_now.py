@@ -77,6 +77,8 @@ class TeamNow(Deferring):
     """How robots should move in order to localize the team, by name."""
     tags: tuple[Tags, ...] = ()
     """The tags of each merged component, followed by those that single robots have located."""
+    coasting: tuple[TeamState, ...] = ()
+    """The coarse poses of the components that have parted, newest first."""
 
     @property  # A cached property would compute every deferred field.
     def stalled(self) -> frozenset[SegmentKey]:

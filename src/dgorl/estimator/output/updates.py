@@ -46,7 +46,7 @@ class Updates:
         self.checkpoint = checkpoint
         self._follower = checkpoint.follower(view.configuration)
         # Estimates keep this function, so it must not keep the checkpoint's tracks and graphs.
-        sensors = replace(checkpoint, tracks=(), hypothesis_sets=(), alone=())
+        sensors = replace(checkpoint, tracks=(), hypothesis_sets=(), alone=(), coasting=(), learned={})
         self._calibration = cache(partial(calibration_of, sensors, view.given))
         excluded = frozenset(checkpoint.health.in_state(HealthState.EXCLUDED))
         team = TeamNow((), (), excluded=excluded, formation=checkpoint.formation, members=checkpoint.members)
@@ -82,6 +82,10 @@ class Updates:
                 tags.append(run.state(view).tags)
         if any(tags):
             jumps = add_tag_jumps(jumps, [*runs, *alone], view.configuration)
+        coasting = []
+        for run in self._follower.run_coasting(step, failures):
+            with failures.guard(()):
+                coasting.append(run.state(view))
         suspects = frozenset(key for run in runs for key in run.aside)
         for each in checkpoint.hypothesis_sets:
             with failures.guard(each.segments):
@@ -94,6 +98,7 @@ class Updates:
             jumps=jumps,
             failed=checkpoint.failed | failures.segments,
             tags=tuple(filter(None, tags)),
+            coasting=tuple(coasting),
         )
 
     def _follow(self, step: Step, failures: Failures) -> tuple[list[Run], Mapping[tuple[str, str], int]]:

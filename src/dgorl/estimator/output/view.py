@@ -11,7 +11,7 @@ import numpy as np
 
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status
 from dgorl.estimator.expansion.guesses.reflections import find_close_passes
-from dgorl.estimator.formation.contacts import contacts
+from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.formation.formation import rpmg
 from dgorl.estimator.formation.stationary import is_stationary
 from dgorl.estimator.graph.propagation import Relative, first_order
@@ -97,8 +97,7 @@ class RobotView:
             peers[name] = _isolated(rejected_odometry(view, name) or self._lacking_odometry(name), inf)
         if team.tags or view.configuration.odometry:
             peers |= self._tags(peers)
-        if WORLD_KEY in self._relative:
-            seen = self._relative[WORLD_KEY]
+        if seen := self._relative.get(WORLD_KEY) or self._coarse(WORLD_KEY):
             peers[WORLD] = self._with_pose(None, seen, *self._classify(seen), 0.0)
         if view.heights:
             peers = {name: self._with_height(name, peer) for name, peer in peers.items()}
@@ -236,6 +235,9 @@ class RobotView:
         """Return the estimate of a merged peer. It is ambiguous if distinct modes are why it is not located."""
         peer = self._located(own, segment, seen, age)
         state = self._state
+        if peer.reason_code is ReasonCode.POSITION_UNCERTAIN and self._is_out_of_reach(own, segment):
+            reason = because(ReasonCode.OUT_OF_REACH, robot=segment.key.robot)
+            return self._with_pose(segment, seen, Status.UNOBSERVABLE, reason, age)
         if peer.reason_code is not ReasonCode.POSITION_UNCERTAIN or state is None or not state.modes:
             return peer
         modes = find_modes(segment.key, self._modes, is_tempered=True)
@@ -261,12 +263,15 @@ class RobotView:
         return changed(peer, probability=modes[0].probability, hypotheses=modes)
 
     def _unlinked(self, own: Segment, segment: Segment, fault: Reason | None, age: float) -> PeerEstimate:
-        """Return an estimate without a pose for a peer that has no candidate pose yet, with the reason why."""
+        """Return the estimate of a peer that is not merged and has no candidate pose, with the reason why."""
         name = segment.key.robot
-        if any({own.key, segment.key} <= set(part) for part in self._in_contact):
+        if self._is_in_contact(own, segment):
             after = last_discontinuity(self._view, (segment, own), self._now)
             reason = fault or Reason(ReasonCode.TOO_FEW_MEASUREMENTS, after=after)
             return self._without_pose(name, reason, age, Status.AMBIGUOUS)
+        if seen := self._coarse(segment.key):
+            reason = because(ReasonCode.OUT_OF_REACH, robot=name)
+            return self._with_pose(segment, seen, Status.UNOBSERVABLE, reason, age)
         return self._without_pose(
             name, clock_mismatch(self._view, self._robot, name) or Reason(ReasonCode.NOT_LINKED), age
         )
@@ -391,10 +396,25 @@ class RobotView:
         robot = next((t.key.robot for t in (segment, self._own) if t is not None and t.key in faulty), None)
         return None if robot is None else because(code, robot=robot)
 
+    def _coarse(self, key: SegmentKey) -> Relative | None:
+        """Return the pose of a member from which the ego has parted, by odometry alone."""
+        for state in self._team.coasting:
+            if self._own is not None and self._own.key in state.members and key in state.members:
+                return limit_to_uniform_heading(state.relative(self._own.key)[key])
+        return None
+
+    def _is_out_of_reach(self, own: Segment, peer: Segment) -> bool:
+        formation = self._team.formation
+        # A team that is connected at its checkpoint needs no look at the measurements.
+        return formation is not None and formation.components > 1 and not self._is_in_contact(own, peer)
+
+    def _is_in_contact(self, own: Segment, peer: Segment) -> bool:
+        return any(own.key in part and peer.key in part for part in self._in_contact)
+
     @cached_property
     def _in_contact(self) -> tuple[tuple[SegmentKey, ...], ...]:
-        """The groups of robots that the stored measurements connect, directly or through other robots."""
-        return rpmg(contacts(self._view, self._view.horizon(self._now), self._now)).components
+        """The groups of robots that recent measurements connect, directly or through other robots."""
+        return rpmg(recent_contacts(self._view, self._now)).components
 
 
 def _advise(team: TeamNow, peer: str, ego: str, reason: Reason) -> str:

@@ -54,6 +54,7 @@ CORRELATIONS: Mapping[str, tuple[str, float]] = {
 """The parameters whose shared part is correlated with that of an earlier one."""
 
 _DEFAULTS = Configuration()
+_VOLATILE = ("gyro_bias", "gyro_start_bias")
 
 GYRO_PARAMETERS = tuple(gyro.PARAMETERS)
 MOTION_PARAMETERS = (*odometry.MOTION_PARAMETERS, *GYRO_PARAMETERS)
@@ -251,6 +252,24 @@ class Calibration(Deferring):
         )
 
 
+class Learned(NamedTuple):
+    """The tracker's ``estimate`` of its parameters at ``stamp`` seconds."""
+
+    stamp: float
+    estimate: Calibration
+
+    def of_robot(self, robot: str) -> dict[Parameter, tuple[float, float]]:
+        """Return the mean and the variance of each of a robot's parameters that outlast a restart."""
+        estimate = self.estimate
+        rows = zip(estimate.parameters, estimate.values.tolist(), estimate.covariance.diagonal().tolist(), strict=True)
+        own = (row for row in rows if row[0].robots == (robot,))
+        return {parameter: (mean, variance) for parameter, mean, variance in own if parameter.name not in _VOLATILE}
+
+    def odometry_of(self, robot: str) -> Calibration:
+        """Return the estimate of those of them that describe its odometry."""
+        return self.estimate.marginal([each for each in self.of_robot(robot) if each.name in ODOMETRY_PARAMETERS])
+
+
 @dataclass(frozen=True)
 class Sensors:
     """The estimated calibration parameters, and the factor on the assumed variance of each noise source."""
@@ -266,6 +285,8 @@ class Sensors:
     tagged_robots: frozenset[str] = frozenset()
     """The robots that have lost their odometry and are not merged again yet. The tracker follows them as tags."""
     accidents: Accidents = field(default_factory=dict)
+    learned: Mapping[str, Learned] = field(default_factory=dict)
+    """Each robot's calibration when it was last proven, with which it starts after a merge."""
     _tables: dict[tuple[str, tuple[str, ...]], Array] = field(default_factory=dict, repr=False, compare=False)
     _applied: list[Configuration] = field(default_factory=list, repr=False, compare=False)
 

@@ -34,6 +34,7 @@ class Follower:
     valid_from: Mapping[SegmentKey, float]
     alone: Sequence[Track] = ()
     """The tracks with one member, which serve only to locate tags."""
+    coasting: Sequence[Track] = ()
     _started: tuple[object, float, Sequence[Track]] | None = field(default=None, init=False)
     """What the tracks after the last known initial pose depend on, the time of that pose, and those tracks."""
 
@@ -45,12 +46,16 @@ class Follower:
     def free(self) -> None:
         """Free the caches, which only speed up further runs."""
         self.invalidate()
-        for track in (*self.tracks, *self.alone):
+        for track in (*self.tracks, *self.alone, *self.coasting):
             track.free()
 
     def run_alone(self, step: Step, failures: Failures) -> list[Run]:
         """Return each track with one member at the time of ``step``."""
         return _run_each(step.view, self.alone, (), step.now, failures)
+
+    def run_coasting(self, step: Step, failures: Failures) -> list[Run]:
+        """Return each coasting track at the time of ``step``."""
+        return _run_each(step.view, self.coasting, (), step.now, failures)
 
     def run(self, step: Step, failures: Failures) -> list[Run]:
         """Return each track at the time of ``step``. Known initial poses start their tracks at their own time."""

@@ -63,7 +63,8 @@ def hand_over(view: MeasurementView, component: Component, stamp: float, before:
     # With far too little noise, the tracker would take most ranges for blocked ones, and never learn better.
     noise = {**view.sensors.estimated_noise, **measure_scatter(window, view.sensors)}
     view = view.with_sensors(replace(view.sensors, estimated_noise=noise))
-    track = _replay(step, start_track(view, replace(early, covariance=covariance), begin, earlier, stamp), stamp)
+    start = start_track(view, replace(early, covariance=covariance), begin, earlier, stamp)
+    track = _replay(step, replace(start, labels=view.sensors.left_out.since(begin)), stamp)
     if excess_of(track.misfit) > allowed:
         raise Undetermined("the innovations of the replay contradict the merged poses")
     return track
@@ -121,9 +122,22 @@ def start_track(
     left_out = left_out.among([view.core_of(key).number for key in keys]).until(stamp)
     if earlier is None:
         core = _core.Tracker(model.core, loaded, model.roles, poses.ravel(), covariance, stamp)
-        return Track(stamp, model, core, paths, first, component.priors, left_out)
+        return Track(stamp, model, _recall(view, model, core, stamp), paths, first, component.priors, left_out)
     core, paths = _join(earlier, model, loaded, component, poses, covariance)
-    return Track(stamp, model, core, paths, first, component.priors, left_out, misfit=earlier.misfit)
+    return Track(
+        stamp, model, _recall(view, model, core, stamp), paths, first, component.priors, left_out, misfit=earlier.misfit
+    )
+
+
+def _recall(view: MeasurementView, model: TrackerModel, core: _core.Tracker, stamp: float) -> _core.Tracker:
+    """Give the new members of a track the calibration that an earlier one has learned."""
+    estimates = [
+        (model.index[parameter], mean, variance, max(stamp - learned.stamp, 0.0))
+        for robot, learned in sorted(view.sensors.learned.items())
+        for parameter, (mean, variance) in learned.of_robot(robot).items()
+        if parameter in model.index
+    ]
+    return core.start().recall(estimates) if estimates else core
 
 
 def _join(

@@ -191,6 +191,8 @@ class FilterStatistics:
     """The correlation time of the slow error of a clear range or a bearing."""
     link_offset_time_s: float = 19.0  # fitted
     """That of a link's offset, which depends on the directions of its antennas and on what surrounds them."""
+    parked_aging: float = 0.002  # chosen
+    """The errors of a range age by this share of the time while both ends are parked. Real ones stay within 2 cm."""
     offset_freedom: float = 3.0  # chosen
     """Range offsets have Student's distribution with these degrees of freedom, because few radios are calibrated."""
     white_noise_samples: float = 30.0  # chosen
@@ -212,10 +214,7 @@ class FilterStatistics:
     """The scale of their Cauchy distribution."""
 
     clear_time_s: float = 42.0  # fitted
-    blocked_time_s: float = 6.0  # chosen
-    """The first guesses of the mean time for which a link stays clear or blocked."""
-    longest_blocked_time_s: float = 20.0  # chosen
-    """The limit on the latter, without which a wrong label would confirm itself."""
+    """The first guess of the mean time for which a link stays clear. ``links/nlos.hpp`` has that of a blockage."""
     excess_m: float = 0.9  # chosen
     excess_sigma_m: float = 0.5  # chosen
     """The mean and the standard deviation of a new excess."""
@@ -225,8 +224,6 @@ class FilterStatistics:
     """The same for the rare obstacle that causes a much larger one."""
     least_excess_m: float = 0.2  # chosen
     """A smaller excess is a slow error."""
-    excess_time_s: float = 10.0  # chosen
-    """The mean time between jumps from one excess to another."""
     partial_jump_share: float = 0.5  # chosen
     partial_jump_sigma_m: float = 1.0  # chosen
     """In this share of its jumps, a link enters or leaves one of several obstacles, and changes by so much."""

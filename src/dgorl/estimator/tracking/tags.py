@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence, Set
-from dataclasses import replace
 
 import numpy as np
 
@@ -13,7 +12,7 @@ from dgorl.estimator.store.segments import Segment
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.handover import start_track
-from dgorl.estimator.tracking.track import Run, Track, clip
+from dgorl.estimator.tracking.track import Run, Track
 
 
 def find_tagged_robots(
@@ -49,8 +48,7 @@ def follow_alone(
             continue
         newest = segment.core.newest(now)
         if key in earlier:
-            track = earlier[key].conclude()
-            found.append(replace(track, paths=clip(track.paths, newest), first=newest))
+            found.append(earlier[key].conclude().without_past())
         elif len(view.mounted(key.robot)) > 2 or not tags.isdisjoint(
             view.tables["bearing"].core.partners(key.robot, now - CHECKPOINT_INTERVAL, now)
         ):

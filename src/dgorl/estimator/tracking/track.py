@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial
 from math import floor, inf, log, nan, sqrt
@@ -12,7 +12,7 @@ import numpy as np
 from dgorl import _core
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, Step, links_within
-from dgorl.estimator.graph.marginalization import excerpt, prior_from_covariance
+from dgorl.estimator.graph.marginalization import excerpt, prior_from_covariance, restrict_priors
 from dgorl.estimator.graph.propagation import Tags, TagState, TeamState
 from dgorl.estimator.graph.window import load_into_core, window_of
 from dgorl.estimator.optimization.problem import Solution
@@ -55,6 +55,8 @@ class Track:
     """The fading χ² statistic of the innovations, and its degrees of freedom."""
     origins: tuple[Track, ...] = ()
     """Earlier states of this track, oldest first, from which a replay can start."""
+    labels: LeftOut = field(default_factory=LeftOut)
+    """Later ranges that the search has found blocked. A replay needs them, because it has missed their onsets."""
     _loaded: dict[tuple[object, ...], _core.Component] = field(default_factory=dict, init=False, repr=False)
 
     @cached
@@ -112,7 +114,8 @@ class Track:
         if not links and not view.heights and inputs in self._loaded:
             return self._loaded[inputs]
         recent = Component(clip(self.paths, floor((self.stamp - OUTPUT.edge_age_s) * KEYFRAMES_PER_SECOND)))
-        loaded = load_into_core(view.leaving_out(self.left_out), replace(recent, links=links_within(recent, links)))
+        labeled = view.leaving_out(self.left_out.adding(self.labels.rows))
+        loaded = load_into_core(labeled, replace(recent, links=links_within(recent, links)))
         members = {key.robot: k for k, key in enumerate(recent.segments) if not key.beacon}
         tags = view.configuration.tags
         bearings = view.given.bearings
@@ -148,6 +151,28 @@ class Track:
         )
         paths = {key: path for key, path in self.paths.items() if key not in keys}
         return replace(self, core=core, paths=paths, priors=priors, snapshots=snapshots)
+
+    def part_with(self, members: Set[SegmentKey]) -> Track | None:
+        """Return the track of a group that has parted from the other members, or None if it has only one."""
+        part = self.without(set(self.component.segments) - members)
+        if part is None or len(members) < 2:
+            return None
+        if WORLD_KEY in members or not self.component.has_world:
+            return replace(part, origins=())
+        core = part.core.start().restart([True] * len(members), [True] * len(self.model.priors), keeps_world=False)
+        priors = restrict_priors(part.priors, members)
+        snapshots = restrict_priors(part.snapshots, members)
+        paths = {key: path for key, path in part.paths.items() if key in members}
+        return replace(part, core=core, paths=paths, priors=priors, snapshots=snapshots, origins=())
+
+    def coast(self) -> Track:
+        """Return the track that continues from here by odometry alone."""
+        return replace(self.without_past(), core=self.core.start().coast(), left_out=LeftOut(), misfit=(0.0, 0.0))
+
+    def without_past(self) -> Track:
+        """Return the track with only its newest poses, for one that never needs a factor graph."""
+        newest = max(self.paths[key].last for key in self.component.segments)
+        return replace(self, paths=clip(self.paths, newest), first=newest, priors=(), snapshots=(), origins=())
 
     def without_parameters(self, name: str) -> Track:
         """Return the track in which the calibration parameters of this name start from their prior again."""
@@ -263,7 +288,9 @@ class Run:
             paths[key] = PoseSequence(before.first, np.repeat(whole[-1:], len(whole), 0) if key.beacon else whole)
         core = self.core.restart([True] * len(track.component.segments), [True] * len(track.model.priors))
         left_out = track.left_out.adding(self.core.left_out())
-        return replace(track, stamp=self.stamp, core=core, paths=paths, left_out=left_out, misfit=self.misfit)
+        return replace(
+            track, stamp=self.stamp, core=core, paths=paths, left_out=left_out, misfit=self.misfit, labels=LeftOut()
+        )
 
     def state(self, view: MeasurementView) -> TeamState:
         """Return the published poses, which are the moments of the mixture."""

@@ -22,6 +22,9 @@ class TrackingTuning:
     graph_update_s: float = 10.0
     """An update that optimizes the factor graph keeps the poses of at least this many seconds."""
 
+    parting_sigma_m: float = 10.0
+    """Groups without contact part at this σ of their relative position, which is too wide to linearize a range."""
+
     jump_factor: float = 2.0
     """A correction is a jump if it exceeds this many times the status limits, which ordinary ones can reach."""
     misfit_fading: float = 0.7

@@ -1,0 +1,75 @@
+"""What odometry alone still shows about components that have parted, as a prior on the hypotheses of their reunion.
+
+A coarse pose is too uncertain to be a factor of the graph. But it gives an initial guess, and it can rule out a mirror
+image, which has another heading or lies on the other side.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from math import log, pi, tau
+from typing import NamedTuple
+
+import numpy as np
+
+from dgorl import se2
+from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.graph.component import CoarsePose
+from dgorl.estimator.optimization.problem import Indices
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.se2 import Array
+
+
+class Tie(NamedTuple):
+    """A coarse pose between the segments with the indices ``a`` and ``b`` of a graph."""
+
+    a: int
+    b: int
+    pose: Array
+    tangent: Array
+
+
+def select_ties(known: Iterable[CoarsePose], keys: Sequence[SegmentKey], body: Indices) -> tuple[Tie, ...]:
+    """Return the most certain coarse poses that connect bodies without a cycle. ``body`` (n,) is that of each key."""
+    group = body.copy()
+    ties = []
+    present = (each for each in known if each.reference in keys and each.robot in keys)
+    for each in sorted(present, key=lambda each: float(np.linalg.det(each.tangent))):
+        a = keys.index(each.reference)
+        b = keys.index(each.robot)
+        if group[a] != group[b]:
+            group[group == group[b]] = group[a]
+            ties.append(Tie(a, b, each.pose, each.tangent))
+    return tuple(ties)
+
+
+def weigh_ties(ties: Iterable[Tie], poses: Array, covariance: Array, reach: float) -> Array:
+    """Return the log prior (B,) of optima with the newest ``poses`` (B, n, 3) and their ``covariance`` (B, 3n, 3n).
+
+    A robot may have slipped or been carried while it was away. It is then anywhere within ``reach`` meters.
+    """
+    anywhere = log(SEARCH.lost_while_apart / (tau * pi * reach**2))
+    total = np.zeros(len(poses))
+    for a, b, expected, tangent in ties:
+        T_a_b = se2.between(poses[:, a], poses[:, b])
+        jacobian = np.zeros((len(poses), 3, covariance.shape[1]))
+        jacobian[:, :, 3 * a : 3 * a + 3] = -se2.adjoint(se2.inverse(T_a_b))
+        jacobian[:, :, 3 * b : 3 * b + 3] = np.eye(3)
+        spread = tangent / STATISTICS.filter.tempering + jacobian @ covariance @ jacobian.swapaxes(1, 2)
+        error = se2.log(se2.between(expected, T_a_b))
+        squared = np.einsum("bi,bij,bj->b", error, np.linalg.pinv(spread, hermitian=True), error)
+        total += np.logaddexp(-(np.abs(squared) + np.linalg.slogdet(tau * spread)[1]) / 2, anywhere)
+    return total
+
+
+def place_by_ties(ties: Iterable[Tie], poses: Array, body: Indices, newest: Indices) -> Array:
+    """Return a graph's poses (N, 3) with each tied body moved rigidly to its coarse pose."""
+    placed = poses.copy()
+    group = body.copy()
+    for a, b, expected, _ in ties:
+        is_moved = group == group[newest[b]]
+        target = se2.compose(placed[newest[a]], expected)
+        placed[is_moved] = se2.compose(target, se2.between(placed[newest[b]], placed[is_moved]))
+        group[is_moved] = group[newest[a]]
+    return placed
