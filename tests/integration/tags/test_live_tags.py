@@ -101,6 +101,13 @@ def test_a_line_with_the_wrong_sender_is_refused(bench, agent, line, words):
     assert words in running.take_line(json.dumps(line | {"stamp": 0.0}).encode(), 0.0).what
 
 
+@pytest.mark.parametrize("sender", ["0x1A2B", 7, None, ["uwb", 0], "r2"])
+def test_a_sender_that_is_no_third_member_is_ignored(bench, sender):
+    agent = bench.start("r1", bench.team("robots: [r1, r2]"))
+    bench.feed("r1", type="range", stamp=0.0, peer="r2", range=2.0, **{"from": sender})
+    assert len(agent.waiting()) == 1
+
+
 def test_an_unknown_key_is_reported_once_and_its_line_is_used(bench):
     agent = bench.start("r1", bench.team("robots: [r1, r2]"))
     for k in range(3):

@@ -7,7 +7,7 @@ units are those of :mod:`dgorl.measurements`. ``docs/reference/agent.md`` lists 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from typing import Any, Union, get_args
 
 import msgspec
@@ -190,8 +190,11 @@ def read_line(
     known = _KEYS[type(parsed)]
     for key in sorted(fields.keys() - known):
         on_unknown_key(f"the key {quoted(key)} of {fields['type']} lines is unknown and not used{nearest(key, known)}")
-    if robot == WORLD or fields.get(SENDER, robot) != robot:
-        robot = _sender(parsed, fields.get(SENDER), robot, configuration or Configuration())
+    if robot == WORLD:
+        robot = _sender(parsed, fields.get(SENDER), configuration or Configuration())
+    elif fields.get(SENDER, robot) != robot:
+        _check_own_line(fields, robot, team)
+        on_unknown_key(f"the key `from` of {fields['type']} lines is not used, because this agent is no gateway")
     try:
         measured = _measured(_shift_timestamps(parsed, ahead) if ahead else parsed, robot)
     except ArithmeticError as error:
@@ -209,11 +212,19 @@ def read_line(
     return measured
 
 
-def _sender(parsed: _Line, name: object, agent: str, configuration: Configuration) -> str:
-    """Return the tag or beacon that a gateway's line names. Raises MeasurementError if it may not pass that on."""
-    if agent != WORLD:
+def _check_own_line(fields: Mapping[str, Any], agent: str, team: Collection[str]) -> None:
+    """Raise MeasurementError if ``from`` says that another member of the team made the measurement.
+
+    Drivers also use that key for a radio's address, or for the peer from which a packet came.
+    """
+    name = fields[SENDER]
+    if isinstance(name, str) and name in team and all(fields.get(kind.peer) != name for kind in KINDS):
         advice = "leave it out, or pass on the lines of tags with `dgorl agent --robot world`"
-        raise MeasurementError(f"`from` names {quoted(str(name))}, but this is the agent of {agent}; {advice}")
+        raise MeasurementError(f"`from` names {quoted(name)}, but this is the agent of {agent}; {advice}")
+
+
+def _sender(parsed: _Line, name: object, configuration: Configuration) -> str:
+    """Return the tag or beacon that a gateway's line names. Raises MeasurementError if it may not pass that on."""
     if type(parsed) not in _SCALAR_LINES and not isinstance(parsed, _Height):
         raise MeasurementError("a gateway takes only the ranges and heights of tags; a robot needs its own agent")
     if not isinstance(name, str):
