@@ -34,6 +34,8 @@ TWIST_SPAN_S, TWIST_SCALE_SIGMA = 0.3, 0.02
 
 UNKNOWN_VARIANCE = 1e6
 """The variance of a value that is not estimated. With 0, a filter that fuses it would take it to be exact."""
+SPATIAL_AXES = (2, 3, 4)
+"""The indices of z, roll and pitch, which a planar pose lacks."""
 
 OK, WARN, STALE = 0, 1, 3
 """The levels of diagnostic_msgs/DiagnosticStatus."""
@@ -82,9 +84,25 @@ def in_space(located: Message, known: Peer | OwnPose) -> Message:
     return {"pose": pose, "covariance": covariance}
 
 
-def with_unknown_axes(covariance: Sequence[float], axes: Collection[int] = (2, 3, 4)) -> list[float]:
+def with_unknown_axes(covariance: Sequence[float], axes: Collection[int] = SPATIAL_AXES) -> list[float]:
     """Return a 6 × 6 covariance in which some axes are unknown. By default, these are z, roll and pitch."""
     return [UNKNOWN_VARIANCE if k % 7 == 0 and k // 7 in axes else value for k, value in enumerate(covariance)]
+
+
+def for_autopilot(message: Message) -> Message:
+    """Return a nav_msgs/Odometry in which an unknown z, roll or pitch has the variance 0.
+
+    ArduPilot adds up the variances of the three axes, so an unknown axis would make it discount the known ones.
+    """
+
+    def without_unknown_axes(part: Message) -> Message:
+        covariance = list(part["covariance"])
+        for axis in SPATIAL_AXES:
+            if covariance[7 * axis] == UNKNOWN_VARIANCE:
+                covariance[7 * axis] = 0.0
+        return part | {"covariance": covariance}
+
+    return message | {name: without_unknown_axes(message[name]) for name in ("pose", "twist")}
 
 
 def twist_covariance(twist: Sequence[float], motion: Motion, *, has_gyro: bool) -> list[float]:

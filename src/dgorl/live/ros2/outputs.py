@@ -27,6 +27,7 @@ ROBOT_TOPICS = {
     "markers": messages.MARKERS,
     "maneuver": messages.VELOCITY,
     "team_odometry": messages.ODOMETRY,
+    "autopilot_odometry": messages.ODOMETRY,
     "obstacles": obstacles.CLOUD,
     "clearing": obstacles.CLOUD,
 }
@@ -151,9 +152,10 @@ class Outputs:
         has_gyro = settings.bag_map.robots[settings.robot].imu is not None
         covariance = messages.twist_covariance(line.twist, settings.motion, has_gyro=has_gyro)
         # A twist is in the body frame, whose heading a tag does not know.
-        unknown = range(6) if settings.is_among_anchors else range(2, 5)
+        unknown = range(6) if settings.is_among_anchors else messages.SPATIAL_AXES
         odometry["twist"]["covariance"] = messages.with_unknown_axes(covariance, unknown)
         self._node.publish(self.prefix + "team_odometry", odometry)
+        self._node.publish(self.prefix + "autopilot_odometry", messages.for_autopilot(odometry))
 
     def _publish_team_transforms(self, poses: Iterable[tuple[float, Pose]]) -> None:
         """Publish values of ``T_team_odom``, each with its time in seconds."""

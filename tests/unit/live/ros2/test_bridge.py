@@ -378,6 +378,19 @@ def test_team_odometry_follows_the_predictions_and_never_goes_back_in_time(tmp_p
     assert known["twist"]["twist"]["linear"]["x"] == 0.4
 
 
+@pytest.mark.parametrize(("height", "variance"), [({}, 0.0), ({"z": 1.5, "z_sigma": 0.5}, 0.25)])
+def test_an_autopilot_can_add_up_the_variances_of_all_axes(tmp_path: Path, height: dict, variance: float) -> None:
+    node = FakeNode({})
+    covariance = (0.01, 0.0, 0.0, 0.02, 0.0, 0.003)
+    own = OwnPose("world", (1.0, 2.0, 0.0), covariance, covariance, 0, **height)
+    settings = BridgeSettings("r1", [], live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
+    outputs = Outputs(settings, node, Inputs(settings, node, pytest.fail, subscribe_early=False))
+    outputs.publish_prediction(Prediction("r1", 11.75, {}, team_pose=own))
+    (sent,) = node.published["/dgorl/r1/autopilot_odometry"]
+    assert sent["pose"]["covariance"][::7] == [0.01, 0.02, variance, 0.0, 0.0, 0.003]
+    assert sum(sent["twist"]["covariance"]) < 1.0
+
+
 @pytest.mark.parametrize(("child", "is_reported"), [("base_link", True), ("r1/base_link", False)])
 def test_a_prefix_that_the_odometry_lacks_is_reported(tmp_path: Path, child: str, is_reported: bool) -> None:
     node, settings = FakeNode({}), BridgeSettings("r1", [], live_map(tmp_path, {"r1": {"odometry": "/odom"}}))

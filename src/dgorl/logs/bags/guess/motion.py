@@ -35,7 +35,9 @@ FUSED = re.compile(
     re.IGNORECASE,
 )
 """Words in the names of odometry topics whose heading is already better than a raw gyro's."""
-OWN_OUTPUT = re.compile(r"/dgorl/[^/]+/(?:team_odometry|maneuver|[^/]+/(?:pose|predicted_pose|velocity))$")
+OWN_OUTPUT = re.compile(
+    r"/dgorl/[^/]+/(?:(?:team|autopilot)_odometry|maneuver|[^/]+/(?:pose|predicted_pose|velocity))$"
+)
 """The topics on which ``dgorl ros2`` publishes poses and twists. They are estimates, and no robot's measurements."""
 CAMERA_OR_LIDAR = re.compile(r"cam|zed|oak|t265|realsense|lidar|livox|ouster|gimbal", re.IGNORECASE)
 
