@@ -40,6 +40,8 @@ class _Limits:
 
 
 _LIMITS = _Limits()
+_STEP_MESSAGES = 5
+"""A step of a clock lasts for at least this many messages, unlike the delay of one of them."""
 
 Pairs = Sequence[tuple[int, int]]
 """The header timestamp and the recording time of some messages, in nanoseconds and in the order of recording."""
@@ -89,15 +91,20 @@ class Clocks:
         return header + shift
 
 
+class RecorderClockError(ValueError):
+    """The recorder's clock was set back, and the header timestamps cannot replace it."""
+
+
 def align_clocks(streams: Mapping[str, StreamTimes], all_pairs: Callable[[str], Pairs], *, trust: bool) -> Clocks:
     """Decide for each sensor's stream whether to keep its header timestamps, shift them, or use recording times.
 
     With ``trust``, all header timestamps are kept as they are. ``all_pairs`` returns the header and recording times of
-    every message of a stream, which are needed if the bag uses simulated time.
+    every message of a stream, which are needed if the bag uses simulated time. Raises RecorderClockError.
     """
     clocks = Clocks(checks_strays=not trust)
     stuck = [] if trust else [name for name, stream in streams.items() if _is_stuck(stream)]
     clocks.notes += [f"The header timestamps of {name} repeat, so its recording times are used." for name in stuck]
+    given = streams
     streams = {name: stream for name, stream in streams.items() if stream.pairs and name not in stuck}
     if not streams:
         return clocks
@@ -105,6 +112,8 @@ def align_clocks(streams: Mapping[str, StreamTimes], all_pairs: Callable[[str], 
     odometry = [name for name, stream in streams.items() if stream.is_odometry]
     if odometry and not any(delays[name].is_steady for name in odometry):
         complete = [all_pairs(name) for name in odometry]
+        if all(steps := [_find_recorder_steps(pairs) for pairs in complete]):
+            return _keep_headers(given, max(steps, key=len), trust=trust)
         timeline = _interpolation(sorted(chain(*complete), key=lambda pair: pair[1]))
         simulated = {name: _delay(stream.pairs, timeline) for name, stream in streams.items()}
         has_steps = any(_delay(pairs, int).has_steps for pairs in complete)
@@ -134,6 +143,42 @@ def align_clocks(streams: Mapping[str, StreamTimes], all_pairs: Callable[[str], 
         else:
             clocks.notes.append(f"The header timestamps of {name} jump or drift, so its recording times are used.")
     return clocks
+
+
+def _find_recorder_steps(pairs: Pairs) -> dict[int, int]:
+    """Return how far the recorder's clock was set back at some header timestamps of the odometry, in nanoseconds.
+
+    There, the headers continue evenly, and all following messages seem to be recorded earlier. If the sender's clock is
+    set back instead, its headers have a gap, or those of its two periods alternate.
+    """
+    headers, recorded = np.array(sorted(pairs)).T
+    delays = recorded - headers
+    spacings = np.diff(headers)
+    least = _LIMITS.steady * 1e9
+    steps = {}
+    for k in (np.flatnonzero(np.diff(recorded) < -least / 2) + 1).tolist():
+        before, after = delays[max(k - _STEP_MESSAGES, 0) : k], delays[k : k + _STEP_MESSAGES]
+        if before.min() - after.max() > least / 2 and spacings[k - 1] < _STEP_MESSAGES * np.median(spacings):
+            steps[int(headers[k])] = int(before.min() - after.min())
+    return steps
+
+
+def _keep_headers(streams: Mapping[str, StreamTimes], steps: Mapping[int, int], *, trust: bool) -> Clocks:
+    """Return the clocks of a bag whose recorder's clock was set back. Only its headers show the order of messages."""
+    what = f"recorder's clock was set back by {sum(steps.values()) * 1e-9:.2f} s at t = {min(steps) * 1e-9:.1f} s"
+    delays = {}
+    for name, stream in streams.items():
+        if stream.pairs and (trust or not _is_stuck(stream)):
+            pairs = [(h, time + sum(size for at, size in steps.items() if h >= at)) for h, time in sorted(stream.pairs)]
+            delays[name] = _delay(pairs, int)
+    base = _reference(delays, [name for name in delays if streams[name].is_odometry])
+    unusable = [name for name in streams if name not in delays or not _agrees(delays[name], base)]
+    if unusable and not trust:
+        raise RecorderClockError(
+            f"the {what}, and {unusable[0]} has no header timestamps that agree with the others; "
+            "split the bag there, or set `stamps: header` in a map to keep all timestamps as they are"
+        )
+    return Clocks(dict.fromkeys(delays, 0), notes=[f"The {what}, so the header timestamps are used."])
 
 
 def _is_stuck(stream: StreamTimes) -> bool:

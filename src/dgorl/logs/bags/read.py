@@ -15,7 +15,7 @@ from dgorl.io import size_limits
 from dgorl.logs.bags import message_types
 from dgorl.logs.bags.antennas import with_antennas_from_tf, with_configured_antennas
 from dgorl.logs.bags.bag import Bag, open_bag
-from dgorl.logs.bags.clocks import Clocks, Pairs, StreamTimes, align_clocks
+from dgorl.logs.bags.clocks import Clocks, Pairs, RecorderClockError, StreamTimes, align_clocks
 from dgorl.logs.bags.guess import guess
 from dgorl.logs.bags.harvest import ExtractedData, MessageCallback, measurement_callbacks
 from dgorl.logs.bags.map_file import read_map
@@ -148,7 +148,11 @@ def _clocks(bag: Bag, bag_map: BagMap, streams: Sequence[Stream], account: Accou
         return pairs(by_name[name], ((bag.decode(c, data), time, c.publisher) for c, time, data in records))
 
     times = {s.name: StreamTimes(pairs(s, bag.sample([s.topic])[s.topic]), s.robot, s.is_odometry) for s in streams}
-    clocks = align_clocks(times, all_pairs, trust=bag_map.stamps == "header")
+    recorded = {s.name: times[s.name] for s in streams if bag.topics[s.topic].count}
+    try:
+        clocks = align_clocks(recorded, all_pairs, trust=bag_map.stamps == "header")
+    except RecorderClockError as error:
+        raise LogError(bag.path, None, str(error)) from error
     account.notes += clocks.notes
     if unstamped := dict.fromkeys(s.topic for s in streams if not times[s.name].pairs and bag.topics[s.topic].count):
         account.notes.append(f"Recording times are used for topics without timestamps: {', '.join(unstamped)}.")

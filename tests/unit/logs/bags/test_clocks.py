@@ -8,6 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from dgorl.errors import LogError
 from tests.support.bags import team
 from tests.support.bags.recorder import Recorded
 from tests.support.bags.team import START, assert_whole_team, odometry, ranges, read
@@ -72,3 +73,19 @@ def test_simulated_time_survives_a_stalled_link(tmp_path: Path) -> None:
 
 def test_recording_times_are_used_if_header_timestamps_are_constant(tmp_path: Path) -> None:
     assert_whole_team(read(tmp_path, restamped(odometry() + ranges(), lambda _: START)))
+
+
+def set_back(messages: list[Recorded], step: float) -> list[Recorded]:
+    return [m._replace(log=m.log - round(step * 1e9) * (m.log >= team.stamp(25))) for m in messages]
+
+
+@pytest.mark.parametrize("step", [0.63, 2.03, 3600.0])
+def test_the_headers_are_kept_if_the_clock_of_the_recorder_is_set_back(tmp_path: Path, step: float) -> None:
+    log = read(tmp_path, set_back(odometry() + ranges(), step))
+    assert_whole_team(log)
+    assert any(f"set back by {step:.2f} s" in note for note in log.notes)
+
+
+def test_a_recorder_that_is_set_back_cannot_stamp_a_topic(tmp_path: Path) -> None:
+    with pytest.raises(LogError, match=r"set back by 2\.03 s .* `stamps: header`"):
+        read(tmp_path, set_back(odometry() + restamped(ranges(), lambda _: 0), 2.03))
