@@ -14,16 +14,18 @@ from types import MappingProxyType
 from typing import Any
 
 from dgorl.configuration import has_surveyed_beacons, overlay, sole_tag_in, tags_in
-from dgorl.errors import LogError
+from dgorl.errors import LogError, MissingExtraError
 from dgorl.io.size_limits import LOG_DURATION_S
 from dgorl.io.text import brief
 from dgorl.logs import layouts, px4, sensor_tables, ulog, wide_tables
 from dgorl.logs.account import KIDNAPPED, ReadReport
 from dgorl.logs.columns import Column, Layout
-from dgorl.logs.folder_files import TableFile, find_files
+from dgorl.logs.folder_files import TableFile, find_files, name_parts
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.names import Roster, similar_name, with_robot_column
 from dgorl.logs.odometry import odometry_steps, read_odometry_table
+from dgorl.logs.own_tables import find_own_tables
+from dgorl.logs.radio_names import find_radio_names
 from dgorl.logs.stamps import LogStamps, Span, active_spans, check_within, odometry_span
 from dgorl.logs.table import HeaderError, Table, possible_headers, read_table
 from dgorl.logs.team_yaml import TeamYaml, read_team
@@ -55,12 +57,14 @@ class _FolderReader:
         self._team_path = self._files["team"][0].path if "team" in self._files else path / "team.yaml"
         team = read_team(self._team_path) if "team" in self._files else TeamYaml(())
         self._team = team.with_beacons(members.get("beacons", {}))
+        self._declared_tags = tags_in(overlay(self._team.configuration, members))
         self._sole_tag = sole_tag_in(overlay(self._team.configuration, members))
         beacons = self._team.configuration.get("beacons", ())
         self._tags = tags_in(self._team.configuration)
         names = dict.fromkeys((*self._team.robots, *self._tags))
         self._roster = Roster(names, beacons, self._report, is_open=not self._team.robots)
-        self._timebase, self._stamps = Timebase(self._report), LogStamps()
+        self._timebase = Timebase(self._report, own_tables=find_own_tables(path, team))
+        self._stamps = LogStamps()
         self._px4_tables: dict[str, list[Table]] = {"heights": [], "imu": []}
         types = self._team.configuration.get("odometry", {})
         expects_odometry = isinstance(types, str) or len(types) > len(self._tags)
@@ -111,8 +115,8 @@ class _FolderReader:
             raise LogError(self._path / "odometry.csv", None, f"{what}; tags among anchors need none, {anchors}")
         row_counts = Counter[str]()
         parts: dict[str, list[tuple[Path, Sequence[Movement]]]] = {}
-        for file in self._files.get("odometry", ()):
-            table = self._timebase.convert_odometry(self._cleaned(self._read_odometry(file), file, ["robot"]))
+        for file, written in self._odometry_tables():
+            table = self._timebase.convert_odometry(written)
             self._stamps.add_table(table, "odometry")
             if table.layout is layouts.HELD_TWISTS:  # Each row becomes up to ten steps, which could exhaust the memory.
                 active_s = sum(last - first for first, last in active_spans(table.numbers["t"]))
@@ -131,10 +135,51 @@ class _FolderReader:
             raise LogError(self._files["odometry"][0].path, None, what)
         return odometry, row_counts
 
+    def _odometry_tables(self) -> Iterator[tuple[TableFile, Table]]:
+        """Yield the odometry files with their cleaned tables. PX4's unusable files are left out if possible."""
+        sources: dict[str, TableFile] = {}
+        errors: list[LogError | MissingExtraError] = []
+        for file in self._files.get("odometry", ()):
+            name = str(file.path.relative_to(self._path))
+            if file.is_fallback and (reason := self._find_reason_to_skip(file, sources)):
+                self._report.unread[name] = reason
+                continue
+            try:
+                table = self._cleaned(self._read_odometry(file), file, ["robot"])
+            except (LogError, MissingExtraError) as error:
+                if not file.is_fallback and not isinstance(error, px4.NoPositionError):
+                    raise
+                errors.append(error)
+                self._report.unread[name] = str(error).removeprefix(f"{file.path}: ")
+                continue
+            sources = dict.fromkeys(table.texts["robot"].first_rows(), file) | sources
+            yield file, table
+        if errors and self._needs_odometry and not sources:
+            raise errors[0]
+
+    def _find_reason_to_skip(self, file: TableFile, sources: Mapping[str, TableFile]) -> str | None:
+        """Return why a fallback is not read, or None. ``sources`` holds each robot's first odometry file so far."""
+        preferred = {robot: source for robot, source in sources.items() if source.rank < file.rank}
+        robot = self._robot_in(file.qualifier)
+        if robot in preferred or (preferred and robot is None):
+            source = preferred[robot or next(iter(preferred))]
+            return f"{source.path.name} is read instead"
+        if robot in self._declared_tags:
+            return f"{robot} is declared as a tag"
+        if self._needs_odometry or any(self._robot_in(each.qualifier) for each in self._files["odometry"]):
+            return None
+        if radios := [*self._radios.robots, *self._roster.robots, *self._declared_tags]:
+            return f"its name is not that of a radio; for odometry, put it into a folder such as {brief(radios[0])}"
+        return None
+
     def _read_odometry(self, file: TableFile) -> Table:
         if file.path.suffix.lower() != ulog.SUFFIX:
-            return read_odometry_table(file.path, self._report, may_be_tum=bool(file.qualifier))
+            table = read_odometry_table(file.path, self._report, may_be_tum=bool(file.qualifier))
+            if px4.is_converted(table):
+                px4.check_positions(table)
+            return table
         poses, gyro = ulog.read_ulog(file.path, self._report, in_unix_time=self._is_in_unix_time)
+        px4.check_positions(poses)
         self._px4_tables["imu"] += [] if gyro is None else [self._cleaned(gyro, file, ["robot"])]
         if not self._is_in_unix_time and len(self._files["odometry"]) > 1:
             self._report.note(
@@ -280,8 +325,10 @@ class _FolderReader:
 
         Several files for one table are accepted only if each name contains a robot's name or a number.
         """
-        unclear = [f for f in files if not self._robot_in(f.qualifier) and not re.search(r"\d", f.qualifier)]
-        if len(files) > 1 and unclear:
+        if len(files) < 2:
+            return
+        unclear = [f for f in files if not re.search(r"\d", f.qualifier) and not self._robot_in(f.qualifier)]
+        if unclear:
             other = next(file for file in files if file is not unclear[0]).path.relative_to(self._path)
             raise LogError(
                 unclear[0].path,
@@ -296,14 +343,25 @@ class _FolderReader:
         ``qualifier`` is the file name without the table's name. The robot's name may be all of it, its beginning or its
         end. Returns None if there is no such name.
         """
-        cuts = [found.start() for found in re.finditer(r"[-_. ]", qualifier)]
-        parts = (qualifier, *(qualifier[:cut] for cut in reversed(cuts)), *(qualifier[cut + 1 :] for cut in cuts))
-        return next(filter(None, map(self._roster.find, filter(None, parts))), None)
+        parts = name_parts(qualifier)
+        known = next(filter(None, map(self._roster.find, parts)), None)
+        if known or not parts or self._team.robots:
+            return known
+        # A number at the end counts the parts of a table, even if a radio has that number too.
+        names = (part for part in parts if qualifier.startswith(part) or not part.isdigit())
+        return next(filter(self._radios.find, names), None)
+
+    @cached_property
+    def _radios(self) -> Roster:
+        """The names in the measurements, other than beacons. Finding them reads those tables an additional time."""
+        return Roster(sorted(find_radio_names(self._files, self._roster.beacons)), (), self._report, is_open=False)
 
     def _cleaned(self, table: Table, file: TableFile, names: Sequence[str], role: str = "odometry") -> Table:
         """Return a table with its robot names resolved, and without duplicates and rows that lack a name or a time."""
         own = "to" if role == "rssi" else names[0]
-        table = with_robot_column(table, own, self._robot_in(file.qualifier) or file.qualifier)
+        may_be_part = own not in table and len(name_parts(file.qualifier)) > 1
+        robot = self._robot_in(file.qualifier) if may_be_part else None
+        table = with_robot_column(table, own, robot or file.qualifier)
         for name in names:
             allow_beacons = role == "groundtruth" or name == "to" or (name == "from" and role != "relative_poses")
             table = self._roster.resolve(table, name, allow_beacons=allow_beacons)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -36,8 +36,8 @@ _PATTERNS = [
 ]
 
 _TABLE_SUFFIXES = (".csv", ".tsv", ".tum", ".txt", ".dat", ulog.SUFFIX)
-_LAST_RESORT = 100
-"""The rank of a file of PX4 whose name does not say that it is the odometry. It is read only if no other file does."""
+_PX4_TABLE, _PX4_LOG = 100, 101
+"""The ranks of PX4's files whose names do not say that they are the odometry."""
 _SINGLE_FILES = {"team.yaml": "team", "team.yml": "team", "team.yaml.txt": "team", "terrain.npz": "terrain"}
 _OTHER_DATA = {
     **dict.fromkeys((".xlsx", ".xls", ".ods"), "a spreadsheet; export it as CSV"),
@@ -60,11 +60,23 @@ class TableFile(NamedTuple):
     qualifier: str = ""
     rank: int = 0
 
+    @property
+    def is_fallback(self) -> bool:
+        """Whether this is a file of PX4, which serves only a robot that has no other odometry."""
+        return self.rank >= _PX4_TABLE
+
+
+def name_parts(qualifier: str) -> list[str]:
+    """Return the parts of a file's qualifier that may be a robot's name: all of it, its beginnings and its ends."""
+    cuts = [found.start() for found in re.finditer(r"[-_. ]", qualifier)]
+    parts = (qualifier, *(qualifier[:cut] for cut in reversed(cuts)), *(qualifier[cut + 1 :] for cut in cuts))
+    return list(filter(None, parts))
+
 
 def has_odometry_tables(folder: Path) -> bool:
     """Return whether a folder has odometry tables. TUM files count only if other tables or a team.yaml are present."""
     roles = _candidates(folder, ReadReport())
-    named = [(role, file) for role, files in roles.items() for file in files if file.rank != _LAST_RESORT]
+    named = [(role, file) for role, files in roles.items() for file in files if not file.is_fallback]
     is_all_tum = all(file.path.suffix.lower() == ".tum" for _, file in named)
     return any(role == "odometry" for role, _ in named) and not is_all_tum
 
@@ -72,12 +84,15 @@ def has_odometry_tables(folder: Path) -> bool:
 def find_files(folder: Path, report: ReadReport) -> dict[str, list[TableFile]]:
     """Return the files to read, by content: ``team``, ``terrain`` or the name of a table such as ``ranges``.
 
+    All fallbacks come last, because only the content of the other files shows which robots need them.
     Data files that are not chosen are listed in the report. Raises LogError if the folder cannot be listed.
     """
     chosen = {}
     for role, files in _candidates(folder, report).items():
         best = min(files, key=_preference)
         chosen[role] = [file for file in files if _preference(file) == _preference(best)] if best.qualifier else [best]
+        fallbacks = (file for file in files if file.is_fallback and file not in chosen[role])
+        chosen[role] += sorted(fallbacks, key=_preference)
         for file in files:
             if file not in chosen[role]:
                 report.unread[str(file.path.relative_to(folder))] = f"{best.path.name} is read instead"
@@ -87,8 +102,8 @@ def find_files(folder: Path, report: ReadReport) -> dict[str, list[TableFile]]:
 def _preference(file: TableFile) -> tuple[bool, int, int, bool]:
     suffix = file.path.suffix.lower()
     suffix_rank = _TABLE_SUFFIXES.index(suffix) if suffix in _TABLE_SUFFIXES else 0
-    if file.rank == _LAST_RESORT:
-        return True, file.rank, suffix == ulog.SUFFIX, False
+    if file.is_fallback:
+        return True, file.rank, 0, False
     if file.qualifier:  # Robots may differ in how they name and save their files.
         return True, 0, 0, False
     return False, file.rank, suffix_rank, not file.path.name.islower()
@@ -97,10 +112,14 @@ def _preference(file: TableFile) -> tuple[bool, int, int, bool]:
 def _candidates(folder: Path, report: ReadReport) -> dict[str, list[TableFile]]:
     roles: dict[str, list[TableFile]] = defaultdict(list)
     others = []
-    for path, subfolder in _files(folder):
+    files = list(_files(folder))
+    other_topics = _find_other_topics([path for path, _ in files])
+    for path, subfolder in files:
         name, suffix = str(path.relative_to(folder)), path.suffix.lower()
         if not subfolder and path.name.lower() in _SINGLE_FILES:
             roles[_SINGLE_FILES[path.name.lower()]].append(TableFile(path, rank=len(path.name)))
+        elif path in other_topics:
+            others.append(name)
         elif suffix in _TABLE_SUFFIXES and (found := _table_role(path, subfolder)):
             roles[found[0]].append(found[1])
         elif suffix in (".csv", ".tsv", ".dat"):
@@ -113,6 +132,14 @@ def _candidates(folder: Path, report: ReadReport) -> dict[str, list[TableFile]]:
         more = f" and {len(others) - 5} more" if len(others) > 5 else ""
         report.note(f"These files are not part of a log and are not read: {', '.join(others[:5])}{more}.")
     return dict(roles)
+
+
+def _find_other_topics(paths: Sequence[Path]) -> set[Path]:
+    """Return the tables that ``ulog2csv`` wrote beside PX4's own estimate, such as the input of visual odometry."""
+    exports = {path: found for path in paths if (found := px4.EXPORT_NAME.fullmatch(path.stem))}
+    logs = {(path.parent, found[1] or found[2]) for path, found in exports.items()}
+    topics = {path: found for path in paths if (found := px4.OTHER_TOPIC.fullmatch(path.stem))}
+    return {path for path, found in topics.items() if path not in exports and (path.parent, found[1]) in logs}
 
 
 def _files(folder: Path) -> Iterator[tuple[Path, str]]:
@@ -144,7 +171,7 @@ def _table_role(path: Path, subfolder: str) -> tuple[str, TableFile] | None:
     matches = [(role, rank, found) for role, rank, pattern in _PATTERNS if (found := pattern.fullmatch(stem))]
     matches = [match for match in matches if match[0] == "odometry" or not is_ulog]
     if not matches and (is_ulog or export):
-        return "odometry", TableFile(path, subfolder or stem, _LAST_RESORT)
+        return "odometry", TableFile(path, subfolder or stem, _PX4_LOG if is_ulog else _PX4_TABLE)
     if matches:
         role, rank, found = next((match for match in matches if not any(match[2].groups())), matches[0])
         return role, TableFile(path, subfolder or "_".join(filter(None, found.groups())), rank)

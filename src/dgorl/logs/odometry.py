@@ -34,10 +34,6 @@ from dgorl.sensing.steps import MAX_TWIST_HOLD_S, Sample, Source, convert_record
 
 _OVERLAP_S, _OVERLAP_SHARE = 1.5e-3, 0.1
 """The overlap of odometry intervals that rounding to milliseconds can cause, in seconds and as a fraction."""
-_CLOCK_STEP_S = 1.0
-"""A backward step of the timestamps that is longer than this may come from a clock that was set."""
-_MOST_CLOCK_STEPS = 10
-"""A file whose timestamps step backward more often than this counts as unsorted, not as having a reset clock."""
 _TRUE = frozenset({"1", "1.0", "true", "yes"})
 _FALSE = frozenset({"", "0", "0.0", "false", "no"})
 
@@ -79,47 +75,18 @@ def _shows_motion(table: Table) -> bool:
 def odometry_steps(robot: str, table: Table, report: ReadReport) -> Sequence[Movement]:
     """Return one robot's odometry from its rows, which have timestamps in seconds and may come in any order.
 
-    Raises LogError if rows overlap in time or if the robot's clock was set back.
+    Raises LogError if rows overlap in time.
     """
     if table.layout not in layouts.POSES:  # An invalid pose means lost tracking, which is handled below.
         table = table.complete([column.name for column in table.layout.required], report)
     if not len(table):
         return []
-    if "t" in table:
-        _check_clock(robot, table)
-        table = _one_row_per_instant(robot, table.sorted_by("t"), report)
-    else:
-        table = table.sorted_by("start")
+    table = _one_row_per_instant(robot, table.sorted_by("t"), report) if "t" in table else table.sorted_by("start")
     if table.layout in layouts.POSES or table.layout is layouts.HELD_TWISTS:
         steps = steps_from_samples(robot, table, report)
     else:
         steps = _from_intervals(robot, _with_intervals(table) if table.layout is layouts.INCREMENTS else table)
     return _with_gyro_flags(steps, table) if "gyro_aided" in table else steps
-
-
-def _check_clock(robot: str, table: Table) -> None:
-    """Raise LogError if the same period was recorded twice, because sorting would then interleave two drives."""
-    stamps = table.numbers["t"]
-    backward = np.flatnonzero(np.diff(stamps) < -_CLOCK_STEP_S)
-    if not 0 < len(backward) <= _MOST_CLOCK_STEPS:
-        return
-    values = np.nan_to_num(np.column_stack([column for name, column in table.numbers.items() if name != "t"]))
-    spacing = float(np.median(np.diff(np.unique(stamps))))
-    for index in backward.tolist():
-        before, after = float(stamps[index]), float(stamps[index + 1])
-        rows = np.flatnonzero((stamps >= after) & (stamps <= before))
-        earlier, later = stamps[rows[rows <= index]], stamps[rows[rows > index]]
-        first, last = max(earlier.min(), later.min()), min(earlier.max(), later.max())
-        rows = rows[(stamps[rows] >= first) & (stamps[rows] <= last)]
-        if min(np.sum(rows <= index), np.sum(rows > index)) < 5:
-            continue
-        by_time = rows[np.argsort(stamps[rows], kind="stable")]
-        roughness = [np.abs(np.diff(values[order], axis=0)).sum() for order in (rows, by_time)]
-        if roughness[1] > 2 * roughness[0] or len(rows) * spacing > 1.6 * (last - first):
-            raise table.row(index + 1).error(
-                f"time runs backwards for {robot}: {after!r} follows {before!r}, and that period has other rows "
-                "already; if the clock was set or the logger restarted, correct the timestamps or split the log"
-            )
 
 
 def _one_row_per_instant(robot: str, table: Table, report: ReadReport) -> Table:

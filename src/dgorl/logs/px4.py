@@ -22,6 +22,10 @@ from dgorl.se2 import Array
 
 EXPORT_NAME = re.compile(r"(?:(.+?)[-_. ]+)?vehicle_local_position(?:_0)?|(.+?)_vehicle_(odometry)_0", re.IGNORECASE)
 """The names that ``ulog2csv`` gives to the tables of PX4's estimate. The groups form an ordinary name."""
+OTHER_TOPIC = re.compile(
+    r"(.+?)_(?:vehicle|estimator|sensor|distance_sensor|obstacle_distance)_(?!local_position_groundtruth)(?:\w+_)?\d+"
+)
+"""The names that ``ulog2csv`` gives to topics that could pass for a table of a log. The group is the ULog's name."""
 
 _HEIGHT_PERIOD_S = 0.1
 _INVALID = ("0", "0.0", "false")
@@ -36,8 +40,14 @@ _OPTIONAL = (
     Column("z", "*position.z position[2]", units=LENGTH),
     Column("theta", "heading yaw *position.heading", units=ANGLE),
     Column("sigma", "epv *position.epv", units=LENGTH),
+    Column("z_reset_counter", "*.z_reset_counter"),
+    Column("delta_z", "*position.delta_z", units=LENGTH),
     *(*_FLAGS, *_COUNTERS, layouts.ROBOT),
 )
+
+
+class NoPositionError(LogError):
+    """A file of PX4 is sound, but has no valid position."""
 
 
 def _layout(*marks: Column) -> Layout:
@@ -72,7 +82,7 @@ def from_ned(table: Table, wanted: Sequence[Layout], report: ReadReport) -> Tabl
     if "qw" in table or "theta" in table:
         numbers["theta"] = -(quaternion_yaw(table) if "qw" in table else given["theta"])
     if "z" in table:
-        numbers["z"] = -_where_valid(table, "z", "z_valid")
+        numbers["z"] = -_without_height_resets(table, report)
     if "sigma" in table:
         numbers["sigma"] = given["sigma"]
     counters = [np.nan_to_num(given[c.name]) for c in (*_COUNTERS, _ODOMETRY_COUNTER) if c.name in table]
@@ -95,6 +105,37 @@ def heights_in(table: Table) -> Table:
     """Return the valid heights of one robot's converted poses, at up to 10 Hz. The timestamps must be in seconds."""
     table = table.take(np.isfinite(table.numbers["z"]))
     return table.take(np.unique(np.floor(table.numbers["t"] / _HEIGHT_PERIOD_S + 1e-3), return_index=True)[1])
+
+
+def check_positions(table: Table) -> None:
+    """Raise NoPositionError if a converted table has rows, but PX4 has marked their positions as invalid."""
+    if np.count_nonzero(np.isfinite(table.numbers["x"])) < 2 <= len(table):
+        what = "PX4 marks its positions as invalid (`xy_valid`), as it does without GNSS, optical flow or vision"
+        remedy = "give PX4 such a sensor, or locate the vehicle as a tag among anchors"
+        raise NoPositionError(table.path, None, f"{what}, so they give no odometry; {remedy}")
+
+
+def _without_height_resets(table: Table, report: ReadReport) -> Array:
+    """Return the valid values of z, without the steps by which PX4 has reset its estimate."""
+    z = _where_valid(table, "z", "z_valid").copy()
+    given = table.numbers
+    if (counter := given.get("z_reset_counter", given.get(_ODOMETRY_COUNTER.name))) is None:
+        return z
+    stated = given.get("delta_z", np.full(len(z), np.nan))
+    vehicles = table.texts["robot"].codes if "robot" in table else np.zeros(len(z))
+    valid = np.flatnonzero(np.isfinite(z) & np.isfinite(counter))
+    valid = valid[np.argsort(given["t"][valid], kind="stable")]
+    for vehicle in np.unique(vehicles):
+        rows = valid[vehicles[valid] == vehicle]
+        resets = np.diff(counter[rows]) % 256
+        # PX4 states the size of only its latest reset.
+        sizes = np.where((resets == 1) & np.isfinite(stated[rows[1:]]), stated[rows[1:]], np.diff(z[rows]))
+        steps = np.where(resets > 0, sizes, 0.0)
+        z[rows[1:]] -= np.cumsum(steps)
+        if steps.any():
+            largest = np.abs(steps).max()
+            report.note(f"{table.path.name}: PX4's resets of the height, by up to {largest:.2f} m, are removed.")
+    return z
 
 
 def _where_valid(table: Table, name: str, flag: str) -> Array:

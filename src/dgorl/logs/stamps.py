@@ -46,6 +46,7 @@ class _File:
     holds_twists: bool
     stamps: array[float] = field(default_factory=lambda: array("d"))
     lines: array[int] = field(default_factory=lambda: array("q"))
+    has_unit: bool = False
 
 
 class LogStamps:
@@ -68,7 +69,9 @@ class LogStamps:
         stamps, lines = array("d", table.numbers[column].tobytes()), array("q", table.lines.tobytes())
         if stamps:
             holds_twists = column == "t" and "v" in table
-            self._files[table.path, content] = _File(table.path, content, column, holds_twists, stamps, lines)
+            self._files[table.path, content] = _File(
+                table.path, content, column, holds_twists, stamps, lines, column in table.units
+            )
 
     def check(self) -> None:
         """Raise LogError if the timestamps are too far apart to be in seconds, or if some lie days from the rest."""
@@ -79,7 +82,8 @@ class LogStamps:
         group = _groups(stamps)
         counts = np.bincount(group)
         has_strays = len(counts) > 1 and counts.max() > len(stamps) / 2
-        if (spacing := typical_spacing(stamps)) > LONGEST and not has_strays:
+        may_be_sparse = all(file.has_unit and file.content != "odometry" for file in files)  # Tags may report rarely.
+        if (spacing := typical_spacing(stamps)) > LONGEST and not has_strays and not may_be_sparse:
             file = max(files, key=lambda file: typical_spacing(np.frombuffer(file.stamps)))
             what = f"the rows are {spacing:.4g} s apart, but one row of odometry may cover at most {LONGEST:g} s"
             raise LogError(file.path, file.lines[0], what + time_unit_hint(spacing / LONGEST))

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
+from pathlib import Path
 
 import numpy as np
 
 from dgorl.errors import LogError
 from dgorl.logs.account import ReadReport
+from dgorl.logs.clock_check import ClockCheck, check_resolution
 from dgorl.logs.clock_digits import DAY_S, find_scale, past_midnight, seconds_of_day
 from dgorl.logs.stamps import PAUSE, TOO_FEW_TIMESTAMPS, Span, typical_spacing
 from dgorl.logs.table import Table
@@ -42,13 +44,16 @@ _LONGEST_RANGE_M = 300.0
 
 
 class Timebase:
-    """Converts the timestamps of a log's tables to seconds.
+    """Converts the timestamps of a log's tables to seconds, and raises LogError if their clock is faulty.
 
     Convert the odometry first, because the units of the other tables are inferred by comparison with it.
+    The files ``own_tables`` were written by DGORL, so they are taken as they are.
     """
 
-    def __init__(self, report: ReadReport, span: Span | None = None) -> None:
+    def __init__(self, report: ReadReport, span: Span | None = None, own_tables: Collection[Path] = ()) -> None:
         self._report = report
+        self._own_tables = own_tables
+        self._clock_check = ClockCheck(report)
         self._ticks_per_second = 1
         self._odometry_has_local_dates = False
         self._clock_scale: int | None = None
@@ -57,11 +62,11 @@ class Timebase:
 
     def convert_odometry(self, table: Table) -> Table:
         """Return an odometry table in seconds. An undeclared unit is found from the time between its rows."""
-        return self._convert_leading(table, _odometry_unit)
+        return self._convert_leading(table, _odometry_unit, is_odometry=True)
 
     def convert_ranges(self, table: Table) -> Table:
         """Convert the first table of a log without odometry, which then sets the unit for the others."""
-        return self._convert_leading(table, self._ranges_unit)
+        return self._convert_leading(table, self._ranges_unit, is_odometry=False)
 
     def _ranges_unit(self, table: Table) -> int:
         """Return the units per second of ranges. Their spacing decides, unless the tags' motion contradicts it."""
@@ -86,12 +91,13 @@ class Timebase:
                 )
         return ticks
 
-    def _convert_leading(self, table: Table, find_unit: Callable[[Table], int]) -> Table:
-        table = self._without_clock_digits(_prepared(table))
+    def _convert_leading(self, table: Table, find_unit: Callable[[Table], int], *, is_odometry: bool) -> Table:
+        table = self._with_plain_stamps(table)
         if not len(table):
             return table
         self._ticks_per_second = _declared(table) or find_unit(table)
         self._odometry_has_local_dates |= "local" in table.dates
+        self._check_clock(table, self._ticks_per_second, is_odometry=is_odometry)
         table = self._converted(table, self._ticks_per_second)
         first, last = float(_stamps(table).min()), float(table.numbers.get("end", _stamps(table)).max())
         self.span = (first, last) if self.span is None else (min(first, self.span[0]), max(last, self.span[1]))
@@ -102,10 +108,12 @@ class Timebase:
 
         An undeclared unit is the one that makes it overlap the odometry.
         """
-        table = self._without_clock_digits(_prepared(table))
+        table = self._with_plain_stamps(table)
         if not len(table):
             return table
-        table = self._converted(table, _declared(table) or self._matching_unit(_stamps(table)))
+        ticks_per_second = _declared(table) or self._matching_unit(_stamps(table))
+        self._check_clock(table, ticks_per_second, is_odometry=False)
+        table = self._converted(table, ticks_per_second)
         if self.span and ("local" in table.dates) != self._odometry_has_local_dates:
             offset = float(_stamps(table).min()) - self.span[0]
             whole_zones = round(offset / 1800) * 1800
@@ -115,6 +123,18 @@ class Timebase:
                     "without a time zone; add the zone to those dates, as in 2024-01-31T12:00:00+01:00"
                 )
         return table
+
+    def _with_plain_stamps(self, table: Table) -> Table:
+        """Return a table whose timestamps count one unit. That unit is declared if it is known."""
+        if table.path in self._own_tables:
+            return replace(table, units={"t" if "t" in table else "start": 1.0, **table.units})
+        return self._without_clock_digits(_prepared(table))
+
+    def _check_clock(self, table: Table, ticks_per_second: int, *, is_odometry: bool) -> None:
+        if table.path not in self._own_tables:
+            # Rounding widens the spacing of the rows, so it may have misled the choice of the unit.
+            check_resolution(table, _declared(table) or _unix_unit(_stamps(table)) or ticks_per_second)
+            self._clock_check.check(table, ticks_per_second, is_odometry=is_odometry)
 
     def _without_clock_digits(self, table: Table) -> Table:
         """Return a table whose timestamps are HHMMSS in seconds since midnight, and any other table as it is."""

@@ -28,6 +28,8 @@ _GNSS = ("vehicle_gps_position", "sensor_gps")
 """The topics of each kind in the order of preference. A gyro's topic comes with the field of its three rates."""
 _LEAST_LEVEL = 0.1
 """The squared cosine of the pitch below which a vehicle has no heading whose rate could be computed."""
+_EARLIEST_BOOT_US = 1.2e15
+"""This is in 2008. A clock that was never set counts from 1970 or 2000."""
 
 Topics = Mapping[str, Mapping[str, NDArray[Any]]]
 
@@ -38,8 +40,8 @@ def read_ulog(path: Path, report: ReadReport, *, in_unix_time: bool) -> tuple[Ta
     The timestamps are in seconds since the autopilot started, or ``in_unix_time``. A row's line is the number of its
     message within the topic. Raises LogError, or MissingExtraError without ``pyulog``.
     """
-    topics = _load(path, report)
-    offset_us = _unix_offset_us(path, topics) if in_unix_time else 0.0
+    topics, boot_time_us = _load(path, report)
+    offset_us = _unix_offset_us(path, topics, boot_time_us) if in_unix_time else 0.0
     for fields in (topics[name] for name in _POSES if name in topics):
         names = list(fields)
         for layout in px4.LAYOUTS:
@@ -50,7 +52,8 @@ def read_ulog(path: Path, report: ReadReport, *, in_unix_time: bool) -> tuple[Ta
     raise LogError(path, None, f"this log has no local position; make PX4 log the topic {_POSES[0]} (SDLOG_PROFILE)")
 
 
-def _load(path: Path, report: ReadReport) -> Topics:
+def _load(path: Path, report: ReadReport) -> tuple[Topics, object]:
+    """Return the topics of a file, and its entry ``boot_time_utc_us`` or None."""
     try:
         from pyulog import ULog
     except ImportError as error:
@@ -63,17 +66,20 @@ def _load(path: Path, report: ReadReport) -> Topics:
         raise LogError(path, None, what) from error
     if log.file_corruption:
         report.note(f"{path.name}: parts of the file are damaged, and their messages are missing.")
-    return {data.name: data.data for data in log.data_list if data.multi_id == 0 and "timestamp" in data.data}
+    topics = {data.name: data.data for data in log.data_list if data.multi_id == 0 and "timestamp" in data.data}
+    return topics, log.msg_info_dict.get("boot_time_utc_us")
 
 
-def _unix_offset_us(path: Path, topics: Topics) -> float:
-    """Return the Unix time at which the autopilot started, in microseconds. Raises LogError without GNSS time."""
+def _unix_offset_us(path: Path, topics: Topics, boot_time_us: object) -> float:
+    """Return the Unix time at which the autopilot started, in microseconds. Raises LogError if it is unknown."""
     for fields in (topics[name] for name in _GNSS if "time_utc_usec" in topics.get(name, ())):
         utc = fields["time_utc_usec"].astype(float)
         offsets = utc - fields["timestamp"].astype(float) - fields.get("timestamp_time_relative", 0)
         if np.any(utc > 0):
             return float(np.rint(np.median(offsets[utc > 0])))
-    what = "the other files are in Unix time, but this log has no GNSS time"
+    if isinstance(boot_time_us, int) and boot_time_us > _EARLIEST_BOOT_US:
+        return float(boot_time_us)
+    what = "the other files are in Unix time, but this log has no GNSS time and no valid `boot_time_utc_us`"
     raise LogError(path, None, f"{what}; give their timestamps in seconds since the autopilot started")
 
 

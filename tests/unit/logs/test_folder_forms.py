@@ -242,3 +242,15 @@ def test_sessions_on_different_days_are_one_log(tmp_path: Path) -> None:
 def test_only_bags_can_be_combined(tmp_path: Path) -> None:
     with pytest.raises(LogError, match="only bags can be combined"):
         formats.read([save(tmp_path / "a", CLEAN), save(tmp_path / "b", CLEAN)])
+
+
+@pytest.mark.parametrize(
+    "name", ["odometry_{robot}_{part}.csv", "{robot}-odom-part{part}.csv", "{part}_{robot}_odom.csv"]
+)
+@pytest.mark.parametrize("robots", [("r1", "r2"), ("ugv_1", "ugv_2")])
+def test_parts_of_odometry_belong_to_the_robots_of_the_ranges(tmp_path: Path, name: str, robots: tuple) -> None:
+    (tmp_path / "ranges.csv").write_text(f"t,from,to,range\n1.5,{','.join(robots)},3\n")
+    for robot in robots:
+        for part in (1, 2):
+            (tmp_path / name.format(robot=robot, part=part)).write_text(f"t,v,omega\n{part},1,0\n{part}.5,1,0\n")
+    assert formats.read(tmp_path).rows == dict.fromkeys(robots, 4)

@@ -159,3 +159,58 @@ def test_an_unusable_ulog_file_is_refused(tmp_path: Path, content: bytes, clock:
     pytest.importorskip("pyulog")
     with pytest.raises(LogError, match=f"uav1.ulg: .*{message}"):
         read(tmp_path, {"uav1.ulg": content}, clock)
+
+
+SURVEYED = {"team.yaml": b"beacons: {a1: [0, 0], a2: [9, 0], a3: [0, 9]}"}
+INVALID: Fields = {**LOCAL, "xy_valid": 0 * ONES}
+
+
+@pytest.mark.parametrize("stated", [{}, {"delta_z": -3.0 * ONES}])
+def test_a_reset_of_the_height_is_no_climb(tmp_path: Path, stated: Fields) -> None:
+    is_later = np.arange(COUNT) >= 10
+    reset = {"z": DOWN - 3 * is_later, "z_reset_counter": np.where(is_later, 0, 255), **stated}
+    assert_flight(read(tmp_path, {"odometry_uav1.csv": table({**LOCAL, **reset})}))
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "reason"),
+    [
+        ("flight.ulg", ulog(vehicle_local_position=LOCAL), "not that of a radio"),
+        ("uav1.ulg", ulog(vehicle_local_position=INVALID), "invalid"),
+        ("uav1.ulg", b"damaged", "cannot be read"),
+    ],
+    ids=["other name", "invalid", "damaged"],
+)
+def test_an_unusable_ulog_file_leaves_a_log_of_tags(tmp_path: Path, name: str, content: bytes, reason: str) -> None:
+    pytest.importorskip("pyulog")
+    log = read(tmp_path, SURVEYED | {name: content})
+    assert log.settings().tags == {"uav1"}
+    assert reason in log.unread[name]
+
+
+def test_invalid_positions_are_named(tmp_path: Path) -> None:
+    with pytest.raises(LogError, match="marks its positions as invalid"):
+        read(tmp_path, {"odometry_uav1.csv": table(INVALID)})
+
+
+def test_each_vehicle_gets_its_own_best_file(tmp_path: Path) -> None:
+    pytest.importorskip("pyulog")
+    files = {
+        "ranges.csv": b"t,from,to,range\n31,uav1,uav2,3\n31,uav1,uav3,4\n",
+        "uav1.ulg": b"",
+        "uav1_vehicle_local_position_0.csv": table(LOCAL),
+        "uav1_vehicle_visual_odometry_0.csv": table({**ODOMETRY, "pose_frame": ONES}),
+        "uav1_estimator_odometry_1.csv": table({**ODOMETRY, "pose_frame": ONES}),
+        "uav2.ulg": ulog(vehicle_local_position=LOCAL),
+        "odometry_uav3.csv": table(LOCAL),
+    }
+    log = read(tmp_path, files)
+    assert log.rows == dict.fromkeys(("uav1", "uav2", "uav3"), COUNT)
+    assert log.unread == {"uav1.ulg": "uav1_vehicle_local_position_0.csv is read instead"}
+
+
+def test_the_boot_time_stands_in_for_gnss_time(tmp_path: Path) -> None:
+    pytest.importorskip("pyulog")
+    key = b"uint64_t boot_time_utc_us"
+    entry = struct.pack("<HBB", len(key) + 9, ord("I"), len(key)) + key + struct.pack("<Q", 10**6 * UNIX_S)
+    assert_flight(read(tmp_path, {"uav1.ulg": ulog(vehicle_local_position=LOCAL) + entry}, UNIX_S), UNIX_S)
