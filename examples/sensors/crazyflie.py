@@ -34,9 +34,45 @@ STATE = ("stateEstimate.x", "stateEstimate.y", "stateEstimate.z", "stateEstimate
 PERIOD_MS = 50
 VARIABLES_PER_BLOCK = LogConfig.MAX_LEN // 4
 METERS_PER_UNIT = {"m": 1.0, "cm": 0.01, "mm": 0.001}
+CLOCK_WRAP_MS = 2**24
+"""A log packet has 24 bits for its timestamp, which wraps after 4.7 hours."""
+CLOCK_DRIFT = 1e-4
+"""The drone's clock may be slower than the computer's by this fraction."""
+RESTART_S, CLOCK_STEP_S = 1.0, 0.05
+"""Larger jumps of the drone's clock and of the computer's clock are no jitter."""
 
 Sample = tuple[int, dict[str, float], LogConfig]
 """A Crazyflie log sample: the milliseconds since the drone started, the values of one log block, and that block."""
+
+
+class DroneClock:
+    """Converts the drone's timestamps to a steady clock of the computer."""
+
+    def __init__(self) -> None:
+        self.has_restarted = False
+        """Whether the latest timestamp does not continue the one before it."""
+        self._uptime_ms = 0
+        self._stamp = inf
+
+    def convert(self, uptime_ms: int, arrival: float) -> float:
+        """Return the time of a sample in seconds, given the time of its arrival."""
+        elapsed = remainder(uptime_ms - self._uptime_ms, CLOCK_WRAP_MS) / 1000
+        expected = self._stamp + elapsed * (1 + CLOCK_DRIFT)
+        self.has_restarted = elapsed < -RESTART_S or expected > arrival + RESTART_S
+        # No sample arrives before it is taken, so those with the shortest delay set the clock.
+        self._stamp = arrival if self.has_restarted else min(expected, arrival)
+        self._uptime_ms = uptime_ms
+        return self._stamp
+
+
+def in_unix_time(lines: Iterable[Line]) -> Iterator[Line]:
+    """Move timestamps from the monotonic clock to the computer's clock, which NTP may set at any time."""
+    offset = inf
+    for line in lines:
+        # Reading two clocks jitters, and consecutive odometry steps must share their timestamps exactly.
+        if abs((latest := time.time() - time.monotonic()) - offset) > CLOCK_STEP_S:
+            offset = latest
+        yield line | {key: t + offset for key in ("stamp", "start", "end") if isinstance(t := line.get(key), float)}
 
 
 def log_blocks(range_variables: list[str]) -> list[LogConfig]:
@@ -51,14 +87,15 @@ def log_blocks(range_variables: list[str]) -> list[LogConfig]:
 
 
 def measurements(
-    samples: Iterable[Sample], peers: Mapping[str, str], scale: float = 1.0, clock: Callable[[], float] = time.time
+    samples: Iterable[Sample], peers: Mapping[str, str], scale: float = 1.0, clock: Callable[[], float] = time.monotonic
 ) -> Iterator[Line]:
-    """Convert log samples to measurements. ``scale`` converts ranges to meters."""
-    clock_offset, previous, previous_stamp = inf, dict[str, float](), 0.0
+    """Convert log samples to measurements on a ``clock`` that is never set. ``scale`` converts ranges to meters."""
+    previous, previous_stamp = dict[str, float](), -inf
+    drone_clock = DroneClock()
     for uptime_ms, values, _ in samples:
-        # The sample with the shortest delay gives the best estimate of the offset between the two clocks.
-        clock_offset = min(clock_offset, clock() - uptime_ms / 1000)
-        stamp = uptime_ms / 1000 + clock_offset
+        stamp = drone_clock.convert(uptime_ms, clock())
+        if drone_clock.has_restarted:
+            previous.clear()
         for variable, value in values.items():
             # The firmware repeats the latest range until it measures a new one.
             if variable in peers and value > 0 and value != previous.get(variable):
@@ -88,7 +125,8 @@ def main() -> None:
     crtp.init_drivers()
     try:
         with SyncCrazyflie(options.source, Crazyflie()) as drone, SyncLogger(drone, log_blocks(list(peers))) as samples:
-            send(measurements(samples, peers, METERS_PER_UNIT[options.unit]), options.antenna, options.sender)
+            lines = measurements(samples, peers, METERS_PER_UNIT[options.unit])
+            send(in_unix_time(lines), options.antenna, options.sender)
     except KeyError as error:
         sys.exit(f"The firmware lacks a log variable ({error.args[0]}). cfclient's Log TOC tab lists the variables.")
     sys.exit("The connection to the Crazyflie was lost.")

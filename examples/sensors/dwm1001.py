@@ -23,7 +23,7 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
-from feeder import Line, LineReader, find_peer, make_parser, open_serial, parse_arguments, range_line, send, warn_once
+from feeder import Line, LineReader, find_peer, make_parser, parse_arguments, range_line, read_serial, send, warn_once
 
 if TYPE_CHECKING:
     from serial import Serial
@@ -106,8 +106,8 @@ def main() -> None:
     parser = make_parser(__doc__, "The serial port, such as /dev/ttyACM0.")
     parser.add_argument("--tlv", action="store_true", help="Use the binary interface instead of the shell.")
     options, peers = parse_arguments(parser, lambda address: f"{int(address, 16) & 0xFFFF:04x}")
-    with open_serial(options.source) as port:
-        send((tlv_measurements if options.tlv else shell_measurements)(port, peers), options.antenna, options.sender)
+    read = tlv_measurements if options.tlv else shell_measurements
+    send(read_serial(options.source, lambda port: read(port, peers)), options.antenna, options.sender)
 
 
 if __name__ == "__main__":

@@ -22,7 +22,7 @@ from collections.abc import Iterator, Mapping
 from itertools import cycle
 from typing import TYPE_CHECKING
 
-from feeder import Line, LineReader, make_parser, open_serial, parse_arguments, range_line, rssi_line, send, warn_once
+from feeder import Line, LineReader, make_parser, parse_arguments, range_line, read_serial, rssi_line, send, warn_once
 
 if TYPE_CHECKING:
     from serial import Serial
@@ -71,8 +71,7 @@ def read_session(reader: LineReader, command: str, peer: str) -> Iterator[Line]:
 
 def main() -> None:
     options, peers = parse_arguments(make_parser(__doc__, "The serial port, such as /dev/ttyUSB0."))
-    with open_serial(options.source) as port:
-        send(measurements(port, peers), options.antenna, options.sender)
+    send(read_serial(options.source, lambda port: measurements(port, peers)), options.antenna, options.sender)
 
 
 if __name__ == "__main__":

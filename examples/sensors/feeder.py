@@ -11,8 +11,10 @@ import argparse
 import json
 import os
 import sys
+import termios
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from functools import cache
 from math import remainder, tau
 from pathlib import Path
@@ -26,6 +28,7 @@ Line = dict[str, object]
 PEER_HELP = "A peer's radio ID and its name in the team file. Write ID=ROBOT:ANTENNA if the peer has several antennas."
 READ_TIMEOUT_S = 0.05
 """A read from a serial port returns after this time, so that a silent device cannot block a recipe."""
+REOPEN_PERIOD_S = 0.5
 
 
 def make_parser(description: str | None, source_help: str) -> argparse.ArgumentParser:
@@ -81,17 +84,43 @@ def find_peer(peers: Mapping[str, str], radio_id: str) -> str | None:
 
 
 def open_serial(path: str, baud: int = 115200) -> Serial:
-    """Open a serial port for this process alone, or exit with an explanation."""
+    """Open a serial port for this process alone. Raises OSError if the device is missing or busy."""
     try:
         import serial
     except ImportError:
-        sys.exit("This recipe needs pyserial. Install it with: pip install pyserial")
+        sys.exit('This recipe needs pyserial. Run `pip install ".[radios]"` in the source folder.')
     if path == "-" or Path(path).is_file():
         sys.exit(f"{path} is not a serial port. A recipe reads a live device, such as /dev/ttyUSB0.")
+    return serial.Serial(path, baud, timeout=READ_TIMEOUT_S, exclusive=True)
+
+
+def read_serial(path: str, read: Callable[[Serial], Iterable[Line]], baud: int = 115200) -> Iterator[Line]:
+    """Yield what ``read`` finds on a serial port. If the device disappears, wait for it and call ``read`` again.
+
+    Exits with an explanation if the port cannot be opened the first time, because its path may be wrong.
+    """
     try:
-        return serial.Serial(path, baud, timeout=READ_TIMEOUT_S, exclusive=True)
-    except serial.SerialException as error:
+        port = open_serial(path, baud)
+    except OSError as error:
         sys.exit(f"Cannot open {path}: {error}. Check the cable, and that your user is in the group dialout.")
+    while True:
+        try:
+            with port:
+                yield from read(port)
+            return
+        except (OSError, termios.error) as error:
+            advice = "A path under /dev/serial/by-id stays the same when it does."
+            print(f"Lost {path} ({error}). Waiting for the device to return. {advice}", file=sys.stderr, flush=True)
+        port = reopen_serial(path, baud)
+        print(f"{path} is open again.", file=sys.stderr, flush=True)
+
+
+def reopen_serial(path: str, baud: int) -> Serial:
+    """Wait until a serial port can be opened, and return it."""
+    while True:
+        time.sleep(REOPEN_PERIOD_S)
+        with suppress(OSError, termios.error):
+            return open_serial(path, baud)
 
 
 class LineReader:

@@ -28,9 +28,9 @@ from feeder import (
     bearing_line,
     find_peer,
     make_parser,
-    open_serial,
     parse_arguments,
     range_line,
+    read_serial,
     rssi_line,
     send,
     warn_once,
@@ -99,8 +99,10 @@ def main() -> None:
     parser.add_argument("--baud", type=int, default=921600, help="The baud rate set in NAssistant (default: 921600).")
     add_angle_options(parser)
     options, peers = parse_arguments(parser, normalize_id)
-    with open_serial(options.source, options.baud) as port:
-        send(measurements(port, peers, is_clockwise=options.clockwise), options.antenna, options.sender)
+    lines = read_serial(
+        options.source, lambda port: measurements(port, peers, is_clockwise=options.clockwise), options.baud
+    )
+    send(lines, options.antenna, options.sender)
 
 
 if __name__ == "__main__":

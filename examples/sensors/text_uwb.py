@@ -49,6 +49,7 @@ import time
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import count
 from math import inf, isfinite, nan, pi
+from typing import TYPE_CHECKING
 
 from feeder import (
     Line,
@@ -57,12 +58,15 @@ from feeder import (
     bearing_line,
     find_peer,
     make_parser,
-    open_serial,
     parse_arguments,
     range_line,
+    read_serial,
     send,
     warn_once,
 )
+
+if TYPE_CHECKING:
+    from serial import Serial
 
 PRESETS = {
     "arduino-dw1000": (r"from: (?P<id>(?:0[xX])?[0-9A-Fa-f]{1,4})\s+Range: (?P<range>\S+) m\b", "m"),
@@ -182,11 +186,13 @@ def main() -> None:
     if options.tag and (options.sender or "tag" not in re.compile(pattern).groupindex):
         parser.error("--tag needs a preset or pattern with the group `tag`, and no --from. For one tag, use --from.")
     angle_scale = RADIANS[options.angle_unit] * (-1.0 if options.clockwise else 1.0)
-    with open_serial(options.source, options.baud) as port:
+
+    def read(port: Serial) -> Iterator[Line]:
         reader = LineReader(port, ends_at_return=True)
         lines = (reader.read(time.monotonic() + SILENCE_S) for _ in count())
-        found = measurements(lines, re.compile(pattern), options.unit or unit, peers, angle_scale, dict(options.tag))
-        send(found, options.antenna, options.sender)
+        return measurements(lines, re.compile(pattern), options.unit or unit, peers, angle_scale, dict(options.tag))
+
+    send(read_serial(options.source, read, options.baud), options.antenna, options.sender)
 
 
 if __name__ == "__main__":

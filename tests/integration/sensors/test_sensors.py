@@ -10,6 +10,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterable, Iterator
+from contextlib import closing
 from itertools import islice
 from math import radians
 from pathlib import Path
@@ -141,7 +142,7 @@ def test_a_recipe_names_the_antennas_of_a_range(recipe: Any, capfd: Any) -> None
 def test_a_file_is_not_taken_for_a_port_with_a_loose_cable(recipe: Any) -> None:
     pytest.importorskip("serial")
     with pytest.raises(SystemExit, match="is not a serial port"):
-        recipe("text_uwb").open_serial(__file__)
+        recipe("feeder").open_serial(__file__)
 
 
 @pytest.mark.parametrize("end", [b"\r\n", b"\n", b"\r"])
@@ -165,7 +166,7 @@ def test_text_recipe_reads_a_serial_port_by_a_pattern(end: bytes) -> None:
 def test_esp32_assigns_ranges_to_the_right_robot_after_a_failed_session(recipe: Any, outcome: str | None) -> None:
     pytest.importorskip("serial")
     esp32 = recipe("esp32", SESSION_TIMEOUT_S=0.5 if outcome == "is late" else 60.0)
-    with Esp32({"Robot 3": 5.07, "Robot2": outcome}) as board, esp32.open_serial(board.path) as port:
+    with Esp32({"Robot 3": 5.07, "Robot2": outcome}) as board, recipe("feeder").open_serial(board.path) as port:
         lines = esp32.measurements(port, {"Robot2": "r2", "Robot 3": "r3"})
         assert first(4, lines) == [("r3", -41.0), ("r3", 5.07)] * 2
 
@@ -174,7 +175,7 @@ def test_esp32_assigns_ranges_to_the_right_robot_after_a_failed_session(recipe: 
 def test_dwm1001_shell_reports_ranges_from_any_state(recipe: Any, in_shell: bool, is_streaming: bool) -> None:
     pytest.importorskip("serial")
     dwm = recipe("dwm1001", SHELL_START_S=0.1, SILENCE_S=0.3)
-    with Dwm1001(in_shell=in_shell, is_streaming=is_streaming) as tag, dwm.open_serial(tag.path) as port:
+    with Dwm1001(in_shell=in_shell, is_streaming=is_streaming) as tag, recipe("feeder").open_serial(tag.path) as port:
         lines = dwm.shell_measurements(port, {"1151": "r2", "0ca8": "r3"})
         assert first(20, lines) == [("r2", 6.44), ("r3", 6.5)] * 10
         tag.is_streaming = tag.in_shell = False  # The module resets.
@@ -185,7 +186,7 @@ def test_dwm1001_shell_reports_ranges_from_any_state(recipe: Any, in_shell: bool
 def test_dwm1001_binary_interface_skips_repeated_results(recipe: Any, in_shell: bool) -> None:
     pytest.importorskip("serial")
     dwm = recipe("dwm1001", SHELL_START_S=0.1, POLL_PERIOD_S=0.0)
-    with Dwm1001(in_shell=in_shell, is_streaming=in_shell) as tag, dwm.open_serial(tag.path) as port:
+    with Dwm1001(in_shell=in_shell, is_streaming=in_shell) as tag, recipe("feeder").open_serial(tag.path) as port:
         port.timeout = 5.0  # The mock may answer slowly on a busy machine.
         assert first(3, dwm.tlv_measurements(port, {"1151": "r2"})) == [("r2", 6.44), ("r2", 6.45), ("r2", 6.46)]
 
@@ -198,7 +199,7 @@ def test_linktrack_separates_roles_and_skips_damaged_frames(recipe: Any, frame_t
     damaged = bytearray(node_frame(frame_type, [(0, 1, 1000)]))
     damaged[-1] ^= 1
     peers = {linktrack.normalize_id("1"): "r2", linktrack.normalize_id("a1"): "r3"}
-    with LinkTrack(b"\x55\x05noise\x55" + damaged + good) as module, linktrack.open_serial(module.path) as port:
+    with LinkTrack(b"\x55\x05noise\x55" + damaged + good) as module, recipe("feeder").open_serial(module.path) as port:
         expected = [("r2", 2.345), ("r2", -79.0), ("r3", 70.0), ("r3", -79.0)]
         assert first(8, linktrack.measurements(port, peers)) == expected * 2
 
@@ -207,7 +208,7 @@ def test_linktrack_separates_roles_and_skips_damaged_frames(recipe: Any, frame_t
 def test_linktrack_reads_the_angles_of_an_aoa_module(recipe: Any, is_clockwise: bool) -> None:
     pytest.importorskip("serial")
     linktrack = recipe("linktrack")
-    with LinkTrack(node_frame(7, [(2, 1, 2345)])) as module, linktrack.open_serial(module.path) as port:
+    with LinkTrack(node_frame(7, [(2, 1, 2345)])) as module, recipe("feeder").open_serial(module.path) as port:
         found = first(3, linktrack.measurements(port, {"T1": "r2"}, is_clockwise=is_clockwise))
     assert [value for _, value in found] == pytest.approx([2.345, radians(30 if is_clockwise else -30), -79.0])
 
@@ -269,3 +270,55 @@ def test_local_forwards_every_line_in_order() -> None:
         while len(received) < len(lines) and time.monotonic() < until:
             time.sleep(0.01)
     assert received == lines
+
+
+def test_local_waits_for_an_agent_that_starts_later(recipe: Any, monkeypatch: Any, capsys: Any) -> None:
+    local = recipe("local", RETRY_PERIOD_S=0.0)
+    endpoint = f"tcp/127.0.0.1:{free_port()}"
+    config = zenoh.Config()
+    for key, value in {"mode": "peer", "listen/endpoints": [endpoint], "scouting/multicast/enabled": False}.items():
+        config.insert_json5(key, json.dumps(value))
+
+    def lines() -> Iterator[str]:
+        yield "early"
+        with zenoh.open(config):
+            yield "late"
+
+    with closing(lines()) as stdin:
+        monkeypatch.setattr(sys, "stdin", stdin)
+        session, waiting = local.wait_for_agent(endpoint)
+        session.close()
+    assert waiting == ["early", "late"]
+    assert "No agent answers" in capsys.readouterr().err
+
+
+def test_a_serial_port_is_reopened_after_a_dropout(recipe: Any, tmp_path: Path, capsys: Any) -> None:
+    pytest.importorskip("serial")
+    link = tmp_path / "radio"
+    feeder = recipe("feeder", REOPEN_PERIOD_S=0.01)
+    lines = feeder.read_serial(str(link), lambda port: recipe("linktrack").measurements(port, {"N1": "r2"}))
+    with closing(lines):
+        for meters in (2, 3):
+            with LinkTrack(node_frame(5, [(0, 1, 1000 * meters)])) as module:
+                link.symlink_to(module.path)
+                assert any(line.get("range") == meters for line in lines)
+                link.unlink()
+    assert "Waiting for the device" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("uptime", "step"), [(16_776.0, 0.0), (60.0, 45.0), (60.0, -3600.0)])
+def test_crazyflie_stays_on_the_clock_of_the_computer(recipe: Any, uptime: float, step: float) -> None:
+    pytest.importorskip("cflib")
+    now = 0.0
+    clocks = SimpleNamespace(monotonic=lambda: now, time=lambda: 1e9 + now + step * (now >= 2))
+    crazyflie = recipe("crazyflie", time=clocks)
+
+    def samples() -> Iterator[Any]:
+        nonlocal now
+        for k in range(81):
+            now = k / 20
+            yield round(1000 * (uptime + now)) % 2**24, dict.fromkeys(crazyflie.STATE, now), None
+
+    lines = crazyflie.in_unix_time(crazyflie.measurements(samples(), {}, clock=clocks.monotonic))
+    ages = [clocks.time() - line["start"] for line in lines if "start" in line]
+    assert ages == pytest.approx([0.05] * 80, abs=1e-4)
