@@ -47,6 +47,7 @@ from dgorl.estimator.times import (
     checkpoints_from,
     measurements_from,
 )
+from dgorl.extreme_priors import explain_divergence
 from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Measurement, RelativePose
 from dgorl.runtime.blas import one_blas_thread
 from dgorl.runtime.deferred import changed, defer
@@ -220,6 +221,10 @@ class Team:
 
     def view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         """Return the estimate in the frame of one robot, or of the world."""
+        with explain_divergence(self.configuration.priors):
+            return self._view(robot, state, now)
+
+    def _view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         if robot == WORLD:
             return view_from_world(self._among(state.members), state, now)
         estimate = RobotView(self._among(state.members), state, robot, now).estimate()

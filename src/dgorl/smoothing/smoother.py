@@ -28,6 +28,7 @@ from dgorl.estimator.store.segments import Trajectory
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import checkpoint_due
+from dgorl.extreme_priors import explain_divergence
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
 from dgorl.measurements import LONGEST, Measurement, known_at
@@ -37,7 +38,6 @@ from dgorl.smoothing.ambiguity import Rival, adopt_better, find_rivals
 from dgorl.smoothing.batch import Batch, Priors, optimize_batch
 from dgorl.smoothing.causal import CausalRun, Fault
 from dgorl.smoothing.estimates import GroupEstimates
-from dgorl.smoothing.extreme_priors import explain_divergence
 from dgorl.smoothing.graph import GraphBuilder
 from dgorl.smoothing.initial_guess import find_initial_guess
 from dgorl.smoothing.tuning import SMOOTHING

@@ -19,7 +19,7 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.model import build_model
 from dgorl.estimator.tracking.priors import Circumstances
 from dgorl.estimator.tracking.statistics import STATISTICS
-from dgorl.smoothing.extreme_priors import explain_divergence
+from dgorl.extreme_priors import explain_divergence
 from tests.support.teams import simulated
 
 SIGMAS = sorted({each.name for each in fields(Priors)} - {"path_loss_db"})
@@ -85,6 +85,17 @@ def test_extreme_priors_are_accepted_and_named_if_smoothing_diverges(sigma):
         list(dgorl.smooth(simulated(steps=24, sensors=("range",)), configuration, initial="known"))
     except ConfigurationError as error:
         if f"`priors.speed_scale` is {sigma:g}" not in str(error):
+            raise
+
+
+@pytest.mark.parametrize("name", ["speed_scale", "turn_scale"])
+def test_an_extreme_prior_is_named_if_a_replay_diverges(name, monkeypatch):
+    monkeypatch.delenv("DGORL_STRICT")
+    log = dgorl.simulate(dgorl.Scenario(robots=3, area=12, steps=40, sensors=("range",)))
+    try:
+        list(dgorl.localize(log, {"priors": {name: 1e12}}, initial="known", egos=["r1"]))
+    except ConfigurationError as error:
+        if f"`priors.{name}` is 1e+12" not in str(error):
             raise
 
 

@@ -1,4 +1,4 @@
-"""Reports a numerical failure of smoothing as a configuration error if extreme priors explain it."""
+"""Reports a numerical failure of the estimator as a configuration error if extreme priors explain it."""
 
 from __future__ import annotations
 
@@ -32,6 +32,6 @@ def explain_divergence(priors: Priors) -> Iterator[None]:
         if not extreme or isinstance(error, DgorlError):
             raise
         raise ConfigurationError(
-            f"smoothing diverges on this log with extreme priors: {', '.join(extreme)}; "
+            f"the estimate diverges on these data with extreme priors: {', '.join(extreme)}; "
             "leave them out, or give values near the defaults that `dgorl config` prints"
         ) from error
