@@ -100,7 +100,8 @@ def advise_among_anchors(name: str, reason: Reason) -> str:
     """Return the advice for a tag in the world frame, where no robot could drive or add antennas."""
     if reason.code in _WITH_OWN_ADVICE:
         return reason.remedy
-    return f"let three anchors that are not on one line measure {name}, and check their entries under `beacons`"
+    measure = f"let three anchors that are not on one line measure {name} at a rate of at least 0.5 Hz each"
+    return f"{measure}; if they do, check their entries under `beacons`"
 
 
 def explain_unfound_tags(
