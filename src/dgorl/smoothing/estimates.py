@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import se2
+from dgorl.configuration import StatusLimits
 from dgorl.estimate import Edge, LinkState, OptimizedGraph, PeerEstimate, PeerHypothesis, ReasonCode, Status
 from dgorl.estimator.expansion.hypotheses import probabilities
 from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
@@ -62,6 +63,11 @@ class GroupEstimates:
                 parts.setdefault(piece.key.robot, []).append(rows[~self._is_misfit[each.rows]])
         joined = {robot: np.concatenate(rows) for robot, rows in parts.items()}
         return {robot: rows[np.unique(rows[:, 0], return_index=True)[1]] for robot, rows in joined.items() if len(rows)}
+
+    @property
+    def limits(self) -> StatusLimits:
+        """The uncertainty up to which a pose counts as tracked."""
+        return self._configuration.status
 
     def beacons(self) -> dict[str, Array]:
         """Return the position (2,) of each beacon."""

@@ -40,6 +40,7 @@ from dgorl.smoothing.causal import CausalRun, Fault
 from dgorl.smoothing.estimates import GroupEstimates
 from dgorl.smoothing.graph import GraphBuilder
 from dgorl.smoothing.initial_guess import find_initial_guess
+from dgorl.smoothing.team_poses import with_team_pose
 from dgorl.smoothing.tuning import SMOOTHING
 
 
@@ -75,9 +76,11 @@ class Smoothed:
 
     def __iter__(self) -> Iterator[Tick]:
         for update, tick in enumerate(self.live):
-            yield Tick(
-                tick.stamp, {ego: self._estimate(each, update) for ego, each in tick.estimates.items()}, tick.cpu_s
-            )
+            smoothed = {ego: self._estimate(each, update) for ego, each in tick.estimates.items()}
+            if self._groups:
+                limits = self._groups[0].limits
+                smoothed = {ego: with_team_pose(each, tick.estimates, limits) for ego, each in smoothed.items()}
+            yield Tick(tick.stamp, smoothed, tick.cpu_s)
 
     def _estimate(self, live: Estimate, update: int) -> Estimate:
         """Return a smoothed estimate. A peer that no group holds together with the ego keeps its live estimate."""
