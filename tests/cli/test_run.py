@@ -72,6 +72,15 @@ def test_the_supplied_settings_of_a_summary_repeat_its_run(dgorl, small, tmp_pat
     assert files(tmp_path / "again/relative") == files(tmp_path / "first/relative")
 
 
+def test_the_supplied_settings_keep_the_removal_of_an_entry(dgorl, small, tmp_path):
+    log = shutil.copytree(small, tmp_path / "log")
+    with (log / "team.yaml").open("a") as team:
+        team.write("devices: {r1: {range_offset: 1.0}, r2: {range_offset: 0.1}}\n")
+    (tmp_path / "settings.yaml").write_text("devices: {r1: null}")
+    done = dgorl("run", log, "--no-report", "--json", "--config", tmp_path / "settings.yaml", "--out", tmp_path / "out")
+    assert json.loads(done.stdout)["supplied_settings"]["devices"] == {"r1": None, "r2": {"range_offset": 0.1}}
+
+
 def test_with_json_stdout_holds_only_the_summary(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     done = dgorl("run", small, "--out", tmp_path, "--json", "--no-report", "--ego", "r2", "--ego", "r3")
     summary = json.loads(done.stdout)

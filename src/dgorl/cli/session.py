@@ -256,7 +256,9 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
         if session.may_have_mistakes and session.estimator in OURS and _is_poor(records, configuration):
             about["diagnosis"] = _diagnose(session.log, configuration)
         with show_activity("writing results", errors):
-            summary = output.write(records, configuration, about, folder, count_recorded(log.measurements))
+            summary = output.write(
+                records, configuration, about, folder, count_recorded(log.measurements), session.log.settings()
+            )
             if session.with_report:
                 figures = draw_figures(records, configuration, folder, errors)
                 shown_summary = {**summary, "title": session.title, "obstacles": session.obstacles}

@@ -20,7 +20,7 @@ import msgspec
 import numpy as np
 
 import dgorl
-from dgorl.configuration import Configuration, supplied_settings
+from dgorl.configuration import Configuration, find_removals, overlay, supplied_settings
 from dgorl.errors import DgorlError
 from dgorl.estimate import TeamCalibration, TeamFormation, TeamPose
 from dgorl.evaluation.exchanges import summarize_exchanges
@@ -56,13 +56,14 @@ def write(
     about: Mapping[str, Any],
     directory: Path,
     recorded: Mapping[Link, int] | None = None,
+    base: Configuration | None = None,
 ) -> dict[str, Any]:
     """Write summary.json and all CSV and TUM files into a directory, and return the summary.
 
     Existing files are overwritten, so commands pass the staging folder of :func:`dgorl.io.output_files.output_folder`.
     ``about`` holds the first entries of the summary, such as ``log``, ``robots`` and ``initial``. ``recorded`` holds
-    the number of measurements that the log has for each link. Raises DgorlError if a robot's name is not a valid file
-    name.
+    the number of measurements that the log has for each link, and ``base`` the log's own settings.
+    Raises DgorlError if a robot's name is not a valid file name.
     """
     make_folder(directory)
     heights = any(record.height is not None for record in records.pairs.values())
@@ -87,6 +88,8 @@ def write(
     if link_rows:
         write_lines(directory / "links.csv", links_lines(link_rows))
     calibration = as_rows(records.calibrations[-1]) if records.calibrations else []
+    supplied = supplied_settings(configuration)
+    removals = {} if base is None else find_removals(supplied_settings(base), supplied)
     summary = {
         **about,
         **summarize(records),
@@ -101,7 +104,7 @@ def write(
         **_distribution(records, configuration),
         "process": {"cpu_s": time.process_time(), "peak_rss_mb": peak_rss_mb()},
         "configuration": as_dict(configuration),
-        "supplied_settings": supplied_settings(configuration),
+        "supplied_settings": overlay(supplied, removals),
         "versions": versions(),
     }
     text = json.dumps(summary, indent=2, ensure_ascii=False, allow_nan=False)

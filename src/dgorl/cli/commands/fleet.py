@@ -186,7 +186,7 @@ def _write_results(
     about = describe_input(fleet.log, fleet.configuration, options.initial)
     about |= {"traffic": results.traffic_of(fleet, reports), "checks": results.as_summary(checks)}
     with output_folder(options.out, RESULTS, earlier=unrecorded_results) as folder:
-        summary = output.write(records, fleet.configuration, about, folder)
+        summary = output.write(records, fleet.configuration, about, folder, base=fleet.log.settings())
         final = json.dumps(results.final_of(fleet, checks), ensure_ascii=False, allow_nan=False)
         (folder / "final.json").write_text(final + "\n", encoding="utf-8")
         if not options.no_report:
