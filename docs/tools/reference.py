@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import dataclasses
 import inspect
 import json
@@ -10,7 +9,6 @@ import re
 import textwrap
 from collections.abc import Iterator, Mapping
 from importlib import import_module
-from itertools import pairwise
 from pathlib import Path
 from types import UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_type_hints
@@ -21,6 +19,7 @@ import dgorl
 from dgorl.cli.main import COMMANDS, EXIT_CODES
 from dgorl.configuration import Configuration
 from dgorl.io.text import as_dict
+from dgorl.runtime.field_docs import FIELDS_HEADING, field_docstrings
 
 MIN_SHARED_OPTIONS = 6
 RUN_OPTIONS = re.compile(
@@ -39,18 +38,6 @@ Import these names from `dgorl`. [Use DGORL from Python](../how-to/python.md) ha
 """
 VALUE_MODULES = {"WORLD": "dgorl.measurements", "Measurement": "dgorl.measurements", "__version__": "dgorl"}
 """The modules of the public names that do not record where they are defined."""
-
-
-def field_docstrings(cls: type) -> dict[str, str]:
-    """Return the docstring below each field of a dataclass, including inherited fields."""
-    found = {}
-    for base in reversed(cls.__mro__[:-1]):
-        (definition,) = ast.parse(textwrap.dedent(inspect.getsource(base))).body
-        assert isinstance(definition, ast.ClassDef)
-        for field, below in pairwise(definition.body):
-            if isinstance(field, ast.AnnAssign) and isinstance(below, ast.Expr):
-                found[ast.unparse(field.target)] = ast.literal_eval(below.value)
-    return found
 
 
 def unwrap(hint: Any) -> tuple[Any, tuple[Any, ...]]:
@@ -176,7 +163,7 @@ def settings_section() -> str:
     for field in dataclasses.fields(defaults):
         section = getattr(defaults, field.name)
         if dataclasses.is_dataclass(section):
-            lines += ["", f"### {field.name}", "", prose(section.__doc__ or ""), ""]
+            lines += ["", f"### {field.name}", "", prose((section.__doc__ or "").partition(FIELDS_HEADING)[0]), ""]
             lines += setting_rows(section, f"{field.name}.")
     return "\n".join(lines) + "\n"
 

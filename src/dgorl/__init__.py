@@ -181,6 +181,10 @@ def __getattr__(name: str) -> Any:
     if name == "se2":
         return import_module("dgorl.se2")
     value = getattr(import_module(f"dgorl.{_ELSEWHERE.get(name, _REST)}"), name)
+    if isinstance(value, type):
+        from dgorl.runtime.field_docs import document_fields
+
+        document_fields(value)
     globals()[name] = value
     return value
 

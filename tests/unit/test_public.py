@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 import json
 import pickle
+import pydoc
 import subprocess
 import sys
 from collections.abc import Callable
@@ -241,3 +242,8 @@ def test_type_errors_name_the_expected_argument(log: dgorl.Log, ticks: list[dgor
     for function, given, message in wrong:
         with pytest.raises(TypeError, match=message):
             function(given)
+
+
+def test_help_explains_the_fields() -> None:
+    assert "Standard deviation of the offset of bearings" in pydoc.render_doc(dgorl.Priors)
+    assert "Counts the discontinuities" in pydoc.render_doc(dgorl.PeerEstimate)

@@ -11,10 +11,10 @@ from rich.table import Table
 
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.settings import interval_text, value_text
-from dgorl.cli.commands.config import field_docstrings
 from dgorl.cli.terminal import plain_text
 from dgorl.configuration import Configuration
 from dgorl.evaluation.sensors import NOISE
+from dgorl.runtime.field_docs import field_docstrings
 from dgorl.sensing.kinds import KINDS
 
 ROWS = 30

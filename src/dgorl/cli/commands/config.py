@@ -8,7 +8,6 @@ Examples:
 
 from __future__ import annotations
 
-import ast
 import dataclasses
 import inspect
 import json
@@ -19,6 +18,7 @@ from typing import Any
 
 from dgorl.configuration import Configuration
 from dgorl.io.text import as_dict
+from dgorl.runtime.field_docs import field_docstrings
 
 LINE_WIDTH = 100
 HEADER = """\
@@ -59,17 +59,6 @@ def template_lines(settings: Any, indent: str = "") -> Iterator[str]:
         else:
             yield from _description_lines(descriptions.get(field.name, ""), indent)
             yield f"{indent}# {field.name}: {json.dumps(as_dict(value), ensure_ascii=False)}"  # JSON is valid YAML.
-
-
-def field_docstrings(settings_class: type) -> dict[str, str]:
-    """Return the docstring that follows each field in the source code of a dataclass."""
-    (definition,) = ast.parse(textwrap.dedent(inspect.getsource(settings_class))).body
-    assert isinstance(definition, ast.ClassDef)
-    found = {}
-    for field, below in zip(definition.body, definition.body[1:], strict=False):
-        if isinstance(field, ast.AnnAssign) and isinstance(below, ast.Expr):
-            found[ast.unparse(field.target)] = ast.literal_eval(below.value)
-    return found
 
 
 def _description_lines(text: str, indent: str) -> list[str]:
