@@ -21,6 +21,7 @@ from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.findings import Finding, Level, note, ok, problem, warning
 from dgorl.diagnostics.multilateration import Fit, Mask, Rounds, collect_rounds
 from dgorl.diagnostics.repairs.streams import Link, height_gap, split_into_links
+from dgorl.diagnostics.tag_ranges import check_tag_ranges
 from dgorl.errors import ConfigurationError
 from dgorl.estimate import ReasonCode, Status
 from dgorl.estimator.sensors.height import Heights, heights_of
@@ -56,6 +57,10 @@ _USUAL_EXCESS_M = 1.2
 """A body or a wall lengthens a range by up to this much."""
 _FIT_SIGMAS, _MOST_MISFITS = 3.0, 0.4
 """A range fits within this many σ. The survey is doubted if a larger share of the rounds has no three that fit."""
+_MOST_OUTLIERS = 0.3
+"""More ranges that do not fit are reported. A body that always blocks one of four anchors spoils fewer."""
+_LEAST_PERIOD_S, _SOUND_SHARE = 10.0, 0.1
+"""A misfit of this length is examined by itself. The best rounds, of this share, show how well the rest fits."""
 _PROOF_S, _PROOF_TAGS, _SETTLING_S, _LEAST_LOCATED = 60.0, 4, 7.0, 0.7
 """The proof replays this time of this many tags. After the first seconds, this share must be located."""
 _SPEED_STEP_S, _SPEED_STEPS = 0.35, 3
@@ -68,6 +73,7 @@ class _Mistake(Enum):
     POSITION_UNIT = auto()
     RANGE_UNIT = auto()
     SWAP = auto()
+    OFFSET = auto()
     EXCESS = auto()
     PLACE = auto()
 
@@ -92,7 +98,7 @@ class _Claim(NamedTuple):
 
 @one_blas_thread
 def check_anchors(log: Log, configuration: Configuration, *, proves: bool = True) -> list[Finding]:
-    """Report anchors whose positions contradict the ranges of tags, and tags that exceed their top speed.
+    """Report anchors whose positions contradict the ranges of tags, poor ranges, and tags that are too fast.
 
     The log's corrections must have been applied. Without ``proves``, nothing is replayed and no finding has settings.
     """
@@ -104,12 +110,16 @@ def check_anchors(log: Log, configuration: Configuration, *, proves: bool = True
     rounds, claims, is_in_meters = collect_rounds(links, heights, configuration), [], True
     if rounds is not None and len(rounds.stamps) >= _LEAST_ROUNDS:
         finding, repair = _judge_survey(rounds, configuration)
+        if repair is None or _spoils_rounds(repair, rounds):
+            finding = _judge_worst_period(rounds, configuration) or finding
         changed = _rounds_of(rounds, repair.anchors if repair else ())
         since = float(rounds.stamps[changed].min())
         used = [rounds.tags[k] for k in np.flatnonzero(changed & (rounds.stamps < since + _PROOF_S))]
         claims.append(_Claim(finding, used, since))
         is_in_meters = repair is None or repair.mistake is not _Mistake.RANGE_UNIT
-    claims += _find_fast_tags(links, heights, configuration) if is_in_meters else ()
+    if is_in_meters:
+        claims += (_Claim(finding, (), 0.0) for finding in check_tag_ranges(links, configuration))
+        claims += _find_fast_tags(links, heights, configuration)
     if not proves:
         return [replace(claim.finding, settings={}) for claim in claims]
     for claim in claims:  # One mistake that remains would spoil the proof of another.
@@ -146,7 +156,43 @@ def _judge_survey(rounds: Rounds, configuration: Configuration) -> tuple[Finding
         what = f"the ranges of the tags do not fit the positions of the anchors {brief(', '.join(doubted))}"
         advice = "no single mistake explains that; check their names, positions and heights, and look for obstacles"
         return warning(AREA, what, advice), None
+    if (share := np.mean(np.abs(given.residuals[rounds.is_measured]) > _FIT_SIGMAS)) > _MOST_OUTLIERS:
+        what = f"{100 * share:.0f} % of the tags' ranges do not fit the others, as if obstacles or noise spoiled them"
+        advice = (
+            "tags may be lost, or lie outside their ellipses; give the anchors line of sight, or raise `ranging.sigma`"
+        )
+        return warning(AREA, what, advice), None
     return ok(AREA, "the ranges of the tags fit the positions of the anchors"), None
+
+
+def _spoils_rounds(repair: _Repair, rounds: Rounds) -> bool:
+    """Return whether the repair of some anchors makes many rounds worse, so that it may hold only for a period."""
+    return bool(repair.anchors and np.mean(repair.fit.costs - rounds.fit().costs > _LEAST_GAIN) > _SOUND_SHARE)
+
+
+def _judge_worst_period(rounds: Rounds, configuration: Configuration) -> Finding | None:
+    """Return the finding on an anchor that fits only a part of the log, as when it was moved. No setting fixes that."""
+    order = np.argsort(rounds.stamps, kind="stable")
+    costs = rounds.fit().costs[order]
+    # The worst period is the largest rise of this sum.
+    sums = np.append(0.0, np.cumsum(costs - np.quantile(costs, _SOUND_SHARE) - _LEAST_GAIN))
+    end = int(np.argmax(sums - np.minimum.accumulate(sums)))
+    start = int(np.argmin(sums[: end + 1]))
+    if not _LEAST_ROUNDS <= end - start <= len(order) - _LEAST_ROUNDS:
+        return None
+    period = rounds.take(order[start:end])
+    if np.ptp(period.stamps) < _LEAST_PERIOD_S or np.median(np.delete(costs, slice(start, end))) > _LEAST_GAIN:
+        return None
+    finding, repair = _judge_survey(period, configuration)
+    if finding.level in (Level.OK, Level.NOTE):
+        return None
+    is_passing = end <= len(order) - _LEAST_ROUNDS
+    if is_passing and (repair is None or (repair.mistake is _Mistake.EXCESS and repair.fit.excess > 0.0)):
+        return None  # Obstacles come and go.
+    what = f"from t = {period.stamps[0]:.0f} to {period.stamps[-1]:.0f} s, {finding.what}"
+    return warning(
+        AREA, what, "see whether an anchor was moved or blocked; if it was moved, measure it and split the log"
+    )
 
 
 def _rounds_of(rounds: Rounds, anchors: Collection[str]) -> Mask:
@@ -164,7 +210,7 @@ def _misfits(rounds: Rounds, fit: Fit) -> Mask:
 
 
 def _propose(rounds: Rounds, configuration: Configuration, suspects: Sequence[str]) -> Iterator[_Repair]:
-    """Yield the repairs of the units, and those that swap, lengthen or move the suspected anchors."""
+    """Yield the repairs of the units and the offset, and those that swap, lengthen or move the suspected anchors."""
     stated = {name: (*at, antennas_of(configuration, name)[""][2]) for name, at in configuration.beacons.items() if at}
     size = 3 if any(place[2] for place in stated.values()) else 2
 
@@ -190,6 +236,10 @@ def _propose(rounds: Rounds, configuration: Configuration, suspects: Sequence[st
         scaled = replace(rounds, meters=factor * (rounds.meters - ranging.offset) + ranging.offset)
         what = f"the ranges are in {unit}, whereas the positions of the anchors are in meters"
         yield _Repair(_Mistake.RANGE_UNIT, (), what, {"ranging": {"scale": factor * ranging.scale}}, scaled.fit())
+    if abs((fit := rounds.fit_offset()).excess) >= _LEAST_SHIFT_M:
+        what = f"all ranges are about {abs(fit.excess):.1f} m too {'long' if fit.excess > 0 else 'short'}"
+        settings = {"ranging": {"offset": round(configuration.ranging.offset - fit.excess, 2)}}
+        yield _Repair(_Mistake.OFFSET, (), f"{what}, as with a wrong antenna delay", settings, fit)
     for a, b in combinations(suspects, 2):
         what = f"the positions of the anchors {a} and {b} are swapped"
         yield from trying(_Mistake.SWAP, (a, b), what, placing({a: stated[b], b: stated[a]}))

@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import hypot
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -86,6 +86,21 @@ class Rounds:
         high, low = ([antennas_of(configuration, name)[""][2] for name in each] for each in (self.names, self.tags))
         rises = np.array(high)[self.anchors] - (self.heights + low)[:, None]
         return replace(self, places=places[self.anchors], rises=rises)
+
+    def take(self, rows: NDArray[np.intp]) -> Rounds:
+        """Return the rounds with these indices."""
+        arrays: dict[str, Any] = {
+            key: value[rows] for key, value in vars(self).items() if isinstance(value, np.ndarray)
+        }
+        return replace(self, tags=tuple(self.tags[row] for row in rows), **arrays)
+
+    def fit_offset(self) -> Fit:
+        """Return the best fit in which all ranges are too long by the same amount, which is its ``excess``."""
+        shortest = float(np.percentile(self.meters[self.is_measured], 2))
+        size = float(np.ptp(self.places, axis=(0, 1)).max())
+        starts = (0.0, *(shortest - share * size for share in (0.1, 0.25, 0.5)))
+        fits = (_Solver(self, lengthened=self.is_measured, excess=start).solve() for start in starts)
+        return min(fits, key=lambda fit: fit.costs.sum())
 
     def fit(self) -> Fit:
         """Return the best positions for the anchors as they are."""
@@ -232,7 +247,9 @@ class _Solver:
         place = self._corrected()[0][self._moved][0] if self._moved.any() else np.zeros(2)
         covariance = np.linalg.inv(self._information)[3:, 3:] * self._moved.sum()
         sigma = float(np.sqrt(np.abs(np.linalg.eigvalsh(covariance)).max()))
-        return Fit(positions, _robust(residuals)[0].sum(axis=1), residuals, place, float(self._shared[2]), sigma)
+        is_common = np.array_equal(self._lengthened, self._rounds.is_measured)  # The offset is then a part of it.
+        excess = float(self._shared[2] + (self._shared[0] if is_common else 0.0))
+        return Fit(positions, _robust(residuals)[0].sum(axis=1), residuals, place, excess, sigma)
 
     def _corrected(self) -> tuple[Array, Array, Array]:
         rounds, (offset, squared_rise, excess) = self._rounds, self._shared[:3]

@@ -156,3 +156,32 @@ def test_a_bearing_keeps_the_antenna_of_a_range_that_is_thinned_out(bearing_thin
         poses.append(localizer.update(10.0)["bob"].pose)
     assert dist(poses[0][:2], place) < 0.1
     assert poses[0].tolist() == poses[1].tolist()
+
+
+@pytest.mark.parametrize("since", [25.0, 45.0])
+def test_an_anchor_that_is_moved_later_is_named_but_not_rewritten(since):
+    moved = log_of(SITE | {"a3": (8.5, 7.5, 2.0)}, seconds=60)
+    pairs = zip(log_of(seconds=60).measurements, moved.measurements, strict=True)
+    log = Log(Path("log"), (), tuple(old if old.stamp < since else new for old, new in pairs))
+    (finding,) = check_anchors(log, settings(SITE))
+    assert finding.what.startswith(f"from t = {since:.0f} to 60 s")
+    assert (finding.level, "a3" in finding.what, finding.settings) == (Level.WARNING, True, {})
+
+
+@pytest.mark.parametrize("offset", [2.6, 154.0])
+def test_an_offset_of_all_ranges_is_written(offset):
+    (finding,) = check_anchors(log_of(excess=lambda t, number: offset), settings(SITE))
+    assert finding.settings["ranging"]["offset"] == pytest.approx(-offset, abs=0.2)
+
+
+def test_noisy_ranges_are_named_and_move_no_anchor():
+    rng = np.random.default_rng(1)
+    findings = check_anchors(log_of(excess=lambda t, number: rng.normal(0, 0.6)), settings(SITE))
+    assert any("noisier than assumed" in finding.what for finding in findings)
+    assert not any("beacons" in finding.settings for finding in findings)
+
+
+def test_a_low_rate_is_named():
+    log = Log(Path("log"), (), tuple(m for m in log_of(seconds=60).measurements if m.stamp % 5 == 0))
+    assert "only every 5 s" in check_anchors(log, settings(SITE))[-1].what
+    assert "0.5 Hz" in estimates(log, settings(SITE))[-1].resolve_by

@@ -12,7 +12,8 @@ from dgorl import Configuration, Range, YawRate
 from dgorl.diagnostics.repairs.advice import FitReport, try_repairs
 from dgorl.diagnostics.repairs.candidates import list_repairs, raised_antenna
 from dgorl.diagnostics.repairs.excerpts import choose_windows
-from dgorl.diagnostics.repairs.proof import survives_replay
+from dgorl.diagnostics.repairs.proof import Proof, prove_by_replay
+from dgorl.diagnostics.repairs.search import Search
 from dgorl.diagnostics.repairs.streams import Change, Streams
 from dgorl.logs.log import Log, in_order
 from tests.support.wired_team import change, scaled_speed, wired_team, with_mistakes
@@ -81,7 +82,7 @@ def test_missing_heights_of_three_drones_are_named() -> None:
 )
 def test_a_replay_proves_only_a_repair_that_explains_the_ranges(repair: Change, is_proved: bool) -> None:
     (window,) = choose_windows(Streams(hall(HEIGHTS).measurements, PLANAR))
-    assert survives_replay(window, repair, must_improve=False) == is_proved
+    assert prove_by_replay(window, repair, must_improve=False) is (Proof.CONFIRMED if is_proved else Proof.REFUTED)
 
 
 def test_an_antenna_is_raised_only_against_known_heights_and_within_reason() -> None:
@@ -117,3 +118,23 @@ def test_a_skid_steer_driver_that_corrects_its_turns_is_no_mistake() -> None:
     report = try_repairs(wheels, Configuration(odometry={"default": "skid_steer"}))
     assert not report.mistakes
     assert not report.settings
+
+
+def test_a_replay_that_locates_nobody_confirms_nothing() -> None:
+    unreachable = Configuration(status={"accuracy": 1e-6, "accuracy_per_metre": 0.0})
+    (window,) = choose_windows(Streams(wired_team(2, 30.0, 0).measurements, unreachable))
+    assert prove_by_replay(window, Change(), must_improve=False) is Proof.OPEN
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("offset", "expected"), [(0.0, None), (2.6, pytest.approx(2.6, abs=1.2))])
+def test_an_offset_of_all_ranges_is_suspected_without_a_repair(offset: float, expected: object) -> None:
+    log = with_mistakes(wired_team(3, 60.0, 0), change(Range, None, range=lambda m: m.range + offset))
+    streams = Streams(log.measurements, Configuration())
+    assert Search(choose_windows(streams), list_repairs(streams, 60.0, {})).find_suspected_offset() == expected
+
+
+@pytest.mark.long
+def test_an_antenna_delay_of_zero_is_repaired() -> None:
+    log = with_mistakes(wired_team(3, 60.0, 0), change(Range, None, range=lambda m: m.range + 154.0))
+    assert try_repairs(log, Configuration()).settings == {"ranging": {"offset": pytest.approx(-154.0, abs=1.0)}}

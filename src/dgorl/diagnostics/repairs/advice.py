@@ -17,7 +17,7 @@ from dgorl.diagnostics.repairs.candidates import When, list_repairs
 from dgorl.diagnostics.repairs.excerpts import Window, choose_windows
 from dgorl.diagnostics.repairs.geometry import find_wrong_starts
 from dgorl.diagnostics.repairs.judge import HEALTHY, Grade, least_clear_share, overall_grade
-from dgorl.diagnostics.repairs.proof import survives_replay
+from dgorl.diagnostics.repairs.proof import Proof, prove_by_replay
 from dgorl.diagnostics.repairs.search import Search, Trial
 from dgorl.diagnostics.repairs.streams import Change, Streams, as_entry, settings_for
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
@@ -69,7 +69,8 @@ def try_repairs(
     repairs = list(list_repairs(streams, max(window.ranges[-1].stamp for window in windows), inverted))
     search = Search(windows, repairs)
     search.run()
-    is_proved = _prove(search)
+    proof = _prove(search)
+    is_proved = proof is not Proof.REFUTED
     # The proof holds only for all repairs together, so one that cannot be written holds back the others.
     is_written = is_proved and _has_settings(search) and not any(mistake.rivals for mistake in search.mistakes)
     mistakes, remarks, written = list[Finding](), list[Finding](), search.change if is_written else Change()
@@ -77,11 +78,19 @@ def try_repairs(
     for mistake in search.mistakes if is_proved else ():
         mistakes.append(_describe_mistake(mistake, given, streams, is_written=is_written))
         given = merge(given, mistakes[-1].settings, "the repair")
+    if proof is Proof.OPEN:
+        what = "the repair is unconfirmed: it fits the ranges, but a replay with it locates no robot"
+        remarks.append(warning(AREA, what, f"check it on the robots, or {_DRIVE}"))
     named = {(m.repair.kind, m.repair.robots) for m in search.mistakes if is_proved}
     facts = [r.describe() for r in repairs if r.is_plain and (r.kind, r.robots) not in named]
     remarks += dict.fromkeys(warning(AREA, fact.what, fact.remedy) for fact in facts if fact)
     remarks += (verdicts := list(_describe_fit(search, is_proved=is_proved)))
     does_fit = [finding.level for finding in verdicts] == [Level.OK]
+    if does_fit and (is_proved or not search.mistakes) and (offset := search.find_suspected_offset()):
+        error = f"{abs(offset):g} m too {'long' if offset > 0 else 'short'}"
+        what = f"it is possible that all ranges are about {error}, which would misplace every peer"
+        advice = "compare one range with a tape measure; then calibrate the antenna delay, or set `ranging.offset`"
+        remarks.append(warning(AREA, what, advice))
     starts = log.starts if does_fit and log.live is None and configuration.clock == "shared" else {}
     if wrong := find_wrong_starts(streams, search.change if is_proved else Change(), starts):
         what = f"the first minute of ranges contradicts the initial pose{'s' * (len(wrong) > 1)} of {', '.join(wrong)}"
@@ -157,18 +166,18 @@ def _is_healthy(search: Search) -> bool:
     return overall_grade(search.fits) in HEALTHY and least_clear_share(search.fits) >= TUNING.least_clear_share
 
 
-def _prove(search: Search) -> bool:
+def _prove(search: Search) -> Proof:
     """Return whether the repaired data fit as a healthy team's do, in the windows and in a replay."""
     grade = overall_grade(search.fits)
     if not search.mistakes or not _is_healthy(search):
-        return False
+        return Proof.REFUTED
     if not _has_settings(search):  # There is nothing to replay.
-        return True
+        return Proof.CONFIRMED
     gains = [new.gain_over(old) for new, old in zip(search.fits, search.unrepaired, strict=True)]
     is_fact = all(mistake.repair.when is When.FACT for mistake in search.mistakes)
     # Any odometry fits better than none, so a speed above the limit is real only if it lets the estimator locate.
     must_improve = (grade is Grade.STRAINED and not is_fact) or bool(search.change.maximum_speeds)
-    return survives_replay(search.windows[int(np.argmax(gains))], search.change, must_improve=must_improve)
+    return prove_by_replay(search.windows[int(np.argmax(gains))], search.change, must_improve=must_improve)
 
 
 def _describe_mistake(mistake: Trial, configuration: Configuration, streams: Streams, *, is_written: bool) -> Finding:

@@ -133,7 +133,7 @@ def list_repairs(streams: Streams, last_stamp: float, inverted: Mapping[Axis, Co
     for a, b in combinations(linked, 2):
         if a in robots:  # The check of beacons compares their positions.
             yield from _swaps(a, b)
-    yield from map(_range_offset, varying)
+    yield from (_range_offset(streams, name) for name in varying)
     yield from (_link_offset(streams, pair) for pair in combinations(linked, 2) if len(linked) > 2)
     for author in (None, *(sorted(authors) if len(authors) > 1 else ())):
         yield from _delays(author, ("range",), span)
@@ -233,7 +233,7 @@ def _range_repairs(streams: Streams, linked: Sequence[str]) -> Iterator[Repair]:
         for factor in _RANGE_UNITS:
             verdict = _range_unit(streams, factor)
             yield _fixed("range unit", (), verdict.change or Change(), verdict, When.CLUE)
-    if (coarse := clues.coarse_stamps(streams)) and not streams.configuration.ranging.thinning:
+    if (coarse := clues.coarse_stamps(streams.links)) and not streams.configuration.ranging.thinning:
         step, sigma = coarse
         resolution = "whole seconds" if step == 1 else f"a resolution of {step:g} s"
         what = f"the timestamps of the ranges are rounded to {resolution}"
@@ -243,7 +243,7 @@ def _range_repairs(streams: Streams, linked: Sequence[str]) -> Iterator[Repair]:
             change = Change(rules, range_sigmas=sigmas, range_thinnings=(step / 2,))
             yield replace(_fixed("coarse", (), change, verdict, When.FACT), is_plain=True)
     for name in (None, *linked):
-        if (noise := clues.excess_noise(streams, name)) and not clues.shared_address(streams):
+        if (noise := clues.excess_noise(streams.links_of(name))) and not clues.shared_address(streams):
             whose = "the ranges" if name is None else f"the ranges of {name}"
             what = f"{whose} are noisier than assumed: they scatter by {noise[0]:.2f} m, not {noise[1]:.2g} m"
             verdict = Verdict(what, "check the radio if you expected better")
@@ -253,7 +253,7 @@ def _range_repairs(streams: Streams, linked: Sequence[str]) -> Iterator[Repair]:
             break
 
 
-def _range_offset(name: str | None) -> Repair:
+def _range_offset(streams: Streams, name: str | None) -> Repair:
     def describe(offset: float) -> Verdict | None:
         whose = "all ranges" if name is None else f"the ranges of {name}"
         what = f"{whose} are {abs(offset):.2f} m too {'long' if offset < 0 else 'short'}"
@@ -263,6 +263,9 @@ def _range_offset(name: str | None) -> Repair:
         return Change(range_offsets=((name, offset),))
 
     starts, hint = [(-1.5,), (-4.0,), (-10.0,), (1.5,)], ("range_bias", -1.0 if name else -2.0)
+    # An antenna delay of zero adds about 150 m, so the robots may be only a few meters apart at the shortest range.
+    shortest = min(float(np.percentile(link.meters, 5)) for link in streams.links_of(name))
+    starts += [(closest - shortest,) for closest in (1.0, 4.0, 10.0) if closest - shortest < min(starts)[0]]
     return Repair("offset", _only(name), change, describe, starts, (0.8,), When.ALWAYS, (hint,))
 
 

@@ -85,9 +85,9 @@ def recording_delay(streams: Streams, robot: str) -> float | None:
     return float(first + last) / 2 if abs(first - last) < _SAME_DELAY_S < abs(first) else None
 
 
-def excess_noise(streams: Streams, name: str | None) -> tuple[float, float] | None:
-    """Return the scatter and the assumed σ of a robot's or the team's ranges in meters, if nearly all are too noisy."""
-    rows = np.array([(link.scatter, np.median(link.sigma)) for link in streams.links_of(name)]).reshape(-1, 2)
+def excess_noise(links: Sequence[Link]) -> tuple[float, float] | None:
+    """Return the scatter and the assumed σ of some links in meters, if nearly all are too noisy."""
+    rows = np.array([(link.scatter, np.median(link.sigma)) for link in links]).reshape(-1, 2)
     found, assumed = rows[np.isfinite(rows[:, 0])].T
     if not len(found) or np.mean(found > _NOISY_FACTOR * np.maximum(assumed, DEFAULT_RANGE_SIGMA)) < 0.8:
         return None
@@ -118,15 +118,16 @@ def shared_address(streams: Streams) -> tuple[str, str] | None:
     return None
 
 
-def coarse_stamps(streams: Streams) -> tuple[float, float] | None:
+def coarse_stamps(links: Sequence[Link]) -> tuple[float, float] | None:
     """Return the resolution of the ranges' timestamps in seconds and the noise that it causes in meters, if coarse."""
-    seconds, stamps = np.concatenate([np.diff(link.stamp) for link in streams.links]), streams.stamps
+    seconds = np.concatenate([np.diff(link.stamp) for link in links])
+    stamps = np.concatenate([link.stamp for link in links])
     if not (seconds > 0).any() or np.mean(seconds == 0) < 0.3:
         return None
     step = round(float(np.median(np.diff(np.unique(stamps)))), 3)
     if step < 0.5 or np.mean(np.abs(stamps / step - np.round(stamps / step)) < 1e-3) < 0.99:
         return None
-    batches = [(link.meters, np.unique(link.stamp, return_inverse=True)[1]) for link in streams.links]
+    batches = [(link.meters, np.unique(link.stamp, return_inverse=True)[1]) for link in links]
     deviation = np.concatenate([x - (np.bincount(batch, x) / np.bincount(batch))[batch] for x, batch in batches])
     return step, float(np.percentile(np.abs(deviation), 90)) / 1.645
 

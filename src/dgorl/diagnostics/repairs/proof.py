@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from enum import Enum, auto
 from math import hypot
 from pathlib import Path
 from typing import NamedTuple
@@ -45,12 +46,28 @@ class Outcome(NamedTuple):
     short: float = 0.0
 
 
-def survives_replay(window: Window, change: Change, *, must_improve: bool) -> bool:
+class Proof(Enum):
+    """What a replay says about a repair."""
+
+    REFUTED = auto()
+    OPEN = auto()
+    """The replay finds nothing against the repair, but locates no robot."""
+    CONFIRMED = auto()
+
+
+def prove_by_replay(window: Window, change: Change, *, must_improve: bool) -> Proof:
     """Return whether the estimator, with all sensors and from unknown poses, does well with a change.
 
     The replay covers the members of a window and the time up to its end.
     """
-    if (after := _replay(window, change)).faulty > TUNING.most_faults:
+    after = _replay(window, change)
+    if not _is_acceptable(after, window, must_improve=must_improve):
+        return Proof.REFUTED
+    return Proof.CONFIRMED if after.sound else Proof.OPEN
+
+
+def _is_acceptable(after: Outcome, window: Window, *, must_improve: bool) -> bool:
+    if after.faulty > TUNING.most_faults:
         return False
     # Locating more is no proof, because the estimator passes over the ranges that contradict its poses.
     if after.explained < TUNING.least_clear_share or after.short > TUNING.most_short:

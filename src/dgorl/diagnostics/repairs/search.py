@@ -101,6 +101,28 @@ class Search:
                 found[repair.probe] += repair.robots
         return found
 
+    def find_suspected_offset(self) -> float | None:
+        """Return by how many meters all ranges seem too long, on less evidence than a repair needs, or None.
+
+        A larger team fits such ranges almost as well, so the evidence is weak although every pose is wrong.
+        """
+        repair = next((each for each in self._repairs if (each.kind, each.robots) == ("offset", ())), None)
+        if repair is None or not all(fit.is_clean for fit in self.fits):  # Obstacles lengthen ranges too.
+            return None
+        gain, meters = max(self._follow_offset(repair, sign) for sign in (1.0, -1.0))
+        return meters if gain >= TUNING.suspected_offset_gain else None
+
+    def _follow_offset(self, repair: Repair, sign: float) -> tuple[float, float]:
+        """Return the gain and the size of the best excess of one sign. It grows for as long as every window gains."""
+        best = 0.0, 0.0
+        for size in TUNING.suspected_offsets_m:
+            change = self.change + repair.change(-sign * size)
+            gains = _gains([self._fit(k, change, fit.paths) for k, fit in enumerate(self.fits)], self.fits)
+            if gains.min() <= 0 or gains.sum() <= best[0]:
+                break
+            best = float(gains.sum()), sign * size
+        return best
+
     def find_culprit(self, fits: Sequence[Fit], change: Change) -> str | None:
         """Return the name without which the worst window fits, if no other name comes close."""
         k = _worst_first(fits)[0]

@@ -65,6 +65,9 @@ class Tuning:
     """A more complex repair must gain this much more for each further parameter."""
     suspicion_gains_per_range: tuple[float, float] = (0.1, 0.3)
     """An unproved repair is mentioned from these gains on, if the windows fit after it and if they do not."""
+    suspected_offsets_m: tuple[float, ...] = (1.0, 1.5, 2.0, 2.5, 3.0, 4.0)
+    suspected_offset_gain: float = 3.0
+    """These offsets of all ranges are mentioned from this gain, or 2.5 σ, on. A tape measure settles the question."""
     most_loss: float = 0.25
     """The windows that a repair makes worse may lose this share of its gain."""
     least_shadow_m: float = 0.3
