@@ -147,7 +147,8 @@ class _FolderReader:
             try:
                 table = self._cleaned(self._read_odometry(file), file, ["robot"])
             except (LogError, MissingExtraError) as error:
-                if not file.is_fallback and not isinstance(error, px4.NoPositionError):
+                is_optional = file.is_fallback and file.path.suffix.lower() == ulog.SUFFIX
+                if not is_optional and not isinstance(error, px4.NoPositionError):
                     raise
                 errors.append(error)
                 self._report.unread[name] = str(error).removeprefix(f"{file.path}: ")

@@ -214,3 +214,8 @@ def test_the_boot_time_stands_in_for_gnss_time(tmp_path: Path) -> None:
     key = b"uint64_t boot_time_utc_us"
     entry = struct.pack("<HBB", len(key) + 9, ord("I"), len(key)) + key + struct.pack("<Q", 10**6 * UNIX_S)
     assert_flight(read(tmp_path, {"uav1.ulg": ulog(vehicle_local_position=LOCAL) + entry}, UNIX_S), UNIX_S)
+
+
+def test_a_corrupt_line_of_an_export_stops_the_reader(tmp_path: Path) -> None:
+    with pytest.raises(LogError, match=r"position_0\.csv:2: `z` value"):
+        read(tmp_path, SURVEYED | {"uav1_vehicle_local_position_0.csv": table(LOCAL).replace(b",-1.5,", b",1.5-,", 1)})
